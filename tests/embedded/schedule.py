@@ -190,7 +190,7 @@ class Schedule:
         gate = self.rng.choice(list(GateName)) if kind is CommandKind.OVERRIDE else None
         if gate is GateName.QUORUM:
             self.audit.excused.add(typed)
-        engine.command(RunCommand(kind, gate, typed))
+        engine.send_command(RunCommand(kind, gate, typed))
         paused = engine.run.status is not RunStatus.RUNNING or engine.run.pausing
         assert kind is not CommandKind.PAUSE or paused, "a pause was not acknowledged at once"
 
@@ -256,12 +256,12 @@ class Schedule:
             if (left < 0 or idle) and not aborted:
                 aborted = time.monotonic()
                 self.note(f"{run.id} is aborted: {run.message}")
-                engine.command(RunCommand(CommandKind.ABORT))
+                engine.send_command(RunCommand(CommandKind.ABORT))
                 assert engine.run.aborting or engine.run.status.has_ended, "an abort was not acknowledged at once"
             elif run.status is RunStatus.PAUSED and self.rng.random() < 0.3:
-                engine.command(RunCommand(CommandKind.RESUME))
+                engine.send_command(RunCommand(CommandKind.RESUME))
             elif run.node is not None and run.node.step is NodeStep.HOLD and self.rng.random() < 0.3:
-                engine.command(RunCommand(CommandKind.UNCORDON))
+                engine.send_command(RunCommand(CommandKind.UNCORDON))
             late = aborted and time.monotonic() > aborted + LAST_WORDS
             assert not late, f"{run.id} does not end: {run.message}"
         run = task.result()

@@ -27,7 +27,7 @@ from zktui.maintenance.model.plan import Finding
 from zktui.operations.checks.model import Chapter
 from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.support.theme import THEMES
-from zktui.tui.znodes.forms import MODES
+from zktui.tui.znodes.forms import CREATE_MODES
 from zktui.util.errors import UsageError
 
 LITERALS = {
@@ -65,7 +65,7 @@ def list_suggestions(warnings):
 
 def test_settings(tmp_path):
     file = tmp_path / "config.toml"
-    lines = [f"theme: {theme.name}" for theme in THEMES] + [f"znode mode: {mode}" for mode in MODES]
+    lines = [f"theme: {theme.name}" for theme in THEMES] + [f"znode mode: {mode}" for mode in CREATE_MODES]
     lines += [f"column: {name}" for name in list_suggestions(EnsemblePane(("?",)).warnings)]
     for section in ("", "[screen]", "[[context]]", "[[workload]]"):
         file.write_text(f"{section}\nqqq = 1\n" + 'name = "a"\n' * section.startswith("[["))

@@ -35,9 +35,9 @@ from zktui.maintenance.state.node_annotations import (
 )
 from zktui.operations.drills.storage_recovery import is_cleared, list_unfinished_drills, write_recovery_files
 from zktui.operations.rollout.partition import build_release_patch, is_held
-from zktui.tui.screens.theme_choice import first_theme
+from zktui.tui.screens.theme_choice import resolve_initial_theme
 from zktui.tui.tour.panel import LessonPanel
-from zktui.tui.znodes.bookmarks import Places
+from zktui.tui.znodes.bookmarks import NavigationHistory
 from zktui.znodes.edit.backup import _encode_entry, list_backups, read_entries
 from zktui.znodes.transfer.export_file import load_export
 from zktui.znodes.transfer.export_format import encode_record
@@ -251,9 +251,9 @@ def test_configuration():
 
 async def test_bookmarks_theme_and_lesson(tmp_path):
     folder = shutil.copytree(STATE, tmp_path / "zktui")
-    bookmarks = Places(folder, f"{STORED_CLUSTER.context} {STORED_CLUSTER.server}")
-    bookmarks.aim("default/zk")
-    assert bookmarks.offers == ("/aaa",)
+    bookmarks = NavigationHistory(folder, f"{STORED_CLUSTER.context} {STORED_CLUSTER.server}")
+    bookmarks.set_ensemble("default/zk")
+    assert bookmarks.suggestions == ("/aaa",)
     session = dataclasses.replace(World().session(folder), config=read_config(CONFIG))
-    assert first_theme(session, ("nord", "zktui-contrast")) == "nord"
-    assert LessonPanel(session, None)._number == 2
+    assert resolve_initial_theme(session, ("nord", "zktui-contrast")) == "nord"
+    assert LessonPanel(session, None)._lesson_index == 2

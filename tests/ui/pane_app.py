@@ -16,7 +16,7 @@ from tests.deadline import DEADLINE
 from zktui.core.log_buffer import LogLine
 from zktui.tui.support.theme import THEMES
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.key_queue import Keyboard
+from zktui.tui.widgets.key_queue import OrderedKeysApp
 
 
 async def until(condition: Callable[[], object], what: str = "the condition") -> None:
@@ -27,7 +27,7 @@ async def until(condition: Callable[[], object], what: str = "the condition") ->
         await asyncio.sleep(0.005)
 
 
-class PaneApp(Keyboard):
+class PaneApp(OrderedKeysApp):
     """One widget over the keys' footer, in the program's own theme."""
 
     def __init__(self, pane: Widget) -> None:

@@ -29,7 +29,7 @@ async def painted(pilot: Pilot[None]) -> None:
     """Return once the store's newest revision is on the screen."""
     app = app_of(pilot)
     async with asyncio.timeout(DEADLINE):
-        await app.painter.reached(app.session.store.revision)
+        await app.painter.wait_for_revision(app.session.store.revision)
     await pilot.pause()
 
 

@@ -150,11 +150,11 @@ def _on_screen(
             except Exception as error:  # noqa: BLE001  # whatever it was, a run that goes on is not left alone
                 faults.add(error)
             # What was begun on the screen is not cut off in the middle of a change.
-            await app.works.finish()
+            await app.task_manager.stop()
             faults.print_pending()
-            wanted = None if told else app.switches_to
+            wanted = None if told else app.next_settings
             # Anyone who ends the program or closes its terminal does not wait for the end of a run.
-            code = await _see_out(session, unattended=app.leaves_unattended or bool(told) or settings.served)
+            code = await _see_out(session, unattended=app.leave_unattended or bool(told) or settings.served)
             return code or (EXIT_INTERRUPTED if told else app.return_code or 0)
 
     return _run(settings, interact), wanted

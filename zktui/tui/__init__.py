@@ -1,1 +1,1 @@
-"""The interactive program. The only importer of Textual."""
+"""The interactive front end. No other package imports Textual."""

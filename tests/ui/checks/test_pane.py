@@ -19,7 +19,7 @@ from zktui.tui.app import ZktuiApp
 from zktui.tui.checks import text as checktext
 from zktui.tui.checks.pane import ChecksGrid, ChecksPane
 from zktui.tui.screens.help import HelpScreen
-from zktui.tui.widgets.confirm import Confirm
+from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.page import Page
 
 WIDE, NARROW, LARGE = (120, 36), (80, 24), (160, 45)
@@ -48,7 +48,7 @@ async def looked(pilot: Pilot[None], world: World, report: CheckReport = reports
     world.inspector.report = report
     await opened(pilot)
     await pilot.press("r")
-    await until(pilot, lambda: bool(pane(pilot).findings) and not pane(pilot).running)
+    await until(pilot, lambda: bool(pane(pilot).results) and not pane(pilot).is_checking)
 
 
 async def at(pilot: Pilot[None], uid: str) -> None:
@@ -136,7 +136,7 @@ async def test_a_look_goes_on_while_keys_work_and_tells_for_how_long(world: Worl
         await pilot.press("1")
         await until(pilot, lambda: not pane(pilot).display)
         world.inspector.gate.set()
-        await until(pilot, lambda: not pane(pilot).running)
+        await until(pilot, lambda: not pane(pilot).is_checking)
         await pilot.press("4")
         await until(pilot, lambda: "looked at just now" in screen_text(pilot))
         world.clock.advance(90)
@@ -152,7 +152,7 @@ async def test_one_chapter_is_run_alone_and_has_its_own_age(world: World, sessio
         world.inspector.report = CheckReport("default", "zk", reports.DISCOVERY)
         await at(pilot, "discovery.publish-not-ready")
         await pilot.press("c")
-        await until(pilot, lambda: len(world.inspector.asked) == 2 and not pane(pilot).running)
+        await until(pilot, lambda: len(world.inspector.asked) == 2 and not pane(pilot).is_checking)
         assert world.inspector.asked[1] == (Chapter.DISCOVERY,)
         ages = {row.uid: row.cells[2].text for row in pane(pilot).query_one(ChecksGrid).rows}
         assert (ages["chapter 2"], ages["chapter 3"]) == ("5m", "0s")
@@ -166,13 +166,13 @@ async def test_the_round_is_played_only_after_a_question(world: World, session: 
         await at(pilot, "sanity.write")
         assert "This check was not run: the round writes" in page(pilot)
         await pilot.press("c")
-        await until(pilot, lambda: isinstance(pilot.app.screen, Confirm))
+        await until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
         await until(pilot, lambda: "  through every other one, and deletes them." in screen_text(pilot))
         await pilot.press("n")
-        await until(pilot, lambda: not isinstance(pilot.app.screen, Confirm))
+        await until(pilot, lambda: not isinstance(pilot.app.screen, ConfirmScreen))
         assert len(world.inspector.asked) == 1
         await pilot.press("c")
-        await until(pilot, lambda: isinstance(pilot.app.screen, Confirm))
+        await until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
         await pilot.press("y")
         await until(pilot, lambda: world.inspector.asked[1:] == [(Chapter.SANITY,)])
 
@@ -261,23 +261,23 @@ async def test_the_other_panes_come_back_in_their_place(world: World, session: S
 async def test_each_ensemble_has_its_own_results(world: World, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await looked(pilot, world)
-        assert pane(pilot).findings
+        assert pane(pilot).results
         other = World(world.clock, "other")
         other.ensemble()
         pane(pilot).show(other.store.get_view().ensembles[0])
-        assert not pane(pilot).findings
+        assert not pane(pilot).results
         pane(pilot).show(world.store.get_view().ensembles[0])
-        assert pane(pilot).findings
+        assert pane(pilot).results
 
 
 async def test_the_palette_runs_all_and_each_chapter(world: World, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await painted(pilot)
-        commands = {c.title: c for c in main_screen(pilot).commands()}
+        commands = {c.title: c for c in main_screen(pilot).get_palette_commands()}
         assert len([title for title in commands if title.startswith("Run checks: ")]) == len(Chapter)
         commands["Run checks: 3 Discovery"].callback()
         await until(pilot, lambda: world.inspector.asked == [(Chapter.DISCOVERY,)])
-        await until(pilot, lambda: pane(pilot).query_one(ChecksGrid).has_focus and not pane(pilot).running)
+        await until(pilot, lambda: pane(pilot).query_one(ChecksGrid).has_focus and not pane(pilot).is_checking)
         commands["Run all checks"].callback()
         await until(pilot, lambda: world.inspector.asked == [(Chapter.DISCOVERY,), ()])
 
@@ -303,32 +303,32 @@ async def test_a_look_that_outlives_its_screen_ends_with_it(world: World, sessio
         world.inspector.gate.clear()
         await opened(pilot)
         await pilot.press("r")
-        await until(pilot, lambda: pane(pilot).running)
+        await until(pilot, lambda: pane(pilot).is_checking)
         await pilot.app.action_quit()
     assert pilot.app.return_code == 0
 
 
 def test_a_chapters_own_line_tells_what_is_wrong_in_it() -> None:
-    found = checktext.merged({}, reports.TROUBLED, (), 10.0)
+    found = checktext.merge_report({}, reports.TROUBLED, (), 10.0)
     said = [
         each.head.plain + each.body.plain
-        for each in checktext.chapter_rows(Chapter.IDENTITY, found[Chapter.IDENTITY], 12.0)
+        for each in checktext.build_chapter_details(Chapter.IDENTITY, found[Chapter.IDENTITY], 12.0)
     ]
     assert said[1] == " ✗ 1 fail  ✓ 1 pass   2s ago"
     assert " ✗ fail  myid is what the ensemble expects" in said
     assert any("zk-1: myid holds" in line for line in said)
     assert said[-1] == "   $ zktui check identity"
-    fine = checktext.chapter_rows(Chapter.STORAGE, found[Chapter.STORAGE], 12.0)
+    fine = checktext.build_chapter_details(Chapter.STORAGE, found[Chapter.STORAGE], 12.0)
     assert any("1 check, and all of them pass." in each.body.plain for each in fine)
-    none = checktext.chapter_rows(Chapter.DEPLOY, found[Chapter.DEPLOY], 12.0)
+    none = checktext.build_chapter_details(Chapter.DEPLOY, found[Chapter.DEPLOY], 12.0)
     assert any("nothing to check" in each.body.plain for each in none)
 
 
 @pytest.mark.parametrize("result", list(CheckResult))
 def test_a_result_is_readable_without_its_colour(result: CheckResult) -> None:
-    shown = checktext.sign(result).text
+    shown = checktext.format_result(result).text
     assert shown.endswith(result.value)
-    assert len({checktext.sign(each).text[0] for each in CheckResult}) == len(CheckResult)
+    assert len({checktext.format_result(each).text[0] for each in CheckResult}) == len(CheckResult)
 
 
 def test_no_title_is_cut_at_120_columns() -> None:

@@ -16,11 +16,11 @@ from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleConfig, EnsembleKey, Server, ServerMode, VoterView
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.ensemble.alerts import PATIENCE, SERVER, Helpers, Trouble, worst
+from zktui.tui.ensemble.alerts import API_SOURCES, MINOR_ALERT_DELAY, Alert, RunActivity, find_worst_alert
 from zktui.tui.ensemble.banner import Banner
-from zktui.tui.ensemble.health_bar import Healths
+from zktui.tui.ensemble.health_bar import HealthLine
 from zktui.tui.ensemble.picker import EnsemblesScreen
-from zktui.tui.support.member_problems import Onsets
+from zktui.tui.support.member_problems import OnsetTracker
 
 F, L, SILENT = ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE
 LONG = 5.0
@@ -61,14 +61,14 @@ class Watcher:
 
     def __init__(self, world: World) -> None:
         self.world = world
-        self.onsets = Onsets()
-        self.helpers = Helpers()
+        self.onsets = OnsetTracker()
+        self.helpers = RunActivity()
         self.say()
 
-    def found(self) -> tuple[Trouble, str] | None:
+    def found(self) -> tuple[Alert, str] | None:
         view = self.world.store.rebuild_view()
-        self.onsets.see(view)
-        return worst(view, view.ensembles[0], self.helpers, self.onsets)
+        self.onsets.update(view)
+        return find_worst_alert(view, view.ensembles[0], self.helpers, self.onsets)
 
     def say(self) -> str:
         """`sentence | since | key`; empty while nothing is wrong."""
@@ -76,7 +76,7 @@ class Watcher:
         if found is None:
             return ""
         trouble, since = found
-        return f"{trouble.what} | {since} | {trouble.help.value[0] if trouble.help else '-'}"
+        return f"{trouble.message} | {since} | {trouble.suggestion.value[0] if trouble.suggestion else '-'}"
 
 
 async def test_nothing_is_said_while_all_is_well(world: World) -> None:
@@ -90,7 +90,7 @@ async def test_members_that_count_different_voters_are_told_with_what_each_count
     key = world.store.get_view().ensembles[0].key
     world.store.apply((ConfigUpdate(key, EnsembleConfig(servers, voter_views=counts), "", world.clock.now()),))
     assert at.say() == ""
-    world.clock.advance(PATIENCE)
+    world.clock.advance(MINOR_ALERT_DELAY)
     world.poll(F, L, F)
     what = "zk-1, zk-2 count 3 voters (1, 2, 3); zk-0 counts 2 voters (1, 2)"
     assert at.say() == f"Members of zk count different voters: {what} | 14:13:20 | m"
@@ -131,7 +131,7 @@ async def test_a_silent_member_is_told_once_it_is_more_than_one_lost_answer(worl
     world.clock.advance(10)
     world.poll(F, L, SILENT)
     assert at.say() == ""
-    world.clock.advance(PATIENCE)
+    world.clock.advance(MINOR_ALERT_DELAY)
     world.poll(F, L, SILENT)
     assert at.say() == "zk-2 is silent: zk can lose none | 14:13:30 | 2"
     world.poll(F, L, F)
@@ -178,9 +178,9 @@ async def test_a_member_that_a_run_has_out_leads_to_that_run(world: World) -> No
     at.say()
     world.clock.advance(LONG)
     world.poll(F, L, SILENT)
-    at.helpers = Helpers(states.STATES["gone"]())
+    at.helpers = RunActivity(states.STATES["gone"]())
     assert at.say() == "zk-2 is out for maintenance: zk can lose none | 14:13:20 | m"
-    at.helpers = Helpers(left=("zk-2",))
+    at.helpers = RunActivity(in_unfinished_run=("zk-2",))
     assert at.say() == "zk-2 is out by an unfinished run: zk can lose none | 14:13:20 | u"
 
 
@@ -200,17 +200,17 @@ async def test_several_others_without_quorum_are_named_together(world: World) ->
     at = Watcher(world)
     world.poll(F, L, F, SILENT, SILENT, SILENT, SILENT, SILENT, SILENT)
     view = world.store.get_view()
-    at.onsets.see(view)
+    at.onsets.update(view)
     shown = next(each for each in view.ensembles if each.ensemble.name == "zk")
-    found = worst(view, shown, Helpers(), at.onsets)
+    found = find_worst_alert(view, shown, RunActivity(), at.onsets)
     assert found is not None
-    assert found[0].what == "data/zoon and default/zoo have no quorum"
+    assert found[0].message == "data/zoon and default/zoo have no quorum"
 
 
 async def test_an_api_server_out_of_reach_is_one_trouble_and_not_six(world: World) -> None:
     at = Watcher(world)
     world.clock.advance(30)
-    for kind in SERVER:
+    for kind in API_SOURCES:
         world.lost(kind, "no answer in 2 s")
     world.poll(F, L, F)
     assert at.say() == "The API server is unavailable: pods and nodes are old (no answer in 2 s) | 14:13:20 | -"
@@ -231,7 +231,7 @@ def quorum(serving: int, voters: int = 3) -> QuorumStatus:
     return QuorumStatus(QuorumHealth.QUORUM if serving > voters // 2 else QuorumHealth.NO_QUORUM, voters, serving)
 
 
-MANY = Healths(
+MANY = HealthLine(
     ensembles=(
         ("chat", quorum(3)),
         ("kafka", quorum(2)),
@@ -239,7 +239,7 @@ MANY = Healths(
         ("search", QuorumStatus(QuorumHealth.UNKNOWN, 3, 0)),
         ("zk", quorum(3)),
     ),
-    shown="zk",
+    selected="zk",
 )
 
 
@@ -252,17 +252,17 @@ MANY = Healths(
     ],
 )
 def test_ensembles_keep_their_order_where_all_fit_and_the_worst_come_first_where_not(room: int, shown: str) -> None:
-    assert MANY.within(room).plain == shown
+    assert MANY.render(room).plain == shown
 
 
 def test_a_frozen_leaders_ensemble_is_not_shown_as_two_of_three() -> None:
-    one = Healths(
+    one = HealthLine(
         ensembles=(
             ("zk", QuorumStatus(QuorumHealth.NO_QUORUM, 3, 2)),
             ("zoo", QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0)),
         )
     )
-    assert one.within(60).plain.startswith("✗ zk no leader  ✗ zoo  ")
+    assert one.render(60).plain.startswith("✗ zk no leader  ✗ zoo  ")
 
 
 # -- on the screen
@@ -288,7 +288,7 @@ async def test_another_ensembles_death_is_on_the_screen(world: World, session: S
 
 
 @pytest.mark.parametrize(
-    "kinds", [SERVER, (SourceKind.NODES,), (SourceKind.MEMBERS,)], ids=["all", "one list", "members"]
+    "kinds", [API_SOURCES, (SourceKind.NODES,), (SourceKind.MEMBERS,)], ids=["all", "one list", "members"]
 )
 async def test_what_a_login_needs_is_on_the_screen_to_its_end(world: World, session: Session, kinds) -> None:
     why = "The credential plugin /usr/local/bin/sso failed with exit code 255: the token of prod has expired. " * 2
@@ -322,7 +322,7 @@ async def test_while_the_api_server_is_out_logs_and_znodes_look_old_and_say_sinc
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
         await painted(pilot)
         assert "· follow ·" in screen_text(pilot)
-        for kind in SERVER:
+        for kind in API_SOURCES:
             world.lost(kind, "no answer in 2 s")
         await painted(pilot)
         text = screen_text(pilot)

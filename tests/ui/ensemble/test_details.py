@@ -14,7 +14,7 @@ from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
 from zktui.core.kube.unstructured import Document
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.ensemble.describe import without_noise
+from zktui.tui.ensemble.describe import sanitize_document
 
 WIDE = (120, 60)
 
@@ -179,7 +179,7 @@ async def test_what_is_gone_or_another_by_now_is_not_shown_as_this_one(world: Wo
 
 def test_values_of_secret_variables_are_hidden_at_any_depth() -> None:
     document = {"metadata": {"name": "a"}, "spec": {"x": [{"y": {"name": "API_TOKEN", "value": "abc"}}]}}
-    shown = without_noise(document)
+    shown = sanitize_document(document)
     assert "abc" not in str(shown)
     assert document["spec"]["x"][0]["y"]["value"] == "abc"  # pyright: ignore[reportArgumentType, reportIndexIssue]
 
@@ -212,6 +212,6 @@ async def test_owners_are_followed_by_their_uids(world, session):
 
 def test_passwords_within_a_value_are_hidden():
     flags = '-Xmx1g -Dzookeeper.ssl.keyStore.password=hunter2 -Dx.superDigest=super:hunter2 user_ann="my hunter2"'
-    shown = str(without_noise({"spec": {"env": [{"name": "JVMFLAGS", "value": flags}], "args": [flags]}}))
+    shown = str(sanitize_document({"spec": {"env": [{"name": "JVMFLAGS", "value": flags}], "args": [flags]}}))
     assert "-Xmx1g" in shown
     assert "hunter2" not in shown

@@ -6,15 +6,15 @@ from tests.ui.fakes import World
 from zktui.config.settings import Settings
 from zktui.core.deltas import Reset, SourceKind
 from zktui.core.interfaces import ClusterContext
-from zktui.tui.ensemble.alerts import SERVER
-from zktui.tui.ensemble.empty_state import Situation, situation
+from zktui.tui.ensemble.alerts import API_SOURCES
+from zktui.tui.ensemble.empty_state import EmptyState, find_empty_state
 from zktui.tui.support.theme import Tone
 
 PLACE = ClusterContext("prod", "prod", "https://10.0.0.1:6443", "ann", "data")
 
 
-def said(world: World, settings: Settings | None = None) -> Situation:
-    found = situation(world.store.get_view(), PLACE, settings or Settings())
+def said(world: World, settings: Settings | None = None) -> EmptyState:
+    found = find_empty_state(world.store.get_view(), PLACE, settings or Settings())
     assert found is not None
     return found
 
@@ -27,7 +27,7 @@ def empty() -> World:
 def test_an_ensemble_needs_no_words() -> None:
     world = World()
     world.ensemble()
-    assert situation(world.store.get_view(), PLACE, Settings()) is None
+    assert find_empty_state(world.store.get_view(), PLACE, Settings()) is None
 
 
 def test_before_anything_is_known_it_says_what_it_waits_for(empty: World) -> None:
@@ -55,7 +55,7 @@ def test_a_missing_permission_names_the_user_and_the_resource(empty: World) -> N
 
 def test_nodes_that_may_not_be_listed_do_not_hide_that_there_is_no_ensemble(empty: World) -> None:
     empty.lost(SourceKind.NODES, "forbidden", permanent=True)
-    empty.store.apply(tuple(Reset(kind, (), 1.0) for kind in SERVER if kind is not SourceKind.NODES))
+    empty.store.apply(tuple(Reset(kind, (), 1.0) for kind in API_SOURCES if kind is not SourceKind.NODES))
     assert said(empty).headline == "There is no ZooKeeper ensemble in namespace data."
 
 

@@ -10,7 +10,7 @@ from tests.ui.pilots import painted, screen_text, until
 from zktui.config.settings import ScreenSettings, UserConfig
 from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp
-from zktui.tui.ensemble.history import Sample, peaks, sparkline
+from zktui.tui.ensemble.history import MetricSample, compute_peaks, render_sparkline
 from zktui.tui.support import timezone
 from zktui.tui.widgets import table as grid
 from zktui.tui.widgets.columns import Column
@@ -34,8 +34,8 @@ async def test_history_has_elections_from_before_the_start_and_a_gap_where_a_mem
 
 
 def test_a_spike_is_not_averaged_away():
-    samples = [Sample(at, (70 if at == 25 else 0,)) for at in range(0, 60, 5)]
-    assert sparkline(peaks(samples, 0, 59, 4, 20), 70) == "·▁█▁"
+    samples = [MetricSample(at, (70 if at == 25 else 0,)) for at in range(0, 60, 5)]
+    assert render_sparkline(compute_peaks(samples, 0, 59, 4, 20), 70) == "·▁█▁"
 
 
 async def test_one_key_turns_the_clock(world, session):
@@ -49,21 +49,21 @@ async def test_one_key_turns_the_clock(world, session):
             await until(pilot, lambda: "14:13:20.000" in screen_text(pilot))
             assert "UTC" in screen_text(pilot).splitlines()[0]
     finally:
-        timezone.use("")
+        timezone.set_zone("")
 
 
 async def test_a_column_goes_back_but_not_at_once(monkeypatch):
     table = grid.Grid((Column("A", 2, 30), Column("B", 1)))
-    monkeypatch.setattr(grid, "SETTLE", 1e9)
+    monkeypatch.setattr(grid, "SHRINK_DELAY", 1e9)
 
     def width_with(word):
-        table.set_rows([grid.Row("1", (grid.cell(word), grid.cell("x")))])
+        table.set_rows([grid.TableRow("1", (grid.build_cell(word), grid.build_cell("x")))])
         return seen(table)[0].index("B")
 
     async with PaneApp(table).run_test() as pilot:
         await pilot.pause()
         assert [width_with(word) for word in ("ok", "ContainerCreating", "ok")] == [6, 21, 21]
-        monkeypatch.setattr(grid, "SETTLE", 0)
+        monkeypatch.setattr(grid, "SHRINK_DELAY", 0)
         assert [width_with("ok"), width_with("ok")] == [21, 6]
 
 

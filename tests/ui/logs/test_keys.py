@@ -33,12 +33,12 @@ HEAD = "2026-09-21 14:00:00,123 [myid:1] - {:<5} [main:Main@1] - {}"
 
 
 async def filled(at: Desk, pilot: Pilot[None], *lines: LogLine) -> None:
-    at.pane.lines.extend(lines)
+    at.pane.log_view.extend(lines)
     await pilot.pause()
 
 
 def cursor(at: Desk) -> str:
-    view = at.pane.lines
+    view = at.pane.log_view
     return view.ring[view.cursor].text if view.cursor is not None else ""
 
 
@@ -60,11 +60,11 @@ async def test_a_search_lights_matches_and_n_and_shift_n_go_through_them(world: 
         assert cursor(at) == "fsync 30"
         await pilot.press("n")
         assert cursor(at) == "fsync 40"
-        assert any("fsync 40" in row for row in seen(at.pane.lines))
+        assert any("fsync 40" in row for row in seen(at.pane.log_view))
         await pilot.press("n", "n")
         assert cursor(at) == "fsync 0", "behind the last comes the first"
         await pilot.press("escape")
-        assert at.pane.lines.search is None
+        assert at.pane.log_view.search_query is None
 
 
 async def test_n_keeps_its_meaning_while_no_search_is_on(world: World, session: Session) -> None:
@@ -93,20 +93,20 @@ async def test_n_keeps_its_meaning_while_no_search_is_on(world: World, session: 
 async def test_a_search_that_is_taken_back_goes_on_following(world: World, session: Session) -> None:
     async with desk(world, session) as (at, pilot):
         await typed(pilot, "ctrl+f", "zk-0")
-        assert not at.pane.lines.follow
+        assert not at.pane.log_view.follow
         await pilot.press("escape")
-        assert at.pane.lines.follow
-        assert at.pane.lines.search is None
+        assert at.pane.log_view.follow
+        assert at.pane.log_view.search_query is None
 
 
 async def test_regular_expressions_and_what_is_none_yet(world: World, session: Session) -> None:
     async with desk(world, session) as (at, pilot):
         await pilot.press("slash")
-        at.pane.lines.app.query_one("Input").value = "~again|(zk-0"  # pyright: ignore[reportAttributeAccessIssue]
+        at.pane.log_view.app.query_one("Input").value = "~again|(zk-0"  # pyright: ignore[reportAttributeAccessIssue]
         await pilot.pause()
         assert len(at.texts) == 6
         assert "is not a valid regular expression" in at.title
-        at.pane.lines.app.query_one("Input").value = "~again|(zk-0)"  # pyright: ignore[reportAttributeAccessIssue]
+        at.pane.log_view.app.query_one("Input").value = "~again|(zk-0)"  # pyright: ignore[reportAttributeAccessIssue]
         await pilot.pause()
         assert "is not a valid regular expression" not in at.title
         assert at.texts == ["from zk-0", "again zk-0", "again zk-1", "again zk-2"]
@@ -133,37 +133,37 @@ async def test_clearing_a_filter_keeps_the_place(world: World, session: Session)
     async with desk(world, session) as (at, pilot):
         await filled(at, pilot, *(line(n, text=f"{'odd' if n % 2 else 'even'} {n}") for n in range(400)))
         await pilot.press("space", *["pageup"] * 5)
-        before = seen(at.pane.lines)
+        before = seen(at.pane.log_view)
         await typed(pilot, "slash", "odd")
-        assert all("odd" in row for row in seen(at.pane.lines) if row)
-        assert any(row.split()[-1] in before[0] + before[1] for row in seen(at.pane.lines)[:2]), "near where one was"
+        assert all("odd" in row for row in seen(at.pane.log_view) if row)
+        assert any(row.split()[-1] in before[0] + before[1] for row in seen(at.pane.log_view)[:2]), "near where one was"
         await pilot.press("escape")
         await pilot.pause()
-        assert seen(at.pane.lines) == before
+        assert seen(at.pane.log_view) == before
         await typed(pilot, "slash", "odd", "enter")
         await pilot.press("pageup")
         await pilot.pause()
-        top = seen(at.pane.lines)[0]
+        top = seen(at.pane.log_view)[0]
         await pilot.press("escape")
         await pilot.pause()
-        assert seen(at.pane.lines)[0] == top, "what was read under the filter is there, with what is around it"
+        assert seen(at.pane.log_view)[0] == top, "what was read under the filter is there, with what is around it"
 
 
 async def test_a_time_is_jumped_to(world: World, session: Session) -> None:
     async with desk(world, session) as (at, pilot):
-        at.pane.lines.clear()
+        at.pane.log_view.clear()
         await filled(at, pilot, *(line(n) for n in range(600)))
         await pilot.press("g")
         at.app.query_one("Input").value = "14:05"  # pyright: ignore[reportAttributeAccessIssue]
         await pilot.press("enter")
         await pilot.pause()
-        assert "line 300" in seen(at.pane.lines)[0]
-        assert not at.pane.lines.follow
+        assert "line 300" in seen(at.pane.log_view)[0]
+        assert not at.pane.log_view.follow
         await pilot.press("g")
         at.app.query_one("Input").value = "soon"  # pyright: ignore[reportAttributeAccessIssue]
         await pilot.press("enter")
         await pilot.pause()
-        assert "line 300" in seen(at.pane.lines)[0]
+        assert "line 300" in seen(at.pane.log_view)[0]
 
 
 async def test_older_lines_are_read_for_a_time_before_them(world: World, session: Session) -> None:
@@ -181,7 +181,7 @@ async def test_older_lines_are_read_for_a_time_before_them(world: World, session
         await until(lambda: len(at.texts) > 6)
         await pilot.pause()
         assert at.texts == [f"old {minute} {n}" for minute in range(30, 60) for n in range(3)] + now
-        assert "old 30 0" in seen(at.pane.lines)[0]
+        assert "old 30 0" in seen(at.pane.log_view)[0]
         at.write(0, "live", second=50)
         await until(lambda: at.texts[-1] == "live")
 
@@ -197,9 +197,9 @@ async def test_a_time_far_back_in_a_long_history_is_the_one_shown(world, session
         await pilot.press("g")
         at.app.query_one("Input").value = "13:30"
         await pilot.press("enter")
-        await until(lambda: len(at.pane.lines) >= 25_000)
+        await until(lambda: len(at.pane.log_view) >= 25_000)
         await pilot.pause()
-        assert seen(at.pane.lines)[0].endswith("old 0")
+        assert seen(at.pane.log_view)[0].endswith("old 0")
 
 
 async def test_the_previous_containers_log(world: World, session: Session) -> None:
@@ -229,7 +229,7 @@ async def test_lines_are_copied(world: World, session: Session) -> None:
             "again zk-1",
         ]
         await pilot.press("escape")
-        assert at.pane.lines.selected is None
+        assert at.pane.log_view.selected_range is None
 
 
 async def test_shown_or_all_lines_are_saved_and_no_file_is_overwritten(
@@ -260,7 +260,7 @@ async def test_elections_and_a_lost_quorum_are_marked_with_their_time(world: Wor
         await until(lambda: len(at.texts) == 7)
         await pilot.pause()
         assert at.texts[-1] == "zk-0 was elected leader after zk-1, epoch 13"
-        assert seen(at.pane.lines)[6].startswith("14:13:20")
+        assert seen(at.pane.log_view)[6].startswith("14:13:20")
 
 
 async def test_what_happened_leads_to_the_lines_of_its_time(world: World, tmp_path: Path) -> None:
@@ -289,18 +289,18 @@ async def test_long_lines_are_wrapped(world: World, session: Session) -> None:
     async with desk(world, session, size=(60, 16)) as (at, pilot):
         long = " ".join(f"word{n}" for n in range(40))
         await filled(at, pilot, *(line(n, text=f"{n} {long}") for n in range(30)))
-        assert "word39" not in " ".join(seen(at.pane.lines))
+        assert "word39" not in " ".join(seen(at.pane.log_view))
         await pilot.press("W")
         await pilot.pause()
-        text = " ".join(seen(at.pane.lines))
+        text = " ".join(seen(at.pane.log_view))
         assert "29 word0" in text
-        assert seen(at.pane.lines)[-1].endswith("word39") or "word39" in text.replace(" ", "")
+        assert seen(at.pane.log_view)[-1].endswith("word39") or "word39" in text.replace(" ", "")
         await pilot.press("home")
         await pilot.pause()
-        assert "from zk-0" in seen(at.pane.lines)[0]
+        assert "from zk-0" in seen(at.pane.log_view)[0]
         await pilot.press("W")
         await pilot.pause()
-        assert "word39" not in " ".join(seen(at.pane.lines))
+        assert "word39" not in " ".join(seen(at.pane.log_view))
 
 
 KEYS = ("up", "down", "pageup", "pagedown", "home", "end", "shift+up", "shift+down")
@@ -313,18 +313,18 @@ async def test_no_order_of_keys_loses_the_view(seed: int) -> None:
     view = LogView(60)
     app = PaneApp(view)
     faults: list[str] = []
-    view.failed = lambda what, error: faults.append(f"{what}: {error!r}")  # pyright: ignore[reportAttributeAccessIssue]
+    view.record_failure = lambda what, error: faults.append(f"{what}: {error!r}")  # pyright: ignore[reportAttributeAccessIssue]
     async with app.run_test(size=(50, 12)) as pilot:
         view.focus()
         number = 0
         for _ in range(80):
             match chance.randrange(8):
                 case 0:
-                    view.choose(SearchQuery(chance.choice(("", "1", "~[13]$", "nothing"))))
+                    view.update_filter(SearchQuery(chance.choice(("", "1", "~[13]$", "nothing"))))
                 case 1:
                     view.find(SearchQuery(chance.choice(("", "2", "~^line"))))
                 case 2:
-                    view.to_match(chance.choice((-1, 1)))
+                    view.go_to_match(chance.choice((-1, 1)))
                 case 3:
                     view.toggle_wrap()
                 case 4 | 5:

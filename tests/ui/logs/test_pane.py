@@ -33,7 +33,7 @@ class Desk:
 
     def keys(self) -> list[str]:
         """What the footer offers, in lower case."""
-        return [key.words.lower() for key in self.app.query_one(KeyBar).keys]
+        return [key.description.lower() for key in self.app.query_one(KeyBar).hints]
 
     @property
     def title(self) -> str:
@@ -41,7 +41,7 @@ class Desk:
 
     @property
     def texts(self) -> list[str]:
-        return [self.pane.lines.line_at(row).text for row in range(len(self.pane.lines))]
+        return [self.pane.log_view.get_line(row).text for row in range(len(self.pane.log_view))]
 
     def show(self) -> None:
         self.pane.show(self.view)
@@ -83,7 +83,7 @@ async def test_the_members_are_merged_and_the_title_says_what_is_shown(world: Wo
     async with desk(world, session) as (at, _):
         assert at.texts == [f"{word} zk-{n}" for n in range(3) for word in ("from", "again")]
         assert at.title == "Logs  zk-0 zk-1 zk-2 · follow · 6 lines, health checks hidden"
-        assert at.app.focused is at.pane.lines
+        assert at.app.focused is at.pane.log_view
 
 
 async def test_space_pauses_and_follows_and_new_lines_are_counted(world: World, session: Session) -> None:
@@ -105,7 +105,7 @@ async def test_a_filter_is_typed_kept_and_taken_away(world: World, session: Sess
         await pilot.pause()
         assert at.texts == ["again zk-0", "again zk-2"]
         await pilot.press("enter")
-        assert at.app.focused is at.pane.lines
+        assert at.app.focused is at.pane.log_view
         await pilot.pause()
         assert at.title == "Logs  zk-0 zk-1 zk-2 · follow · /again !zk-1 · 2 of 6 lines, health checks hidden"
         await pilot.press("escape")
@@ -117,15 +117,15 @@ async def test_escape_while_typing_takes_the_filter_away(world: World, session: 
         await pilot.press("slash", "x", "y", "escape")
         await pilot.pause()
         assert len(at.texts) == 6
-        assert at.app.focused is at.pane.lines
+        assert at.app.focused is at.pane.log_view
 
 
 async def test_letters_typed_into_a_filter_start_nothing(world: World, session: Session) -> None:
     async with desk(world, session) as (at, pilot):
         await pilot.press("slash", "f", "x", "t", "s", "space")
         await pilot.pause()
-        assert at.pane.lines.choice.query.text == "fxts "
-        assert not at.pane.lines.raw
+        assert at.pane.log_view.line_filter.query.text == "fxts "
+        assert not at.pane.log_view.raw
 
 
 async def test_the_footer_names_the_keys_that_work_here(world: World, session: Session) -> None:
@@ -152,7 +152,7 @@ async def test_members_are_hidden_and_shown_by_keys(world: World, session: Sessi
         await pilot.press("a", "escape")
         await pilot.pause()
         assert len(at.texts) == 6
-        assert at.app.focused is at.pane.lines
+        assert at.app.focused is at.pane.log_view
 
 
 async def test_brackets_show_one_member_after_the_other_and_then_all(world: World, session: Session) -> None:
@@ -193,7 +193,11 @@ async def test_a_reborn_member_is_followed_by_itself(world: World, session: Sess
         await until(lambda: "hello again" in at.texts)
         assert "zk-1 has a new pod on node-4 (uid uid-seco)" in at.texts
         await pilot.pause()
-        hues = {at.pane.lines.hue("zk-1"), at.pane.lines.hue("zk-0"), at.pane.lines.hue("zk-2")}
+        hues = {
+            at.pane.log_view.get_pod_style("zk-1"),
+            at.pane.log_view.get_pod_style("zk-0"),
+            at.pane.log_view.get_pod_style("zk-2"),
+        }
         assert len(hues) == 3, "each member has a colour of its own"
 
 
@@ -205,7 +209,7 @@ async def test_a_cut_is_marked_in_the_stream(world: World, session: Session) -> 
         await until(lambda: len(at.texts) == 7)
         await pilot.pause()
         assert any(
-            "── the stream was cut: gave up after 120 s: connection refused ──" in row for row in seen(at.pane.lines)
+            "── the stream was cut: gave up after 120 s: connection refused ──" in row for row in seen(at.pane.log_view)
         )
 
 
@@ -216,7 +220,7 @@ async def test_another_ensemble_begins_with_an_empty_page(world: World, session:
         await pilot.pause()
         assert at.texts == []
         assert at.title == "Logs "
-        assert "no ensemble" in seen(at.pane.lines)[0]
+        assert "no ensemble" in seen(at.pane.log_view)[0]
         at.show()
         at.write(2, "x back", second=40)
         await until(lambda: at.texts == ["x back"])
@@ -228,7 +232,7 @@ async def test_an_empty_page_says_what_it_waits_for(world: World, session: Sessi
     async with app.run_test(size=(80, 12)) as pilot:
         pane.show(world.store.get_view().ensembles[0])
         await pilot.pause()
-        assert "Waiting for the first line of zk-0, zk-1, zk-2." in seen(pane.lines)[0]
+        assert "Waiting for the first line of zk-0, zk-1, zk-2." in seen(pane.log_view)[0]
 
 
 async def test_names_from_outside_are_not_markup_in_the_title(world: World, session: Session) -> None:
@@ -243,9 +247,9 @@ async def test_names_from_outside_are_not_markup_in_the_title(world: World, sess
 async def test_polls_that_are_not_shown_are_neither_counted_nor_painted(world: World, session: Session) -> None:
     async with desk(world, session) as (at, pilot):
         poll = "2026-09-21 14:00:09,001 [myid:1] - INFO  [N:NIO@532] - Processing srvr command from /1.2.3.4:5"
-        painted = Painted(at.pane, at.pane.lines)
+        painted = Painted(at.pane, at.pane.log_view)
         at.write(0, poll, poll, second=9)
-        await until(lambda: at.pane.lines.ring.total == 8)
+        await until(lambda: at.pane.log_view.ring.total == 8)
         await pilot.pause()
         assert at.title == "Logs  zk-0 zk-1 zk-2 · follow · 6 lines, health checks hidden"
         assert not painted.regions
@@ -253,7 +257,7 @@ async def test_polls_that_are_not_shown_are_neither_counted_nor_painted(world: W
 
 async def test_a_new_title_paints_its_own_line_alone(world: World, session: Session) -> None:
     async with desk(world, session) as (at, pilot):
-        at.pane.lines.set_follow(False)
+        at.pane.log_view.set_follow(False)
         await pilot.pause()
         painted = Painted(at.pane)
         at.write(0, "one more", second=9)

@@ -10,7 +10,7 @@ from textual.signal import Signal
 from tests.ui.pane_app import PaneApp, line, seen, until
 from zktui.logs.pattern import SearchQuery
 from zktui.tui.logs import lines as loglines
-from zktui.tui.logs.line_renderer import Stamps
+from zktui.tui.logs.line_renderer import TimestampFormat
 from zktui.tui.logs.view import LogView
 
 WIDTH, HEIGHT = 80, 12
@@ -45,11 +45,11 @@ async def test_it_follows_the_end_until_the_reader_scrolls_up_and_again_at_the_e
         shown.view.extend([line(n) for n in range(100, 105)])
         await pilot.pause()
         assert shown.messages()[-1] == "line 97", "what is read stays where it is"
-        assert shown.view.unseen == 5
+        assert shown.view.unseen_count == 5
         await pilot.press("end")
         await pilot.pause()
         assert shown.view.follow
-        assert shown.view.unseen == 0
+        assert shown.view.unseen_count == 0
         assert shown.messages()[-1] == "line 104"
 
 
@@ -80,7 +80,7 @@ async def test_a_members_past_that_comes_late_is_put_where_it_belongs() -> None:
         shown.view.extend([line(n) for n in range(0, 100, 2)])
         shown.view.insert([line(n, "zk-1") for n in range(1, 100, 2)])
         await pilot.pause()
-        assert [shown.view.line_at(row).text for row in range(100)] == [f"line {n}" for n in range(100)]
+        assert [shown.view.get_line(row).text for row in range(100)] == [f"line {n}" for n in range(100)]
         assert shown.messages()[-1] == "line 99"
         await pilot.press("pageup", "pageup")
         before = shown.messages()
@@ -104,37 +104,37 @@ async def test_a_filter_shows_only_lines_that_pass_also_of_those_to_come() -> No
     async with shown.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await started(shown, pilot)
         shown.view.extend([line(n, text=f"{'Session' if n % 10 == 0 else 'other'} {n}") for n in range(50)])
-        shown.view.choose(SearchQuery("session"))
+        shown.view.update_filter(SearchQuery("session"))
         await pilot.pause()
         assert shown.messages() == [f"Session {n}" for n in (0, 10, 20, 30, 40)]
         shown.view.extend([line(50, text="SESSION 50"), line(51, text="other 51"), line(52, text="cut", marker=True)])
         await pilot.pause()
-        assert [shown.view.line_at(row).text for row in range(len(shown.view))][-2:] == ["SESSION 50", "cut"]
-        shown.view.choose(SearchQuery("nowhere to be found"))
+        assert [shown.view.get_line(row).text for row in range(len(shown.view))][-2:] == ["SESSION 50", "cut"]
+        shown.view.update_filter(SearchQuery("nowhere to be found"))
         await pilot.pause()
-        assert [shown.view.line_at(row).text for row in range(len(shown.view))] == ["cut"], "markers always show"
-        shown.view.choose(SearchQuery(""))
+        assert [shown.view.get_line(row).text for row in range(len(shown.view))] == ["cut"], "markers always show"
+        shown.view.update_filter(SearchQuery(""))
         await pilot.pause()
         assert len(shown.view) == 53
 
 
 async def test_a_filter_over_many_lines_leaves_the_event_loop_its_turns(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(loglines, "SLICE", 100)
+    monkeypatch.setattr(loglines, "SCAN_BATCH_SIZE", 100)
     shown = Shown(capacity=5000)
     async with shown.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await started(shown, pilot)
         shown.view.extend([line(n, text=f"number {n}") for n in range(5000)])
-        shown.view.choose(SearchQuery("7"))
-        assert shown.view.searching
+        shown.view.update_filter(SearchQuery("7"))
+        assert shown.view.is_filtering
         assert 0 < len(shown.view) <= 100, "the newest slice is there at once"
-        newest = shown.view.line_at(len(shown.view) - 1).text
+        newest = shown.view.get_line(len(shown.view) - 1).text
         shown.view.extend([line(5000, text="number 7000")])
         turns = 0
-        while shown.view.searching:
+        while shown.view.is_filtering:
             await asyncio.sleep(0)
             turns += 1
         assert turns >= 40, "others have had a turn between any two of the 50 slices"
-        rows = [shown.view.line_at(row).text for row in range(len(shown.view))]
+        rows = [shown.view.get_line(row).text for row in range(len(shown.view))]
         assert rows == [f"number {n}" for n in range(5000) if "7" in str(n)] + ["number 7000"]
         assert newest == rows[-2]
 
@@ -143,11 +143,11 @@ async def test_filtered_lines_are_let_go_when_the_ring_drops_them() -> None:
     shown = Shown(capacity=20)
     async with shown.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await started(shown, pilot)
-        shown.view.choose(SearchQuery("even"))
+        shown.view.update_filter(SearchQuery("even"))
         for number in range(100):
             shown.view.extend([line(number, text=f"{'even' if number % 2 == 0 else 'odd'} {number}")])
         await pilot.pause()
-        assert [shown.view.line_at(row).text for row in range(len(shown.view))] == [
+        assert [shown.view.get_line(row).text for row in range(len(shown.view))] == [
             f"even {n}" for n in range(80, 100, 2)
         ]
 
@@ -157,10 +157,10 @@ async def test_a_hidden_pod_is_kept_and_shown_again() -> None:
     async with shown.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await started(shown, pilot)
         shown.view.extend([line(n, pod=f"zk-{n % 2}") for n in range(10)])
-        shown.view.choose(hidden_pods=frozenset({"zk-1"}))
+        shown.view.update_filter(hidden_pods=frozenset({"zk-1"}))
         await pilot.pause()
-        assert {shown.view.line_at(row).pod for row in range(len(shown.view))} == {"zk-0"}
-        shown.view.choose(hidden_pods=frozenset())
+        assert {shown.view.get_line(row).pod for row in range(len(shown.view))} == {"zk-0"}
+        shown.view.update_filter(hidden_pods=frozenset())
         assert len(shown.view) == 10
 
 
@@ -205,9 +205,9 @@ async def test_zookeepers_own_prefix_becomes_columns_and_raw_shows_the_line_as_w
         ]
         shown.view.toggle_raw()
         assert seen(shown.view)[0] == f"14:00:00.000 zk-0 {text}"
-        shown.view.toggle_stamps()
+        shown.view.cycle_timestamp_format()
         assert seen(shown.view)[0].startswith("2026-09-21T14:00:00.000000000Z zk-0 2026")
-        shown.view.toggle_stamps()
+        shown.view.cycle_timestamp_format()
         assert seen(shown.view)[0] == f"zk-0 {text}"
 
 
@@ -244,6 +244,6 @@ async def test_one_appended_batch_lays_out_nothing_while_the_scroll_bar_stays() 
     ],
 )
 def test_stamps_take_a_fixed_number_of_cells(stamp: str, short: str) -> None:
-    assert Stamps.TIME.of(stamp) == short
-    assert len(Stamps.FULL.of(stamp)) == 31
-    assert Stamps.NONE.of(stamp) == ""
+    assert TimestampFormat.TIME.format(stamp) == short
+    assert len(TimestampFormat.FULL.format(stamp)) == 31
+    assert TimestampFormat.NONE.format(stamp) == ""

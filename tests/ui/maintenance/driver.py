@@ -8,7 +8,7 @@ from textual.pilot import Pilot
 
 from tests.ui.pilots import until
 from zktui.tui.app import ZktuiApp
-from zktui.tui.maintenance.panels.status_banner import Band
+from zktui.tui.maintenance.panels.status_banner import StatusBanner
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page
 
@@ -37,7 +37,7 @@ class Wizard:
 
     @property
     def word(self) -> str:
-        return self.app.screen.query_one(Band).answer.word
+        return self.app.screen.query_one(StatusBanner).headline.label
 
     def page(self, name: str) -> str:
         return self.app.screen.query_one(f"#{name}", Page).text
@@ -45,4 +45,4 @@ class Wizard:
     @property
     def keys(self) -> list[str]:
         """Words of the footer's enabled keys."""
-        return [key.words for key in self.app.screen.query_one(KeyBar).keys if key.enabled]
+        return [key.description for key in self.app.screen.query_one(KeyBar).hints if key.enabled]

@@ -62,7 +62,7 @@ class StillEngine:
         self.commands: list[RunCommand] = []
         self._readers: set[asyncio.Event] = set()
 
-    def command(self, command: RunCommand) -> None:
+    def send_command(self, command: RunCommand) -> None:
         self.commands.append(command)
 
     def become(self, run: Run) -> None:
@@ -71,7 +71,7 @@ class StillEngine:
             reader.set()
 
     @asynccontextmanager
-    async def changes(self) -> AsyncGenerator[asyncio.Event]:
+    async def subscribe(self) -> AsyncGenerator[asyncio.Event]:
         event = asyncio.Event()
         self._readers.add(event)
         try:

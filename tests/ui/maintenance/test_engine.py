@@ -23,9 +23,9 @@ from zktui.tui.maintenance import open_wizard
 from zktui.tui.maintenance.options import OptionsScreen
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.maintenance.run_screen import RunScreen
-from zktui.tui.maintenance.select_nodes import ChooseScreen
+from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 from zktui.tui.screens.main import MainScreen
-from zktui.tui.widgets.confirm import Confirm
+from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.table import Grid
 
 
@@ -64,7 +64,7 @@ class Rehearsal(Wizard):
         self.feed()
         screen = self.app.screen
         assert isinstance(screen, RunScreen)
-        await self.until(lambda: screen.painted is self.engine.run)
+        await self.until(lambda: screen.painted_run is self.engine.run)
 
     async def review(self, node: str) -> None:
         """Choose one node by keys and review it, DaemonSets ignored."""
@@ -90,7 +90,7 @@ class Rehearsal(Wizard):
 
     async def begin(self) -> None:
         await self.press("s")
-        await self.on(Confirm)
+        await self.on(ConfirmScreen)
         await self.press("y")
         await self.on(RunScreen)
 
@@ -113,7 +113,7 @@ async def rehearsal(folder: Path, seed: int = 1) -> AsyncGenerator[Rehearsal]:
         wizard.bench = made
         wizard.feed()
         open_wizard(app, session, made.world.ensemble().key)
-        await wizard.on(ChooseScreen)
+        await wizard.on(SelectNodesScreen)
         yield wizard
 
 
@@ -172,7 +172,7 @@ async def test_paused_resumed_and_aborted_by_keys(tmp_path: Path) -> None:
         await wizard.press("space")
         assert engine.run.status is RunStatus.RUNNING
         await wizard.press("a")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("y")
         await clock.until(lambda: engine.run.status.has_ended)
         await wizard.on(RunScreen)

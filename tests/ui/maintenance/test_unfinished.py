@@ -22,13 +22,13 @@ from zktui.maintenance.model.run import UnfinishedRun
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance import unfinished
-from zktui.tui.maintenance.panels.safety import Light
+from zktui.tui.maintenance.panels.safety import Severity
 from zktui.tui.maintenance.run_screen import RunScreen
-from zktui.tui.maintenance.select_nodes import ChooseScreen
+from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 from zktui.tui.maintenance.unfinished import UnfinishedScreen
 from zktui.tui.screens.main import MainScreen
-from zktui.tui.widgets.confirm import Confirm
-from zktui.tui.widgets.page import Row
+from zktui.tui.widgets.confirm import ConfirmScreen
+from zktui.tui.widgets.page import PageRow
 
 
 class Found(Wizard):
@@ -56,7 +56,7 @@ async def started(
         yield wizard
 
 
-def said(rows: Sequence[Row]) -> str:
+def said(rows: Sequence[PageRow]) -> str:
     return "\n".join(each.head.plain + each.body.plain for each in rows)
 
 
@@ -115,7 +115,7 @@ async def test_without_one_nothing_is_shown(tmp_path: Path) -> None:
 async def test_what_is_open_already_is_not_covered(tmp_path: Path) -> None:
     async with started(tmp_path) as wizard:
         await wizard.press("m")
-        await wizard.on(ChooseScreen)
+        await wizard.on(SelectNodesScreen)
         wizard.desk.left = (states.unfinished(),)
         await wizard.press("escape")
         await wizard.on(MainScreen)
@@ -138,12 +138,12 @@ async def test_left_it_stays_in_the_banner_and_can_be_shown_again(tmp_path: Path
 async def test_ours_is_resumed_by_a_key(tmp_path: Path) -> None:
     async with started(tmp_path, states.unfinished()) as wizard:
         await wizard.press("r")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("n")
         await wizard.on(UnfinishedScreen)
         assert wizard.desk.taken == []
         await wizard.press("r")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         wizard.desk.left = ()
         await wizard.press("y")
         await wizard.on(RunScreen)
@@ -157,9 +157,9 @@ async def test_anothers_takes_its_typed_word(tmp_path: Path) -> None:
     one = states.UNFINISHED["expired"]()
     async with started(tmp_path, one) as wizard:
         await wizard.press("r")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("y", "enter")
-        assert isinstance(wizard.app.screen, Confirm)
+        assert isinstance(wizard.app.screen, ConfirmScreen)
         assert "bob@bastion/77 may still be working on it" in " ".join(screen_text(wizard.pilot).split())
         await wizard.press("backspace", *("minus" if char == "-" else char for char in one.confirmation), "enter")
         await wizard.on(RunScreen)
@@ -169,7 +169,7 @@ async def test_anothers_takes_its_typed_word(tmp_path: Path) -> None:
 async def test_abort_ends_it_and_shows_what_stays_cordoned(tmp_path: Path) -> None:
     async with started(tmp_path, states.unfinished()) as wizard:
         await wizard.press("a")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         assert "node-3 stays cordoned" in screen_text(wizard.pilot)
         await wizard.press("y")
         await wizard.on(RunScreen)
@@ -187,7 +187,7 @@ async def test_what_somebody_holds_can_only_be_left(tmp_path: Path, state: str) 
 
 
 async def test_once_it_is_free_it_can_be_taken(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(unfinished, "LOOK", 0.01)
+    monkeypatch.setattr(unfinished, "SCAN_INTERVAL", 0.01)
     async with started(tmp_path, states.UNFINISHED["held"]()) as wizard:
         assert wizard.word == "HELD"
         wizard.desk.left = (states.UNFINISHED["expired"](),)
@@ -210,14 +210,14 @@ async def test_a_refusal_is_told_and_nothing_is_lost(tmp_path: Path) -> None:
     async with started(tmp_path, states.unfinished()) as wizard:
         wizard.desk.refused = RunStartError("Somebody took it a moment ago.", "Look again: zktui where")
         await wizard.press("r")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("y")
         await wizard.on(UnfinishedScreen)
         await wizard.until(lambda: wizard.word == "NOT DONE")
         assert "Somebody took it a moment ago." in screen_text(wizard.pilot)
         wizard.desk.refused = None
         await wizard.press("r")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("y")
         await wizard.on(RunScreen)
 
@@ -229,7 +229,7 @@ async def test_of_several_the_one_under_the_cursor_is_taken(tmp_path: Path) -> N
         await wizard.press("down")
         assert "20260921-120001-b2" in wizard.page("one")
         await wizard.press("a")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         assert "node-9 stays cordoned" in screen_text(wizard.pilot)
         await wizard.press("y")
         await wizard.on(RunScreen)
@@ -256,20 +256,20 @@ async def test_a_real_desk_finds_none_where_there_is_no_lease(tmp_path: Path) ->
 @pytest.mark.parametrize(
     ("state", "light", "word"),
     [
-        ("mine", Light.WAITING, "UNATTENDED"),
-        ("expired", Light.WAITING, "UNATTENDED"),
-        ("held", Light.WAITING, "HELD"),
-        ("at-work", Light.WAITING, "HELD"),
-        ("released", Light.WAITING, "LEFT BEHIND"),
-        ("refused", Light.BLOCKED, "BY HAND"),
+        ("mine", Severity.WAITING, "UNATTENDED"),
+        ("expired", Severity.WAITING, "UNATTENDED"),
+        ("held", Severity.WAITING, "HELD"),
+        ("at-work", Severity.WAITING, "HELD"),
+        ("released", Severity.WAITING, "LEFT BEHIND"),
+        ("refused", Severity.BLOCKED, "BY HAND"),
     ],
 )
-def test_one_word_for_every_standing(state: str, light: Light, word: str) -> None:
+def test_one_word_for_every_standing(state: str, light: Severity, word: str) -> None:
     one = states.UNFINISHED[state]()
-    told = unfinished.answer(one, WALL)
-    assert (told.light, told.word) == (light, word)
-    assert told.sentence
-    text = said(unfinished.rows(one, WALL))
+    told = unfinished.build_unfinished_headline(one, WALL)
+    assert (told.severity, told.label) == (light, word)
+    assert told.message
+    text = said(unfinished.build_rows(one, WALL))
     assert ("resume: " in text) == (one.free and not one.blocking_reason)
     assert ("abort: " in text) == one.free
     assert "esc" in text
@@ -279,7 +279,7 @@ def test_what_is_not_known_is_not_made_up() -> None:
     bare = states.unfinished(
         started=0.0, renewed=0.0, nodes=(), members_down=(), cordoned=(), note="", manual_commands=()
     )
-    text = said(unfinished.rows(bare, WALL + NOW))
+    text = said(unfinished.build_rows(bare, WALL + NOW))
     assert "begun     not known" in text
     assert "renewed" not in text
     assert "cordoned  nothing" in text

@@ -13,7 +13,7 @@ from tests.ui.pilots import screen_text
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, Plan, PodDrainVerdict
 from zktui.tui.maintenance.review import ReviewScreen
-from zktui.tui.widgets.confirm import Confirm
+from zktui.tui.widgets.confirm import ConfirmScreen
 
 SERVERS = tuple(PodKey("podset", f"my-zk-{number}", f"uid-my-zk-{number}") for number in range(2))
 
@@ -48,10 +48,10 @@ async def test_each_takes_its_own_name(tmp_path: Path) -> None:
             assert wizard.word == "STOP"
             assert "Start" not in wizard.keys
             await wizard.press("k")
-            await wizard.on(Confirm)
+            await wizard.on(ConfirmScreen)
             assert "never comes back" in screen_text(wizard.pilot)
             await wizard.press("y", "enter")
-            assert isinstance(wizard.app.screen, Confirm), "no single key lets it go"
+            assert isinstance(wizard.app.screen, ConfirmScreen), "no single key lets it go"
             await wizard.press("backspace", *("minus" if key == "-" else key for key in pod.name), "enter")
             await wizard.on(ReviewScreen)
         await wizard.until(lambda: wizard.word == "READY")

@@ -47,15 +47,15 @@ from zktui.tui.maintenance import open_wizard
 from zktui.tui.maintenance.dialogs import NoteScreen
 from zktui.tui.maintenance.logs import LogsScreen
 from zktui.tui.maintenance.options import OptionsScreen
-from zktui.tui.maintenance.panels.status_banner import Band
+from zktui.tui.maintenance.panels.status_banner import StatusBanner
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.maintenance.run_screen import RunScreen
-from zktui.tui.maintenance.select_nodes import ChooseScreen
+from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 from zktui.tui.screens.confirm_quit import LeaveScreen
 from zktui.tui.screens.help import HelpScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.screens.too_small import TooSmallScreen
-from zktui.tui.widgets.confirm import Confirm
+from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.page import Page
 from zktui.tui.widgets.table import Grid
 
@@ -163,7 +163,7 @@ async def opened(
             app.push_screen(RunScreen(app.session, desk.engine))
         else:
             open_wizard(app, app.session, world.key)
-        await wizard.on(RunScreen if run else ChooseScreen)
+        await wizard.on(RunScreen if run else SelectNodesScreen)
         yield wizard
 
 
@@ -290,7 +290,7 @@ async def test_e_also_marks_an_empty_node_that_has_to_take_a_member(tmp_path: Pa
         await wizard.on(ReviewScreen)
         assert desk.reviews[0][0] == ("node-1", "node-2", "node-3", "node-4")
         await wizard.press("escape")
-        await wizard.on(ChooseScreen)
+        await wizard.on(SelectNodesScreen)
         assert "node-4 is empty and has to take a member: no other node can." in wizard.page("told").replace("\n", " ")
 
 
@@ -303,7 +303,7 @@ async def test_what_e_could_not_read_is_said_before_a_review(tmp_path: Path) -> 
         await wizard.press("e", "enter")
         desk.answer.set()
         await wizard.until(lambda: "can't be read: forbidden." in wizard.page("told"))
-        assert isinstance(wizard.app.screen, ChooseScreen)
+        assert isinstance(wizard.app.screen, SelectNodesScreen)
         await wizard.press("enter")
         await wizard.on(ReviewScreen)
         assert desk.reviews[0][0] == ("node-1", "node-2", "node-3")
@@ -363,7 +363,7 @@ async def test_a_selector_that_is_left_or_not_understood_marks_nothing(tmp_path:
         assert len(grid.marks) == 4
         await wizard.press("escape")
         assert grid.marks == {"uid-node-2"}
-        assert isinstance(wizard.app.screen, ChooseScreen)
+        assert isinstance(wizard.app.screen, SelectNodesScreen)
         await wizard.press("x")
         assert not grid.marks
 
@@ -386,19 +386,19 @@ async def test_what_needs_it_is_acknowledged_before_a_run_can_begin(tmp_path: Pa
         await wizard.press("s")
         assert isinstance(wizard.app.screen, ReviewScreen)
         await wizard.press("k")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("n")
         await wizard.on(ReviewScreen)
         assert wizard.word == "READ THIS"
         await wizard.press("k")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("y")
         await wizard.on(ReviewScreen)
         await wizard.until(lambda: wizard.word == "READY")
         assert "Acknowledge" not in wizard.keys
         assert len(wizard.desk.reviews) == 1
         await wizard.press("s")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("y")
         await wizard.on(RunScreen)
 
@@ -410,12 +410,12 @@ async def test_what_a_finding_offers_is_done_and_everything_read_again(tmp_path:
         await wizard.until(lambda: wizard.word == "READ THIS")
         assert "press f to create a budget for zk: maxUnavailable 1" in wizard.page("plan")
         await wizard.press("f")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("n")
         await wizard.on(ReviewScreen)
         assert wizard.desk.acts == []
         await wizard.press("f")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("y")
         await wizard.on(ReviewScreen)
         await wizard.until(lambda: wizard.word == "READY")
@@ -433,7 +433,7 @@ async def test_what_was_not_done_is_said_and_everything_read_again(tmp_path: Pat
         await wizard.on(ReviewScreen)
         await wizard.until(lambda: wizard.word == "READ THIS")
         await wizard.press("f")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("y")
         await wizard.until(lambda: len(wizard.desk.reviews) == 2)
         await wizard.until(lambda: "Not done: a budget covers it by now." in wizard.page("plan"))
@@ -472,7 +472,7 @@ async def test_back_from_a_review_keeps_marks_and_options(tmp_path: Path) -> Non
         await wizard.on(ReviewScreen)
         await wizard.until(lambda: len(wizard.desk.reviews) == 2)
         await wizard.press("escape")
-        await wizard.on(ChooseScreen)
+        await wizard.on(SelectNodesScreen)
         assert len(wizard.app.screen.query_one(Grid).marks) == 1
         await wizard.press("enter")
         await wizard.until(lambda: len(wizard.desk.reviews) == 3)
@@ -522,12 +522,12 @@ async def test_a_confirmed_review_becomes_a_run(tmp_path: Path) -> None:
         await wizard.on(ReviewScreen)
         await wizard.until(lambda: wizard.word == "READY")
         await wizard.press("s")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("n")
         await wizard.on(ReviewScreen)
         assert wizard.desk.engine is None
         await wizard.press("s")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("y")
         await wizard.on(RunScreen)
         await wizard.press("d")
@@ -541,9 +541,9 @@ async def test_what_can_not_be_brought_back_takes_a_typed_word(tmp_path: Path) -
         await wizard.on(ReviewScreen)
         await wizard.until(lambda: wizard.word == "READY")
         await wizard.press("s")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("y", "enter")
-        assert isinstance(wizard.app.screen, Confirm)
+        assert isinstance(wizard.app.screen, ConfirmScreen)
         await wizard.press("backspace", *"zk", "enter")
         await wizard.on(RunScreen)
 
@@ -556,11 +556,11 @@ async def test_a_run_that_cannot_begin_says_why(tmp_path: Path) -> None:
         await wizard.on(ReviewScreen)
         await wizard.until(lambda: wizard.word == "READY")
         await wizard.press("s")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         await wizard.press("y")
         await wizard.on(ReviewScreen)
         assert wizard.word == "NOT BEGUN"
-        assert wizard.app.screen.query_one(Band).answer.sentence == "Another run is under way. Wait for it."
+        assert wizard.app.screen.query_one(StatusBanner).headline.message == "Another run is under way. Wait for it."
 
 
 async def test_options_by_keys(tmp_path: Path) -> None:
@@ -614,13 +614,13 @@ async def test_a_note_from_the_review_on(tmp_path: Path) -> None:
         await wizard.on(ReviewScreen)
         # It is kept while other nodes are looked for.
         await wizard.press("escape")
-        await wizard.on(ChooseScreen)
+        await wizard.on(SelectNodesScreen)
         await wizard.press("enter")
         await wizard.on(ReviewScreen)
         assert "note  disk" in wizard.page("plan")
         assert len(wizard.desk.reviews) == 2, "a note is no reason to read again"
         await wizard.press("s")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         assert "Note: disk" in screen_text(wizard.pilot)
         await wizard.press("y")
         await wizard.on(RunScreen)
@@ -634,7 +634,7 @@ async def test_every_state_is_painted(tmp_path: Path, size: tuple[int, int]) -> 
         for name, state in states.STATES.items():
             run = state()
             wizard.engine.become(run)
-            await wizard.until(lambda run=run: screen.painted is run)
+            await wizard.until(lambda run=run: screen.painted_run is run)
             assert wizard.word, name
             for page in ("now", "steps", "chart", "ensemble", "journal"):
                 assert wizard.page(page).strip(), (name, page)
@@ -649,7 +649,7 @@ async def test_a_change_of_the_run_is_painted(tmp_path: Path) -> None:
         blocked = states.blocked(GateName.QUORUM)
         wizard.engine.journal.append(JournalEvent(0, 0.0, "gate", "quorum is blocked"))
         wizard.engine.become(blocked)
-        await wizard.until(lambda: screen.painted is blocked)
+        await wizard.until(lambda: screen.painted_run is blocked)
         assert wizard.word == "BLOCKED"
         assert "zk-0 serves again" in wizard.page("now")
         assert wizard.page("journal").endswith("quorum is blocked")
@@ -732,14 +732,14 @@ async def test_keys_that_have_no_meaning_here_send_nothing(tmp_path: Path, state
 async def test_an_abort_says_of_every_node_that_it_stays_cordoned(tmp_path: Path) -> None:
     async with opened(tmp_path, run="blocked-ahead") as wizard:
         await wizard.press("a")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         assert "node-3 and node-1 stay cordoned until you uncordon them" in screen_text(wizard.pilot)
 
 
 async def test_an_override_asks_about_the_gate_that_was_on_screen(tmp_path: Path) -> None:
     async with opened(tmp_path, run="blocked-quorum") as wizard:
         await wizard.press("o")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         wizard.engine.become(states.blocked(GateName.BUDGET))
         await wizard.press(*"zk", "minus", "2", "enter")
         await wizard.on(RunScreen)
@@ -752,7 +752,7 @@ async def test_an_override_says_what_may_follow_of_that_gate(tmp_path: Path) -> 
             wizard.engine.become(states.blocked(gate))
             await wizard.until(lambda gate=gate: f"{gate}" in screen_text(wizard.pilot))
             await wizard.press("o")
-            await wizard.on(Confirm)
+            await wizard.on(ConfirmScreen)
             said = screen_text(wizard.pilot)
             assert words in said and ("lose its quorum" in said) == (gate is GateName.QUORUM)
             await wizard.press("escape")
@@ -766,7 +766,7 @@ async def test_a_node_that_is_not_back_is_uncordoned_only_by_its_typed_name(tmp_
         await wizard.until(lambda: "to uncordon it without waiting" in screen_text(wizard.pilot))
         assert reason in screen_text(wizard.pilot)
         await wizard.press("u", "o")
-        await wizard.on(Confirm)
+        await wizard.on(ConfirmScreen)
         assert wizard.engine.commands == []
         await wizard.press(*"node", "minus", "3", "enter")
         await wizard.on(RunScreen)
@@ -805,7 +805,7 @@ async def test_an_ended_run_does_not_keep_a_new_one_from_being_chosen(tmp_path: 
         await wizard.press("enter")
         await wizard.on(MainScreen)
         await wizard.press("m")
-        await wizard.on(ChooseScreen)
+        await wizard.on(SelectNodesScreen)
 
 
 async def test_logs_over_the_run_and_back(tmp_path: Path) -> None:
@@ -830,4 +830,4 @@ async def test_panes_become_tabs_on_a_small_terminal(tmp_path: Path) -> None:
         await wizard.until(lambda: "┤" in wizard.page("chart"))
         await wizard.pilot.resize_terminal(*WIDE)
         await wizard.until(lambda: len(shown()) == 5)
-        assert screen.query_one(Band).region.height == 3
+        assert screen.query_one(StatusBanner).region.height == 3

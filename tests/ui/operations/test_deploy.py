@@ -19,9 +19,9 @@ from zktui.core.kube.unstructured import Document, get_text
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.operations.deploy import DeployWork
-from zktui.tui.operations.deploy_form import DeployForm, wanted_of
-from zktui.tui.operations.task_screen import WorkScreen
+from zktui.tui.operations.deploy import DeployOperation
+from zktui.tui.operations.deploy_form import DeployFormScreen, parse_deploy_form
+from zktui.tui.operations.task_screen import OperationScreen
 
 WANTED = DeploySpec("default", "zk", 3)
 
@@ -51,9 +51,9 @@ def session(tmp_path: Path) -> Session:
     return World().session(tmp_path)
 
 
-def work(session: Session, wanted: DeploySpec = WANTED) -> DeployWork:
+def work(session: Session, wanted: DeploySpec = WANTED) -> DeployOperation:
     assert session.workloads is not None
-    return DeployWork(session.workloads, wanted)
+    return DeployOperation(session.workloads, wanted)
 
 
 def over(session: Session, api: Api) -> Session:
@@ -67,11 +67,11 @@ async def test_what_would_be_made_and_then_made(session: Session) -> None:
     api = Api()
     deployment = work(over(session, api))
     prepared = await deployment.prepare()
-    assert prepared.may_begin
+    assert prepared.can_start
     assert api.applied == []
     said: list[str] = []
-    ending = await deployment.carry_out("", lambda _, line: said.append(line))
-    assert ending.done, ending
+    ending = await deployment.execute("", lambda _, line: said.append(line))
+    assert ending.succeeded, ending
     assert api.applied == ["zk-hs", "zk-cs", "zk-pdb", "zk-scripts", "zk"]
     assert said[0] == "service/zk-hs created"
     assert ending.text.startswith("zk is in quorum: 3 members, leader zk-2")
@@ -81,7 +81,7 @@ async def test_another_s_field_stands_in_the_way(session: Session) -> None:
     causes = (StatusCause("FieldManagerConflict", 'conflict with "somebody"', ".spec.maxUnavailable"),)
     api = Api(Rejection(409, "Conflict", "Apply failed", 0.0, causes))
     prepared = await work(over(session, api)).prepare()
-    assert not prepared.may_begin
+    assert not prepared.can_start
     assert prepared.obstacles == (
         'poddisruptionbudget.policy/zk-pdb: .spec.maxUnavailable is set otherwise by "somebody"',
     )
@@ -89,11 +89,11 @@ async def test_another_s_field_stands_in_the_way(session: Session) -> None:
 
 async def test_another_size_and_read_only(session: Session, tmp_path: Path) -> None:
     prepared = await work(over(session, Api()), replace(WANTED, members=5)).prepare()
-    assert not prepared.may_begin
+    assert not prepared.can_start
     assert "has 3 members, not 5" in prepared.obstacles[0]
     closed = World().session(tmp_path / "closed", read_only=True)
     prepared = await work(over(closed, Api())).prepare()
-    assert (prepared.may_begin, prepared.obstacles) == (False, (closed.settings.read_only_reason.removesuffix("."),))
+    assert (prepared.can_start, prepared.obstacles) == (False, (closed.settings.read_only_reason.removesuffix("."),))
 
 
 @pytest.mark.parametrize(
@@ -110,8 +110,8 @@ async def test_another_size_and_read_only(session: Session, tmp_path: Path) -> N
 )
 def test_what_can_t_be_deployed(field: str, value: str, words: str) -> None:
     given = {"name": "", "members": "", "size": "", "class": "", "image": ""}
-    assert wanted_of("default", given) == DeploySpec("default", "zk", 3)
-    assert words in str(wanted_of("default", {**given, field: value}))
+    assert parse_deploy_form("default", given) == DeploySpec("default", "zk", 3)
+    assert words in str(parse_deploy_form("default", {**given, field: value}))
 
 
 async def test_a_statefulset_of_something_else_is_left_alone(session: Session) -> None:
@@ -124,7 +124,7 @@ async def test_a_statefulset_of_something_else_is_left_alone(session: Session) -
 
     other = dataclasses.replace(over(session, Api()), cluster=cast(Any, Databases()))
     prepared = await work(other).prepare()
-    assert (prepared.may_begin, prepared.obstacles) == (
+    assert (prepared.can_start, prepared.obstacles) == (
         False,
         ("StatefulSet zk exists and does not run ZooKeeper: choose another name",),
     )
@@ -133,11 +133,11 @@ async def test_a_statefulset_of_something_else_is_left_alone(session: Session) -
 async def test_the_palette_opens_the_form_and_then_what_would_be_made(session: Session) -> None:
     async with ZktuiApp(dataclasses.replace(session, objects=cast(Any, Api()))).run_test(size=(120, 36)) as pilot:
         await painted(pilot)
-        commands = {c.title: c for c in main_screen(pilot).commands()}
+        commands = {c.title: c for c in main_screen(pilot).get_palette_commands()}
         commands["Deploy an ensemble"].callback()
-        await until(pilot, lambda: isinstance(pilot.app.screen, DeployForm))
+        await until(pilot, lambda: isinstance(pilot.app.screen, DeployFormScreen))
         await pilot.press("tab", "4", "enter")
         await until(pilot, lambda: "✗ the number of members is odd" in screen_text(pilot))
         await pilot.press("backspace", "3", "enter")
-        await until(pilot, lambda: isinstance(pilot.app.screen, WorkScreen))
+        await until(pilot, lambda: isinstance(pilot.app.screen, OperationScreen))
         await until(pilot, lambda: "+ statefulset.apps/zk" in screen_text(pilot))

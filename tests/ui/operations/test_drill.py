@@ -29,11 +29,11 @@ from zktui.operations.drills.service import DrillService
 from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.operations.drill import FinishWork, ProcessWork, StorageWork
-from zktui.tui.operations.palette import work_commands
-from zktui.tui.operations.task import Prepared
-from zktui.tui.operations.task_screen import WorkScreen
-from zktui.tui.widgets.confirm import Confirm
+from zktui.tui.operations.drill import FinishDrillOperation, ProcessDrillOperation, StorageDrillOperation
+from zktui.tui.operations.palette import iter_operation_commands
+from zktui.tui.operations.task import OperationPreview
+from zktui.tui.operations.task_screen import OperationScreen
+from zktui.tui.widgets.confirm import ConfirmScreen
 
 ENSEMBLE = Ensemble(statefulset(), "zookeeper")
 OPEN = Gate(GateName.QUORUM, GateStatus.OK, "2 of 3 serve without zk-0, majority is 2", 0.0)
@@ -99,15 +99,15 @@ class FakeDrills:
         return self.found
 
 
-def process(drills: FakeDrills) -> ProcessWork:
-    return ProcessWork(cast(DrillService, drills), ENSEMBLE, "zk-0")
+def process(drills: FakeDrills) -> ProcessDrillOperation:
+    return ProcessDrillOperation(cast(DrillService, drills), ENSEMBLE, "zk-0")
 
 
-def storage(drills: FakeDrills, *, orphan: bool = True) -> StorageWork:
-    return StorageWork(cast(DrillService, drills), ENSEMBLE, orphan=orphan)
+def storage(drills: FakeDrills, *, orphan: bool = True) -> StorageDrillOperation:
+    return StorageDrillOperation(cast(DrillService, drills), ENSEMBLE, orphan=orphan)
 
 
-def said(prepared: Prepared) -> str:
+def said(prepared: OperationPreview) -> str:
     return "\n".join(each.head.plain + each.body.plain for each in prepared.rows)
 
 
@@ -115,14 +115,14 @@ async def test_a_process_drill_is_reviewed_typed_and_told() -> None:
     drills, lines = FakeDrills(), list[str]()
     work = process(drills)
     prepared = await work.prepare()
-    assert (prepared.word, prepared.may_begin, prepared.obstacles) == ("zk-0", True, ())
+    assert (prepared.confirmation, prepared.can_start, prepared.obstacles) == ("zk-0", True, ())
     assert "It leads: an election follows." in said(prepared)
     assert "✓ quorum  2 of 3 serve without zk-0" in said(prepared)
-    assert not work.stoppable
-    ending = await work.carry_out("zk-0", lambda wall, text: lines.append(text))
+    assert not work.can_stop
+    ending = await work.execute("zk-0", lambda wall, text: lines.append(text))
     assert drills.typed == ["zk-0"]
     assert lines == ["zk-0 was started again   +2.0 s"]
-    assert ending.done
+    assert ending.succeeded
     assert ending.text == (
         "zk-0: silent after 0.4 s, elected after 1.2 s, restarted after 2.0 s, rejoined after 6.1 s; "
         "below majority 0.8 s."
@@ -133,7 +133,7 @@ async def test_a_gate_that_is_closed_forbids_it() -> None:
     drills = FakeDrills()
     drills.gates = (SHUT,)
     prepared = await process(drills).prepare()
-    assert (prepared.may_begin, prepared.obstacles) == (False, ("budget: zk-pdb allows 0",))
+    assert (prepared.can_start, prepared.obstacles) == (False, ("budget: zk-pdb allows 0",))
 
 
 async def test_what_went_wrong_is_told_with_the_journal_and_a_refusal_with_its_way_out() -> None:
@@ -141,12 +141,12 @@ async def test_what_went_wrong_is_told_with_the_journal_and_a_refusal_with_its_w
     drills.outcome = replace(OUTCOME, error="zk-0 did not rejoin within 300 s")
     work = process(drills)
     await work.prepare()
-    ending = await work.carry_out("zk-0", lambda wall, text: None)
-    assert not ending.done
+    ending = await work.execute("zk-0", lambda wall, text: None)
+    assert not ending.succeeded
     assert ending.text == "zk-0 did not rejoin within 300 s. Journal: /state/drills/p.jsonl"
     drills.refused = True
-    ending = await work.carry_out("zk-0", lambda wall, text: None)
-    assert (ending.done, ending.text) == (False, "ann@desk holds the lease. zktui where")
+    ending = await work.execute("zk-0", lambda wall, text: None)
+    assert (ending.succeeded, ending.text) == (False, "ann@desk holds the lease. zktui where")
 
 
 async def test_read_only_forbids_both() -> None:
@@ -154,7 +154,7 @@ async def test_read_only_forbids_both() -> None:
     drills.read_only = True
     for work in (process(drills), storage(drills)):
         prepared = await work.prepare()
-        assert not prepared.may_begin
+        assert not prepared.can_start
         assert prepared.obstacles == ("zktui is read-only here",)
 
 
@@ -163,16 +163,16 @@ async def test_a_storage_drill_with_and_without_its_pods(orphan: bool) -> None:
     drills = FakeDrills()
     work = storage(drills, orphan=orphan)
     prepared = await work.prepare()
-    assert prepared.word == "zk"
+    assert prepared.confirmation == "zk"
     assert ("no ZooKeeper until they are back" in said(prepared)) is not orphan
     assert "its volumes are Retain" in said(prepared)
-    ending = await work.carry_out("zk", lambda wall, text: None)
-    assert ending.done
+    ending = await work.execute("zk", lambda wall, text: None)
+    assert ending.succeeded
     assert ending.text == "zk-0, zk-1, zk-2 have what was written before; all serve again after 4.0 s."
     assert drills.modes == [not orphan, not orphan]
     drills.found = replace(drills.found, missing=("zk-2: no node /zktui",))
-    ending = await work.carry_out("zk", lambda wall, text: None)
-    assert not ending.done
+    ending = await work.execute("zk", lambda wall, text: None)
+    assert not ending.succeeded
     assert "zk-2: no node /zktui The way back: /state/drills/s" in ending.text
 
 
@@ -185,12 +185,12 @@ async def test_from_the_palette_by_a_typed_name(session: Session) -> None:
 
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
         await painted(pilot)
-        commands = {c.title: c for c in main_screen(pilot).commands()}
+        commands = {c.title: c for c in main_screen(pilot).get_palette_commands()}
         assert len([title for title in commands if title.startswith("Drill: ")]) == 5
         commands["Drill: end the server of zk-0"].callback()
-        await until(pilot, lambda: screen(pilot, WorkScreen) and "Gates" in screen_text(pilot))
+        await until(pilot, lambda: screen(pilot, OperationScreen) and "Gates" in screen_text(pilot))
         await pilot.press("s")
-        await until(pilot, lambda: screen(pilot, Confirm))
+        await until(pilot, lambda: screen(pilot, ConfirmScreen))
         await pilot.press("y", "enter")
         assert drills.typed == []
         await pilot.press("backspace", *"zk-0", "enter")
@@ -216,23 +216,23 @@ def cut_off(folder: Path) -> DrillRecovery:
 
 async def test_one_that_was_cut_off_is_brought_to_its_end(tmp_path: Path) -> None:
     drills, lines = FakeDrills(), list[str]()
-    work = FinishWork(cast(DrillService, drills), cut_off(tmp_path))
+    work = FinishDrillOperation(cast(DrillService, drills), cut_off(tmp_path))
     prepared = await work.prepare()
-    assert (prepared.word, prepared.may_begin, prepared.obstacles) == ("", True, ())
+    assert (prepared.confirmation, prepared.can_start, prepared.obstacles) == ("", True, ())
     assert "StatefulSet default/zk is not there it is created again" in said(prepared)
     assert f"kubectl create --save-config=false -f {tmp_path}/statefulset.json" in said(prepared)
-    ending = await work.carry_out("", lambda wall, text: lines.append(text))
+    ending = await work.execute("", lambda wall, text: lines.append(text))
     assert (drills.typed, lines) == (["zk"], ["zk is there again   +0.5 s"])
     assert ending.text == "zk-0, zk-1, zk-2 have what was written before; all serve again after 4.0 s."
     drills.found = replace(drills.found, data_checked=False)
-    ending = await work.carry_out("", lambda wall, text: None)
-    assert ending.done
+    ending = await work.execute("", lambda wall, text: None)
+    assert ending.succeeded
     assert ending.text.startswith("Nothing was left to find")
     drills.refused = True
-    ending = await work.carry_out("", lambda wall, text: None)
-    assert (ending.done, ending.text) == (False, "The drill is under way on this machine. Wait for its end.")
+    ending = await work.execute("", lambda wall, text: None)
+    assert (ending.succeeded, ending.text) == (False, "The drill is under way on this machine. Wait for its end.")
     drills.read_only = True
-    assert not (await work.prepare()).may_begin
+    assert not (await work.prepare()).can_start
 
 
 def program_notes(pilot: Pilot[None]) -> list[str]:
@@ -251,13 +251,15 @@ async def test_the_palette_offers_the_end_also_where_no_ensemble_is_left(
         await painted(pilot)
         notes = program_notes(pilot)
         assert notes == ["A storage drill of default/zk was cut off. : offers its end."]
-        assert title in [command.title for command in main_screen(pilot).commands()]
+        assert title in [command.title for command in main_screen(pilot).get_palette_commands()]
         program = app_of(pilot)
-        nobody = work_commands(cast("App[object]", program), session, program.painter, program.works, None)
+        nobody = iter_operation_commands(
+            cast("App[object]", program), session, program.painter, program.task_manager, None
+        )
         commands = {command.title: command for command in nobody}
         commands[title].callback()
         await until(pilot, lambda: "is read through every member" in screen_text(pilot))
         await pilot.press("s")
-        await until(pilot, lambda: isinstance(pilot.app.screen, Confirm))
+        await until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
         await pilot.press("y")
         await until(pilot, lambda: "✓ zk-0, zk-1, zk-2 have what was written before" in screen_text(pilot))

@@ -20,13 +20,13 @@ from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.template_change import UpdateAction
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.operations.resources_form import WishScreen
-from zktui.tui.operations.rollout import History, Rollout
-from zktui.tui.operations.task import Ending, Prepared, Tell
-from zktui.tui.operations.task_screen import WorkScreen
+from zktui.tui.operations.resources_form import ResourcesFormScreen
+from zktui.tui.operations.rollout import HistoryOperation, UpdateOperation
+from zktui.tui.operations.task import OperationPreview, OperationResult, ProgressCallback
+from zktui.tui.operations.task_screen import OperationScreen
 from zktui.tui.screens.main import MainScreen
-from zktui.tui.widgets.confirm import Confirm
-from zktui.tui.widgets.page import row
+from zktui.tui.widgets.confirm import ConfirmScreen
+from zktui.tui.widgets.page import build_row
 from zktui.util.crash_report import CrashReporter
 
 WIDE, NARROW = (120, 36), (80, 24)
@@ -37,36 +37,38 @@ class Toil:
 
     title = "Restart of [/red]zk\x1b[2J"
     verb = "restart"
-    stoppable = True
+    can_stop = True
 
     def __init__(self, *obstacles: str, may_begin: bool = True) -> None:
-        self.prepared = Prepared((row(" ", "zk-2 goes first"),), obstacles, "zk" if obstacles else "", may_begin)
+        self.prepared = OperationPreview(
+            (build_row(" ", "zk-2 goes first"),), obstacles, "zk" if obstacles else "", may_begin
+        )
         self.reads = 0
         self.typed: list[str] = []
         self.gate = asyncio.Event()
         self.stopped = False
-        self.tell: Tell = lambda wall, text: None
+        self.tell: ProgressCallback = lambda wall, text: None
 
-    async def prepare(self) -> Prepared:
+    async def prepare(self) -> OperationPreview:
         self.reads += 1
         return self.prepared
 
-    async def carry_out(self, typed: str, tell: Tell) -> Ending:
-        self.typed.append(typed)
-        self.tell = tell
-        tell(WALL, "zk-2 goes.")
+    async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
+        self.typed.append(confirmation)
+        self.tell = on_progress
+        on_progress(WALL, "zk-2 goes.")
         await self.gate.wait()
-        return Ending(not self.stopped, "stopped on request." if self.stopped else "3 members were replaced.")
+        return OperationResult(not self.stopped, "stopped on request." if self.stopped else "3 members were replaced.")
 
     def stop(self) -> None:
         self.stopped = True
         self.gate.set()
 
 
-async def opened(pilot: Pilot[None], toil: Toil) -> WorkScreen:
+async def opened(pilot: Pilot[None], toil: Toil) -> OperationScreen:
     await painted(pilot)
     app = app_of(pilot)
-    screen = WorkScreen(app.session, app.painter, app.works, toil)
+    screen = OperationScreen(app.session, app.painter, app.task_manager, toil)
     pilot.app.push_screen(screen)
     await until(pilot, lambda: pilot.app.screen is screen and "zk-2" in screen_text(pilot))
     return screen
@@ -74,7 +76,7 @@ async def opened(pilot: Pilot[None], toil: Toil) -> WorkScreen:
 
 async def asked(pilot: Pilot[None]) -> None:
     await pilot.press("s")
-    await until(pilot, lambda: isinstance(pilot.app.screen, Confirm))
+    await until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
 
 
 @pytest.mark.parametrize("size", [WIDE, NARROW])
@@ -110,7 +112,7 @@ async def test_an_obstacle_takes_the_typed_name(session: Session) -> None:
         assert "! 2 of 3 voters serve" in screen_text(pilot)
         await asked(pilot)
         await pilot.press("y", "enter")
-        assert isinstance(pilot.app.screen, Confirm), "a key is not enough"
+        assert isinstance(pilot.app.screen, ConfirmScreen), "a key is not enough"
         await pilot.press("backspace", *"zk", "enter")
         await until(pilot, lambda: toil.typed == ["zk"])
         toil.gate.set()
@@ -134,13 +136,13 @@ async def test_it_goes_on_while_its_screen_is_closed_and_is_found_again(session:
         await until(pilot, lambda: toil.typed == [""])
         await pilot.press("escape")
         await until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
-        assert any(c.title.startswith("Under way: ") for c in main_screen(pilot).commands())
+        assert any(c.title.startswith("Under way: ") for c in main_screen(pilot).get_palette_commands())
         await opened(pilot, other)
         assert "▸ under way" in screen_text(pilot), "the one that goes on is shown, not another"
         await pilot.press("s")
         assert other.typed == []
         await pilot.press("x")
-        await until(pilot, lambda: isinstance(pilot.app.screen, Confirm))
+        await until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
         await pilot.press("y")
         await until(pilot, lambda: "✗ stopped on request." in screen_text(pilot))
         assert toil.stopped
@@ -154,12 +156,12 @@ async def test_leaving_in_the_midst_of_it_awaits_what_is_in_flight(session: Sess
         await pilot.press("y")
         await until(pilot, lambda: toil.typed == [""])
         await pilot.press("q")
-        await until(pilot, lambda: isinstance(pilot.app.screen, Confirm))
+        await until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
         await pilot.press("n")
-        await until(pilot, lambda: not isinstance(pilot.app.screen, Confirm))
+        await until(pilot, lambda: not isinstance(pilot.app.screen, ConfirmScreen))
         assert not toil.stopped
         await pilot.press("q")
-        await until(pilot, lambda: isinstance(pilot.app.screen, Confirm))
+        await until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
         await pilot.press("y")
         await until(pilot, lambda: pilot.app.return_code == 0)
     assert toil.stopped
@@ -183,24 +185,24 @@ def workloads(session: Session, world: workload.World) -> RolloutService:
 
 def rollout(
     session: Session, world: workload.World, verb: UpdateAction, wish: ResourceRequirements | None = None
-) -> Rollout:
-    return Rollout(workloads(session, world), world.ensemble(), verb, wish)
+) -> UpdateOperation:
+    return UpdateOperation(workloads(session, world), world.ensemble(), verb, wish)
 
 
-def said(prepared: Prepared) -> str:
+def said(prepared: OperationPreview) -> str:
     return "\n".join(each.head.plain + each.body.plain for each in prepared.rows)
 
 
-async def carried_out(work: Rollout) -> tuple[Ending, list[str]]:
+async def carried_out(work: UpdateOperation) -> tuple[OperationResult, list[str]]:
     lines: list[str] = []
-    return await work.carry_out("", lambda wall, text: lines.append(text)), lines
+    return await work.execute("", lambda wall, text: lines.append(text)), lines
 
 
 async def test_a_restart_from_question_to_end(session: Session) -> None:
     world = workload.World()
     work = rollout(session, world, UpdateAction.RESTART)
     prepared = await work.prepare()
-    assert (prepared.obstacles, prepared.word, prepared.may_begin) == ((), "", True)
+    assert (prepared.obstacles, prepared.confirmation, prepared.can_start) == ((), "", True)
     assert world.patches == [], "nothing is changed before the question"
     text = said(prepared)
     for words in (
@@ -211,7 +213,7 @@ async def test_a_restart_from_question_to_end(session: Session) -> None:
         assert words in text
     assert "zookeeper:3.8 -> zookeeper:3.9" in text
     ending, lines = await carried_out(work)
-    assert ending.done
+    assert ending.succeeded
     assert ending.text.startswith("3 members were replaced.")
     assert world.born == ["zk-2", "zk-1", "zk-0"]
     assert "zk-2 is being replaced." in lines
@@ -221,18 +223,18 @@ async def test_a_member_that_is_away_stands_in_the_way(session: Session) -> None
     world = workload.World()
     world.servers["zk-0"].broken = True
     prepared = await rollout(session, world, UpdateAction.RESTART).prepare()
-    assert prepared.word == "zk"
+    assert prepared.confirmation == "zk"
     assert any("2 of 3 voters serve" in each for each in prepared.obstacles)
 
 
 async def test_updates_and_their_history_are_only_told(session: Session) -> None:
     world = workload.World()
-    prepared = await History(workloads(session, world), world.ensemble()).prepare()
-    assert (prepared.only_told, prepared.may_begin, prepared.obstacles) == (True, False, ())
+    prepared = await HistoryOperation(workloads(session, world), world.ensemble()).prepare()
+    assert (prepared.view_only, prepared.can_start, prepared.obstacles) == (True, False, ())
     assert "3 of 3 on zk-old" in said(prepared)
     assert "zookeeper:3.8 -> zookeeper:3.9" in said(prepared)
     told = Toil(may_begin=False)
-    told.prepared = replace(told.prepared, only_told=True)
+    told.prepared = replace(told.prepared, view_only=True)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = await opened(pilot, told)
         assert "· read-only" in screen_text(pilot)
@@ -248,17 +250,17 @@ async def test_undo_tells_what_would_be_as_before(session: Session) -> None:
     assert "Back to revision 1" in text
     assert "zookeeper:3.9 -> zookeeper:3.8" in text
     ending, _ = await carried_out(work)
-    assert ending.done
+    assert ending.succeeded
 
 
 async def test_nothing_to_go_on_with_and_then_a_hold(session: Session) -> None:
     world = workload.World()
     prepared = await rollout(session, world, UpdateAction.RESUME).prepare()
-    assert (prepared.may_begin, prepared.obstacles) == (False, ("No update is open",))
+    assert (prepared.can_start, prepared.obstacles) == (False, ("No update is open",))
     hold = rollout(session, world, UpdateAction.PAUSE)
-    assert (await hold.prepare()).may_begin
+    assert (await hold.prepare()).can_start
     ending, _ = await carried_out(hold)
-    assert ending.done
+    assert ending.succeeded
     assert world.partition == 3
     prepared = await rollout(session, world, UpdateAction.PAUSE).prepare()
     assert prepared.obstacles == ("It is held already, at partition 3",)
@@ -270,21 +272,21 @@ async def test_a_hold_that_is_refused(session: Session) -> None:
     await hold.prepare()
     world.on_patch.append(Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0))
     ending, _ = await carried_out(hold)
-    assert not ending.done
+    assert not ending.succeeded
     assert "statefulsets is forbidden" in ending.text
 
 
 async def test_resources_that_no_container_can_have(session: Session) -> None:
     wish = ResourceRequirements({"cpu": "300m"})
     prepared = await rollout(session, workload.World(), UpdateAction.SET_RESOURCES, wish).prepare()
-    assert not prepared.may_begin  # this world's document names no container
+    assert not prepared.can_start  # this world's document names no container
     assert prepared.obstacles == ("There is no container zookeeper",)
 
 
 async def test_read_only_tells_and_does_nothing(world: World, tmp_path: Path) -> None:
     closed = world.session(tmp_path, read_only=True)
     prepared = await rollout(closed, workload.World(), UpdateAction.RESTART).prepare()
-    assert (prepared.may_begin, prepared.obstacles) == (False, (closed.settings.read_only_reason.removesuffix("."),))
+    assert (prepared.can_start, prepared.obstacles) == (False, (closed.settings.read_only_reason.removesuffix("."),))
 
 
 async def test_the_palette_opens_them_and_asks_for_amounts(session: Session) -> None:
@@ -292,7 +294,7 @@ async def test_the_palette_opens_them_and_asks_for_amounts(session: Session) -> 
     session = dataclasses.replace(session, objects=table.ports().objects)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await painted(pilot)
-        commands = {c.title: c for c in main_screen(pilot).commands()}
+        commands = {c.title: c for c in main_screen(pilot).get_palette_commands()}
         assert {
             "Updates and their history",
             "Restart every member",
@@ -300,13 +302,13 @@ async def test_the_palette_opens_them_and_asks_for_amounts(session: Session) -> 
             "Pause an update",
         } <= commands.keys()
         commands["Change CPU or memory"].callback()
-        await until(pilot, lambda: isinstance(pilot.app.screen, WishScreen))
+        await until(pilot, lambda: isinstance(pilot.app.screen, ResourcesFormScreen))
         await pilot.press("enter")
         await until(pilot, lambda: "✗ nothing was asked for" in screen_text(pilot))
         await pilot.press(*"cpu=many", "enter")
         await until(pilot, lambda: "is not an amount" in screen_text(pilot))
         await pilot.press(*(["backspace"] * 4), *"300m", "enter")
-        await until(pilot, lambda: isinstance(pilot.app.screen, WorkScreen))
+        await until(pilot, lambda: isinstance(pilot.app.screen, OperationScreen))
         await until(pilot, lambda: "Change CPU or memory of zk" in screen_text(pilot))
 
 
@@ -314,7 +316,7 @@ async def test_one_that_fails_unexpectedly_is_over_and_says_what_is_not_known(se
     faults = CrashReporter(session.settings.state_dir)
 
     class Broken(Toil):
-        async def carry_out(self, typed: str, tell: Tell) -> Ending:
+        async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
             raise LookupError("password='hunter2'")
 
     async with ZktuiApp(session, faults.add).run_test(size=WIDE) as pilot:
@@ -322,7 +324,7 @@ async def test_one_that_fails_unexpectedly_is_over_and_says_what_is_not_known(se
         await asked(pilot)
         await pilot.press("y")
         await until(pilot, lambda: "zktui failed while doing this (LookupError)" in screen_text(pilot))
-        assert app_of(pilot).works.under_way is None
+        assert app_of(pilot).task_manager.active_run is None
         assert "may have been carried out" in " ".join(screen_text(pilot).split())
         assert "hunter2" not in screen_text(pilot)
     assert len(list(session.settings.state_dir.glob("fault-*.txt"))) == 1

@@ -33,7 +33,7 @@ from zktui.tui.logs.view import LogView
 from zktui.tui.reports import screen as pastrun
 from zktui.tui.reports.screen import RunsScreen
 from zktui.tui.screens.main import MainScreen
-from zktui.tui.widgets.page import Page, Row
+from zktui.tui.widgets.page import Page, PageRow
 from zktui.tui.widgets.table import Grid
 
 
@@ -107,7 +107,7 @@ TORN = PastRun(
 )
 
 
-def said(rows: list[Row]) -> str:
+def said(rows: list[PageRow]) -> str:
     return "\n".join(each.head.plain + each.body.plain for each in rows)
 
 
@@ -116,7 +116,7 @@ async def opened(pilot: Pilot[None], screen: RunsScreen, *, rows: int) -> Grid:
     pilot.app.push_screen(screen)
     await until(pilot, lambda: pilot.app.screen is screen and screen.is_mounted)
     grid = screen.query_one(Grid)
-    await until(pilot, lambda: len(grid.rows) == rows and not grid.empty.startswith("Reading"))
+    await until(pilot, lambda: len(grid.rows) == rows and not grid.empty_message.startswith("Reading"))
     return grid
 
 
@@ -172,8 +172,8 @@ async def test_runs_are_read_from_the_state_folder_and_read_again_when_asked(tmp
         await pilot.press("r")
         await until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
         grid = pilot.app.screen.query_one(Grid)
-        await until(pilot, lambda: grid.empty.startswith("No run yet."))
-        assert str(tmp_path / "runs") in grid.empty
+        await until(pilot, lambda: grid.empty_message.startswith("No run yet."))
+        assert str(tmp_path / "runs") in grid.empty_message
         await pilot.press("enter")
         assert grid.region.area
         journal = FileJournal(tmp_path / "runs" / "20260921-141320-a1.jsonl")
@@ -210,7 +210,7 @@ async def test_from_a_run_to_the_logs_of_its_time_and_back(tmp_path: Path) -> No
         await until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
         view = pilot.app.screen.query_one(LogView)
         await until(pilot, lambda: len(view) == 11)
-        texts = [view.line_at(row).text for row in range(11)]
+        texts = [view.get_line(row).text for row in range(11)]
         assert texts.index("maintenance: evicting zk-2") == texts.index("zk-2 says 1") + 1
         await pilot.press("ctrl+f", *"evicting", "enter", "enter")
         await until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
@@ -230,7 +230,7 @@ async def test_in_the_znodes_r_reads_znodes_and_5_shows_the_runs(tmp_path: Path)
 
 
 def test_a_report_tells_all_that_was_seen() -> None:
-    text = said(pastrun.rows(DONE))
+    text = said(pastrun.build_report_rows(DONE))
     for words in (
         "members moved                    2 (planned: 2)",
         "elections seen                   1 (planned: 1)",
@@ -257,24 +257,26 @@ def test_a_report_tells_all_that_was_seen() -> None:
 
 
 def test_what_is_not_known_of_a_run_is_not_made_up() -> None:
-    text = said(pastrun.rows(LEFT))
+    text = said(pastrun.build_report_rows(LEFT))
     assert "resumed: 2 programs worked at it" in text
     assert "Left cordoned by this run, as far as its journal goes:" in text
     assert "Not measured" in text
     assert "writes lost" not in text
     bare = RunReport("", "", "failed", "no plan was written", WALL, WALL)
-    text = said(pastrun.rows(replace(DONE, report=bare)))
+    text = said(pastrun.build_report_rows(replace(DONE, report=bare)))
     assert "by an unknown user" in text
     assert "members moved             0" in text
 
 
 def test_an_outage_that_was_not_over_says_so() -> None:
     lasting = replace(REPORT, outages=(Outage(WALL, "default/zk", BELOW_MAJORITY, 4.0, None, has_ended=False),))
-    assert "4.0 s at least, not over when the journal ended" in said(pastrun.rows(replace(DONE, report=lasting)))
+    assert "4.0 s at least, not over when the journal ended" in said(
+        pastrun.build_report_rows(replace(DONE, report=lasting))
+    )
 
 
 @pytest.mark.parametrize("status", ["done", "failed", "aborted", STATUS_UNATTENDED, STATUS_RUNNING, STATUS_BROKEN])
 def test_every_status_has_a_sign_beside_its_colour(status: str) -> None:
-    shown = pastrun.row_of(replace(DONE, status=status)).cells[1].text
+    shown = pastrun.build_run_row(replace(DONE, status=status)).cells[1].text
     assert shown.endswith(status)
     assert len(shown) == len(status) + 2

@@ -72,7 +72,7 @@ async def test_while_a_run_goes_on_leaving_is_asked_about(
         await until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
         assert [command.kind for command in engine.commands] == commands
         assert bool(left) is exits
-        assert app_of(pilot).leaves_unattended is unattended
+        assert app_of(pilot).leave_unattended is unattended
 
 
 @pytest.mark.parametrize("size", [WIDE, (80, 24)])

@@ -7,7 +7,7 @@ from tests.ui.pilots import painted, screen_text, until
 from zktui.core.interfaces import FaultChoice
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.screens.fault_injection import BreakScreen
+from zktui.tui.screens.fault_injection import FaultMenuScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.util.errors import ZktuiError
 
@@ -36,7 +36,7 @@ def told(app: ZktuiApp) -> list[str]:
 
 async def test_chosen_and_done(session: Session) -> None:
     breaker = FakeBreaker()
-    app = ZktuiApp(session, breaker=breaker)
+    app = ZktuiApp(session, fault_injector=breaker)
     async with app.run_test(size=WIDE) as pilot:
         await painted(pilot)
         await pilot.press("b")
@@ -49,13 +49,13 @@ async def test_chosen_and_done(session: Session) -> None:
         breaker.refuses = "no member leads now"
         await pilot.press("enter")
         await until(pilot, lambda: "no member leads now" in told(app))
-        assert isinstance(app.screen, BreakScreen)
+        assert isinstance(app.screen, FaultMenuScreen)
         await pilot.press("escape")
         await until(pilot, lambda: isinstance(app.screen, MainScreen))
 
 
 async def test_in_the_palette_too(session: Session) -> None:
-    app = ZktuiApp(session, breaker=FakeBreaker())
+    app = ZktuiApp(session, fault_injector=FakeBreaker())
     async with app.run_test(size=WIDE) as pilot:
         await painted(pilot)
         assert "Break something" in {command.title for command in app.get_system_commands(app.screen)}

@@ -17,7 +17,7 @@ from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.types import ServerMode
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.ensemble.members import detail_line
+from zktui.tui.ensemble.members import build_detail_line
 from zktui.tui.ensemble.picker import EnsemblesScreen
 from zktui.tui.screens.help import HelpScreen
 from zktui.tui.screens.too_small import TooSmallScreen
@@ -170,7 +170,7 @@ async def test_rows_that_say_the_same_are_not_painted_again(world: World, sessio
 def test_a_member_is_left_out_of_the_membership_only_where_that_is_known(world: World, configured: bool) -> None:
     view = world.store.get_view()
     member = replace(view.ensembles[0].members[0], server=None)
-    words = detail_line(member, view, configured=configured).within(120).plain
+    words = build_detail_line(member, view, config_known=configured).render(120).plain
     assert ("not in the running configuration" in words) == configured
 
 
@@ -182,7 +182,7 @@ def test_figures_are_called_as_old_as_they_can_be(world: World, figures_age: flo
     view = world.store.get_view()
     member = view.ensembles[0].members[0]
     member = replace(member, report=replace(member.report, source="srvr", at=view.at - later, metrics_age=figures_age))
-    assert words in detail_line(member, view, configured=True).within(120).plain
+    assert words in build_detail_line(member, view, config_known=True).render(120).plain
 
 
 def without_budgets(world: World) -> None:

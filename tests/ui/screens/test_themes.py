@@ -12,8 +12,8 @@ from tests.ui.znodes.memory_tree import Shared, session_over
 from zktui.config.loader import read_config
 from zktui.config.settings import ContextSettings, ScreenSettings
 from zktui.tui.app import ZktuiApp
-from zktui.tui.support.theme import ratio
-from zktui.tui.widgets.confirm import Confirm
+from zktui.tui.support.theme import compute_contrast_ratio
+from zktui.tui.widgets.confirm import ConfirmScreen
 
 WIDE = (120, 36)
 
@@ -28,8 +28,8 @@ def configured(session, tmp_path):
 
 
 def test_the_ratio_is_that_of_wcag():
-    assert ratio(BLACK, WHITE) == pytest.approx(21)
-    assert ratio(Color.parse("#767676"), WHITE) == pytest.approx(4.54, abs=0.01)
+    assert compute_contrast_ratio(BLACK, WHITE) == pytest.approx(21)
+    assert compute_contrast_ratio(Color.parse("#767676"), WHITE) == pytest.approx(4.54, abs=0.01)
 
 
 @pytest.mark.slow
@@ -45,7 +45,10 @@ async def test_every_word_on_screen_is_readable_in_every_theme(session):
             assert len(words) > 50
             assert any(style.reverse for _, style, _ in words) == theme.ansi, "the cursor, where it has no tint"
             for text, style, _ in () if theme.ansi else words:
-                if ratio(Color.from_rich_color(style.color), Color.from_rich_color(style.bgcolor)) < 4.45:
+                if (
+                    compute_contrast_ratio(Color.from_rich_color(style.color), Color.from_rich_color(style.bgcolor))
+                    < 4.45
+                ):
                     faint.add((name, text))
     assert not faint
 
@@ -88,12 +91,12 @@ async def test_in_production_a_change_takes_the_contexts_name_and_stopping_does_
     async with app.run_test(size=WIDE) as pilot:
         await painted(pilot)
         assert screen_text(pilot).startswith("█ zktui")
-        await app.push_screen(Confirm("Drain?", [], "start"), answers.append)
+        await app.push_screen(ConfirmScreen("Drain?", [], "start"), answers.append)
         await pilot.press("y", "enter")
         assert not answers
         await pilot.press("backspace", *"prod-eu1", "enter")
         await until(pilot, lambda: answers == [True])
-        await app.push_screen(Confirm("Stop?", [], "stop", stops=True), answers.append)
+        await app.push_screen(ConfirmScreen("Stop?", [], "stop", unguarded=True), answers.append)
         await pilot.press("y")
         await until(pilot, lambda: answers == [True, True])
 

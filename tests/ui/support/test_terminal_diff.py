@@ -13,7 +13,7 @@ from textual.strip import Strip
 from tests.ui.pane_app import until
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.support.terminal_diff import Terminal
+from zktui.tui.support.terminal_diff import TerminalDiffFilter
 from zktui.tui.support.textual_internals import filter_update
 
 RED, GREEN = Style(color="red"), Style(color="green")
@@ -36,13 +36,13 @@ def partly(*strips: Strip, y: int = 0, spans: list[tuple[int, int]] | None = Non
     return ChopsUpdate([*nothing, chops], [(y, *span) for span in spans or [(0, x)]], [*([[]] * y), ends])
 
 
-def written(terminal: Terminal, update: ChopsUpdate | LayoutUpdate) -> str:
+def written(terminal: TerminalDiffFilter, update: ChopsUpdate | LayoutUpdate) -> str:
     reduced = filter_update(update, terminal)
     return reduced.render_segments(Console(color_system="truecolor")) if reduced is not None else ""
 
 
 def test_what_stands_there_is_not_written_again() -> None:
-    terminal = Terminal()
+    terminal = TerminalDiffFilter()
     assert "zk-0" in written(terminal, partly(line(("zk-0", RED))))
     assert not written(terminal, partly(line(("zk-0", RED))))
     assert "zk-0" in written(terminal, partly(line(("zk-0", GREEN)))), "another colour looks different"
@@ -50,7 +50,7 @@ def test_what_stands_there_is_not_written_again() -> None:
 
 
 def test_only_the_segments_that_differ_are_written_where_they_stand() -> None:
-    terminal = Terminal()
+    terminal = TerminalDiffFilter()
     written(terminal, partly(line(("zk-0 ", RED), ("58s", GREEN), (" ready", RED))))
     told = written(terminal, partly(line(("zk-0 ", RED), ("59s", GREEN), (" ready", RED))))
     assert "59s" in told
@@ -63,7 +63,7 @@ def test_only_the_segments_that_differ_are_written_where_they_stand() -> None:
 
 
 def test_a_whole_screen_is_always_written_and_then_known() -> None:
-    terminal = Terminal()
+    terminal = TerminalDiffFilter()
     left, right = line(("members", RED)), line(("nodes", GREEN))
     whole = LayoutUpdate([[left, right]], Region(0, 0, 12, 1))
     assert "members" in written(terminal, whole)
@@ -72,7 +72,7 @@ def test_a_whole_screen_is_always_written_and_then_known() -> None:
 
 
 def test_what_was_overwritten_in_part_is_written_again() -> None:
-    terminal = Terminal()
+    terminal = TerminalDiffFilter()
     written(terminal, partly(line(("a long line", RED))))
     assert "menu" in written(terminal, partly(line(("a l", RED)), line(("menu", GREEN)), spans=[(3, 7)]))
     assert "a long line" in written(terminal, partly(line(("a long line", RED))))
@@ -80,13 +80,13 @@ def test_what_was_overwritten_in_part_is_written_again() -> None:
 
 def test_what_is_not_displayed_after_all_is_not_taken_for_written() -> None:
     """Textual drops an update that comes while it batches several."""
-    terminal = Terminal()
+    terminal = TerminalDiffFilter()
     filter_update(partly(line(("zk-0", RED))), terminal)
     assert "zk-0" in written(terminal, partly(line(("zk-0", RED))))
 
 
 def test_everything_is_written_after_something_else_may_have_stood_there() -> None:
-    terminal = Terminal()
+    terminal = TerminalDiffFilter()
     written(terminal, partly(line(("zk-0", RED))))
     terminal.forget()
     assert "zk-0" in written(terminal, partly(line(("zk-0", RED))))

@@ -21,7 +21,7 @@ class Breaker:
 async def test_an_incident_from_where_the_learner_stopped(world, session):
     (session.settings.state_dir / "lesson").write_text("11")
     breaker, learning = Breaker(), replace(session, settings=replace(session.settings, lessons=True))
-    async with ZktuiApp(learning, breaker=breaker).run_test(size=(80, 23)) as pilot:
+    async with ZktuiApp(learning, fault_injector=breaker).run_test(size=(80, 23)) as pilot:
         await painted(pilot)
         assert "Lesson 12 of 15: Incident: a frozen leader" in screen_text(pilot)
         await pilot.press("!", "!")

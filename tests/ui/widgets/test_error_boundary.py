@@ -26,18 +26,18 @@ from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.checks.pane import ChecksPane
 from zktui.tui.ensemble.banner import Banner
-from zktui.tui.ensemble.bell import Alarm
+from zktui.tui.ensemble.bell import QuorumAlarm
 from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.ensemble.nodes import NodesPane
 from zktui.tui.logs.pane import LogPane
 from zktui.tui.logs.view import LogView
 from zktui.tui.maintenance import run_screen, select_nodes, unfinished
 from zktui.tui.maintenance.run_screen import RunScreen
-from zktui.tui.maintenance.select_nodes import ChooseScreen
+from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 from zktui.tui.maintenance.unfinished import UnfinishedScreen
 from zktui.tui.reports.screen import RunsScreen
 from zktui.tui.support import repaint
-from zktui.tui.widgets.error_boundary import Contained, FaultNote
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin, ErrorNotice
 from zktui.tui.widgets.table import Grid
 from zktui.tui.znodes import pane as znodes
 from zktui.tui.znodes.pane import ZnodePane
@@ -73,11 +73,11 @@ class Ill:
 
 @pytest.fixture(autouse=True)
 def quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(repaint, "EVERY", 0.0)
+    monkeypatch.setattr(repaint, "PAINT_INTERVAL", 0.0)
     # Not quicker: a pilot's key is pressed only once the app has been idle for a moment.
-    monkeypatch.setattr(repaint, "REJUDGE", 0.1)
-    monkeypatch.setattr(znodes, "RECHECK", 0.1)
-    monkeypatch.setattr(unfinished, "LOOK", 0.1)
+    monkeypatch.setattr(repaint, "REEVALUATE_INTERVAL", 0.1)
+    monkeypatch.setattr(znodes, "RECHECK_INTERVAL", 0.1)
+    monkeypatch.setattr(unfinished, "SCAN_INTERVAL", 0.1)
 
 
 @pytest.fixture
@@ -94,7 +94,7 @@ def notes(pilot: Pilot[None], pane: type[Widget]) -> list[str]:
     """What is told of faults in that pane, or on a screen itself."""
     screen = pilot.app.screen
     around = [screen] if isinstance(screen, pane) else list(screen.query(pane))
-    return [str(child.render()) for one in around for child in one.children if isinstance(child, FaultNote)]
+    return [str(child.render()) for one in around for child in one.children if isinstance(child, ErrorNotice)]
 
 
 def kept(session: Session) -> list[str]:
@@ -123,7 +123,7 @@ PAINTED: dict[str, tuple[type[object], str, type[Widget]]] = {
     "a line of a table": (Grid, "_paint", EnsemblePane),
     "a line of the tree": (ZnodeTree, "paint_row", ZnodePane),
     "the look at what is in view": (ZnodePane, "recheck", ZnodePane),
-    "the alarm": (Alarm, "watch", Screen),
+    "the alarm": (QuorumAlarm, "watch", Screen),
     "the store's view": (Store, "refreshed", Screen),
 }
 
@@ -185,7 +185,7 @@ async def test_checks_that_fail_can_be_run_again(
         await painted(pilot)
         await pilot.press("4", "r")
         await until(pilot, lambda: bool(notes(pilot, ChecksPane)))
-        assert not pilot.app.screen.query_one(ChecksPane).running
+        assert not pilot.app.screen.query_one(ChecksPane).is_checking
         assert "r runs them again." in notes(pilot, ChecksPane)[0]
         ill.on = False
         await pilot.press("r")
@@ -248,7 +248,7 @@ async def test_a_key_that_fails_is_told_in_its_pane_and_the_pane_takes_the_next_
 
 
 WIZARD: dict[str, tuple[type[object], str, Callable[[Session, World], Screen[Any]]]] = {
-    "the choice of nodes": (ChooseScreen, "_paint", lambda session, world: ChooseScreen(session, world.key)),
+    "the choice of nodes": (SelectNodesScreen, "_paint", lambda session, world: SelectNodesScreen(session, world.key)),
     "a run": (RunScreen, "_head", lambda session, _: RunScreen(session, cast(Any, session.maintenance.engine))),
     "unfinished runs": (MaintenanceService, "unfinished", lambda session, _: UnfinishedScreen(session, ())),
     "past runs": (RunsScreen, "_show", lambda session, _: RunsScreen(session)),
@@ -260,8 +260,8 @@ async def test_a_screen_whose_reader_fails_says_so_and_reads_on(
     world: World, session: Session, faults: CrashReporter, ill: Ill, monkeypatch: pytest.MonkeyPatch, what: str
 ) -> None:
     owner, name, make = WIZARD[what]
-    monkeypatch.setattr(select_nodes, "EVERY", 0.0)
-    monkeypatch.setattr(run_screen, "PAINTS_A_SECOND", float("inf"))
+    monkeypatch.setattr(select_nodes, "PAINT_INTERVAL", 0.0)
+    monkeypatch.setattr(run_screen, "MAX_PAINTS_PER_SECOND", float("inf"))
     ill.make(monkeypatch, owner, name)
     engine = states.engine(states.waiting())
     session.maintenance.engine = cast(Engine, engine)
@@ -299,6 +299,6 @@ def test_every_screen_tells_of_its_faults() -> None:
         for _, each in inspect.getmembers(importlib.import_module(module.name), inspect.isclass):
             if issubclass(each, Screen) and each.__module__ == module.name:
                 found += 1
-                assert issubclass(each, Contained), each
-                assert each.SUBJECT, each
+                assert issubclass(each, ErrorBoundaryMixin), each
+                assert each.ERROR_SUBJECT, each
     assert found > 10

@@ -70,8 +70,8 @@ async def test_so_do_those_of_the_log(world: World, session: Session, key: str) 
         pane.show(world.store.get_view().ensembles[0])
         pane.focus()
         await pilot.press(key)
-        pane.lines.focus()
+        pane.log_view.focus()
         await pilot.pause()
-        assert pane.lines.follow
+        assert pane.log_view.follow
         await pilot.press("space")
-        assert not pane.lines.follow
+        assert not pane.log_view.follow

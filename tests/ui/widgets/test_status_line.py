@@ -4,17 +4,17 @@ import pytest
 from textual.binding import ActiveBinding, Binding
 from textual.dom import DOMNode
 
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.footer import gathered, keys_of, shortened, shown_key
-from zktui.tui.widgets.status_line import Line, Part, laid_out
+from zktui.tui.widgets.footer import build_key_hints, collapse_digit_ranges, format_key, merge_groups
+from zktui.tui.widgets.status_line import StatusLine, StatusPart, layout_line
 
 
-def part(text: str, priority: int = 0) -> Part:
-    return Part((Piece(text, Tone.SAFE),), priority)
+def part(text: str, priority: int = 0) -> StatusPart:
+    return StatusPart((Span(text, Tone.SAFE),), priority)
 
 
-LINE = Line((part("here"), part("demo", 6)), (part("quorum"), part("leader", 1), part("epoch", 4)))
+LINE = StatusLine((part("here"), part("demo", 6)), (part("quorum"), part("leader", 1), part("epoch", 4)))
 
 
 @pytest.mark.parametrize(
@@ -28,21 +28,21 @@ LINE = Line((part("here"), part("demo", 6)), (part("quorum"), part("leader", 1),
     ],
 )
 def test_parts_give_way_by_priority_and_the_right_ones_end_at_the_edge(room: int, shown: str) -> None:
-    assert laid_out(LINE, room).plain == shown
-    assert len(laid_out(LINE, room).plain) == room
+    assert layout_line(LINE, room).plain == shown
+    assert len(layout_line(LINE, room).plain) == room
 
 
 def test_what_may_not_be_dropped_stays_even_when_it_does_not_fit() -> None:
-    assert laid_out(LINE, 3).plain == "here  quorum"
+    assert layout_line(LINE, 3).plain == "here  quorum"
 
 
 def test_the_longest_piece_gives_way_where_a_part_may_be_cut() -> None:
-    names = Part((Piece("zktui "), Piece("a-very-long-context"), Piece(" / zk")), cut=True)
-    assert laid_out(Line((names,), (part("quorum 3/3"),)), 35).plain == "zktui a-very-long… / zk  quorum 3/3"
+    names = StatusPart((Span("zktui "), Span("a-very-long-context"), Span(" / zk")), truncatable=True)
+    assert layout_line(StatusLine((names,), (part("quorum 3/3"),)), 35).plain == "zktui a-very-long… / zk  quorum 3/3"
 
 
 def test_text_from_outside_is_no_markup() -> None:
-    assert laid_out(Line((part("[/x]\x1b"),)), 40).plain == "[/x]␛"
+    assert layout_line(StatusLine((part("[/x]\x1b"),)), 40).plain == "[/x]␛"
 
 
 def active(
@@ -52,24 +52,24 @@ def active(
 
 
 def test_keys_of_one_action_are_one_entry_under_the_key_that_is_shown() -> None:
-    keys = keys_of([active("ctrl+q", "quit", "Quit", show=False), active("q", "quit", "Quit")])
-    assert [(key.keys, key.words, key.show) for key in keys] == [("q", "Quit", True)]
+    keys = build_key_hints([active("ctrl+q", "quit", "Quit", show=False), active("q", "quit", "Quit")])
+    assert [(key.keys, key.description, key.show) for key in keys] == [("q", "Quit", True)]
 
 
 def test_groups_become_one_entry_where_room_is_short() -> None:
     panes = Binding.Group("Panes")
-    keys = keys_of(
+    keys = build_key_hints(
         [active("m", "maintain", "Maintain")]
         + [active(key, f"focus_pane({key})", words, group=panes) for key, words in (("1", "Ensemble"), ("2", "Logs"))]
     )
-    assert [(key.keys, key.words) for key in gathered(keys)] == [("m", "Maintain"), ("1 2", "Panes")]
+    assert [(key.keys, key.description) for key in merge_groups(keys)] == [("m", "Maintain"), ("1 2", "Panes")]
 
 
 @pytest.mark.parametrize(
     ("key", "shown"), [("slash", "/"), ("ctrl+p", "^p"), ("question_mark", "?"), ("shift+tab", "shift+tab"), ("a", "a")]
 )
 def test_keys_are_shown_as_they_are_typed(key: str, shown: str) -> None:
-    assert shown_key(key) == shown
+    assert format_key(key) == shown
 
 
 @pytest.mark.parametrize(
@@ -77,4 +77,4 @@ def test_keys_are_shown_as_they_are_typed(key: str, shown: str) -> None:
     [("1 2 3 4 n", "1-4 n"), ("1 2 n", "1 2 n"), ("n 1 2 3", "n 1-3"), ("1 2 4 5 6", "1 2 4-6"), ("x", "x")],
 )
 def test_digits_that_follow_each_other_are_told_by_their_ends(keys: str, short: str) -> None:
-    assert shortened(keys) == short
+    assert collapse_digit_ranges(keys) == short

@@ -26,9 +26,9 @@ from zktui.tui.app import ZktuiApp
 from zktui.tui.ensemble.picker import EnsemblesScreen
 from zktui.tui.maintenance import run_screen, select_nodes
 from zktui.tui.maintenance.logs import LogsScreen
-from zktui.tui.maintenance.review import ReviewScreen, Wanted
+from zktui.tui.maintenance.review import ReviewDraft, ReviewScreen
 from zktui.tui.maintenance.run_screen import RunScreen
-from zktui.tui.maintenance.select_nodes import ChooseScreen
+from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.support import repaint
 from zktui.tui.znodes import pane as znodes
@@ -39,11 +39,11 @@ WIDE = (120, 36)
 @pytest.fixture(autouse=True)
 def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """What comes is painted in the next turn of the event loop."""
-    monkeypatch.setattr(repaint, "EVERY", 0.0)
-    monkeypatch.setattr(select_nodes, "EVERY", 0.0)
-    monkeypatch.setattr(run_screen, "PAINTS_A_SECOND", float("inf"))
+    monkeypatch.setattr(repaint, "PAINT_INTERVAL", 0.0)
+    monkeypatch.setattr(select_nodes, "PAINT_INTERVAL", 0.0)
+    monkeypatch.setattr(run_screen, "MAX_PAINTS_PER_SECOND", float("inf"))
     monkeypatch.setattr(logfeed, "FLUSH_INTERVAL", 0.0)
-    monkeypatch.setattr(znodes, "DWELL", 0.0)
+    monkeypatch.setattr(znodes, "SELECT_DEBOUNCE", 0.0)
 
 
 @pytest.fixture(autouse=True)
@@ -101,16 +101,16 @@ async def test_a_run_that_ended_is_closed_while_it_is_painted(session: Session, 
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = RunScreen(session, engine)
         await pilot.app.push_screen(screen)
-        await until(pilot, lambda: screen.painted is engine.run)
+        await until(pilot, lambda: screen.painted_run is engine.run)
         await closed(pilot, screen, "enter", lambda: engine.become(states.ended(RunStatus.DONE)))
         assert isinstance(pilot.app.screen, MainScreen)
 
 
 async def test_the_choice_of_nodes_is_closed_while_facts_come(world: World, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        screen = ChooseScreen(session, world.key)
+        screen = SelectNodesScreen(session, world.key)
         await pilot.app.push_screen(screen)
-        await until(pilot, lambda: screen.painted >= 0)
+        await until(pilot, lambda: screen.painted_revision >= 0)
         await closed(pilot, screen, "escape", facts(world))
 
 
@@ -126,7 +126,7 @@ async def test_a_review_is_left_just_when_it_is_answered(
 
     monkeypatch.setattr(session.maintenance, "review", review)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        screen = ReviewScreen(session, ["node-1"], Wanted())
+        screen = ReviewScreen(session, ["node-1"], ReviewDraft())
         await pilot.app.push_screen(screen)
         await pilot.pause()
         left = count()
@@ -187,7 +187,7 @@ async def test_the_program_is_left_while_everything_comes(world: World, tmp_path
         if over == "run":
             await app.push_screen(RunScreen(session, engine))
         elif over == "choice":
-            await app.push_screen(ChooseScreen(session, world.key))
+            await app.push_screen(SelectNodesScreen(session, world.key))
         app.simulate_key("q")
 
     async with asyncio.timeout(DEADLINE):

@@ -4,18 +4,21 @@ import pytest
 from textual.app import App, ComposeResult
 from textual.pilot import Pilot
 
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.columns import Column, place
-from zktui.tui.widgets.table import Cell, Grid, Row, cell
+from zktui.tui.widgets.columns import Column, layout_columns
+from zktui.tui.widgets.table import Grid, TableCell, TableRow, build_cell
 
 NAMES = Column("NAME", 4, 10)
-COUNT = Column("COUNT", 5, align="right", priority=2)
-STATE = Column("STATE", 8, priority=1)
+COUNT = Column("COUNT", 5, align="right", drop_priority=2)
+STATE = Column("STATE", 8, drop_priority=1)
 
 
-def rows(*names: str) -> list[Row]:
-    return [Row(f"uid-{n}", (cell(n), cell(str(len(n)), rank=len(n)), cell("ok", Tone.SAFE))) for n in names]
+def rows(*names: str) -> list[TableRow]:
+    return [
+        TableRow(f"uid-{n}", (build_cell(n), build_cell(str(len(n)), sort_value=len(n)), build_cell("ok", Tone.SAFE)))
+        for n in names
+    ]
 
 
 class GridApp(App[None]):
@@ -31,10 +34,10 @@ class GridApp(App[None]):
     def on_mount(self) -> None:
         self.grid.focus()
 
-    def on_grid_moved(self, event: Grid.Moved) -> None:
+    def on_grid_cursor_moved(self, event: Grid.CursorMoved) -> None:
         self.moved.append(event.uid)
 
-    def on_grid_marked(self, event: Grid.Marked) -> None:
+    def on_grid_marks_changed(self, event: Grid.MarksChanged) -> None:
         self.marked.append(event.uids)
 
 
@@ -50,21 +53,21 @@ def lines(pilot: Pilot[None], grid: Grid) -> list[str]:
     [(21, [0, 1, 2], 2), (20, [0, 1, 2], 1), (19, [0, 1, 2], 1), (18, [0, 2], 2), (13, [0, 2], 1), (12, [0], 2)],
 )
 def test_columns_that_do_not_fit_go_by_priority(room: int, kept: list[int], gap: int) -> None:
-    placed, between = place((NAMES, COUNT, STATE), (4, 5, 5), room)
+    placed, between = layout_columns((NAMES, COUNT, STATE), (4, 5, 5), room)
     assert [p.index for p in placed] == kept
     assert between == gap
     assert sum(p.width for p in placed) + between * (len(placed) - 1) <= room
 
 
 def test_a_column_grows_with_what_it_shows_up_to_its_most() -> None:
-    placed, _ = place((NAMES, COUNT, STATE), (7, 9, 9), 80)
+    placed, _ = layout_columns((NAMES, COUNT, STATE), (7, 9, 9), 80)
     assert [p.width for p in placed] == [7, 5, 8]
-    placed, _ = place((NAMES, COUNT, STATE), (70, 9, 9), 80)
+    placed, _ = layout_columns((NAMES, COUNT, STATE), (70, 9, 9), 80)
     assert placed[0].width == 10
 
 
 def test_what_must_stay_is_cut_when_even_it_does_not_fit() -> None:
-    placed, _ = place((NAMES,), (10,), 6)
+    placed, _ = layout_columns((NAMES,), (10,), 6)
     assert [p.width for p in placed] == [6]
 
 
@@ -74,7 +77,12 @@ def test_what_must_stay_is_cut_when_even_it_does_not_fit() -> None:
 async def test_draws_heading_and_rows_with_figures_on_the_right() -> None:
     grid = Grid((NAMES, COUNT))
     async with GridApp(grid).run_test(size=(30, 6)) as pilot:
-        grid.set_rows([Row("a", (cell("zk-0"), cell("7"))), Row("b", (cell("zk-1"), cell("12345")))])
+        grid.set_rows(
+            [
+                TableRow("a", (build_cell("zk-0"), build_cell("7"))),
+                TableRow("b", (build_cell("zk-1"), build_cell("12345"))),
+            ]
+        )
         await pilot.pause()
         assert lines(pilot, grid)[:3] == ["  NAME  COUNT", "▸ zk-0      7", "  zk-1  12345"]
 
@@ -82,7 +90,7 @@ async def test_draws_heading_and_rows_with_figures_on_the_right() -> None:
 async def test_cells_from_outside_are_neither_markup_nor_escapes() -> None:
     grid = Grid((Column("NAME", 4, 40),))
     async with GridApp(grid).run_test(size=(60, 4)) as pilot:
-        grid.set_rows([Row("a", (Cell((Piece("[red]x[/nope]\x1b[2J", Tone.SAFE),)),))])
+        grid.set_rows([TableRow("a", (TableCell((Span("[red]x[/nope]\x1b[2J", Tone.SAFE),)),))])
         await pilot.pause()
         assert lines(pilot, grid)[1] == "▸ [red]x[/nope]␛[2J"
 
@@ -106,8 +114,11 @@ async def test_the_cursor_stays_on_its_uid_when_rows_come_and_go() -> None:
 async def test_figures_that_differ_only_where_nobody_sees_it_paint_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     grid = Grid((NAMES, COUNT))
 
-    def ranked(first: float, second: float) -> list[Row]:
-        return [Row(n, (cell(n), cell("0.1", rank=rank))) for n, rank in (("a", first), ("b", second))]
+    def ranked(first: float, second: float) -> list[TableRow]:
+        return [
+            TableRow(n, (build_cell(n), build_cell("0.1", sort_value=rank)))
+            for n, rank in (("a", first), ("b", second))
+        ]
 
     async with GridApp(grid).run_test(size=(30, 6)) as pilot:
         grid.set_rows(ranked(0.11, 0.12))
@@ -133,7 +144,9 @@ async def test_of_a_thousand_changed_rows_only_those_on_screen_are_painted_again
         await pilot.pause()
         painted: list[int] = []
         monkeypatch.setattr(grid, "refresh_line", painted.append)
-        grid.set_rows([Row(f"uid-{name}", (cell(name), cell("7"), cell("ok"))) for name in names])
+        grid.set_rows(
+            [TableRow(f"uid-{name}", (build_cell(name), build_cell("7"), build_cell("ok"))) for name in names]
+        )
         assert set(range(1, 8)) <= set(painted)
         assert len(painted) <= 8
         await pilot.press("end")
@@ -149,14 +162,18 @@ async def test_only_lines_that_changed_are_painted_again(monkeypatch: pytest.Mon
         await pilot.pause()
         lines(pilot, grid)
         drawn: list[str] = []
-        paint = grid._paint  # pyright: ignore[reportPrivateUsage]  # counts what is drawn
+        paint = grid._paint_row  # pyright: ignore[reportPrivateUsage]  # counts what is drawn
 
-        def counted(row: Row, cursor: bool = False) -> object:
+        def counted(row: TableRow, cursor: bool = False) -> object:
             drawn.append(row.uid)
             return paint(row, cursor)
 
-        monkeypatch.setattr(grid, "_paint", counted)
-        changed = [*first[:2], Row("uid-c", (cell("c"), cell("9", rank=9), cell("ok"))), first[3]]
+        monkeypatch.setattr(grid, "_paint_row", counted)
+        changed = [
+            *first[:2],
+            TableRow("uid-c", (build_cell("c"), build_cell("9", sort_value=9), build_cell("ok"))),
+            first[3],
+        ]
         grid.set_rows(changed)
         await pilot.pause()
         lines(pilot, grid)
@@ -167,13 +184,13 @@ async def test_of_many_rows_only_those_in_view_are_drawn(monkeypatch: pytest.Mon
     grid = Grid((NAMES, COUNT, STATE))
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
         drawn: set[str] = set()
-        paint = grid._paint  # pyright: ignore[reportPrivateUsage]  # counts what is drawn
+        paint = grid._paint_row  # pyright: ignore[reportPrivateUsage]  # counts what is drawn
 
-        def counted(row: Row, cursor: bool = False) -> object:
+        def counted(row: TableRow, cursor: bool = False) -> object:
             drawn.add(row.uid)
             return paint(row, cursor)
 
-        monkeypatch.setattr(grid, "_paint", counted)
+        monkeypatch.setattr(grid, "_paint_row", counted)
         grid.set_rows(rows(*(f"n{n}" for n in range(5000))))
         await pilot.press("end")
         await pilot.pause()
@@ -196,7 +213,7 @@ async def test_sorts_numbers_as_numbers_and_back_to_the_order_given() -> None:
 
 
 async def test_filter_shows_rows_that_hold_every_word_and_says_when_none_does() -> None:
-    grid = Grid((NAMES, COUNT, STATE), empty="No row yet.")
+    grid = Grid((NAMES, COUNT, STATE), empty_message="No row yet.")
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
         assert "No row yet." in "\n".join(lines(pilot, grid))
         grid.set_rows(rows("alpha", "beta", "alpine"))
@@ -208,7 +225,7 @@ async def test_filter_shows_rows_that_hold_every_word_and_says_when_none_does() 
 
 
 async def test_marks_are_kept_by_uid_and_leave_with_their_row() -> None:
-    grid = Grid((NAMES, COUNT, STATE), marking=True)
+    grid = Grid((NAMES, COUNT, STATE), markable=True)
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
         grid.set_rows(rows("a", "b"))
         await pilot.press("space", "down", "space")

@@ -49,7 +49,7 @@ class Desk:
 
     def offered(self) -> list[str]:
         """What the footer offers, in lower case."""
-        return [key.words.lower() for key in self.app.query_one(KeyBar).keys]
+        return [key.description.lower() for key in self.app.query_one(KeyBar).hints]
 
     def title(self, side: str) -> str:
         return title(self.pane.query_one(f"#znode-{side}"))
@@ -58,7 +58,7 @@ class Desk:
         """Wait until nothing is being read any more, nor about to be."""
         for _ in range(2):
             await pilot.pause()
-            await until(lambda: not self.pane.busy, "the end of all reading")
+            await until(lambda: not self.pane.is_busy, "the end of all reading")
 
     async def press(self, pilot: Pilot[None], *keys: str) -> None:
         for key in keys:

@@ -179,7 +179,7 @@ async def test_a_value_is_piped_as_input(browse):
 
 
 async def test_a_command_that_never_stops_printing_is_ended():
-    assert await pipe.piped("yes", b"x" * 1_000_000) == (b"y\n" * (pipe.MOST // 2), None)
+    assert await pipe.run_pipe("yes", b"x" * 1_000_000) == (b"y\n" * (pipe.MAX_OUTPUT_BYTES // 2), None)
 
 
 @pytest.mark.parametrize("seed", range(20))

@@ -15,9 +15,9 @@ from tests.ui.znodes.driver import desk, told
 from zktui.core.interfaces import BrowserError
 from zktui.core.zookeeper.types import ServerMode
 from zktui.session import Session
-from zktui.tui.widgets.prompt import Field
+from zktui.tui.widgets.prompt import PromptInput
 from zktui.tui.znodes import controller as browsing
-from zktui.tui.znodes.value import CHANGED
+from zktui.tui.znodes.value import CHANGE_MARK
 
 
 async def test_a_deleted_znode_stays_under_the_cursor_with_its_last_value(world: World, session: Session) -> None:
@@ -70,17 +70,17 @@ async def test_children_that_come_in_the_middle_of_the_view_show_up(world: World
 
 
 async def test_a_long_list_follows_its_count(world: World, session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(browsing, "MANY", 5)
+    monkeypatch.setattr(browsing, "MAX_AUTO_LIST", 5)
     monkeypatch.setattr(browsing, "time", SimpleNamespace(monotonic=count().__next__))  # a listing takes a second
     async with desk(world, session, *(f"/queue/{n}" for n in range(6))) as (at, pilot):
         await at.press(pilot, "down", "right", "down", "enter")
-        monkeypatch.setattr(browsing, "REST", 1e9)
+        monkeypatch.setattr(browsing, "RELIST_BACKOFF_FACTOR", 1e9)
         await at.press(pilot, "r")
         world.trees.put("/queue/6")
         at.pane.recheck()
         await at.settle(pilot)
         assert at.rows()[1] == "  ▾ queue (7, 6 listed)", "it is not read again and again"
-        monkeypatch.setattr(browsing, "REST", 0)
+        monkeypatch.setattr(browsing, "RELIST_BACKOFF_FACTOR", 0)
         await at.press(pilot, "r")
         world.trees.put("/queue/7")
         at.pane.recheck()
@@ -194,12 +194,12 @@ async def test_a_mouse_over_the_rows_and_ctrl_c_leave_the_clipboard_alone(world:
 async def test_lines_and_znodes_that_changed_are_marked(world: World, session: Session) -> None:
     async with desk(world, session, "/a=one\ntwo", "/b=x") as (at, pilot):
         await at.press(pilot, "down")
-        assert not any(CHANGED in row for row in (*seen(at.tree), *seen(at.data_view)))
+        assert not any(CHANGE_MARK in row for row in (*seen(at.tree), *seen(at.data_view)))
         world.trees.put("/a", b"one\n2\nthree")
         world.trees.put("/new")
         await at.press(pilot, "r")
-        assert [row[:1] for row in seen(at.data_view)[:3]] == [" ", CHANGED, CHANGED]
-        assert [row[:1] for row in seen(at.tree)[1:4]] == [CHANGED, " ", CHANGED]
+        assert [row[:1] for row in seen(at.data_view)[:3]] == [" ", CHANGE_MARK, CHANGE_MARK]
+        assert [row[:1] for row in seen(at.tree)[1:4]] == [CHANGE_MARK, " ", CHANGE_MARK]
 
 
 async def test_a_long_value_is_laid_out_beside_the_screen(world: World, session: Session) -> None:
@@ -214,7 +214,7 @@ async def test_a_value_is_saved_to_a_new_file_alone(world: World, session: Sessi
     async with desk(world, session) as (at, pilot):
         world.trees.data |= {"/a": b"\x00exact\r\n"}
         await at.press(pilot, "r", "down", "w")
-        field = at.app.query_one(Field)
+        field = at.app.query_one(PromptInput)
         assert field.value == "~/a"
         field.value = str(tmp_path / "kept")
         await pilot.press("enter")

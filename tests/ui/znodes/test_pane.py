@@ -84,7 +84,7 @@ async def test_s_shows_the_stat_and_back(world: World, session: Session) -> None
 async def test_a_long_list_is_counted_and_only_listed_when_asked(
     world: World, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(znodebrowser, "MANY", 5)
+    monkeypatch.setattr(znodebrowser, "MAX_AUTO_LIST", 5)
     async with desk(world, session, *(f"/queue/item-{n}" for n in range(6))) as (at, pilot):
         await at.press(pilot, "down", "right")
         assert at.rows()[2] == "    6 children: ⏎ lists all, g goes to one"
@@ -98,7 +98,7 @@ async def test_a_long_list_is_counted_and_only_listed_when_asked(
 async def test_going_to_a_znode_under_a_long_list_lists_nothing(
     world: World, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(znodebrowser, "MANY", 5)
+    monkeypatch.setattr(znodebrowser, "MAX_AUTO_LIST", 5)
     paths = [f"/queue/item-{n}" for n in range(6)]
     async with desk(world, session, *paths, "/queue/item-3/below=x") as (at, pilot):
         await pilot.press("g")
@@ -229,7 +229,7 @@ async def test_nothing_is_read_until_a_member_serves(world: World, session: Sess
         at.show()
         await at.settle(pilot)
         assert world.trees.listed == ["/"]
-        assert at.tree.shape.root.state is BranchState.LISTED
+        assert at.tree.model.root.state is BranchState.LISTED
 
 
 async def test_names_and_data_from_outside_are_neither_markup_nor_escape_sequences(

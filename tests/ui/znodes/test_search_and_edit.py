@@ -14,7 +14,7 @@ from tests.ui.znodes.driver import Desk, desk
 from tests.ui.znodes.memory_tree import Shared, session_over
 from zktui.core.interfaces.znodes import CreateMode, SetDataOp, WatchEventType
 from zktui.tui.znodes import edit as changing
-from zktui.tui.znodes.progress import DifferenceScreen, merged, unresolved
+from zktui.tui.znodes.progress import DiffScreen, has_conflict_markers, merge_with_markers
 
 
 @pytest.fixture
@@ -32,7 +32,7 @@ def editing(monkeypatch: pytest.MonkeyPatch, *edits: Callable[[str], str]) -> li
         given.append(text)
         return edits[len(given) - 1](text)
 
-    monkeypatch.setattr(changing, "in_editor", in_editor)
+    monkeypatch.setattr(changing, "edit_text", in_editor)
     return given
 
 
@@ -88,8 +88,8 @@ async def test_a_value_that_another_changed_meanwhile_is_merged_and_never_overwr
         memory.by_another(SetDataOp("/app/one", b"theirs", 0))
         await pilot.press("y")
         await until(lambda: len(given) == 2, "the editor again")
-        assert given[1] == merged("mine", "theirs")
-        assert unresolved(given[1])
+        assert given[1] == merge_with_markers("mine", "theirs")
+        assert has_conflict_markers(given[1])
         await shows(at, "-theirs", "+both", "Another client changed it meanwhile")
         assert memory.nodes["/app/one"].data == b"theirs"
         await pilot.press("y")
@@ -103,7 +103,7 @@ async def test_leaving_the_difference_writes_nothing(
     async with desk(world, session_over(world, memory, tmp_path)) as (at, pilot):
         await at.press(pilot, "down", "right", "right")
         await pilot.press("E")
-        await until(lambda: isinstance(at.app.screen, DifferenceScreen), "the difference")
+        await until(lambda: isinstance(at.app.screen, DiffScreen), "the difference")
         await pilot.press("escape")
         assert memory.nodes["/app/one"].data == b"red"
         assert not memory.commits

@@ -207,7 +207,7 @@ class _Attendant:
     async def _watch(self) -> None:
         loop = asyncio.get_running_loop()
         told_at = loop.time()
-        async with self._engine.changes() as changed:
+        async with self._engine.subscribe() as changed:
             while True:
                 if self._print_new():
                     told_at = loop.time()
@@ -236,7 +236,7 @@ class _Attendant:
         self._interrupts += 1
         if self._interrupts == 1:
             warn(f"\n{number.name}: stopping after what is in flight. Once more leaves at once.")
-            self._engine.command(RunCommand(CommandKind.ABORT))
+            self._engine.send_command(RunCommand(CommandKind.ABORT))
         else:
             self._gone.set()
 

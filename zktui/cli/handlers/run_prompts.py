@@ -41,7 +41,7 @@ def find_prompt(run: Run) -> Prompt | None:
 async def prompt_operator(engine: Engine) -> None:
     """Keep the prompt in step with the run until cancelled. A prompt that no longer applies is withdrawn."""
     shown: Prompt | None = None
-    async with engine.changes() as changed, asyncio.TaskGroup() as group:
+    async with engine.subscribe() as changed, asyncio.TaskGroup() as group:
         reader: asyncio.Task[None] | None = None
         while True:
             await asyncio.sleep(0)  # The journal's new lines are printed first.
@@ -66,4 +66,4 @@ async def _ask(engine: Engine, prompt: Prompt) -> None:
         if (line := await read_line()) is None:
             return
         if prompt.answer in ("", line.strip()):
-            engine.command(prompt.command)
+            engine.send_command(prompt.command)

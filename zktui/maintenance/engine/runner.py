@@ -172,13 +172,13 @@ class Engine:
         """The client impact measured so far, or None if there is no probe."""
         return self._recorder.probe_summary
 
-    def command(self, command: RunCommand) -> None:
+    def send_command(self, command: RunCommand) -> None:
         """Apply a command and update `run` before returning. If it is rejected, `run.message` gives the reason."""
         if self._started:
             self._feed(CommandInput(command))
 
     @asynccontextmanager
-    async def changes(self) -> AsyncGenerator[asyncio.Event]:
+    async def subscribe(self) -> AsyncGenerator[asyncio.Event]:
         """Provide an event that is set after each change of `run`, `journal`, `timeline` or `members`.
 
         The reader clears the event.

@@ -1,1 +1,1 @@
-"""The checks of the tutorial's chapters."""
+"""The pane that runs and displays the checks of the tutorial's chapters."""

@@ -1,4 +1,4 @@
-"""The tutorial's chapters, checked on demand: a list of all checks, and everything about the one under the cursor."""
+"""The checks pane, which runs the checks on demand and shows their list beside the details of the selected one."""
 
 from __future__ import annotations
 
@@ -17,35 +17,35 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.operations.checks.model import Chapter, Check, SkippedCheck
 from zktui.session import Session
-from zktui.tui.checks import text as words
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece
+from zktui.tui.checks import text as check_text
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.page import Page, row
+from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
-from zktui.tui.widgets.status_line import Line, Lines, Part
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.status_line import StatusBar, StatusLine, StatusPart
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.widgets.table import Grid
 from zktui.util.text import format_age
 
-WIDE = 110
-"""Columns from which list and detail stand side by side; below, one above the other."""
+SIDE_BY_SIDE_MIN_WIDTH = 110
+"""The width in columns from which the list and the details are side by side instead of stacked."""
 
 
-class Running(Struct, frozen=True):
-    """What is being looked at now."""
+class ActiveCheckRun(Struct, frozen=True):
+    """The run of checks that is in progress."""
 
     key: EnsembleKey
     chapters: tuple[Chapter, ...]
-    """Empty: all."""
-    since: float
+    """The chapters being checked. Empty means all."""
+    started_at: float
 
 
-class ChecksPane(Fed, Horizontal):
-    """Runs checks when it is told to, beside the event loop, and keeps what was found for each ensemble."""
+class ChecksPane(CancelOnRemoveMixin, Horizontal):
+    """Runs checks on request in a background worker, and keeps the results for each ensemble."""
 
-    SUBJECT = "The list of checks"
-    REMEDY = "r runs them again."
+    ERROR_SUBJECT = "The list of checks"
+    ERROR_HINT = "r runs them again."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("r", "run", "Run all"),
         Binding("c", "run_chapter", "Chapter"),
@@ -59,7 +59,7 @@ class ChecksPane(Fed, Horizontal):
         & > #check-list { width: 1fr; }
         & > #check-detail { width: 1fr; border-left: solid $border-blurred; }
         & > #check-detail:focus-within { border-left: solid $primary; }
-        & Lines { background: $surface; }
+        & StatusBar { background: $surface; }
         &.-narrow {
             layout: vertical;
             & > #check-list { width: 1fr; height: 1fr; }
@@ -70,27 +70,29 @@ class ChecksPane(Fed, Horizontal):
     }
     """
 
-    class Left(Message):
-        """The reader wants to go back to where he came from."""
+    class CloseRequested(Message):
+        """The user wants to return to the previous view."""
 
-    def __init__(self, session: Session, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
+    def __init__(self, session: Session, *, id: str | None = None) -> None:  # noqa: A002  # Textual's parameter name
         super().__init__(id=id)
         self._session = session
         self._clock = session.clock
         self._read_only = session.settings.read_only
         self._view: EnsembleView | None = None
-        self._found: dict[EnsembleKey, words.Findings] = {}
-        self._now_looking: Running | None = None
-        self._passed = True
-        self._grid = ChecksGrid(words.TABLE.columns, empty="Everything that was checked passes: p shows it.")
+        self._results: dict[EnsembleKey, check_text.ChapterResults] = {}
+        self._active_run: ActiveCheckRun | None = None
+        self._show_passed = True
+        self._grid = ChecksGrid(
+            check_text.TABLE.columns, empty_message="Everything that was checked passes: p shows it."
+        )
         self._page = Page()
-        self._state = Lines(id="check-state")
-        self._list = ListPane(self._grid, self._state)
-        self._one = Pane(self._page, id="check-detail")
+        self._status_bar = StatusBar(id="check-state")
+        self._list_pane = CheckListPane(self._grid, self._status_bar)
+        self._detail_pane = Pane(self._page, id="check-detail")
 
     def compose(self) -> ComposeResult:
-        yield self._list
-        yield self._one
+        yield self._list_pane
+        yield self._detail_pane
 
     def on_mount(self) -> None:
         self._paint()
@@ -101,22 +103,22 @@ class ChecksPane(Fed, Horizontal):
         return self
 
     def on_resize(self, event: events.Resize) -> None:
-        self.set_class(event.size.width < WIDE, "-narrow")
+        self.set_class(event.size.width < SIDE_BY_SIDE_MIN_WIDTH, "-narrow")
         self._paint()
 
-    # -- what is shown
+    # -- display
 
     @property
-    def running(self) -> bool:
-        return self._now_looking is not None
+    def is_checking(self) -> bool:
+        return self._active_run is not None
 
     @property
-    def findings(self) -> words.Findings:
-        """Of the ensemble that is shown."""
-        return self._found.get(self._view.key, {}) if self._view is not None else {}
+    def results(self) -> check_text.ChapterResults:
+        """The results for the displayed ensemble."""
+        return self._results.get(self._view.key, {}) if self._view is not None else {}
 
     def show(self, view: EnsembleView | None) -> None:
-        """Tell of this ensemble from now on; None when there is none. Ages are counted again with each call."""
+        """Display this ensemble, or none for None. Each call also refreshes the ages of the results."""
         self._view = view
         if self.display:
             self._paint()
@@ -124,140 +126,146 @@ class ChecksPane(Fed, Horizontal):
     def _paint(self) -> None:
         if not self.is_mounted:
             return
-        now, found = self._clock.now(), self.findings
-        self._grid.set_rows(words.list_rows(found, now, passed=self._passed or not found))
+        now, results = self._clock.now(), self.results
+        self._grid.set_rows(check_text.build_list_rows(results, now, show_passed=self._show_passed or not results))
         wide = not self.has_class("-narrow")
-        checks = words.every(found)
-        tally = words.tally(checks, words=wide)
-        self._list.titled("Checks", *([Piece("  "), *tally] if tally else []))
-        self._state.show(self._state_line(now))
-        self._detail(now)
+        checks = check_text.list_all_checks(results)
+        counts = check_text.format_result_counts(checks, with_labels=wide)
+        self._list_pane.set_title_spans("Checks", *([Span("  "), *counts] if counts else []))
+        self._status_bar.show(self._build_status_line(now))
+        self._paint_detail(now)
 
-    def _state_line(self, now: float) -> Line:
-        """What goes on, or how old the oldest of it is."""
-        running, found = self._now_looking, self.findings
-        if running is not None:
-            what = f"chapter {int(running.chapters[0])}" if len(running.chapters) == 1 else "every chapter"
-            where = "" if self._view and running.key == self._view.key else f" of {running.key.name}"
-            return _line(f"… looking, {what}{where}: {format_age(now - running.since)}", Tone.WAITING)
-        why = words.nothing_told(found)
-        if why:
-            return _line(f"✗ No check could be made: {why}", Tone.BLOCKED)
-        if not found:
-            return _line("Not run yet. r runs all of them: they only read.", Tone.DIM)
-        oldest = now - min(looked.at for looked in found.values())
-        hidden = "" if self._passed else "; what passes is hidden"
-        return _line(f"looked at {words.ago(oldest)}{hidden}", Tone.DIM)
+    def _build_status_line(self, now: float) -> StatusLine:
+        """Describe the run in progress, or else the age of the oldest result."""
+        active_run, results = self._active_run, self.results
+        if active_run is not None:
+            scope = f"chapter {int(active_run.chapters[0])}" if len(active_run.chapters) == 1 else "every chapter"
+            ensemble_suffix = "" if self._view and active_run.key == self._view.key else f" of {active_run.key.name}"
+            return _to_status_line(
+                f"… looking, {scope}{ensemble_suffix}: {format_age(now - active_run.started_at)}", Tone.WAITING
+            )
+        reason = check_text.all_unknown_reason(results)
+        if reason:
+            return _to_status_line(f"✗ No check could be made: {reason}", Tone.BLOCKED)
+        if not results:
+            return _to_status_line("Not run yet. r runs all of them: they only read.", Tone.DIM)
+        oldest = now - min(outcome.at for outcome in results.values())
+        hidden = "" if self._show_passed else "; what passes is hidden"
+        return _to_status_line(f"looked at {check_text.format_ago(oldest)}{hidden}", Tone.DIM)
 
-    def _detail(self, now: float) -> None:
+    def _paint_detail(self, now: float) -> None:
         uid = self._grid.cursor_uid
-        chapter = self._chapter
-        looked = self.findings.get(chapter) if chapter is not None else None
-        check = self.check
+        chapter = self._selected_chapter
+        outcome = self.results.get(chapter) if chapter is not None else None
+        check = self.selected_check
         if chapter is None:
             self._page.show([])
-        elif check is not None and looked is not None:
-            self._page.show(words.check_rows(check, looked, now))
-        elif self._skipped is not None:
-            self._page.show(words.skipped_rows(self._skipped))
+        elif check is not None and outcome is not None:
+            self._page.show(check_text.build_check_details(check, outcome, now))
+        elif self._selected_skipped is not None:
+            self._page.show(check_text.build_skipped_details(self._selected_skipped))
         else:
-            self._page.show(words.chapter_rows(chapter, looked, now))
-        named = check is not None or self._skipped is not None
-        self._one.titled("Check ", Piece(uid, Tone.DIM)) if named else self._one.titled("Chapter")
+            self._page.show(check_text.build_chapter_details(chapter, outcome, now))
+        is_check = check is not None or self._selected_skipped is not None
+        self._detail_pane.set_title_spans(
+            "Check ", Span(uid, Tone.DIM)
+        ) if is_check else self._detail_pane.set_title_spans("Chapter")
 
     @property
-    def check(self) -> Check | None:
-        """The one under the cursor; None on a chapter's own line."""
+    def selected_check(self) -> Check | None:
+        """The check under the cursor, or None on a chapter's heading."""
         uid = self._grid.cursor_uid
-        return next((check for check in words.every(self.findings) if check.code == uid), None)
+        return next((check for check in check_text.list_all_checks(self.results) if check.code == uid), None)
 
     @property
-    def _skipped(self) -> SkippedCheck | None:
+    def _selected_skipped(self) -> SkippedCheck | None:
         uid = self._grid.cursor_uid
-        return next((item for looked in self.findings.values() for item in looked.skipped if item.code == uid), None)
+        return next((item for outcome in self.results.values() for item in outcome.skipped if item.code == uid), None)
 
     @property
-    def _chapter(self) -> Chapter | None:
-        """The one that the cursor is in."""
-        at = self.check or self._skipped
-        if at is not None:
-            return at.chapter
-        return next((c for c in Chapter if words.heading_uid(c) == self._grid.cursor_uid), None)
+    def _selected_chapter(self) -> Chapter | None:
+        """The chapter that contains the cursor."""
+        selected = self.selected_check or self._selected_skipped
+        if selected is not None:
+            return selected.chapter
+        return next((c for c in Chapter if check_text.get_heading_uid(c) == self._grid.cursor_uid), None)
 
-    @on(Grid.Moved)
-    def _moved(self, event: Grid.Moved) -> None:
+    @on(Grid.CursorMoved)
+    def _show_selected_row(self, event: Grid.CursorMoved) -> None:
         event.stop()
-        self._detail(self._clock.now())
+        self._paint_detail(self._clock.now())
         self._page.scroll_home(animate=False)
         self.refresh_bindings()
 
-    # -- looking
+    # -- running checks
 
-    def run(self, chapters: Collection[Chapter] = ()) -> None:
-        """Look at these chapters now, at all when none is named; nothing happens while a look goes on.
+    def run_checks(self, chapters: Collection[Chapter] = ()) -> None:
+        """Run the checks of these chapters, or of all if none is given. Do nothing while a run is in progress.
 
-        Where it would write it asks before.
+        Ask for confirmation first if the checks would write.
         """
         if Chapter.SANITY not in chapters or self._read_only:
-            self._run(chapters)
+            self._start_worker(chapters)
             return
-        from zktui.tui.widgets.confirm import Confirm  # noqa: PLC0415  # the first paint does not pay for it
+        from zktui.tui.widgets.confirm import ConfirmScreen  # noqa: PLC0415  # keeps the first paint fast
 
-        told = "zktui writes one small znode through each member, reads it back through every other one, and "
-        lines = [row("", [Piece(f"{told}deletes them.", Tone.STRONG)])]
-        asked = Confirm("Write and read through every member?", lines, "play it")
-        app_of(self).push_screen(asked, lambda yes: self._run(chapters) if yes else None)
+        message = "zktui writes one small znode through each member, reads it back through every other one, and "
+        lines = [build_row("", [Span(f"{message}deletes them.", Tone.STRONG)])]
+        dialog = ConfirmScreen("Write and read through every member?", lines, "play it")
+        get_app(self).push_screen(dialog, lambda confirmed: self._start_worker(chapters) if confirmed else None)
 
-    def _run(self, chapters: Collection[Chapter]) -> None:
-        if self._now_looking is not None or self._view is None:
+    def _start_worker(self, chapters: Collection[Chapter]) -> None:
+        if self._active_run is not None or self._view is None:
             return
-        self._now_looking = Running(self._view.key, tuple(chapters), self._clock.now())
-        self.run_worker(partial(self._look, self._view, self._now_looking), name="checks", exclusive=True)
+        self._active_run = ActiveCheckRun(self._view.key, tuple(chapters), self._clock.now())
+        self.run_worker(partial(self._inspect, self._view, self._active_run), name="checks", exclusive=True)
         self._paint()
         self.refresh_bindings()
 
-    async def _look(self, view: EnsembleView, running: Running) -> None:
+    async def _inspect(self, view: EnsembleView, active_run: ActiveCheckRun) -> None:
         try:
-            report = await self._session.inspector.inspect(view.ensemble, running.chapters)
-            known = self._found.get(running.key, {})
-            self._found[running.key] = words.merged(known, report, running.chapters, self._clock.now())
+            report = await self._session.inspector.inspect(view.ensemble, active_run.chapters)
+            previous = self._results.get(active_run.key, {})
+            self._results[active_run.key] = check_text.merge_report(
+                previous, report, active_run.chapters, self._clock.now()
+            )
         finally:
-            self._now_looking = None
+            self._active_run = None
         self._paint()
         self.refresh_bindings()
 
     # -- keys
 
-    # `run` stays a key while a look goes on, when it does nothing: Textual would hand it on to the screen.
+    # `run` stays enabled, as a no-op, during a run. Otherwise Textual would pass its key on to the screen.
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
         if action == "copy":
-            return self.check is not None and bool(words.to_copy(self.check))
+            return self.selected_check is not None and bool(check_text.format_for_clipboard(self.selected_check))
         if action == "passed":
-            return bool(self.findings)
+            return bool(self.results)
         return True
 
     def action_run(self) -> None:
-        self.run()
+        self.run_checks()
 
     def action_run_chapter(self) -> None:
-        chapter = self._chapter
+        chapter = self._selected_chapter
         if chapter is not None:
-            self.run((chapter,))
+            self.run_checks((chapter,))
 
     def action_passed(self) -> None:
-        """Leave out what passes, or show it again."""
-        self._passed = not self._passed
+        """Hide or show the checks that pass."""
+        self._show_passed = not self._show_passed
         self._paint()
 
     def action_copy(self) -> None:
-        check = self.check
-        text = words.to_copy(check) if check is not None else ""
+        check = self.selected_check
+        text = check_text.format_for_clipboard(check) if check is not None else ""
         if check is not None and text:
-            app_of(self).copy_to_clipboard(text)
+            get_app(self).copy_to_clipboard(text)
             self.notify(f"Copied the {'fix' if check.fix_commands else 'manual command'}", markup=False, timeout=2)
 
     def action_whole(self) -> None:
-        """The detail in the whole pane; again, the list beside it."""
+        """Toggle whether the details fill the whole pane."""
         self.toggle_class("-whole")
         (self._page if self.has_class("-whole") else self._grid).focus()
 
@@ -265,26 +273,26 @@ class ChecksPane(Fed, Horizontal):
         if self.has_class("-whole"):
             self.action_whole()
         else:
-            self.post_message(self.Left())
+            self.post_message(self.CloseRequested())
 
 
-def _line(text: str, tone: Tone) -> Line:
-    return Line((Part((Piece(text, tone),)),))
+def _to_status_line(text: str, tone: Tone) -> StatusLine:
+    return StatusLine((StatusPart((Span(text, tone),)),))
 
 
-class ListPane(GridPane):
-    """The list, and below it what goes on."""
+class CheckListPane(GridPane):
+    """The list of checks, with a status bar below it."""
 
-    def __init__(self, grid: Grid, state: Lines) -> None:
+    def __init__(self, grid: Grid, status_bar: StatusBar) -> None:
         super().__init__(grid, id="check-list")
-        self._state = state
+        self._status_bar = status_bar
 
-    def below(self) -> ComposeResult:
-        yield self._state
+    def compose_below(self) -> ComposeResult:
+        yield self._status_bar
 
 
 class ChecksGrid(Grid):
-    """Stays in the order of the chapters: sorted, a chapter's line would stand away from its checks."""
+    """A grid that always keeps chapter order, because sorting would separate the headings from their checks."""
 
     DEFAULT_CSS = """
     ChecksGrid { height: 1fr; scrollbar-gutter: stable; }

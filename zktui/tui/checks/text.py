@@ -1,4 +1,4 @@
-"""The tutorial's checks in words: their lines in the list, and what is told about the one under the cursor."""
+"""Format check results as the rows of the list and as the details of the selected row."""
 
 from __future__ import annotations
 
@@ -17,56 +17,55 @@ from zktui.operations.checks.model import (
     SkippedCheck,
     take_next_commands,
 )
-from zktui.tui.support.text import Piece, fit, sanitize, width
+from zktui.tui.support.text import Span, fit_to_width, measure_width, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
 from zktui.tui.widgets.columns import Column
-from zktui.tui.widgets.page import Row, row
-from zktui.tui.widgets.table import Cell, TableLayout, cell
+from zktui.tui.widgets.page import PageRow, build_row
+from zktui.tui.widgets.table import TableCell, TableLayout, build_cell
 from zktui.util.text import format_age, format_count
 
 
 class _Entry(NamedTuple):
-    """One line of the table: a chapter's heading, a check or a skipped check."""
+    """One row of the table: a chapter's heading, a check or a skipped check."""
 
-    result: Piece
-    title: Cell
+    result: Span
+    title: TableCell
     code: str
     age: float | None = None
 
 
-def _build_age_cell(entry: _Entry) -> Cell:
-    return cell("") if entry.age is None else cell(format_age(entry.age), Tone.DIM, entry.age)
+def _build_age_cell(entry: _Entry) -> TableCell:
+    return build_cell("") if entry.age is None else build_cell(format_age(entry.age), Tone.DIM, entry.age)
 
 
 TABLE = TableLayout[_Entry](
-    (Column("RESULT", 9), lambda entry: Cell((entry.result,))),
+    (Column("RESULT", 9), lambda entry: TableCell((entry.result,))),
     (Column("CHECK", 24, 64), lambda entry: entry.title),
     (Column("AGE", 4, 6, "right"), _build_age_cell),
-    (Column("CODE", 10, 30, priority=1), lambda entry: cell(entry.code, Tone.DIM)),
+    (Column("CODE", 10, 30, drop_priority=1), lambda entry: build_cell(entry.code, Tone.DIM)),
 )
-SIGNS = {
+RESULT_MARKS = {
     CheckResult.PASS: ("✓", Tone.SAFE),
     CheckResult.WARN: ("!", Tone.WAITING),
     CheckResult.FAIL: ("✗", Tone.BLOCKED),
     CheckResult.UNKNOWN: ("?", Tone.STALE),
 }
 WORST_FIRST = (CheckResult.FAIL, CheckResult.UNKNOWN, CheckResult.WARN, CheckResult.PASS)
-VERBS = {
+RELATED_COMMANDS = {
     Chapter.DEPLOY: ("deploy --diff", "deploy"),
     Chapter.STORAGE: ("drill storage",),
     Chapter.PROCESS_FAILURE: ("drill process zk-0",),
     Chapter.PROCESS: ("rollout status", "rollout history", "set-resources --requests cpu=300m"),
     Chapter.MAINTENANCE: ("maintain --ensemble-nodes --plan",),
 }
-"""What else of zktui does a chapter's work."""
-BLANK = row()
-JUST_NOW = 1.5
-"""Seconds."""
+"""The other zktui commands that relate to each chapter."""
+BLANK_ROW = build_row()
+JUST_NOW_SECONDS = 1.5
 
 
-class Looked(Struct, frozen=True):
-    """What was found in one chapter, and when: seconds by the program's clock."""
+class ChapterOutcome(Struct, frozen=True):
+    """The checks of one chapter, and when they were run in monotonic seconds."""
 
     checks: tuple[Check, ...]
     at: float
@@ -74,201 +73,222 @@ class Looked(Struct, frozen=True):
 
     @property
     def result(self) -> CheckResult | None:
-        """The worst; None where there is nothing to check."""
+        """The worst result, or None if the chapter has no checks."""
         return max((c.result for c in self.checks), key=lambda r: r.severity, default=None)
 
 
-Findings = Mapping[Chapter, Looked]
-"""Of one ensemble, by chapter; a chapter that was never looked at is not in it."""
+ChapterResults = Mapping[Chapter, ChapterOutcome]
+"""The outcomes for one ensemble, by chapter. A chapter that was never run is missing."""
 
 
-def merged(known: Findings, report: CheckReport, asked: Collection[Chapter], now: float) -> Findings:
-    """With the chapters that were asked for (all when none was named) as they are now."""
-    looked = {
-        chapter: Looked(report.list_checks(chapter), now, report.list_skipped(chapter)) for chapter in asked or Chapter
+def merge_report(
+    previous: ChapterResults, report: CheckReport, chapters: Collection[Chapter], now: float
+) -> ChapterResults:
+    """Return `previous` with these chapters replaced from the report, or all chapters if none is given."""
+    outcomes = {
+        chapter: ChapterOutcome(report.list_checks(chapter), now, report.list_skipped(chapter))
+        for chapter in chapters or Chapter
     }
-    return {**known, **looked}
+    return {**previous, **outcomes}
 
 
-def every(findings: Findings) -> tuple[Check, ...]:
-    return tuple(check for chapter in Chapter if chapter in findings for check in findings[chapter].checks)
+def list_all_checks(results: ChapterResults) -> tuple[Check, ...]:
+    return tuple(check for chapter in Chapter if chapter in results for check in results[chapter].checks)
 
 
-def nothing_told(findings: Findings) -> str:
-    """Why, where not one check could be told; else empty."""
-    checks = every(findings)
+def all_unknown_reason(results: ChapterResults) -> str:
+    """Return the first reason if the result of every check is unknown, or else ""."""
+    checks = list_all_checks(results)
     if not checks or any(check.result is not CheckResult.UNKNOWN for check in checks):
         return ""
-    return next((seen.text for check in checks for seen in check.evidence), "no reason given")
+    return next((evidence.text for check in checks for evidence in check.evidence), "no reason given")
 
 
-def ago(seconds: float) -> str:
-    return "just now" if seconds < JUST_NOW else f"{format_age(seconds)} ago"
+def format_ago(seconds: float) -> str:
+    return "just now" if seconds < JUST_NOW_SECONDS else f"{format_age(seconds)} ago"
 
 
 # -- the list
 
 
-def sign(result: CheckResult) -> Piece:
-    """The sign and the word, in the colour of the result."""
-    mark, tone = SIGNS[result]
-    return Piece(f"{mark} {result.value}", tone)
+def format_result(result: CheckResult) -> Span:
+    """Return the result's mark and name in its color."""
+    mark, tone = RESULT_MARKS[result]
+    return Span(f"{mark} {result.value}", tone)
 
 
-def heading_uid(chapter: Chapter) -> str:
+def get_heading_uid(chapter: Chapter) -> str:
     return f"chapter {int(chapter)}"
 
 
-def list_rows(findings: Findings, now: float, *, passed: bool = True) -> list[table.Row]:
-    """A line for each chapter, with its checks below it; without what passes, where that is not wanted."""
-    lines: list[table.Row] = []
+def build_list_rows(results: ChapterResults, now: float, *, show_passed: bool = True) -> list[table.TableRow]:
+    """Return a heading for each chapter, followed by its checks. Passing checks need `show_passed`."""
+    rows: list[table.TableRow] = []
     for chapter in Chapter:
-        looked = findings.get(chapter)
-        wanted = [c for c in looked.checks if passed or c.result is not CheckResult.PASS] if looked else []
-        if passed or wanted:
-            lines.append(_heading(chapter, looked, now))
-            lines += [_line(check) for check in wanted]
-        if passed and looked is not None:
-            lines += [_skipped_line(item) for item in looked.skipped]
-    return lines
+        outcome = results.get(chapter)
+        visible = [c for c in outcome.checks if show_passed or c.result is not CheckResult.PASS] if outcome else []
+        if show_passed or visible:
+            rows.append(_build_heading_row(chapter, outcome, now))
+            rows += [_build_check_row(check) for check in visible]
+        if show_passed and outcome is not None:
+            rows += [_build_skipped_row(skipped) for skipped in outcome.skipped]
+    return rows
 
 
-def _heading(chapter: Chapter, looked: Looked | None, now: float) -> table.Row:
-    if looked is None:
-        result, age = Piece("· not run", Tone.DIM), None
-    elif looked.result is None:
-        result, age = Piece("– skipped" if looked.skipped else "– none", Tone.DIM), None
+def _build_heading_row(chapter: Chapter, outcome: ChapterOutcome | None, now: float) -> table.TableRow:
+    if outcome is None:
+        result, age = Span("· not run", Tone.DIM), None
+    elif outcome.result is None:
+        result, age = Span("– skipped" if outcome.skipped else "– none", Tone.DIM), None
     else:
-        result, age = sign(looked.result), now - looked.at
-    title = cell(f"{int(chapter)} {chapter.title}", Tone.STRONG, float(chapter))
-    return TABLE.build_row(heading_uid(chapter), _Entry(result, title, _name(chapter), age))
+        result, age = format_result(outcome.result), now - outcome.at
+    title = build_cell(f"{int(chapter)} {chapter.title}", Tone.STRONG, float(chapter))
+    return TABLE.build_row(get_heading_uid(chapter), _Entry(result, title, _get_cli_name(chapter), age))
 
 
-def _line(check: Check) -> table.Row:
-    title = Cell((Piece("  "), Piece(check.title)))
-    return TABLE.build_row(check.code, _Entry(sign(check.result), title, check.code))
+def _build_check_row(check: Check) -> table.TableRow:
+    title = TableCell((Span("  "), Span(check.title)))
+    return TABLE.build_row(check.code, _Entry(format_result(check.result), title, check.code))
 
 
-def _skipped_line(item: SkippedCheck) -> table.Row:
-    title = Cell((Piece("  "), Piece(item.title, Tone.DIM)))
-    return TABLE.build_row(item.code, _Entry(Piece(_left(item), Tone.DIM), title, item.code))
+def _build_skipped_row(skipped: SkippedCheck) -> table.TableRow:
+    title = TableCell((Span("  "), Span(skipped.title, Tone.DIM)))
+    return TABLE.build_row(skipped.code, _Entry(Span(_format_skipped_label(skipped), Tone.DIM), title, skipped.code))
 
 
-def _left(item: SkippedCheck) -> str:
-    return "– n/a" if not item.applies else "– skipped"
+def _format_skipped_label(skipped: SkippedCheck) -> str:
+    return "– n/a" if not skipped.applies else "– skipped"
 
 
-def _name(chapter: Chapter) -> str:
-    """As the command line knows it."""
+def _get_cli_name(chapter: Chapter) -> str:
+    """Return the chapter's name on the command line."""
     return chapter.name.lower().replace("_", "-")
 
 
-def tally(checks: Iterable[Check], *, words: bool) -> list[Piece]:
-    """How many of each result, the worst first; without `words` only the signs."""
-    found = [check.result for check in checks]
-    pieces: list[Piece] = []
+def format_result_counts(checks: Iterable[Check], *, with_labels: bool) -> list[Span]:
+    """Return the number of checks with each result, worst first. Without `with_labels`, only marks identify them."""
+    results = [check.result for check in checks]
+    spans: list[Span] = []
     for result in WORST_FIRST:
-        number = found.count(result)
+        number = results.count(result)
         if number:
-            mark, tone = SIGNS[result]
-            pieces.append(Piece(f"{'  ' if pieces else ''}{mark} {number}{f' {result.value}' if words else ''}", tone))
-    return pieces
+            mark, tone = RESULT_MARKS[result]
+            spans.append(
+                Span(f"{'  ' if spans else ''}{mark} {number}{f' {result.value}' if with_labels else ''}", tone)
+            )
+    return spans
 
 
-# -- the detail
+# -- the details
 
 
-def check_rows(check: Check, looked: Looked, now: float) -> list[Row]:
-    """All of one check."""
+def build_check_details(check: Check, outcome: ChapterOutcome, now: float) -> list[PageRow]:
+    """Return the detail rows for one check."""
     chapter = check.chapter
-    lines = [
-        row(" ", [sign(check.result), Piece("  "), Piece(check.title, Tone.STRONG)]),
-        row(" ", [Piece(f"{int(chapter)} {chapter.title} · {check.code} · {ago(now - looked.at)}", Tone.DIM)]),
-        BLANK,
-        *_evidence(check.evidence),
+    rows = [
+        build_row(" ", [format_result(check.result), Span("  "), Span(check.title, Tone.STRONG)]),
+        build_row(
+            " ", [Span(f"{int(chapter)} {chapter.title} · {check.code} · {format_ago(now - outcome.at)}", Tone.DIM)]
+        ),
+        BLANK_ROW,
+        *_build_evidence_rows(check.evidence),
     ]
     if check.advice and check.result is not CheckResult.PASS:
-        lines += [BLANK, _title("What to know"), row("   ", check.advice)]
+        rows += [BLANK_ROW, _build_title_row("What to know"), build_row("   ", check.advice)]
     if check.fix_commands:
         key = "y copies" if take_next_commands(check.fix_commands) == check.fix_commands else "y copies the first step"
-        lines += [BLANK, _title("Fix", key), *(_command(line, Tone.STRONG) for line in check.fix_commands)]
+        rows += [
+            BLANK_ROW,
+            _build_title_row("Fix", key),
+            *(_build_command_row(line, Tone.STRONG) for line in check.fix_commands),
+        ]
     if check.manual_command:
-        lines += [BLANK, _title("By hand"), _command(check.manual_command, Tone.DIM)]
-    return lines
+        rows += [BLANK_ROW, _build_title_row("By hand"), _build_command_row(check.manual_command, Tone.DIM)]
+    return rows
 
 
-def skipped_rows(item: SkippedCheck) -> list[Row]:
-    """A check that was not made."""
-    lines = [
-        row(" ", [Piece(f"{_left(item)}  ", Tone.DIM), Piece(item.title, Tone.STRONG)]),
-        row(" ", [Piece(f"{int(item.chapter)} {item.chapter.title} · {item.code}", Tone.DIM)]),
-        BLANK,
+def build_skipped_details(skipped: SkippedCheck) -> list[PageRow]:
+    """Return the detail rows for a check that was not run."""
+    rows = [
+        build_row(" ", [Span(f"{_format_skipped_label(skipped)}  ", Tone.DIM), Span(skipped.title, Tone.STRONG)]),
+        build_row(" ", [Span(f"{int(skipped.chapter)} {skipped.chapter.title} · {skipped.code}", Tone.DIM)]),
+        BLANK_ROW,
     ]
-    if not item.applies:
-        return [*lines, row(" ", f"It {item.reason}.")]
+    if not skipped.applies:
+        return [*rows, build_row(" ", f"It {skipped.reason}.")]
     return [
-        *lines,
-        row(" ", f"This check was not run: {item.reason}."),
-        row(" ", [Piece("c runs this chapter", Tone.KEY), Piece(", and asks before anything is written.", Tone.DIM)]),
+        *rows,
+        build_row(" ", f"This check was not run: {skipped.reason}."),
+        build_row(
+            " ", [Span("c runs this chapter", Tone.KEY), Span(", and asks before anything is written.", Tone.DIM)]
+        ),
     ]
 
 
-def _title(words: str, key: str = "") -> Row:
-    return row([Piece(f" {words}", Tone.STRONG), Piece(f"   {key}" if key else "", Tone.KEY)])
+def _build_title_row(title: str, key_hint: str = "") -> PageRow:
+    return build_row([Span(f" {title}", Tone.STRONG), Span(f"   {key_hint}" if key_hint else "", Tone.KEY)])
 
 
-def _command(line: str, tone: Tone) -> Row:
-    return row([Piece("   $ ", Tone.DIM)], [Piece(line, tone)])
+def _build_command_row(command: str, tone: Tone) -> PageRow:
+    return build_row([Span("   $ ", Tone.DIM)], [Span(command, tone)])
 
 
-def _evidence(evidence: Sequence[CheckEvidence]) -> list[Row]:
-    """One line for each; the members' names as one column."""
-    names = max((width(sanitize(seen.member)) for seen in evidence), default=0)
-    lines: list[Row] = []
-    for seen in evidence:
-        mark, tone = SIGNS[seen.result]
-        name = [Piece(fit(seen.member, names)), Piece("  ")] if seen.member else []
-        told = tone if seen.result in (CheckResult.WARN, CheckResult.FAIL) else Tone.PLAIN
-        lines.append(row([Piece(f" {mark} ", tone), *name], [Piece(seen.text, told)]))
-    return lines
+def _build_evidence_rows(evidence: Sequence[CheckEvidence]) -> list[PageRow]:
+    """Return one row for each piece of evidence, with the members' names aligned in a column."""
+    name_width = max((measure_width(sanitize(item.member)) for item in evidence), default=0)
+    rows: list[PageRow] = []
+    for item in evidence:
+        mark, tone = RESULT_MARKS[item.result]
+        name = [Span(fit_to_width(item.member, name_width)), Span("  ")] if item.member else []
+        text_tone = tone if item.result in (CheckResult.WARN, CheckResult.FAIL) else Tone.PLAIN
+        rows.append(build_row([Span(f" {mark} ", tone), *name], [Span(item.text, text_tone)]))
+    return rows
 
 
-def chapter_rows(chapter: Chapter, looked: Looked | None, now: float) -> list[Row]:
-    """What a chapter's own line tells: what was found wrong, and how to run it."""
-    lines = [row(" ", [Piece(f"{int(chapter)} {chapter.title}", Tone.STRONG)])]
-    if looked is None:
-        lines.append(row(" ", [Piece("Not run yet: c runs this chapter, r runs all.", Tone.DIM)]))
-    elif not looked.checks and looked.skipped:
-        lines.append(row(" ", [Piece("Nothing of it was checked: c runs this chapter.", Tone.DIM)]))
-    elif not looked.checks:
-        lines.append(row(" ", [Piece("There is nothing to check in this chapter.", Tone.DIM)]))
+def build_chapter_details(chapter: Chapter, outcome: ChapterOutcome | None, now: float) -> list[PageRow]:
+    """Return the detail rows for a chapter's heading: its problems, and how to run it."""
+    rows = [build_row(" ", [Span(f"{int(chapter)} {chapter.title}", Tone.STRONG)])]
+    if outcome is None:
+        rows.append(build_row(" ", [Span("Not run yet: c runs this chapter, r runs all.", Tone.DIM)]))
+    elif not outcome.checks and outcome.skipped:
+        rows.append(build_row(" ", [Span("Nothing of it was checked: c runs this chapter.", Tone.DIM)]))
+    elif not outcome.checks:
+        rows.append(build_row(" ", [Span("There is nothing to check in this chapter.", Tone.DIM)]))
     else:
-        age = Piece(f"   {ago(now - looked.at)}", Tone.DIM)
-        lines.append(row(" ", [*tally(looked.checks, words=True), age]))
-        lines += [BLANK, *_wrong(looked.checks)]
-    verbs = (f"check {_name(chapter)}", *VERBS.get(chapter, ()))
-    commands = (command_hints.format_zktui(*verb.split()) for verb in verbs)
-    return [*lines, BLANK, _title("Without a screen"), *(_command(command, Tone.DIM) for command in commands)]
+        age = Span(f"   {format_ago(now - outcome.at)}", Tone.DIM)
+        rows.append(build_row(" ", [*format_result_counts(outcome.checks, with_labels=True), age]))
+        rows += [BLANK_ROW, *_build_problem_rows(outcome.checks)]
+    subcommands = (f"check {_get_cli_name(chapter)}", *RELATED_COMMANDS.get(chapter, ()))
+    commands = (command_hints.format_zktui(*subcommand.split()) for subcommand in subcommands)
+    return [
+        *rows,
+        BLANK_ROW,
+        _build_title_row("Without a screen"),
+        *(_build_command_row(command, Tone.DIM) for command in commands),
+    ]
 
 
-def _wrong(checks: Sequence[Check]) -> list[Row]:
-    wrong = [check for check in checks if check.result is not CheckResult.PASS]
-    if not wrong:
-        return [row(" ", [Piece(f"{format_count(len(checks), 'check')}, and all of them pass.", Tone.SAFE)])]
-    lines: list[Row] = []
-    for check in wrong:
-        lines.append(row([Piece(" "), sign(check.result), Piece("  ")], [Piece(check.title)]))
-        told = (seen for seen in check.evidence if seen.result is check.result)
-        lines += [row("      ", [Piece(_said(seen), Tone.DIM)]) for seen in told]
-    return lines
+def _build_problem_rows(checks: Sequence[Check]) -> list[PageRow]:
+    problems = [check for check in checks if check.result is not CheckResult.PASS]
+    if not problems:
+        return [build_row(" ", [Span(f"{format_count(len(checks), 'check')}, and all of them pass.", Tone.SAFE)])]
+    rows: list[PageRow] = []
+    for check in problems:
+        rows.append(build_row([Span(" "), format_result(check.result), Span("  ")], [Span(check.title)]))
+        worst_evidence = (evidence for evidence in check.evidence if evidence.result is check.result)
+        rows += [build_row("      ", [Span(_format_evidence(evidence), Tone.DIM)]) for evidence in worst_evidence]
+    return rows
 
 
-def _said(seen: CheckEvidence) -> str:
-    return f"{seen.member}: {seen.text}" if seen.member else seen.text
+def _format_evidence(evidence: CheckEvidence) -> str:
+    return f"{evidence.member}: {evidence.text}" if evidence.member else evidence.text
 
 
-def to_copy(check: Check) -> str:
-    """What `y` copies: the next lines that repair it, else the tutorial's own. One line each, nothing hidden."""
+def format_for_clipboard(check: Check) -> str:
+    """Return the text that `y` copies: the next fix commands, or else the tutorial's command.
+
+    Each command is on one line, with no hidden characters.
+    """
     return "\n".join(
         sanitize(line)
         for line in take_next_commands(check.fix_commands) or ([check.manual_command] if check.manual_command else [])

@@ -1,1 +1,1 @@
-"""Ensembles, their members, nodes and budgets, and the banner above them."""
+"""The panes and screens for ensembles, members, nodes and PDBs, and the banner above them."""

@@ -1,4 +1,4 @@
-"""What is wrong, the worst first: in a sentence, with since when, and the key that helps."""
+"""Builds the banner's alerts, worst first. Each has a message, a start time and a suggested key."""
 
 from __future__ import annotations
 
@@ -12,13 +12,21 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.separate_data import describe_separate_data, describe_separate_servers
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import Run
-from zktui.tui.ensemble.bell import taken_by
-from zktui.tui.support.member_problems import COUNTS, SEPARATE_DATA, Help, Missing, Onsets, missing, told
+from zktui.tui.ensemble.bell import list_voters_taken_down
+from zktui.tui.support.member_problems import (
+    SEPARATE_DATA,
+    VOTER_MISMATCH,
+    KeySuggestion,
+    MemberProblem,
+    OnsetTracker,
+    describe_problems,
+    find_member_problems,
+)
 from zktui.util.text import join_names
 
-PATIENCE = 3.0
-"""Seconds for which something must last that is not grave: a single lost answer moves no line."""
-SERVER = (
+MINOR_ALERT_DELAY = 3.0
+"""The seconds for which a non-critical problem must last, so that a single lost reply does not move any line."""
+API_SOURCES = (
     SourceKind.STATEFULSETS,
     SourceKind.PODS,
     SourceKind.NODES,
@@ -27,152 +35,183 @@ SERVER = (
     SourceKind.VOLUMES,
     SourceKind.OTHER_PODS,
 )
-"""What the API server tells."""
+"""The sources that come from the API server."""
 
 
-class Trouble(Struct, frozen=True):
-    """`about` are the subjects whose onsets say since when it is so: the latest of them."""
+class Alert(Struct, frozen=True):
+    """A problem to show in the banner. It began at the latest onset among its `subjects`."""
 
-    what: str
-    about: tuple[Hashable, ...]
-    grave: bool = True
-    help: Help | None = None
-    whole: bool = False
-    """To be read to its end: a login's plugin tells there where to log in again."""
+    message: str
+    subjects: tuple[Hashable, ...]
+    critical: bool = True
+    suggestion: KeySuggestion | None = None
+    show_in_full: bool = False
+    """Whether the message must not be truncated. An auth plugin's error may end with where to log in again."""
 
 
-class Helpers(Struct, frozen=True):
-    """Runs that may have members out: the one under way here, and members that unfinished ones have moved."""
+class RunActivity(Struct, frozen=True):
+    """The runs that may have taken members down: the run in progress here, and members moved by unfinished runs."""
 
     run: Run | None = None
-    left: Collection[str] = ()
+    in_unfinished_run: Collection[str] = ()
 
 
-def worst(view: ClusterView, shown: EnsembleView, helpers: Helpers, onsets: Onsets) -> tuple[Trouble, str] | None:
-    """The worst trouble that is more than a moment old, and since when; None when all is well."""
-    for trouble in troubles(view, shown, helpers):
-        since = [onset for subject in trouble.about if (onset := onsets.of(subject)) is not None]
-        if since:
-            latest = max(since, key=lambda onset: onset.at)
-            if trouble.grave or view.at - latest.at >= PATIENCE:
-                return trouble, latest.told(view.timestamp)
+def find_worst_alert(
+    view: ClusterView, displayed: EnsembleView, activity: RunActivity, onsets: OnsetTracker
+) -> tuple[Alert, str] | None:
+    """Return the worst alert that is critical or has lasted long enough, with its start time, or None."""
+    for alert in iter_alerts(view, displayed, activity):
+        starts = [onset for subject in alert.subjects if (onset := onsets.get(subject)) is not None]
+        if starts:
+            latest = max(starts, key=lambda onset: onset.at)
+            if alert.critical or view.at - latest.at >= MINOR_ALERT_DELAY:
+                return alert, latest.format(view.timestamp)
     return None
 
 
-def old_logs(view: ClusterView, onsets: Onsets) -> str:
-    """Since when no log can go on, for want of the API server that hands them on; empty while they can."""
-    cut, silent = _cut(view)
-    return _since(cut, view, onsets) if silent else ""
+def describe_logs_stale_since(view: ClusterView, onsets: OnsetTracker) -> str:
+    """Return the time since which logs cannot be streamed because the API server is unavailable, or ""."""
+    stale, unavailable = _find_stale_sources(view)
+    return _format_latest_onset(stale, view, onsets) if unavailable else ""
 
 
-def old_znodes(view: ClusterView, shown: EnsembleView, onsets: Onsets) -> str:
-    """Since when no znode can be read again: there is no way to the members, or no quorum; empty while they can."""
-    lost = (shown.key,) if shown.quorum.health is QuorumHealth.NO_QUORUM else ()
-    return _since(lost, view, onsets) or old_logs(view, onsets)
+def describe_znodes_stale_since(view: ClusterView, displayed: EnsembleView, onsets: OnsetTracker) -> str:
+    """Return the time since which znodes cannot be read for lack of a quorum or of the API server, or ""."""
+    subjects = (displayed.key,) if displayed.quorum.health is QuorumHealth.NO_QUORUM else ()
+    return _format_latest_onset(subjects, view, onsets) or describe_logs_stale_since(view, onsets)
 
 
-def silences(view: ClusterView, shown: EnsembleView | None, onsets: Onsets) -> Mapping[str, str]:
-    """Since when members do not answer, by their names; where none does, once, behind the last."""
-    if shown is None:
+def describe_unresponsive_since(
+    view: ClusterView, displayed: EnsembleView | None, onsets: OnsetTracker
+) -> Mapping[str, str]:
+    """Map each unresponsive member's name to the time since which it has not responded.
+
+    If all members are unresponsive, only the last one has an entry.
+    """
+    if displayed is None:
         return {}
-    silent = [member.pod.name for member in shown.members if member.role is ServerMode.UNREACHABLE]
-    if len(silent) == len(shown.members) > 1:
-        return {silent[-1]: _since([(shown.key, name) for name in silent], view, onsets)}
-    return {name: _since([(shown.key, name)], view, onsets) for name in silent}
+    unresponsive = [member.pod.name for member in displayed.members if member.role is ServerMode.UNREACHABLE]
+    if len(unresponsive) == len(displayed.members) > 1:
+        return {unresponsive[-1]: _format_latest_onset([(displayed.key, name) for name in unresponsive], view, onsets)}
+    return {name: _format_latest_onset([(displayed.key, name)], view, onsets) for name in unresponsive}
 
 
-def _since(subjects: Sequence[Hashable], view: ClusterView, onsets: Onsets) -> str:
-    found = [onset for subject in subjects if (onset := onsets.of(subject)) is not None]
-    return max(found, key=lambda onset: onset.at).told(view.timestamp) if found else ""
+def _format_latest_onset(subjects: Sequence[Hashable], view: ClusterView, onsets: OnsetTracker) -> str:
+    starts = [onset for subject in subjects if (onset := onsets.get(subject)) is not None]
+    return max(starts, key=lambda onset: onset.at).format(view.timestamp) if starts else ""
 
 
-def troubles(view: ClusterView, shown: EnsembleView, helpers: Helpers) -> Iterator[Trouble]:
-    """Everything that is wrong, the worst first. What the ensemble on the screen lacks comes before all others'."""
-    others = [each for each in view.ensembles if each.key != shown.key]
-    yield from _without_quorum(view, shown, others, helpers)
-    yield from _of_sources(view)
-    for each in (shown, *others):
-        if warning := describe_separate_data(each.members):
-            whose = "" if each is shown else f"{label(each, view)}: "
-            yield Trouble(
-                whose + warning, ((each.key, SEPARATE_DATA),), help=Help.LOGS if each is shown else Help.ENSEMBLES
+def iter_alerts(view: ClusterView, displayed: EnsembleView, activity: RunActivity) -> Iterator[Alert]:
+    """Yield all alerts, worst first. Within each kind, the displayed ensemble comes before the others."""
+    others = [ensemble for ensemble in view.ensembles if ensemble.key != displayed.key]
+    yield from _iter_quorum_alerts(view, displayed, others, activity)
+    yield from _iter_source_alerts(view)
+    for ensemble in (displayed, *others):
+        if warning := describe_separate_data(ensemble.members):
+            subject = "" if ensemble is displayed else f"{format_ensemble_name(ensemble, view)}: "
+            yield Alert(
+                subject + warning,
+                ((ensemble.key, SEPARATE_DATA),),
+                suggestion=KeySuggestion.LOGS if ensemble is displayed else KeySuggestion.ENSEMBLES,
             )
-    unknown = [each for each in (shown, *others) if each.quorum.health is QuorumHealth.UNKNOWN]
-    unknown = [each for each in unknown if not describe_separate_servers(each.members)]
-    for each in unknown:
-        why = f": {each.quorum.reason}" if each.quorum.reason else ""
-        help_ = Help.LOGS if each is shown else Help.ENSEMBLES
-        whose = "Quorum" if each is shown else f"The quorum of {label(each, view)}"
-        yield Trouble(f"{whose} is not known{why}", (each.key,), grave=False, help=help_)
-    for each in (shown, *others):
-        if each.quorum.health is QuorumHealth.QUORUM and (out := _out(each, view, helpers)):
-            about = tuple((each.key, one.name) for one in out)
-            what = f"{told(out, len(each.members))}: {label(each, view)} {each.quorum.describe()}"
-            yield Trouble(what, about, grave=False, help=_help(out) if each is shown else Help.ENSEMBLES)
-    for each in (shown, *others):
-        if each.voter_conflicts:
-            what = f"Members of {label(each, view)} count different voters: {'; '.join(each.voter_conflicts)}"
-            help_ = Help.MAINTENANCE if each is shown else Help.ENSEMBLES
-            yield Trouble(what, ((each.key, COUNTS),), grave=False, help=help_)
+    unknown = [ensemble for ensemble in (displayed, *others) if ensemble.quorum.health is QuorumHealth.UNKNOWN]
+    unknown = [ensemble for ensemble in unknown if not describe_separate_servers(ensemble.members)]
+    for ensemble in unknown:
+        detail = f": {ensemble.quorum.reason}" if ensemble.quorum.reason else ""
+        suggestion = KeySuggestion.LOGS if ensemble is displayed else KeySuggestion.ENSEMBLES
+        subject = "Quorum" if ensemble is displayed else f"The quorum of {format_ensemble_name(ensemble, view)}"
+        yield Alert(f"{subject} is not known{detail}", (ensemble.key,), critical=False, suggestion=suggestion)
+    for ensemble in (displayed, *others):
+        if ensemble.quorum.health is QuorumHealth.QUORUM and (problems := _find_problems(ensemble, view, activity)):
+            subjects = tuple((ensemble.key, problem.name) for problem in problems)
+            message = f"{describe_problems(problems, len(ensemble.members))}: {format_ensemble_name(ensemble, view)} {ensemble.quorum.describe()}"
+            yield Alert(
+                message,
+                subjects,
+                critical=False,
+                suggestion=_choose_suggestion(problems) if ensemble is displayed else KeySuggestion.ENSEMBLES,
+            )
+    for ensemble in (displayed, *others):
+        if ensemble.voter_conflicts:
+            message = f"Members of {format_ensemble_name(ensemble, view)} count different voters: {'; '.join(ensemble.voter_conflicts)}"
+            suggestion = KeySuggestion.MAINTENANCE if ensemble is displayed else KeySuggestion.ENSEMBLES
+            yield Alert(message, ((ensemble.key, VOTER_MISMATCH),), critical=False, suggestion=suggestion)
 
 
-def label(ensemble: EnsembleView, view: ClusterView) -> str:
-    """The ensemble's name, with its namespace where the view has ensembles of several."""
-    several = len({each.ensemble.namespace for each in view.ensembles}) > 1
-    return f"{ensemble.ensemble.namespace}/{ensemble.ensemble.name}" if several else ensemble.ensemble.name
+def format_ensemble_name(ensemble: EnsembleView, view: ClusterView) -> str:
+    """Return the ensemble's name, with its namespace if the view has ensembles in several namespaces."""
+    multi_namespace = len({other.ensemble.namespace for other in view.ensembles}) > 1
+    return f"{ensemble.ensemble.namespace}/{ensemble.ensemble.name}" if multi_namespace else ensemble.ensemble.name
 
 
-def _without_quorum(
-    view: ClusterView, shown: EnsembleView, others: Sequence[EnsembleView], helpers: Helpers
-) -> Iterator[Trouble]:
-    def lacks(one: EnsembleView, out: Sequence[Missing]) -> str:
-        words = [told(out, len(one.members))] if out else []
-        if not out or (one.quorum.voters and one.quorum.has_enough_voters):
-            words = [one.quorum.reason, *words]  # enough of them answer: it takes more to say why
-        subject = "No quorum" if one is shown else f"{label(one, view)} has no quorum"
-        return f"{subject}: {', '.join(words)}"
+def _iter_quorum_alerts(
+    view: ClusterView, displayed: EnsembleView, others: Sequence[EnsembleView], activity: RunActivity
+) -> Iterator[Alert]:
+    def describe_loss(ensemble: EnsembleView, problems: Sequence[MemberProblem]) -> str:
+        reasons = [describe_problems(problems, len(ensemble.members))] if problems else []
+        if not problems or (ensemble.quorum.voters and ensemble.quorum.has_enough_voters):
+            reasons = [ensemble.quorum.reason, *reasons]  # the members that are down do not explain the loss
+        subject = "No quorum" if ensemble is displayed else f"{format_ensemble_name(ensemble, view)} has no quorum"
+        return f"{subject}: {', '.join(reasons)}"
 
-    if shown.quorum.health is QuorumHealth.NO_QUORUM:
-        out = _out(shown, view, helpers)
-        yield Trouble(lacks(shown, out), (shown.key,), help=_help(out))
-    lost = [each for each in others if each.quorum.health is QuorumHealth.NO_QUORUM]
+    if displayed.quorum.health is QuorumHealth.NO_QUORUM:
+        problems = _find_problems(displayed, view, activity)
+        yield Alert(describe_loss(displayed, problems), (displayed.key,), suggestion=_choose_suggestion(problems))
+    lost = [ensemble for ensemble in others if ensemble.quorum.health is QuorumHealth.NO_QUORUM]
     if len(lost) == 1:
-        yield Trouble(lacks(lost[0], _out(lost[0], view, helpers)), (lost[0].key,), help=Help.ENSEMBLES)
+        yield Alert(
+            describe_loss(lost[0], _find_problems(lost[0], view, activity)),
+            (lost[0].key,),
+            suggestion=KeySuggestion.ENSEMBLES,
+        )
     elif lost:
-        names = join_names(label(each, view) for each in lost)
-        yield Trouble(f"{names} have no quorum", tuple(each.key for each in lost), help=Help.ENSEMBLES)
+        names = join_names(format_ensemble_name(ensemble, view) for ensemble in lost)
+        yield Alert(
+            f"{names} have no quorum", tuple(ensemble.key for ensemble in lost), suggestion=KeySuggestion.ENSEMBLES
+        )
 
 
-def _cut(view: ClusterView) -> tuple[tuple[SourceKind, ...], bool]:
-    """What the API server does not tell any more, and whether it shows nothing at all."""
-    known = {kind: view.sources[kind].state for kind in SERVER if kind in view.sources}
-    cut = tuple(kind for kind, state in known.items() if state is SourceState.STALE)
-    return cut, bool(cut) and SourceState.LIVE not in known.values()
+def _find_stale_sources(view: ClusterView) -> tuple[tuple[SourceKind, ...], bool]:
+    """Return the API server's stale sources, and whether it is unavailable altogether."""
+    states = {kind: view.sources[kind].state for kind in API_SOURCES if kind in view.sources}
+    stale = tuple(kind for kind, state in states.items() if state is SourceState.STALE)
+    return stale, bool(stale) and SourceState.LIVE not in states.values()
 
 
-def _of_sources(view: ClusterView) -> Iterator[Trouble]:
-    """The API server, single lists of it, and the way to the members."""
-    cut, silent = _cut(view)
-    why = view.sources[cut[0]].error if cut else ""
-    if silent:
-        yield Trouble(f"The API server is unavailable: pods and nodes are old ({why})", cut, whole=True)
-    elif cut:
-        what = f"The {'list' if len(cut) == 1 else 'lists'} of {join_names(cut)} can't be renewed: {why}"
-        yield Trouble(what, cut, grave=False, whole=True)
-    asked = view.sources.get(SourceKind.MEMBERS)
-    if asked is not None and asked.state is SourceState.STALE:
-        yield Trouble(f"No member can be reached: {asked.error}", (SourceKind.MEMBERS,), grave=False, whole=True)
+def _iter_source_alerts(view: ClusterView) -> Iterator[Alert]:
+    """Yield alerts for the API server, for its individual lists, and for the connection to the members."""
+    stale, unavailable = _find_stale_sources(view)
+    error = view.sources[stale[0]].error if stale else ""
+    if unavailable:
+        yield Alert(f"The API server is unavailable: pods and nodes are old ({error})", stale, show_in_full=True)
+    elif stale:
+        message = f"The {'list' if len(stale) == 1 else 'lists'} of {join_names(stale)} can't be renewed: {error}"
+        yield Alert(message, stale, critical=False, show_in_full=True)
+    member_source = view.sources.get(SourceKind.MEMBERS)
+    if member_source is not None and member_source.state is SourceState.STALE:
+        yield Alert(
+            f"No member can be reached: {member_source.error}", (SourceKind.MEMBERS,), critical=False, show_in_full=True
+        )
 
 
-def _out(ensemble: EnsembleView, view: ClusterView, helpers: Helpers) -> tuple[Missing, ...]:
-    run = helpers.run
-    taken = (
-        {pod.pod.name for pod in taken_by(run, ensemble.key)} if run is not None and not run.status.has_ended else ()
+def _find_problems(ensemble: EnsembleView, view: ClusterView, activity: RunActivity) -> tuple[MemberProblem, ...]:
+    run = activity.run
+    in_maintenance = (
+        {pod.pod.name for pod in list_voters_taken_down(run, ensemble.key)}
+        if run is not None and not run.status.has_ended
+        else ()
     )
-    return missing(ensemble, view, taken, helpers.left)
+    return find_member_problems(ensemble, view, in_maintenance, activity.in_unfinished_run)
 
 
-def _help(out: Sequence[Missing]) -> Help:
-    """A run that has members out says most; then whatever keeps the pods from running."""
-    wanted = {each.help for each in out}
-    return next((each for each in (Help.MAINTENANCE, Help.UNFINISHED, Help.NODES) if each in wanted), Help.LOGS)
+def _choose_suggestion(problems: Sequence[MemberProblem]) -> KeySuggestion:
+    """Suggest the run that has taken members down, or else the nodes if pods cannot run, or else the logs."""
+    suggestions = {problem.suggestion for problem in problems}
+    return next(
+        (
+            key
+            for key in (KeySuggestion.MAINTENANCE, KeySuggestion.UNFINISHED, KeySuggestion.NODES)
+            if key in suggestions
+        ),
+        KeySuggestion.LOGS,
+    )

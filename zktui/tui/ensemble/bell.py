@@ -1,4 +1,4 @@
-"""The bell of a run: it rings when no further voter may be lost, and that was not the run's doing."""
+"""The alarm that rings during a run when no further voter can be lost and the run is not the cause."""
 
 from __future__ import annotations
 
@@ -9,58 +9,65 @@ from zktui.core.zookeeper.quorum import QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.run import PodRun, Run
 
-PATIENCE = 2.0
-"""Seconds for which it must be so: one poll may fail, and evidence is good for so long."""
-ELECTION = 5.0
-"""Seconds after an eviction in which members that do not serve may be in the election that it brought about; it took
-half a second as measured on ZooKeeper 3.9.4."""
+ALARM_DELAY = 2.0
+"""The seconds for which the condition must hold. One poll may fail, and an observation stays valid this long."""
+ELECTION_GRACE_PERIOD = 5.0
+"""The seconds after an eviction during which members may be down because of the election that it caused.
+
+Such an election took half a second on ZooKeeper 3.9.4.
+"""
 
 
-def taken_by(run: Run, key: EnsembleKey) -> tuple[PodRun, ...]:
-    """Voters of that ensemble that this run has taken away, or is about to."""
-    # By name: one that was recreated has another UID than the one that was planned.
+def list_voters_taken_down(run: Run, key: EnsembleKey) -> tuple[PodRun, ...]:
+    """Return the ensemble's voters that the run has taken down or is about to take down."""
+    # Match by name, because a recreated pod has a different UID from the planned one.
     observers = {m.pod.name for n in run.plan.nodes for m in n.members if m.ensemble == key and not m.voter}
-    mine = (pod for node in run.nodes for pod in node.pods if pod.member and pod.ensemble == key)
-    return tuple(pod for pod in mine if pod.step.is_possibly_down and pod.pod.name not in observers)
+    members = (pod for node in run.nodes for pod in node.pods if pod.member and pod.ensemble == key)
+    return tuple(pod for pod in members if pod.step.is_possibly_down and pod.pod.name not in observers)
 
 
-def unplanned(run: Run, key: EnsembleKey, quorum: QuorumStatus) -> bool:
-    """No further voter may be lost, and more are missing than this run has taken away. Unknown counts as lost."""
-    return quorum.failure_tolerance == 0 and quorum.voters - quorum.serving > len(taken_by(run, key))
+def has_unplanned_loss(run: Run, key: EnsembleKey, quorum: QuorumStatus) -> bool:
+    """Return whether no further voter can be lost and more are down than the run explains. Unknown counts as down."""
+    return quorum.failure_tolerance == 0 and quorum.voters - quorum.serving > len(list_voters_taken_down(run, key))
 
 
-class Alarm:
-    """Rings once for each time that it becomes so, and is ready again as soon as it is no more so."""
+class QuorumAlarm:
+    """Rings once when an unplanned loss begins, and is armed again as soon as the loss ends."""
 
     def __init__(self, ring: Callable[[], object]) -> None:
         self._ring = ring
         self._since: dict[EnsembleKey, float] = {}
         self._rung: set[EnsembleKey] = set()
 
-    def watch(self, run: Run | None, view: ClusterView) -> None:
-        """To be called with each new view; a run that has ended is not watched."""
+    def update(self, run: Run | None, view: ClusterView) -> None:
+        """Check a new view. A run that has ended or has not started never rings the alarm."""
         if run is None or run.status.has_ended or run.started_at is None:
             self._since.clear()
             self._rung.clear()
             return
-        judged = [(e.key, e.quorum) for e in view.ensembles if e.key in run.plan.ensembles]
-        begun = [key for key, quorum in judged if self._becomes(run, key, quorum, view.at)]
-        if begun:
+        quorums = [(e.key, e.quorum) for e in view.ensembles if e.key in run.plan.ensembles]
+        triggered = [key for key, quorum in quorums if self._update_ensemble(run, key, quorum, view.at)]
+        if triggered:
             self._ring()
 
-    def _becomes(self, run: Run, key: EnsembleKey, quorum: QuorumStatus, now: float) -> bool:
-        if not unplanned(run, key, quorum):
+    def _update_ensemble(self, run: Run, key: EnsembleKey, quorum: QuorumStatus, now: float) -> bool:
+        """Update the state of one ensemble, and return whether the alarm should ring for it."""
+        if not has_unplanned_loss(run, key, quorum):
             self._since.pop(key, None)
             self._rung.discard(key)
             return False
         since = self._since.setdefault(key, now)
-        if key in self._rung or now - since < _patience(taken_by(run, key), now):
+        if key in self._rung or now - since < _choose_alarm_delay(list_voters_taken_down(run, key), now):
             return False
         self._rung.add(key)
         return True
 
 
-def _patience(gone: Sequence[PodRun], now: float) -> float:
-    """Seconds to wait before it is an alarm: an election that we asked for is none."""
-    evicted = max((pod.evicted_at for pod in gone if pod.evicted_at is not None), default=None)
-    return ELECTION if evicted is not None and now - evicted < ELECTION else PATIENCE
+def _choose_alarm_delay(taken_down: Sequence[PodRun], now: float) -> float:
+    """Return the seconds to wait before ringing. An election that the run caused is no reason for alarm."""
+    last_evicted_at = max((pod.evicted_at for pod in taken_down if pod.evicted_at is not None), default=None)
+    return (
+        ELECTION_GRACE_PERIOD
+        if last_evicted_at is not None and now - last_evicted_at < ELECTION_GRACE_PERIOD
+        else ALARM_DELAY
+    )

@@ -1,4 +1,4 @@
-"""One pod, node or budget in full, on a screen of its own: read when it opens, when it changes, and on a key."""
+"""The details screen for a pod, node or PDB. It reads the object on opening, on each change, and on request."""
 
 from __future__ import annotations
 
@@ -17,34 +17,33 @@ from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.kube.unstructured import Document, get_bool, get_objects, get_text
 from zktui.maintenance.model.run import RUN_ANNOTATION
 from zktui.session import Session
-from zktui.tui.ensemble.describe import budget_rows, node_rows, pod_rows, whose_cordon, without_noise
-from zktui.tui.support.app_access import app_of
+from zktui.tui.ensemble.describe import describe_budget, describe_cordon, describe_node, describe_pod, sanitize_document
+from zktui.tui.support.app_access import get_app
 from zktui.tui.support.repaint import Painter
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.confirm import Confirm
+from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.page import Page, Row, row
+from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.errors import ZktuiError
 
-NODES = ApiResource("/api/v1", "nodes", namespaced=False)
-WHERE = {
+NODES_RESOURCE = ApiResource("/api/v1", "nodes", namespaced=False)
+RESOURCE_BY_TYPE = {
     Pod: ApiResource("/api/v1", "pods"),
-    Node: NODES,
+    Node: NODES_RESOURCE,
     DisruptionBudget: ApiResource("/apis/policy/v1", "poddisruptionbudgets"),
 }
-OWNERS = 4
-"""How far up a pod's owners are followed."""
-EVENTS = ApiResource("/api/v1", "events")
-HOME = "default"
-"""Namespace of the Events about nodes."""
+MAX_OWNER_DEPTH = 4
+"""The number of owner references that are followed upward from a pod."""
+EVENTS_RESOURCE = ApiResource("/api/v1", "events")
+NODE_EVENTS_NAMESPACE = "default"
 
 
-class DetailsScreen(Fed, Screen[None]):
-    SUBJECT = "The details"
-    REMEDY = "r reads them again."
+class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
+    ERROR_SUBJECT = "The details"
+    ERROR_HINT = "r reads them again."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("c", "cordon(True)", "Cordon"),
         Binding("c", "cordon(False)", "Uncordon"),
@@ -60,13 +59,13 @@ class DetailsScreen(Fed, Screen[None]):
         self._painter = painter
         self._subject = subject
         self._namespace = "" if isinstance(subject, Node) else subject.namespace
-        self._version = ""
-        """Of the object, as the newest view has it: another one is read at once."""
-        self._raw = False
+        self._resource_version = ""
+        """The object's resource version in the newest view. A change triggers a new read."""
+        self._show_yaml = False
         self._document: Document | None = None
-        self._node: Document | None = None
-        """A node's own, with who has changed what of it."""
-        self._described: list[Row] = []
+        self._raw_node: Document | None = None
+        """The unsanitized document of a node, whose managed fields show who changed what."""
+        self._description_rows: list[PageRow] = []
         self._page = Page()
         self._pane = Pane(self._page)
 
@@ -75,18 +74,18 @@ class DetailsScreen(Fed, Screen[None]):
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self._pane.titled(self._subject.name, Piece("  reading …", Tone.DIM))
+        self._pane.set_title_spans(self._subject.name, Span("  reading …", Tone.DIM))
         self._page.focus()
-        self.until_removed(self._painter.watch(self._seen))
+        self.add_cleanup(self._painter.subscribe(self._reload_if_changed))
         self.action_again()
 
-    def _seen(self, view: ClusterView) -> None:
-        """The page follows what the screen behind it is told."""
-        found = [*view.pods, *view.nodes, *view.budgets]
-        version = next((each.resource_version for each in found if each.uid == self._subject.uid), "")
-        if version != self._version:
-            before, self._version = self._version, version
-            if before:
+    def _reload_if_changed(self, view: ClusterView) -> None:
+        """Read the object again if the view has a new version of it."""
+        cached = [*view.pods, *view.nodes, *view.budgets]
+        version = next((obj.resource_version for obj in cached if obj.uid == self._subject.uid), "")
+        if version != self._resource_version:
+            previous, self._resource_version = self._resource_version, version
+            if previous:
                 self.action_again()
 
     def action_again(self) -> None:
@@ -95,106 +94,114 @@ class DetailsScreen(Fed, Screen[None]):
     async def _load(self) -> None:
         api, subject = self._session.objects, self._subject
         if api is None:
-            self._failed("there is no API server to ask")
+            self._show_error("there is no API server to ask")
             return
-        reply = await api.read(WHERE[type(subject)], self._namespace, subject.name)
+        reply = await api.read(RESOURCE_BY_TYPE[type(subject)], self._namespace, subject.name)
         if not isinstance(reply, Success):
-            gone = isinstance(reply, Rejection) and reply.code == 404
-            self._failed("it is gone" if gone else reply.message if isinstance(reply, Rejection) else reply.error)
+            deleted = isinstance(reply, Rejection) and reply.code == 404
+            self._show_error(
+                "it is gone" if deleted else reply.message if isinstance(reply, Rejection) else reply.error
+            )
             return
         if get_text(reply.value, "metadata", "uid") != subject.uid:
-            self._failed("it is gone; another one has its name now")
+            self._show_error("it is gone; another one has its name now")
             return
-        # The kubelet's Events about a node have its name for a UID.
+        # The kubelet's Events about a node use the node's name as the UID.
         uids = {subject.uid} if self._namespace else {subject.uid, subject.name}
-        events = await _events(api, self._namespace, uids)
+        events = await _list_events(api, self._namespace, uids)
         now = self._session.clock.timestamp()
         if isinstance(subject, DisruptionBudget):
             covered = [pod for pod in self._painter.view.pods if find_pod_budgets(pod, (subject,))]
-            self._described = budget_rows(reply.value, events, covered, now)
+            self._description_rows = describe_budget(reply.value, events, covered, now)
         elif isinstance(subject, Pod):
-            home = get_text(reply.value, "spec", "nodeName")
-            node = await api.read(NODES, "", home) if home else None
-            where = node.value if isinstance(node, Success) else None
-            owners = await _owners(api, self._namespace, reply.value)
-            self._described = pod_rows(without_noise(reply.value), events, where, owners, now)
+            node_name = get_text(reply.value, "spec", "nodeName")
+            node_reply = await api.read(NODES_RESOURCE, "", node_name) if node_name else None
+            node = node_reply.value if isinstance(node_reply, Success) else None
+            owners = await _read_owner_chain(api, self._namespace, reply.value)
+            self._description_rows = describe_pod(sanitize_document(reply.value), events, node, owners, now)
         else:
             pods = await self._session.cluster.list_pods_on_node(subject.name)
-            on_it = pods.value if isinstance(pods, Success) else _why(pods)
-            self._described = node_rows(reply.value, events, on_it, now)
-            self._node = reply.value
-        self._document = without_noise(reply.value)
-        self._pane.titled(subject.name)
+            pods_or_error = pods.value if isinstance(pods, Success) else _describe_failure(pods)
+            self._description_rows = describe_node(reply.value, events, pods_or_error, now)
+            self._raw_node = reply.value
+        self._document = sanitize_document(reply.value)
+        self._pane.set_title_spans(subject.name)
         self.refresh_bindings()
-        await self._show()
+        await self._update_page()
 
-    def _failed(self, why: str) -> None:
-        """What was read before stays, and is called old."""
-        old = "; what follows is old" if self._described else ""
-        self._pane.titled(self._subject.name, Piece(f"  {why}{old}", Tone.WAITING))
+    def _show_error(self, error: str) -> None:
+        """Show the error in the title. Content that was read earlier stays and is labeled as old."""
+        stale_note = "; what follows is old" if self._description_rows else ""
+        self._pane.set_title_spans(self._subject.name, Span(f"  {error}{stale_note}", Tone.WAITING))
 
-    async def _show(self) -> None:
-        if self._raw and self._document is not None:
-            lines = (await asyncio.to_thread(_yaml, self._document)).splitlines()
-            self._page.show([row(line) for line in lines])
+    async def _update_page(self) -> None:
+        if self._show_yaml and self._document is not None:
+            lines = (await asyncio.to_thread(_dump_yaml, self._document)).splitlines()
+            self._page.show([build_row(line) for line in lines])
         else:
-            self._page.show(self._described)
+            self._page.show(self._description_rows)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action != "cordon":
             return True
         node = self._document if not self._namespace else None
-        return not self._session.settings.read_only and node is not None and parameters != (self._cordoned,)
+        return not self._session.settings.read_only and node is not None and parameters != (self._is_cordoned,)
 
     @property
-    def _cordoned(self) -> bool:
+    def _is_cordoned(self) -> bool:
         return get_bool(self._document, "spec", "unschedulable")
 
-    def action_cordon(self, closed: bool) -> None:
-        """After a question: who has cordoned it may not be done with it."""
-        name, yes = self._subject.name, "cordon it" if closed else "uncordon it"
-        lines = [row("No new pod goes there. Those that run there stay.")] if closed else self._whose()
+    def action_cordon(self, cordon: bool) -> None:
+        """Cordon or uncordon the node. Ask first, because the user who cordoned it may still be working on it."""
+        name, yes_label = self._subject.name, "cordon it" if cordon else "uncordon it"
+        lines = (
+            [build_row("No new pod goes there. Those that run there stay.")]
+            if cordon
+            else self._describe_existing_cordon()
+        )
 
-        def answered(wanted: bool | None) -> None:
-            if wanted:
-                self.run_worker(self._set_cordon(closed), name="cordon", exclusive=True, group="cordon")
+        def on_answered(confirmed: bool | None) -> None:
+            if confirmed:
+                self.run_worker(self._set_cordon(cordon), name="cordon", exclusive=True, group="cordon")
 
-        app_of(self).push_screen(Confirm(f"{yes.partition(' ')[0].capitalize()} {name}?", lines, yes), answered)
+        get_app(self).push_screen(
+            ConfirmScreen(f"{yes_label.partition(' ')[0].capitalize()} {name}?", lines, yes_label), on_answered
+        )
 
-    def _whose(self) -> list[Row]:
-        assert self._node is not None, "only a node is cordoned"
-        lines = [row(f"It was cordoned {whose_cordon(self._node, self._session.clock.timestamp())}.")]
-        if get_text(self._node, "metadata", "annotations", RUN_ANNOTATION):
-            lines.append(row(Piece("That maintenance pauses when it finds it open.", Tone.WAITING)))
+    def _describe_existing_cordon(self) -> list[PageRow]:
+        assert self._raw_node is not None, "only a node is cordoned"
+        lines = [build_row(f"It was cordoned {describe_cordon(self._raw_node, self._session.clock.timestamp())}.")]
+        if get_text(self._raw_node, "metadata", "annotations", RUN_ANNOTATION):
+            lines.append(build_row(Span("That maintenance pauses when it finds it open.", Tone.WAITING)))
         return lines
 
-    async def _set_cordon(self, closed: bool) -> None:
+    async def _set_cordon(self, cordon: bool) -> None:
         assert isinstance(self._subject, Node), "only a node is cordoned"
         try:
-            told = await self._session.maintenance.set_cordon(self._subject, unschedulable=closed)
+            message = await self._session.maintenance.set_cordon(self._subject, unschedulable=cordon)
         except ZktuiError as error:
             self.notify(str(error), severity="error", timeout=20, markup=False)
         else:
-            self.notify(told, markup=False)
+            self.notify(message, markup=False)
         self.action_again()
 
     async def action_raw(self) -> None:
-        """The document itself; again, what it says."""
-        self._raw = not self._raw
-        await self._show()
+        """Toggle between the YAML and the description."""
+        self._show_yaml = not self._show_yaml
+        await self._update_page()
         self._page.scroll_home(animate=False)
 
     def action_copy(self) -> None:
-        app_of(self).copy_to_clipboard(self._page.text)
+        get_app(self).copy_to_clipboard(self._page.text)
         self.notify("Copied this page.")
 
 
-async def _owners(api: DynamicClient, namespace: str, owned: Document) -> list[str]:
-    """Its controller, that one's, and so on. The chain ends with the first that can't be read."""
+async def _read_owner_chain(api: DynamicClient, namespace: str, owned: Document) -> list[str]:
+    """Return the object's controller, its controller, and so on, up to the first one that cannot be read."""
     chain: list[str] = []
-    for _ in range(OWNERS):
+    for _ in range(MAX_OWNER_DEPTH):
         owner = next(
-            (one for one in get_objects(owned, "metadata", "ownerReferences") if get_bool(one, "controller")), None
+            (ref for ref in get_objects(owned, "metadata", "ownerReferences") if get_bool(ref, "controller")), None
         )
         if owner is None:
             break
@@ -209,18 +216,20 @@ async def _owners(api: DynamicClient, namespace: str, owned: Document) -> list[s
     return chain
 
 
-async def _events(api: DynamicClient, namespace: str, uids: set[str]) -> tuple[Document, ...]:
-    reply = await api.list(EVENTS, namespace or HOME)
+async def _list_events(api: DynamicClient, namespace: str, uids: set[str]) -> tuple[Document, ...]:
+    reply = await api.list(EVENTS_RESOURCE, namespace or NODE_EVENTS_NAMESPACE)
     if not isinstance(reply, Success):
-        return ({"reason": "NotRead", "type": "Warning", "message": f"Events can't be read: {_why(reply)}"},)
-    return tuple(one for one in reply.value if get_text(one, "involvedObject", "uid") in uids)
+        return (
+            {"reason": "NotRead", "type": "Warning", "message": f"Events can't be read: {_describe_failure(reply)}"},
+        )
+    return tuple(event for event in reply.value if get_text(event, "involvedObject", "uid") in uids)
 
 
-def _why(reply: Reply[object]) -> str:
+def _describe_failure(reply: Reply[object]) -> str:
     return reply.message if isinstance(reply, Rejection) else getattr(reply, "error", "")
 
 
-def _yaml(document: Document) -> str:
-    import yaml  # noqa: PLC0415  # a twentieth of a second, for this key alone
+def _dump_yaml(document: Document) -> str:
+    import yaml  # noqa: PLC0415  # takes 50 ms, and only this key needs it
 
     return yaml.safe_dump(document, sort_keys=False, allow_unicode=True, width=1_000_000)

@@ -1,4 +1,4 @@
-"""What the first screen says while there is nothing to show: what happened, and what to do about it."""
+"""The message that the main screen shows while there is no ensemble: what happened, and what to do about it."""
 
 from __future__ import annotations
 
@@ -10,47 +10,52 @@ from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ClusterContext
 from zktui.tui.support.theme import Tone
 
-FIRST = (SourceKind.STATEFULSETS, SourceKind.PODS, SourceKind.NODES, SourceKind.BUDGETS)
-"""Sources without which the first screen has nothing to show, the most telling first."""
+REQUIRED_SOURCES = (SourceKind.STATEFULSETS, SourceKind.PODS, SourceKind.NODES, SourceKind.BUDGETS)
+"""The sources that the main screen needs before it can show anything, most informative first."""
 
 
-class Situation(Struct, frozen=True):
-    """A sentence in place of the panes, with the lines below it that say what to do."""
+class EmptyState(Struct, frozen=True):
+    """A headline that replaces the panes, and the lines of advice below it."""
 
     headline: str
     lines: tuple[str, ...]
     tone: Tone
 
 
-def situation(view: ClusterView, place: ClusterContext, settings: Settings) -> Situation | None:
-    """Why there is no ensemble to show; None when there is one."""
+def find_empty_state(view: ClusterView, context: ClusterContext, settings: Settings) -> EmptyState | None:
+    """Explain why there is no ensemble to show, or return None if there is one."""
     if view.ensembles:
         return None
-    denied = [k for k in FIRST if _state(view, k) is SourceState.DENIED]
+    denied = [kind for kind in REQUIRED_SOURCES if _get_source_state(view, kind) is SourceState.DENIED]
     if SourceKind.STATEFULSETS in denied or SourceKind.PODS in denied:
-        return _denied(view, denied, place, settings)
-    lost = [k for k in FIRST if _state(view, k) is SourceState.STALE]
-    if lost:
-        return _unreachable(view, lost, place)
-    if SourceState.STARTING in (_state(view, SourceKind.STATEFULSETS), _state(view, SourceKind.OTHER_PODS)):
-        return _starting(view, place)
-    return _none_found(place, settings)
+        return _build_denied_state(view, denied, context, settings)
+    stale = [kind for kind in REQUIRED_SOURCES if _get_source_state(view, kind) is SourceState.STALE]
+    if stale:
+        return _build_unreachable_state(view, stale, context)
+    if SourceState.STARTING in (
+        _get_source_state(view, SourceKind.STATEFULSETS),
+        _get_source_state(view, SourceKind.OTHER_PODS),
+    ):
+        return _build_connecting_state(view, context)
+    return _build_not_found_state(context, settings)
 
 
-def _state(view: ClusterView, kind: SourceKind) -> SourceState:
-    fresh = view.sources.get(kind)
-    return fresh.state if fresh is not None else SourceState.STARTING
+def _get_source_state(view: ClusterView, kind: SourceKind) -> SourceState:
+    freshness = view.sources.get(kind)
+    return freshness.state if freshness is not None else SourceState.STARTING
 
 
-def _where(place: ClusterContext, settings: Settings) -> str:
-    return "in any namespace" if settings.all_namespaces else f"in namespace {place.namespace}"
+def _describe_scope(context: ClusterContext, settings: Settings) -> str:
+    return "in any namespace" if settings.all_namespaces else f"in namespace {context.namespace}"
 
 
-def _denied(view: ClusterView, denied: list[SourceKind], place: ClusterContext, settings: Settings) -> Situation:
+def _build_denied_state(
+    view: ClusterView, denied: list[SourceKind], context: ClusterContext, settings: Settings
+) -> EmptyState:
     names = " and ".join(kind.value for kind in denied)
-    who = place.user or "This user"
-    return Situation(
-        f"{who} is not permitted to list {names} {_where(place, settings)}.",
+    user = context.user or "This user"
+    return EmptyState(
+        f"{user} is not permitted to list {names} {_describe_scope(context, settings)}.",
         (
             *(view.sources[kind].error for kind in denied),
             "",
@@ -61,12 +66,12 @@ def _denied(view: ClusterView, denied: list[SourceKind], place: ClusterContext, 
     )
 
 
-def _unreachable(view: ClusterView, lost: list[SourceKind], place: ClusterContext) -> Situation:
-    # One cut tells of all of them: the reasons of the first source stand for the rest.
-    return Situation(
-        f"The API server {place.server} can't be reached.",
+def _build_unreachable_state(view: ClusterView, stale: list[SourceKind], context: ClusterContext) -> EmptyState:
+    # One outage affects every source, so the first source's error stands for all.
+    return EmptyState(
+        f"The API server {context.server} can't be reached.",
         (
-            view.sources[lost[0]].error,
+            view.sources[stale[0]].error,
             "",
             "zktui keeps trying. Check the network, the VPN and the credentials, or choose another --context.",
             "Nothing was changed.",
@@ -75,28 +80,28 @@ def _unreachable(view: ClusterView, lost: list[SourceKind], place: ClusterContex
     )
 
 
-def _starting(view: ClusterView, place: ClusterContext) -> Situation:
-    waiting = [kind.value for kind in FIRST if _state(view, kind) is SourceState.STARTING] or [
+def _build_connecting_state(view: ClusterView, context: ClusterContext) -> EmptyState:
+    waiting = [kind.value for kind in REQUIRED_SOURCES if _get_source_state(view, kind) is SourceState.STARTING] or [
         SourceKind.OTHER_PODS.value
     ]
-    return Situation(
-        f"Connecting to {place.context} …",
-        (f"Waiting for {', '.join(waiting)} from {place.server}.",),
+    return EmptyState(
+        f"Connecting to {context.context} …",
+        (f"Waiting for {', '.join(waiting)} from {context.server}.",),
         Tone.DIM,
     )
 
 
-def _none_found(place: ClusterContext, settings: Settings) -> Situation:
+def _build_not_found_state(context: ClusterContext, settings: Settings) -> EmptyState:
     if settings.ensemble is not None:
-        headline = f"There is no ZooKeeper ensemble {settings.ensemble} {_where(place, settings)}."
+        headline = f"There is no ZooKeeper ensemble {settings.ensemble} {_describe_scope(context, settings)}."
     else:
-        headline = f"There is no ZooKeeper ensemble {_where(place, settings)}."
-    elsewhere = "Try another --context." if settings.all_namespaces else "Try -n NAMESPACE, or --all-namespaces."
-    return Situation(
+        headline = f"There is no ZooKeeper ensemble {_describe_scope(context, settings)}."
+    advice = "Try another --context." if settings.all_namespaces else "Try -n NAMESPACE, or --all-namespaces."
+    return EmptyState(
         headline,
         (
             "zktui looks for pods that run ZooKeeper: by image, command, ports and operators' labels.",
-            f"{elsewhere} zktui keeps watching: an ensemble that appears is shown at once.",
+            f"{advice} zktui keeps watching: an ensemble that appears is shown at once.",
         ),
         Tone.WAITING,
     )

@@ -1,20 +1,20 @@
-"""Every ensemble in view with its health, in one line: in their order where all fit, else the worst first."""
+"""One line with the health of every ensemble: in their normal order if all fit, and otherwise worst first."""
 
 from __future__ import annotations
 
 from textual.content import Content
 
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.tui.support.text import Piece, fit, sanitize, width
+from zktui.tui.support.text import Span, fit_to_width, measure_width, sanitize
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.status_line import GAP, Line, Part, laid_out
+from zktui.tui.widgets.status_line import PART_GAP, StatusLine, StatusPart, layout_line
 
-LONGEST = 32
-"""Cells for a name: the worst one always fits."""
+MAX_NAME_WIDTH = 32
+"""The maximum width of a name in cells, so that the worst ensemble always fits."""
 
 
-def mark(quorum: QuorumStatus) -> tuple[str, Tone]:
-    """One sign for the ensemble, and its colour."""
+def get_health_mark(quorum: QuorumStatus) -> tuple[str, Tone]:
+    """Return the symbol and tone for an ensemble's health."""
     match quorum.health:
         case QuorumHealth.QUORUM:
             return ("●", Tone.SAFE) if quorum.failure_tolerance else ("▲", Tone.WAITING)
@@ -24,47 +24,50 @@ def mark(quorum: QuorumStatus) -> tuple[str, Tone]:
             return "?", Tone.WAITING
 
 
-def figures(quorum: QuorumStatus) -> str:
-    """` 2/3`: voters that serve, of all; empty where that is not known."""
+def format_voter_count(quorum: QuorumStatus) -> str:
+    """Format the serving and total voters as ` 2/3`, or return "" if they are unknown."""
     if quorum.health is QuorumHealth.UNKNOWN:
         return ""
     if quorum.health is QuorumHealth.NO_QUORUM and quorum.voters and quorum.has_enough_voters:
-        return " no leader"  # enough of them answer: 2/3 would look like a quorum
+        return " no leader"  # enough voters respond, so 2/3 would look like a quorum
     return f" {quorum.serving}/{quorum.voters}" if quorum.voters else ""
 
 
-def rank(quorum: QuorumStatus) -> int:
-    """Orders ensembles, the worst first."""
+def rank_health(quorum: QuorumStatus) -> int:
+    """Return a sort key that puts the least healthy ensemble first."""
     order = (QuorumHealth.NO_QUORUM, QuorumHealth.UNKNOWN, QuorumHealth.QUORUM)
     return 2 * order.index(quorum.health) + bool(quorum.failure_tolerance)
 
 
-class Healths(Line, frozen=True):
-    """`ensembles` are labels and quorums, in their order; `shown` is the label of the one on the screen."""
+class HealthLine(StatusLine, frozen=True):
+    """A status line with the health of several ensembles.
+
+    `ensembles` holds each one's label and quorum, and `selected` is the label of the displayed one.
+    """
 
     ensembles: tuple[tuple[str, QuorumStatus], ...] = ()
-    shown: str = ""
-    keys: bool = True
-    """Whether the key that lists them works here, and is named."""
+    selected: str = ""
+    show_key: bool = True
+    """Whether to show the key that lists the ensembles. It does not work on every screen."""
 
-    def within(self, room: int) -> Content:
-        key = Part((Piece("e", Tone.KEY), Piece(" ensembles", Tone.DIM)) if self.keys else ())
-        parts = [self._part(label, quorum) for label, quorum in self.ensembles]
-        if sum(part.cells + GAP for part in parts) + key.cells <= room:
-            return laid_out(Line(tuple(parts), (key,)), room)
-        worst = sorted(self.ensembles, key=lambda one: rank(one[1]))
-        shown, left = list[Part](), room - key.cells - GAP - len(f"+{len(worst)} more")
-        for part in (self._part(label, quorum) for label, quorum in worst):
-            left -= part.cells + GAP
-            if left < 0:
+    def render(self, width: int) -> Content:
+        key_hint = StatusPart((Span("e", Tone.KEY), Span(" ensembles", Tone.DIM)) if self.show_key else ())
+        parts = [self._build_part(label, quorum) for label, quorum in self.ensembles]
+        if sum(part.width + PART_GAP for part in parts) + key_hint.width <= width:
+            return layout_line(StatusLine(tuple(parts), (key_hint,)), width)
+        worst_first = sorted(self.ensembles, key=lambda entry: rank_health(entry[1]))
+        visible, remaining = list[StatusPart](), width - key_hint.width - PART_GAP - len(f"+{len(worst_first)} more")
+        for part in (self._build_part(label, quorum) for label, quorum in worst_first):
+            remaining -= part.width + PART_GAP
+            if remaining < 0:
                 break
-            shown.append(part)
-        more = Part((Piece(f"+{len(worst) - len(shown)} more", Tone.DIM),))
-        return laid_out(Line((*shown, more), (key,)), room)
+            visible.append(part)
+        more = StatusPart((Span(f"+{len(worst_first) - len(visible)} more", Tone.DIM),))
+        return layout_line(StatusLine((*visible, more), (key_hint,)), width)
 
-    def _part(self, label: str, quorum: QuorumStatus) -> Part:
-        sign, tone = mark(quorum)
+    def _build_part(self, label: str, quorum: QuorumStatus) -> StatusPart:
+        sign, tone = get_health_mark(quorum)
         name = sanitize(label)
-        name = fit(name, min(LONGEST, width(name)))
-        weight = Tone.STRONG if label == self.shown else Tone.PLAIN
-        return Part((Piece(f"{sign} ", tone), Piece(name, weight), Piece(figures(quorum), tone)))
+        name = fit_to_width(name, min(MAX_NAME_WIDTH, measure_width(name)))
+        name_tone = Tone.STRONG if label == self.selected else Tone.PLAIN
+        return StatusPart((Span(f"{sign} ", tone), Span(name, name_tone), Span(format_voter_count(quorum), tone)))

@@ -1,6 +1,6 @@
-"""The last hour of an ensemble on one page: uptime, restarts, elections, and sparklines of its figures.
+"""The history screen, with the last hour of an ensemble: uptime, restarts, elections and sparklines of metrics.
 
-What the members reported over the last hour, as far as zktui has run, and how that is drawn in one line.
+The metrics are sampled from the members' reports, so they cover only the time that zktui has been running.
 """
 
 from __future__ import annotations
@@ -18,92 +18,104 @@ from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.logs.incident.collect import IncidentSources, collect_evidence
 from zktui.session import Session
-from zktui.tui.ensemble.members import role_piece
+from zktui.tui.ensemble.members import build_role_span
 from zktui.tui.support import timezone
 from zktui.tui.support.repaint import Painter
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.page import Page, Row, row
+from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.text import format_age, format_count, format_time
 
-EVERY, HOUR = 5.0, 3600.0
-BARS, GAP = "▁▂▃▄▅▆▇█", "·"
-FIGURES = ("latency ms", "outstanding", "connections")
+SAMPLE_INTERVAL, HISTORY_SECONDS = 5.0, 3600.0
+BAR_CHARS, GAP_CHAR = "▁▂▃▄▅▆▇█", "·"
+METRIC_NAMES = ("latency ms", "outstanding", "connections")
 
 
-class Sample(NamedTuple):
+class MetricSample(NamedTuple):
     at: float
-    figures: tuple[float | None, ...]
-    """As FIGURES names them."""
+    values: tuple[float | None, ...]
+    """The values, in the order of `METRIC_NAMES`."""
 
 
-class Trends:
-    """By member's name, so that a line goes on through a new pod. A member that does not serve leaves a gap."""
+class MetricHistory:
+    """The recent samples of each member, keyed by name so that a series continues when the pod is replaced.
+
+    A member that is not serving leaves a gap.
+    """
 
     def __init__(self) -> None:
-        self._samples: dict[tuple[EnsembleKey, str], deque[Sample]] = {}
+        self._samples: dict[tuple[EnsembleKey, str], deque[MetricSample]] = {}
 
-    def see(self, view: ClusterView) -> None:
+    def update(self, view: ClusterView) -> None:
         for ensemble in view.ensembles:
             for member in ensemble.members:
                 report, key = member.report, (ensemble.key, member.pod.name)
-                known = self._samples.get(key)
-                if report.is_serving(view.at) and not (known and known[-1].at // EVERY == view.at // EVERY):
-                    figures = (report.latency[1] if report.latency else None, report.outstanding, report.connections)
-                    self._samples.setdefault(key, deque(maxlen=int(HOUR / EVERY))).append(Sample(view.at, figures))
-        for key in [key for key, known in self._samples.items() if view.at - known[-1].at > HOUR]:
+                samples = self._samples.get(key)
+                if report.is_serving(view.at) and not (
+                    samples and samples[-1].at // SAMPLE_INTERVAL == view.at // SAMPLE_INTERVAL
+                ):
+                    values = (report.latency[1] if report.latency else None, report.outstanding, report.connections)
+                    self._samples.setdefault(key, deque(maxlen=int(HISTORY_SECONDS / SAMPLE_INTERVAL))).append(
+                        MetricSample(view.at, values)
+                    )
+        for key in [key for key, samples in self._samples.items() if view.at - samples[-1].at > HISTORY_SECONDS]:
             del self._samples[key]
 
-    def of(self, ensemble: EnsembleKey, member: str) -> Sequence[Sample]:
+    def get_samples(self, ensemble: EnsembleKey, member: str) -> Sequence[MetricSample]:
         return self._samples.get((ensemble, member), ())
 
 
-def peaks(samples: Sequence[Sample], figure: int, now: float, cells: int, step: float) -> list[float | None]:
-    """The highest value in each of the last `cells` spans of `step` seconds: a short spike is not averaged away."""
-    found: list[float | None] = [None] * cells
+def compute_peaks(
+    samples: Sequence[MetricSample], metric_index: int, now: float, cell_count: int, step: float
+) -> list[float | None]:
+    """Return the maximum of each of the last `cell_count` intervals of `step` seconds, so that spikes stay visible."""
+    peaks: list[float | None] = [None] * cell_count
     for sample in samples:
-        ago, value = int(now // step - sample.at // step), sample.figures[figure]
-        if 0 <= ago < cells and value is not None:
-            found[-1 - ago] = max(value, found[-1 - ago] or 0)
-    return found
+        cells_ago, value = int(now // step - sample.at // step), sample.values[metric_index]
+        if 0 <= cells_ago < cell_count and value is not None:
+            peaks[-1 - cells_ago] = max(value, peaks[-1 - cells_ago] or 0)
+    return peaks
 
 
-def sparkline(values: Sequence[float | None], top: float) -> str:
-    """From zero to `top`."""
-    return "".join(GAP if one is None else BARS[round(one / top * (len(BARS) - 1)) if top else 0] for one in values)
+def render_sparkline(values: Sequence[float | None], maximum: float) -> str:
+    """Render the values on a scale from zero to `maximum`."""
+    return "".join(
+        GAP_CHAR if value is None else BAR_CHARS[round(value / maximum * (len(BAR_CHARS) - 1)) if maximum else 0]
+        for value in values
+    )
 
 
-KINDS = ("leads", "leader-lost", "stepped-down", "started", "reborn", "memory")
-"""Of what `zktui incident` finds."""
-BESIDE = 36
-"""Cells of a line that are not its sparkline."""
+INCIDENT_KINDS = ("leads", "leader-lost", "stepped-down", "started", "reborn", "memory")
+"""The kinds of `zktui incident` events that the screen lists."""
+RESERVED_WIDTH = 36
+"""The cells of a line that are not part of its sparkline."""
 
 
-class HistoryScreen(Fed, Screen[None]):
-    SUBJECT = "The history"
-    REMEDY = "r reads it again."
+class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
+    ERROR_SUBJECT = "The history"
+    ERROR_HINT = "r reads it again."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("r", "again", "Read again"),
         Binding("escape,H", "dismiss", "Back", key_display="esc"),
     ]
 
-    def __init__(self, session: Session, painter: Painter, ensemble: EnsembleView, trends: Trends) -> None:
+    def __init__(self, session: Session, painter: Painter, ensemble: EnsembleView, metrics: MetricHistory) -> None:
         super().__init__()
-        self._session, self._painter, self._ensemble, self._trends = session, painter, ensemble, trends
-        self._past = [row("  ", Piece("reading the logs …", Tone.DIM))]
+        self._session, self._painter, self._ensemble, self._metrics = session, painter, ensemble, metrics
+        self._event_rows = [build_row("  ", Span("reading the logs …", Tone.DIM))]
         self._page = Page()
 
     def compose(self) -> ComposeResult:
         pane = Pane(self._page)
-        pane.titled(f"History of {self._ensemble.ensemble.name}")
+        pane.set_title_spans(f"History of {self._ensemble.ensemble.name}")
         yield from (pane, KeyBar())
 
     def on_mount(self) -> None:
         self._page.focus()
-        self.until_removed(self._painter.watch(self.guarded(self._paint)))
+        self.add_cleanup(self._painter.subscribe(self.guard_callback(self._paint)))
         self.action_again()
 
     def action_again(self) -> None:
@@ -112,44 +124,60 @@ class HistoryScreen(Fed, Screen[None]):
     async def _load(self) -> None:
         session, now = self._session, self._session.clock.timestamp()
         sources = IncidentSources(session.logs, session.objects, session.settings.state_dir, session.context.server)
-        found = await collect_evidence(sources, self._ensemble, now - HOUR, now)
-        told = [each for each in reversed(found.timeline) if each.kind in KINDS]
+        incident = await collect_evidence(sources, self._ensemble, now - HISTORY_SECONDS, now)
+        events = [event for event in reversed(incident.timeline) if event.kind in INCIDENT_KINDS]
         rows = [
-            row(Piece(f"  {format_time(each.timestamp)}  ", Tone.DIM), f"{each.member} {each.text}") for each in told
+            build_row(Span(f"  {format_time(event.timestamp)}  ", Tone.DIM), f"{event.member} {event.text}")
+            for event in events
         ]
-        rows += [row("  ", Piece(f"⚠ not read: {why}", Tone.BLOCKED)) for why in found.missing]
-        self._past = rows or [row("  ", "none in the logs that are kept")]
+        rows += [build_row("  ", Span(f"⚠ not read: {error}", Tone.BLOCKED)) for error in incident.missing]
+        self._event_rows = rows or [build_row("  ", "none in the logs that are kept")]
         self._paint(self._painter.view)
 
     def _paint(self, view: ClusterView) -> None:
-        before, self._ensemble = self._ensemble, view.get_ensemble(self._ensemble.key) or self._ensemble
-        if self._ensemble.quorum.leader not in ("", before.quorum.leader):
+        previous, self._ensemble = self._ensemble, view.get_ensemble(self._ensemble.key) or self._ensemble
+        if self._ensemble.quorum.leader not in ("", previous.quorum.leader):
             self.action_again()
-        heading = row(Piece(f"Elections and starts of the last hour ({timezone.label(view.timestamp)})", Tone.STRONG))
-        self._page.show([*self._members(view), row(), heading, *self._past])
+        heading = build_row(
+            Span(
+                f"Elections and starts of the last hour ({timezone.get_zone_abbreviation(view.timestamp)})", Tone.STRONG
+            )
+        )
+        self._page.show([*self._iter_member_rows(view), build_row(), heading, *self._event_rows])
 
-    def _members(self, view: ClusterView) -> Iterator[Row]:
-        """All members on one scale for each figure, so that they can be compared."""
-        members, cells = self._ensemble.members, max(10, self.size.width - BESIDE)
-        samples = [self._trends.of(self._ensemble.key, member.pod.name) for member in members]
-        watched = min(HOUR, view.at - min((known[0].at for known in samples if known), default=view.at))
-        step = EVERY * max(1, math.ceil(watched / EVERY / cells))
-        lines = [[peaks(known, n, view.at, cells, step) for known in samples] for n in range(len(FIGURES))]
-        tops = [max((value or 0 for line in figure for value in line), default=0) for figure in lines]
-        for number, member in enumerate(members):
+    def _iter_member_rows(self, view: ClusterView) -> Iterator[PageRow]:
+        """Yield each member's rows. All members share one scale for each metric, so that they can be compared."""
+        members, cell_count = self._ensemble.members, max(10, self.size.width - RESERVED_WIDTH)
+        samples = [self._metrics.get_samples(self._ensemble.key, member.pod.name) for member in members]
+        duration = min(HISTORY_SECONDS, view.at - min((series[0].at for series in samples if series), default=view.at))
+        step = SAMPLE_INTERVAL * max(1, math.ceil(duration / SAMPLE_INTERVAL / cell_count))
+        peaks = [
+            [compute_peaks(series, i, view.at, cell_count, step) for series in samples]
+            for i in range(len(METRIC_NAMES))
+        ]
+        maxima = [max((value or 0 for line in metric_peaks for value in line), default=0) for metric_peaks in peaks]
+        for index, member in enumerate(members):
             pod = member.pod
             started = pod.get_start_time(self._ensemble.ensemble.get_owner_group(pod).container)
-            up = f"up {format_age(view.timestamp - started)}, " if started is not None else ""
-            name = Piece(f"{pod.name}  ", Tone.STRONG)
-            yield row([name, role_piece(member, view.at)], f"  {up}{format_count(pod.restarts, 'restart')}")
-            for title, figure, top in zip(FIGURES, lines, tops, strict=True):
-                line = figure[number]
-                known = [value for value in line if value is not None]
+            uptime = f"up {format_age(view.timestamp - started)}, " if started is not None else ""
+            name = Span(f"{pod.name}  ", Tone.STRONG)
+            yield build_row(
+                [name, build_role_span(member, view.at)], f"  {uptime}{format_count(pod.restarts, 'restart')}"
+            )
+            for title, metric_peaks, maximum in zip(METRIC_NAMES, peaks, maxima, strict=True):
+                line = metric_peaks[index]
+                values = [value for value in line if value is not None]
                 last = "–" if line[-1] is None else f"{round(line[-1], 1):g}"
-                figures = f" {last:>5}, max {round(max(known), 1):g}" if known else ""
-                bars = sparkline(line, top).lstrip(GAP)
-                yield row(
-                    [Piece(f"  {title:<12}{GAP * (cells - len(bars))}", Tone.DIM), Piece(bars, Tone.KEY), figures]
+                summary = f" {last:>5}, max {round(max(values), 1):g}" if values else ""
+                bars = render_sparkline(line, maximum).lstrip(GAP_CHAR)
+                yield build_row(
+                    [
+                        Span(f"  {title:<12}{GAP_CHAR * (cell_count - len(bars))}", Tone.DIM),
+                        Span(bars, Tone.KEY),
+                        summary,
+                    ]
                 )
-        legend = f"{format_age(step)} a cell; {GAP} not seen serving. Latency is the server's average since its start."
-        yield row("  ", Piece(legend, Tone.DIM))
+        legend = (
+            f"{format_age(step)} a cell; {GAP_CHAR} not seen serving. Latency is the server's average since its start."
+        )
+        yield build_row("  ", Span(legend, Tone.DIM))

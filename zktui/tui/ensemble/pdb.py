@@ -1,4 +1,4 @@
-"""The budgets that cover the ensemble, always on screen, and what the ensemble can still lose."""
+"""The always-visible lines that show an ensemble's PDBs and how many more voters it can lose."""
 
 from __future__ import annotations
 
@@ -7,67 +7,72 @@ from zktui.core.deltas import SourceKind
 from zktui.core.kube.objects import DisruptionBudget
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.status_line import Line, Lines, Part
+from zktui.tui.widgets.status_line import StatusBar, StatusLine, StatusPart
 
 
-class BudgetLines(Lines):
-    """A line for each budget, and one for what is wrong with them."""
+class BudgetBar(StatusBar):
+    """Shows a line for each PDB, and a line for any problem with them."""
 
-    def paint(self, view: ClusterView, ensemble: EnsembleView | None, *, figures: bool) -> None:
-        """Without `figures` only what is wrong is said: they stand in the banner then."""
-        if figures or ensemble is None:
-            self.show(*budget_lines(view, ensemble))
+    def paint(self, view: ClusterView, ensemble: EnsembleView | None, *, show_counts: bool) -> None:
+        """Update the lines. Without `show_counts`, show only problems, because the banner has the counts."""
+        if show_counts or ensemble is None:
+            self.show(*build_budget_lines(view, ensemble))
         else:
-            self.show(*(line for line in _of_budgets(view, ensemble, ()) if _warns(line)))
+            self.show(*(line for line in _build_pdb_lines(view, ensemble, ()) if _is_warning(line)))
 
 
-def _warns(line: Line) -> bool:
-    return any(piece.tone is Tone.BLOCKED for part in line.left for piece in part.pieces)
+def _is_warning(line: StatusLine) -> bool:
+    return any(span.tone is Tone.BLOCKED for part in line.left for span in part.spans)
 
 
-def unread(view: ClusterView) -> str:
-    """Why nothing at all is known about budgets; empty once they have been listed."""
-    fresh = view.sources.get(SourceKind.BUDGETS)
-    if fresh is None or fresh.state is SourceState.STARTING:
+def budgets_unknown_reason(view: ClusterView) -> str:
+    """Return why nothing is known about PDBs, or "" once they have been listed."""
+    freshness = view.sources.get(SourceKind.BUDGETS)
+    if freshness is None or freshness.state is SourceState.STARTING:
         return "not read yet"
-    if fresh.last_seen_at == float("-inf"):
-        return fresh.error or "not read"
+    if freshness.last_seen_at == float("-inf"):
+        return freshness.error or "not read"
     return ""
 
 
-def budget_lines(view: ClusterView, ensemble: EnsembleView | None) -> tuple[Line, ...]:
-    """What stands about the budgets that cover the ensemble. Budgets that could not be read are not "no budget"."""
+def build_budget_lines(view: ClusterView, ensemble: EnsembleView | None) -> tuple[StatusLine, ...]:
+    """Build the lines for the ensemble's PDBs and its fault tolerance. A failed read is not shown as "no budget"."""
     if ensemble is None:
         return ()
-    lose = (Part((lose_piece(ensemble.quorum),)),)
+    tolerance = (StatusPart((build_tolerance_span(ensemble.quorum),)),)
     if ensemble.quorum.health is not QuorumHealth.QUORUM or not ensemble.budgets:
-        # What is wrong needs a line of its own.
-        return (*_of_budgets(view, ensemble, ()), Line(lose))
-    return _of_budgets(view, ensemble, lose)
+        # A problem needs a line of its own.
+        return (*_build_pdb_lines(view, ensemble, ()), StatusLine(tolerance))
+    return _build_pdb_lines(view, ensemble, tolerance)
 
 
-def _of_budgets(view: ClusterView, ensemble: EnsembleView, beside: tuple[Part, ...]) -> tuple[Line, ...]:
-    """A line for each budget, the first with `beside` at its right."""
+def _build_pdb_lines(
+    view: ClusterView, ensemble: EnsembleView, right: tuple[StatusPart, ...]
+) -> tuple[StatusLine, ...]:
+    """Build a line for each PDB. The first line has `right` on its right side."""
     stale = SourceKind.BUDGETS in view.list_stale_sources()
-    if not ensemble.budgets and (why := unread(view)):
-        return (Line((Part((Piece(f"? budgets: {why}", Tone.WAITING),)),), beside),)
+    if not ensemble.budgets and (reason := budgets_unknown_reason(view)):
+        return (StatusLine((StatusPart((Span(f"? budgets: {reason}", Tone.WAITING),)),), right),)
     if not ensemble.budgets:
-        words = "no budget covers these members: every eviction would be granted"
-        return (Line((Part((Piece("⚠ " + words, Tone.BLOCKED),)),), beside),)
-    doubled = any(len(find_pod_budgets(member.pod, ensemble.budgets)) > 1 for member in ensemble.members)
-    lines = [Line(_figures(budget, stale), beside if n == 0 else ()) for n, budget in enumerate(ensemble.budgets)]
-    if doubled:
-        words = "more than one budget covers a member: the server refuses every eviction of it (500)"
-        lines.append(Line((Part((Piece("✗ " + words, Tone.BLOCKED),)),)))
+        message = "no budget covers these members: every eviction would be granted"
+        return (StatusLine((StatusPart((Span("⚠ " + message, Tone.BLOCKED),)),), right),)
+    overlapping = any(len(find_pod_budgets(member.pod, ensemble.budgets)) > 1 for member in ensemble.members)
+    lines = [
+        StatusLine(_build_status_parts(budget, stale), right if i == 0 else ())
+        for i, budget in enumerate(ensemble.budgets)
+    ]
+    if overlapping:
+        message = "more than one budget covers a member: the server refuses every eviction of it (500)"
+        lines.append(StatusLine((StatusPart((Span("✗ " + message, Tone.BLOCKED),)),)))
     return tuple(lines)
 
 
-def _figures(budget: DisruptionBudget, stale: bool) -> tuple[Part, ...]:
-    def part(words: str, number: int, priority: int = 0) -> Part:
-        figure = Piece(f"{number:>{digits}}", Tone.STALE if stale else Tone.PLAIN)
-        return Part((Piece(f"{words} ", Tone.DIM), figure), priority)
+def _build_status_parts(budget: DisruptionBudget, stale: bool) -> tuple[StatusPart, ...]:
+    def build_count(label: str, number: int, priority: int = 0) -> StatusPart:
+        value = Span(f"{number:>{digits}}", Tone.STALE if stale else Tone.PLAIN)
+        return StatusPart((Span(f"{label} ", Tone.DIM), value), priority)
 
     digits = len(str(budget.expected_pods))
 
@@ -75,34 +80,34 @@ def _figures(budget: DisruptionBudget, stale: bool) -> tuple[Part, ...]:
         f"minAvailable {budget.min_available}" if budget.min_available else f"maxUnavailable {budget.max_unavailable}"
     )
     parts = [
-        Part((Piece(budget.name, Tone.STRONG), Piece(" allows ", Tone.DIM), allows_piece(budget, stale))),
-        part("current", budget.current_healthy),
-        part("desired", budget.desired_healthy),
-        part("expected", budget.expected_pods),
+        StatusPart((Span(budget.name, Tone.STRONG), Span(" allows ", Tone.DIM), build_allowed_span(budget, stale))),
+        build_count("current", budget.current_healthy),
+        build_count("desired", budget.desired_healthy),
+        build_count("expected", budget.expected_pods),
     ]
     if not budget.is_current:
-        parts.append(Part((Piece("… status older than spec", Tone.WAITING),)))
-    parts.append(Part((Piece(rule, Tone.DIM),), 2))
+        parts.append(StatusPart((Span("… status older than spec", Tone.WAITING),)))
+    parts.append(StatusPart((Span(rule, Tone.DIM),), 2))
     return tuple(parts)
 
 
-def allows_piece(budget: DisruptionBudget, stale: bool) -> Piece:
-    """How many evictions the budget would grant now; its tone says whether that helps."""
-    tone = Tone.STALE if stale else Tone.SAFE if allows(budget) else Tone.WAITING
-    return Piece(f"{budget.disruptions_allowed:>{len(str(budget.expected_pods))}}", tone)
+def build_allowed_span(budget: DisruptionBudget, stale: bool) -> Span:
+    """Format the number of disruptions that the PDB allows, in a tone that shows whether an eviction would pass."""
+    tone = Tone.STALE if stale else Tone.SAFE if allows_eviction(budget) else Tone.WAITING
+    return Span(f"{budget.disruptions_allowed:>{len(str(budget.expected_pods))}}", tone)
 
 
-def allows(budget: DisruptionBudget) -> bool:
+def allows_eviction(budget: DisruptionBudget) -> bool:
     return budget.is_current and budget.disruptions_allowed > 0
 
 
-def lose_piece(quorum: QuorumStatus) -> Piece:
-    """The one phrase; as a warning when none may be lost, as an alarm when quorum is gone or not known."""
+def build_tolerance_span(quorum: QuorumStatus) -> Span:
+    """Format how many more voters can be lost, in a tone that warns if none can or the quorum is lost or unknown."""
     phrase = quorum.describe()
     match quorum.health:
         case QuorumHealth.NO_QUORUM:
-            return Piece(f"✗ {phrase}", Tone.BLOCKED)
+            return Span(f"✗ {phrase}", Tone.BLOCKED)
         case QuorumHealth.UNKNOWN:
-            return Piece(f"? {phrase}", Tone.WAITING)
+            return Span(f"? {phrase}", Tone.WAITING)
         case QuorumHealth.QUORUM:
-            return Piece(f"● {phrase}", Tone.SAFE) if quorum.failure_tolerance else Piece(f"▲ {phrase}", Tone.WAITING)
+            return Span(f"● {phrase}", Tone.SAFE) if quorum.failure_tolerance else Span(f"▲ {phrase}", Tone.WAITING)

@@ -1,4 +1,4 @@
-"""Choose the ensemble to look at."""
+"""The screen for choosing which ensemble to display."""
 
 from __future__ import annotations
 
@@ -11,49 +11,56 @@ from textual.screen import ModalScreen
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.tui.ensemble.health_bar import rank
-from zktui.tui.ensemble.pdb import lose_piece, unread
+from zktui.tui.ensemble.health_bar import rank_health
+from zktui.tui.ensemble.pdb import budgets_unknown_reason, build_tolerance_span
 from zktui.tui.support.repaint import Painter
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import GridPane
-from zktui.tui.widgets.subscriptions import Fed
-from zktui.tui.widgets.table import Cell, Grid, TableLayout, cell
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
+from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
 
 
-def _build_members_cell(ensemble: EnsembleView, _view: ClusterView) -> Cell:
-    return cell(str(len(ensemble.members)), rank=len(ensemble.members))
+def _build_members_cell(ensemble: EnsembleView, _view: ClusterView) -> TableCell:
+    return build_cell(str(len(ensemble.members)), sort_value=len(ensemble.members))
 
 
-def _build_budget_cell(ensemble: EnsembleView, view: ClusterView) -> Cell:
+def _build_budget_cell(ensemble: EnsembleView, view: ClusterView) -> TableCell:
     if ensemble.budgets:
-        return cell(", ".join(f"{budget.name} allows {budget.disruptions_allowed}" for budget in ensemble.budgets))
-    return cell("? not known") if unread(view) else cell("⚠ none", Tone.BLOCKED)
+        return build_cell(
+            ", ".join(f"{budget.name} allows {budget.disruptions_allowed}" for budget in ensemble.budgets)
+        )
+    return build_cell("? not known") if budgets_unknown_reason(view) else build_cell("⚠ none", Tone.BLOCKED)
 
 
-TABLE = TableLayout[EnsembleView, ClusterView](
-    (Column("NAMESPACE", 9, 24), lambda ensemble, _: cell(ensemble.ensemble.namespace)),
-    (Column("ENSEMBLE", 8, 30), lambda ensemble, _: cell(ensemble.ensemble.name, Tone.STRONG)),
+ENSEMBLES_TABLE = TableLayout[EnsembleView, ClusterView](
+    (Column("NAMESPACE", 9, 24), lambda ensemble, _: build_cell(ensemble.ensemble.namespace)),
+    (Column("ENSEMBLE", 8, 30), lambda ensemble, _: build_cell(ensemble.ensemble.name, Tone.STRONG)),
     (Column("MEMBERS", 7, align="right"), _build_members_cell),
-    (Column("BUDGET", 8, 26, priority=1), _build_budget_cell),
-    (Column("QUORUM", 20, 44, priority=2), lambda ensemble, _: Cell((lose_piece(ensemble.quorum),))),
+    (Column("BUDGET", 8, 26, drop_priority=1), _build_budget_cell),
+    (
+        Column("QUORUM", 20, 44, drop_priority=2),
+        lambda ensemble, _: TableCell((build_tolerance_span(ensemble.quorum),)),
+    ),
 )
 
 
-def _first(view: ClusterView, current: EnsembleKey | None) -> EnsembleKey | None:
-    """Where the cursor begins: at the one on the screen, or at another that has no quorum while that one has."""
-    shown = view.get_ensemble(current)
-    if shown is None or shown.quorum.health is QuorumHealth.NO_QUORUM:
+def _choose_initial_ensemble(view: ClusterView, current: EnsembleKey | None) -> EnsembleKey | None:
+    """Return the cursor's start: the displayed ensemble, unless another has lost its quorum and this one has not."""
+    displayed = view.get_ensemble(current)
+    if displayed is None or displayed.quorum.health is QuorumHealth.NO_QUORUM:
         return current
-    return next((each.key for each in view.ensembles if each.quorum.health is QuorumHealth.NO_QUORUM), current)
+    return next(
+        (ensemble.key for ensemble in view.ensembles if ensemble.quorum.health is QuorumHealth.NO_QUORUM), current
+    )
 
 
-class EnsemblesScreen(Fed, ModalScreen[EnsembleKey | None]):
-    """All ensembles that were found, live. Ends with the chosen one, or None."""
+class EnsemblesScreen(CancelOnRemoveMixin, ModalScreen[EnsembleKey | None]):
+    """A live list of all discovered ensembles. It returns the chosen one's key, or None."""
 
-    SUBJECT = "The list of ensembles"
+    ERROR_SUBJECT = "The list of ensembles"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,e", "dismiss(None)", "Back"),
         Binding("enter", "choose", "Show"),
@@ -68,28 +75,28 @@ class EnsemblesScreen(Fed, ModalScreen[EnsembleKey | None]):
         self._painter = painter
         self._current = current
         self._keys: dict[str, EnsembleKey] = {}
-        self._grid = Grid(TABLE.columns, empty="No ensemble is known.")
+        self._grid = Grid(ENSEMBLES_TABLE.columns, empty_message="No ensemble is known.")
 
     def compose(self) -> ComposeResult:
         pane = GridPane(self._grid)
-        pane.titled("Ensembles ", Piece("worst first", Tone.DIM))
+        pane.set_title_spans("Ensembles ", Span("worst first", Tone.DIM))
         yield pane
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self.until_removed(self._painter.watch(self.guarded(self._paint)))
-        if (first := _first(self._painter.view, self._current)) is not None:
-            self._grid.move_to(first.uid)
+        self.add_cleanup(self._painter.subscribe(self.guard_callback(self._paint)))
+        if (initial := _choose_initial_ensemble(self._painter.view, self._current)) is not None:
+            self._grid.move_to(initial.uid)
         self._grid.focus()
 
     def _paint(self, view: ClusterView) -> None:
         self._keys = {ensemble.key.uid: ensemble.key for ensemble in view.ensembles}
-        worst_first = sorted(view.ensembles, key=lambda each: rank(each.quorum))
-        self._grid.set_rows([TABLE.build_row(ensemble.key.uid, ensemble, view) for ensemble in worst_first])
+        worst_first = sorted(view.ensembles, key=lambda ensemble: rank_health(ensemble.quorum))
+        self._grid.set_rows([ENSEMBLES_TABLE.build_row(ensemble.key.uid, ensemble, view) for ensemble in worst_first])
 
     def action_choose(self) -> None:
         self._grid.action_choose()
 
-    def on_grid_chosen(self, event: Grid.Chosen) -> None:
+    def on_grid_row_chosen(self, event: Grid.RowChosen) -> None:
         event.stop()
         self.dismiss(self._keys.get(event.uid))

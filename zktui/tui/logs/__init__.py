@@ -1,1 +1,1 @@
-"""The members' logs as one stream."""
+"""The log pane, which shows the members' logs as one stream, and the incident screen."""

@@ -1,4 +1,4 @@
-"""What a log pane fetches from before, and what it gives away: older lines, the clipboard, a file."""
+"""The parts of the log pane that fetch older lines, and that export lines to the clipboard or a file."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from zktui.logs.markers import get_marker_run_id, make_step_marker
 from zktui.logs.merge import stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.report.log_markers import load_markers
-from zktui.tui.support.app_access import app_of
+from zktui.tui.support.app_access import get_app
 from zktui.tui.widgets.pane import Pane
 from zktui.util.text import format_count, format_path, join_names
 
@@ -29,165 +29,169 @@ if TYPE_CHECKING:
     from zktui.tui.logs.view import LogView
     from zktui.tui.widgets.prompt import Prompt
 
-BEFORE = 5.0
-"""Seconds before a maintenance from which on its logs are shown."""
-COPIED = 70_000
-"""Characters that terminals take for their clipboard."""
+RUN_LEAD_SECONDS = 5.0
+"""How long before the start of a maintenance run its logs begin."""
+MAX_CLIPBOARD_CHARS = 70_000
+"""The number of characters that terminals accept for the clipboard."""
 
 
-class RunWanted(Message):
-    """Somebody wants to see this run."""
+class RunRequested(Message):
+    """Posted when the user asks to see a run."""
 
-    def __init__(self, run: str) -> None:
+    def __init__(self, run_id: str) -> None:
         super().__init__()
-        self.run = run
+        self.run_id = run_id
 
 
 @runtime_checkable
 class RunOpener(Protocol):
     """A screen that can show a run."""
 
-    def on_run_wanted(self, event: RunWanted) -> None: ...
+    def on_run_requested(self, event: RunRequested) -> None: ...
 
 
-class Keeping(Pane):
-    """Mixed into the pane of logs."""
+class BackfillExportMixin(Pane):
+    """A mixin for `LogPane` that fetches older lines, and copies and saves lines."""
 
     _session: Session
-    _lines: LogView
+    _log_view: LogView
     _prompt: Prompt
-    _view: EnsembleView | None
-    _whole = False
-    """All lines kept are to be saved, not only those shown."""
-    _back_to = "~"
-    """All lines from this time on were read; behind every time where none were asked for."""
-    fetching = ""
-    """What older lines are being read, for the title."""
+    _ensemble: EnsembleView | None
+    _save_all = False
+    """Whether to save all buffered lines rather than only those that are shown."""
+    _backfilled_since = "~"
+    """The sort key of the time since which all lines have been read. "~" sorts after every time and means none."""
+    backfill_status = ""
+    """The title's text about the older lines that are being read, or ""."""
 
     # -- older lines
 
-    def forget_past(self) -> None:
-        """Another ensemble is shown."""
-        self.workers.cancel_group(self, "past")  # pyright: ignore[reportUnknownMemberType]  # Worker's result is open
-        self.fetching = ""
-        self._back_to = "~"
+    def reset_backfill(self) -> None:
+        """Cancel and forget the backfill. Called when another ensemble is shown."""
+        self.workers.cancel_group(self, "past")  # pyright: ignore[reportUnknownMemberType]  # Worker[Unknown]
+        self.backfill_status = ""
+        self._backfilled_since = "~"
 
-    def go_to(self, wanted: str) -> None:
-        """Show the first line of that time or later; what is older than what is kept is read first."""
-        first = [line.stamp for line in self._lines.ring.list_first_lines()]
-        # Of a member that says much less of the past is kept than of the others.
-        if stamp_sort_key(wanted) < min(self._back_to, stamp_sort_key(max(first, default="~"))):
-            self._fetch(LogRange(since=wanted), f"reading the logs since {wanted[:19]}Z", wanted)
+    def go_to_time(self, target: str) -> None:
+        """Show the first line at or after that time. Fetch older lines first if the buffer does not reach that far."""
+        first_stamps = [line.stamp for line in self._log_view.ring.list_first_lines()]
+        # The buffer reaches back less far for a member that logs a lot than for the others.
+        if stamp_sort_key(target) < min(self._backfilled_since, stamp_sort_key(max(first_stamps, default="~"))):
+            self._start_backfill(LogRange(since=target), f"reading the logs since {target[:19]}Z", target)
         else:
-            self._lines.show_time(wanted)
+            self._log_view.show_time(target)
 
     def action_previous(self) -> None:
-        """What the containers before the present ones have logged."""
-        pods = [pod for pod in self._pods() if pod.restarts]
+        """Fetch the logs of the members' previous containers."""
+        pods = [pod for pod in self._list_visible_pods() if pod.restarts]
         if not pods:
-            names = join_names([pod.name for pod in self._pods()])
+            names = join_names([pod.name for pod in self._list_visible_pods()])
             self.notify(f"No container of {names} was restarted: there is no log before this one.", markup=False)
             return
-        self._fetch(
+        self._start_backfill(
             LogRange(previous=True), f"reading the previous log of {join_names([pod.name for pod in pods])}", "", pods
         )
 
-    def show_run(self, run: str, began: float, journals: Sequence[Path]) -> None:
-        """The logs since this maintenance began, with its steps among them."""
+    def show_run(self, run_id: str, started_at: float, journals: Sequence[Path]) -> None:
+        """Show the logs since a maintenance run began, with markers for its steps."""
 
         async def fetch() -> None:
             steps = await asyncio.to_thread(load_markers, journals)
-            markers = [make_step_marker(run, event.text, event.timestamp) for event in steps]
-            since = format_log_stamp(began - BEFORE)
-            self._fetch(LogRange(since=since), f"reading the logs of {run}", since, markers=markers)
+            markers = [make_step_marker(run_id, event.text, event.timestamp) for event in steps]
+            since = format_log_stamp(started_at - RUN_LEAD_SECONDS)
+            self._start_backfill(LogRange(since=since), f"reading the logs of {run_id}", since, markers=markers)
 
         self.run_worker(fetch, name="steps of a run", group="run", exclusive=True)
 
     def action_run(self) -> None:
-        """The maintenance that the marker under the cursor is of."""
-        if run := self._run_at_cursor:
-            self.post_message(RunWanted(run))
+        """Open the maintenance run of the marker under the cursor."""
+        if run_id := self._run_id_at_cursor:
+            self.post_message(RunRequested(run_id))
 
     @property
-    def _run_at_cursor(self) -> str:
-        lines = self._lines
-        kept = lines.cursor is not None and lines.ring.first <= lines.cursor < lines.ring.total
-        return get_marker_run_id(lines.ring[lines.cursor]) if kept and lines.cursor is not None else ""
+    def _run_id_at_cursor(self) -> str:
+        lines = self._log_view
+        in_buffer = lines.cursor is not None and lines.ring.first <= lines.cursor < lines.ring.total
+        return get_marker_run_id(lines.ring[lines.cursor]) if in_buffer and lines.cursor is not None else ""
 
-    def _pods(self) -> list[Pod]:
-        members = self._view.members if self._view is not None else ()
-        return [member.pod for member in members if member.pod.name not in self._lines.choice.hidden_pods]
+    def _list_visible_pods(self) -> list[Pod]:
+        members = self._ensemble.members if self._ensemble is not None else ()
+        return [member.pod for member in members if member.pod.name not in self._log_view.line_filter.hidden_pods]
 
-    def _fetch(
+    def _start_backfill(
         self,
-        past: LogRange,
-        words: str,
-        wanted: str,
+        log_range: LogRange,
+        status: str,
+        target: str,
         pods: Sequence[Pod] | None = None,
         markers: Sequence[LogLine] = (),
     ) -> None:
-        view = self._view
-        if view is None:
+        ensemble = self._ensemble
+        if ensemble is None:
             return
-        self.fetching = f"{words}…"
-        self._lines.post_message(self._lines.Changed())
-        containers = [(pod, view.ensemble.get_owner_group(pod).container) for pod in pods or self._pods()]
+        self.backfill_status = f"{status}…"
+        self._log_view.post_message(self._log_view.Changed())
+        containers = [
+            (pod, ensemble.ensemble.get_owner_group(pod).container) for pod in pods or self._list_visible_pods()
+        ]
 
         async def fetch() -> None:
             history = LogHistoryReader(self._session.logs)
             try:
-                shown, older = await backfill_history(self._lines.shown, history.read(containers, past, markers))
+                shown, older_count = await backfill_history(
+                    self._log_view.buffer, history.read(containers, log_range, markers)
+                )
             finally:
-                self.fetching = ""
-                self._lines.post_message(self._lines.Changed())
-            if older:
-                self._lines.restart(shown)
-            for name, why in history.errors.items():
-                self.notify(f"The log of {name} is not whole: {why}.", severity="warning", markup=False)
-            if wanted:
-                self._back_to = stamp_sort_key(wanted)
-                self._lines.show_time(wanted)
-            elif older:
-                self._lines.show_number(older, self._lines.size.height // 2)
-            if not (older or wanted or history.errors):
+                self.backfill_status = ""
+                self._log_view.post_message(self._log_view.Changed())
+            if older_count:
+                self._log_view.replace_buffer(shown)
+            for name, error in history.errors.items():
+                self.notify(f"The log of {name} is not whole: {error}.", severity="warning", markup=False)
+            if target:
+                self._backfilled_since = stamp_sort_key(target)
+                self._log_view.show_time(target)
+            elif older_count:
+                self._log_view.show_line(older_count, self._log_view.size.height // 2)
+            if not (older_count or target or history.errors):
                 self.notify("There are no older lines.", markup=False)
 
         self.run_worker(fetch, name="older lines", group="past", exclusive=True)
 
-    # -- given away
+    # -- export
 
     def action_copy(self) -> None:
-        lines = self._lines.selected_lines()
+        lines = self._log_view.get_selected_lines()
         text = "\n".join(map(format_log_line, lines))
-        if len(text) > COPIED:
+        if len(text) > MAX_CLIPBOARD_CHARS:
             self.notify("That is too much for the clipboard: w saves it.", severity="warning", markup=False)
         elif lines:
-            app_of(self).copy_to_clipboard(text)
+            get_app(self).copy_to_clipboard(text)
             self.notify(f"Copied {format_count(len(lines), 'line')}", markup=False, timeout=2)
 
     def action_save(self) -> None:
-        name = self._view.ensemble.name if self._view is not None else ""
+        name = self._ensemble.ensemble.name if self._ensemble is not None else ""
         self._prompt.ask(
             "save", self._save_label, "a new file", suggest_file_name(name, self._session.clock.timestamp())
         )
 
     @property
     def _save_label(self) -> str:
-        shown, kept = len(self._lines), len(self._lines.ring)
-        return f"save all {kept:,} lines to" if self._whole else f"save the {shown:,} lines shown to"
+        shown, buffered = len(self._log_view), len(self._log_view.ring)
+        return f"save all {buffered:,} lines to" if self._save_all else f"save the {shown:,} lines shown to"
 
     def action_save_whole(self) -> None:
-        """Save all lines kept, or only those shown."""
-        self._whole = not self._whole
-        self._prompt.label(self._save_label)
+        """Toggle between saving all buffered lines and only those that are shown."""
+        self._save_all = not self._save_all
+        self._prompt.set_label(self._save_label)
 
     def save_to(self, name: str) -> None:
-        """Write what was chosen to a new file. An old one is left as it is."""
+        """Write the chosen lines to a new file. An existing file is never overwritten."""
         if not name.strip():
             return
-        lines = self._lines
-        numbered = lines.ring.iter_from(0) if self._whole else lines.shown.iter_lines(0, lines.ring.total)
-        chosen = (line for _, line in numbered)  # unpacked by the thread that writes them
+        lines = self._log_view
+        numbered = lines.ring.iter_from(0) if self._save_all else lines.buffer.iter_lines(0, lines.ring.total)
+        chosen = (line for _, line in numbered)  # decompressed by the thread that writes them
         try:
             path = expand_path(name)
         except RuntimeError as error:
@@ -196,15 +200,15 @@ class Keeping(Pane):
 
         async def write() -> None:
             try:
-                many = await asyncio.to_thread(save_lines, path, chosen)
+                line_count = await asyncio.to_thread(save_lines, path, chosen)
             except FileExistsError:
                 self.notify(
                     f"{format_path(path)} is there already and was left as it is. Choose another name.", markup=False
                 )
             except (OSError, ValueError) as error:
-                why = error.strerror if isinstance(error, OSError) and error.strerror else str(error)
-                self.notify(f"Nothing was saved: {why}.", severity="warning", markup=False)
+                reason = error.strerror if isinstance(error, OSError) and error.strerror else str(error)
+                self.notify(f"Nothing was saved: {reason}.", severity="warning", markup=False)
             else:
-                self.notify(f"Saved {format_count(many, 'line')} to {format_path(path)}", markup=False)
+                self.notify(f"Saved {format_count(line_count, 'line')} to {format_path(path)}", markup=False)
 
         self.run_worker(write, name="save lines", group="save")

@@ -1,4 +1,4 @@
-"""What happened to the ensemble: a timeline, and the lines behind the entry under the cursor."""
+"""The incident screen, with a timeline of the ensemble's events and the log lines behind the selected one."""
 
 from __future__ import annotations
 
@@ -14,27 +14,27 @@ from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.parser import parse_log_line
 from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
-from zktui.tui.logs.line_renderer import Stamps
+from zktui.tui.logs.line_renderer import TimestampFormat
 from zktui.tui.support import timezone
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.page import Page, row
+from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.prompt import Prompt
-from zktui.tui.widgets.subscriptions import Fed
-from zktui.tui.widgets.table import Cell, Grid, TableLayout, cell
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
+from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
 from zktui.util.text import format_count, format_datetime
 
-SINCE = "1h"
+DEFAULT_SINCE = "1h"
 
 
-class IncidentScreen(Fed, Screen[str | None]):
-    """Its result is the time whose logs are to be shown."""
+class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
+    """Shows the incident timeline, and returns the time whose logs the user wants to see, or None."""
 
-    SUBJECT = "The timeline"
-    REMEDY = "r reads it again."
+    ERROR_SUBJECT = "The timeline"
+    ERROR_HINT = "r reads it again."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "logs", "Logs of that time"),
         Binding("g", "go", "Since"),
@@ -46,30 +46,30 @@ class IncidentScreen(Fed, Screen[str | None]):
     IncidentScreen #one { height: 1fr; }
     """
 
-    def __init__(self, session: Session, view: EnsembleView) -> None:
+    def __init__(self, session: Session, ensemble: EnsembleView) -> None:
         super().__init__()
         self._session = session
-        self._view = view
+        self._ensemble = ensemble
         self._sources = IncidentSources(
             session.logs, session.objects, session.settings.state_dir, session.context.server
         )
-        self._since = SINCE
-        self._told: dict[str, IncidentEvent] = {}
-        self._grid = Grid(TABLE.columns, empty="Reading …")
+        self._since = DEFAULT_SINCE
+        self._events: dict[str, IncidentEvent] = {}
+        self._grid = Grid(TIMELINE_TABLE.columns, empty_message="Reading …")
         self._page = Page()
-        self._list = GridPane(self._grid, id="all")
-        self._one = Pane(self._page, id="one")
+        self._timeline_pane = GridPane(self._grid, id="all")
+        self._evidence_pane = Pane(self._page, id="one")
         self._prompt = Prompt()
 
     def compose(self) -> ComposeResult:
-        yield self._list
-        yield self._one
+        yield self._timeline_pane
+        yield self._evidence_pane
         yield self._prompt
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self._list.titled("What happened")
-        self._one.titled("Behind it")
+        self._timeline_pane.set_title_spans("What happened")
+        self._evidence_pane.set_title_spans("Behind it")
         self._grid.focus()
         self.action_again()
 
@@ -82,46 +82,50 @@ class IncidentScreen(Fed, Screen[str | None]):
     async def _load(self) -> None:
         now = self._session.clock.timestamp()
         since = parse_time(self._since, now)
-        begun = f"{format_datetime(since)} {timezone.label(since)}"
-        self._list.titled("What happened ", Piece(f"since {begun}, reading …", Tone.WAITING))
-        evidence = await collect_evidence(self._sources, self._view, since, now)
-        self._told = {str(number): each for number, each in enumerate(evidence.timeline)}
-        self._grid.set_empty("Nothing is told of that time by logs, Events or maintenances.")
-        self._grid.set_rows([TABLE.build_row(uid, event) for uid, event in self._told.items()])
-        missing = [Piece(f" · ⚠ not read: {'; '.join(evidence.missing)}", Tone.BLOCKED)] if evidence.missing else []
-        words = f"since {begun}, {format_count(len(self._told), 'event')}"
-        self._list.titled("What happened ", Piece(words, Tone.DIM), *missing)
-        self._show()
+        since_text = f"{format_datetime(since)} {timezone.get_zone_abbreviation(since)}"
+        self._timeline_pane.set_title_spans("What happened ", Span(f"since {since_text}, reading …", Tone.WAITING))
+        evidence = await collect_evidence(self._sources, self._ensemble, since, now)
+        self._events = {str(index): event for index, event in enumerate(evidence.timeline)}
+        self._grid.set_empty_message("Nothing is told of that time by logs, Events or maintenances.")
+        self._grid.set_rows([TIMELINE_TABLE.build_row(uid, event) for uid, event in self._events.items()])
+        missing = [Span(f" · ⚠ not read: {'; '.join(evidence.missing)}", Tone.BLOCKED)] if evidence.missing else []
+        summary = f"since {since_text}, {format_count(len(self._events), 'event')}"
+        self._timeline_pane.set_title_spans("What happened ", Span(summary, Tone.DIM), *missing)
+        self._show_evidence()
 
-    def on_grid_moved(self) -> None:
-        self._show()
+    def on_grid_cursor_moved(self) -> None:
+        self._show_evidence()
 
-    def _show(self) -> None:
-        each = self._told.get(self._grid.cursor_uid)
-        lines = each.lines if each is not None else ()
+    def _show_evidence(self) -> None:
+        event = self._events.get(self._grid.cursor_uid)
+        lines = event.lines if event is not None else ()
         self._page.show(
             [
-                row([Piece(f" {Stamps.TIME.of(line.stamp)} ", Tone.DIM)], parse_log_line(line.text).message)
+                build_row(
+                    [Span(f" {TimestampFormat.TIME.format(line.stamp)} ", Tone.DIM)], parse_log_line(line.text).message
+                )
                 for line in lines
             ]
         )
         self._page.scroll_home(animate=False)
-        if each is None:
-            self._one.titled("Behind it")
+        if event is None:
+            self._evidence_pane.set_title_spans("Behind it")
         else:
-            where = format_count(each.count, "line") if each.lines else f"told by {each.source}"
-            self._one.titled("Behind it ", Piece(where, Tone.DIM))
+            summary = format_count(event.count, "line") if event.lines else f"told by {event.source}"
+            self._evidence_pane.set_title_spans("Behind it ", Span(summary, Tone.DIM))
 
     def action_logs(self) -> None:
-        """The members' logs from this entry on."""
-        each = self._told.get(self._grid.cursor_uid)
-        if each is not None:
-            self.dismiss(format_log_stamp(each.timestamp))
+        """Close the screen and show the members' logs from the selected event on."""
+        event = self._events.get(self._grid.cursor_uid)
+        if event is not None:
+            self.dismiss(format_log_stamp(event.timestamp))
 
     def action_go(self) -> None:
-        self._prompt.ask("since", "since", f"{TIME_EXAMPLES} ({timezone.label(self._session.clock.timestamp())})")
+        self._prompt.ask(
+            "since", "since", f"{TIME_EXAMPLES} ({timezone.get_zone_abbreviation(self._session.clock.timestamp())})"
+        )
 
-    def on_prompt_entered(self, event: Prompt.Entered) -> None:
+    def on_prompt_submitted(self, event: Prompt.Submitted) -> None:
         event.stop()
         self._grid.focus()
         if not event.text.strip():
@@ -142,13 +146,13 @@ class IncidentScreen(Fed, Screen[str | None]):
         self.dismiss(None)
 
 
-def _build_count_cell(event: IncidentEvent) -> Cell:
-    return cell(str(event.count) if event.count > 1 else "", Tone.DIM, event.count)
+def _build_count_cell(event: IncidentEvent) -> TableCell:
+    return build_cell(str(event.count) if event.count > 1 else "", Tone.DIM, event.count)
 
 
-TABLE = TableLayout[IncidentEvent](
-    (Column("TIME", 19), lambda event: cell(format_datetime(event.timestamp), Tone.DIM, event.timestamp)),
-    (Column("MEMBER", 6, 24), lambda event: cell(event.member or "–")),
-    (Column("WHAT", 20, 200), lambda event: cell(event.text, Tone.WAITING if event.severe else Tone.PLAIN)),
-    (Column("TIMES", 5, align="right", priority=1), _build_count_cell),
+TIMELINE_TABLE = TableLayout[IncidentEvent](
+    (Column("TIME", 19), lambda event: build_cell(format_datetime(event.timestamp), Tone.DIM, event.timestamp)),
+    (Column("MEMBER", 6, 24), lambda event: build_cell(event.member or "–")),
+    (Column("WHAT", 20, 200), lambda event: build_cell(event.text, Tone.WAITING if event.severe else Tone.PLAIN)),
+    (Column("TIMES", 5, align="right", drop_priority=1), _build_count_cell),
 )

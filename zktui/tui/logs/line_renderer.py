@@ -1,4 +1,4 @@
-"""One line of a log as the screen shows it: time, member, level, message and source, with what was looked for lit."""
+"""Renders a log line as its time, member, level, message and source, with matches highlighted."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from zktui.core.log_buffer import LogLine
 from zktui.logs.parser import LogLevel, parse_log_line
 from zktui.logs.pattern import SearchQuery
 from zktui.logs.timestamps import StampFormatter
-from zktui.tui.support.text import fit, sanitize
+from zktui.tui.support.text import fit_to_width, sanitize
 from zktui.tui.support.theme import Tone
 
-LEVELS = {
+LEVEL_TONES = {
     LogLevel.NONE: Tone.PLAIN,
     LogLevel.TRACE: Tone.DIM,
     LogLevel.DEBUG: Tone.DIM,
@@ -27,77 +27,77 @@ LEVELS = {
 }
 
 
-class Stamps(enum.Enum):
-    """How much of a line's time is shown."""
+class TimestampFormat(enum.Enum):
+    """How much of a line's timestamp is shown."""
 
     TIME = enum.auto()
     FULL = enum.auto()
     NONE = enum.auto()
 
     @property
-    def next(self) -> Stamps:
-        order = list(Stamps)
+    def next(self) -> TimestampFormat:
+        order = list(TimestampFormat)
         return order[(order.index(self) + 1) % len(order)]
 
-    def of(self, stamp: str) -> str:
-        """The kubelet's RFC 3339 stamp in the screen's time zone, in a fixed number of cells."""
-        if self is Stamps.NONE:
+    def format(self, stamp: str) -> str:
+        """Format the kubelet's RFC 3339 timestamp in the screen's time zone, at a fixed width."""
+        if self is TimestampFormat.NONE:
             return ""
-        shown = sanitize(StampFormatter().format(stamp))
-        if self is Stamps.FULL:
-            return fit(sanitize(stamp) if shown.endswith("+00:00") else shown, 30) + " "
-        return fit(shown[11:23], 12) + " "
+        local = sanitize(StampFormatter().format(stamp))
+        if self is TimestampFormat.FULL:
+            return fit_to_width(sanitize(stamp) if local.endswith("+00:00") else local, 30) + " "
+        return fit_to_width(local[11:23], 12) + " "
 
 
-class Look(Struct, frozen=True):
-    """How lines are shown at the moment."""
+class LineRenderer(Struct, frozen=True):
+    """The current display settings for log lines."""
 
-    stamps: Stamps
+    timestamp_format: TimestampFormat
     raw: bool
-    """As they were written, or in columns of level, message and source."""
-    names: int
-    """Cells for the members' names."""
-    filtered: SearchQuery
-    searched: SearchQuery | None
+    """Whether lines are shown as they were written, rather than in columns of level, message and source."""
+    name_width: int
+    """The width of the column of member names, in cells."""
+    filter_query: SearchQuery
+    search_query: SearchQuery | None
 
     @property
     def indent(self) -> int:
-        """Cells before the message."""
-        return len(self.stamps.of("")) + self.names + (1 if self.raw else 7)
+        """The number of cells before the message."""
+        return len(self.timestamp_format.format("")) + self.name_width + (1 if self.raw else 7)
 
-    def paint(self, line: LogLine, hue: RichStyle, tones: Mapping[Tone, RichStyle]) -> list[Segment]:
-        """`hue` is the member's colour."""
+    def render(self, line: LogLine, name_style: RichStyle, tones: Mapping[Tone, RichStyle]) -> list[Segment]:
+        """Render a line. `name_style` is the member's color."""
         head = [
-            Segment(self.stamps.of(line.stamp), tones[Tone.DIM]),
-            Segment(fit(sanitize(line.pod), self.names) + " ", hue),
+            Segment(self.timestamp_format.format(line.stamp), tones[Tone.DIM]),
+            Segment(fit_to_width(sanitize(line.pod), self.name_width) + " ", name_style),
         ]
         if line.marker:
-            return [*head, *self._lit(f"── {sanitize(line.text)} ──", tones[Tone.WAITING], tones)]
+            return [*head, *self._highlight(f"── {sanitize(line.text)} ──", tones[Tone.WAITING], tones)]
         if self.raw:
-            return [*head, *self._lit(sanitize(line.text, 8), tones[Tone.PLAIN], tones)]
+            return [*head, *self._highlight(sanitize(line.text, 8), tones[Tone.PLAIN], tones)]
         event = parse_log_line(line.text)
-        tone = tones[LEVELS[event.level]]
-        words = tones[Tone.PLAIN] if event.level is LogLevel.INFO else tone + RichStyle(bold=False)
-        message = self._lit(sanitize(event.message, 8), words, tones)
+        level_style = tones[LEVEL_TONES[event.level]]
+        message_style = tones[Tone.PLAIN] if event.level is LogLevel.INFO else level_style + RichStyle(bold=False)
+        message = self._highlight(sanitize(event.message, 8), message_style, tones)
         if not event.source:
-            return [*head, Segment(" " * 6, words), *message]
-        source = self._lit(f"  {sanitize(event.source)}", tones[Tone.DIM], tones)
-        return [*head, Segment(f"{event.level:<5} ", tone), *message, *source]
+            return [*head, Segment(" " * 6, message_style), *message]
+        source = self._highlight(f"  {sanitize(event.source)}", tones[Tone.DIM], tones)
+        return [*head, Segment(f"{event.level:<5} ", level_style), *message, *source]
 
-    def _lit(self, text: str, style: RichStyle, tones: Mapping[Tone, RichStyle]) -> list[Segment]:
-        """The text with what is searched set off, and what the filter found."""
-        searched = self.searched.find_spans(text) if self.searched is not None else []
-        marks = [(start, end, tones[Tone.WAITING] + RichStyle(reverse=True)) for start, end in searched]
-        for start, end in self.filtered.find_spans(text):
-            if not any(start < other[1] and other[0] < end for other in searched):
-                marks.append((start, end, style + RichStyle(reverse=True)))
+    def _highlight(self, text: str, style: RichStyle, tones: Mapping[Tone, RichStyle]) -> list[Segment]:
+        """Split the text into segments, with the matches of the search and of the filter highlighted."""
+        search_hits = self.search_query.find_spans(text) if self.search_query is not None else []
+        highlights = [(start, end, tones[Tone.WAITING] + RichStyle(reverse=True)) for start, end in search_hits]
+        for start, end in self.filter_query.find_spans(text):
+            if not any(start < other[1] and other[0] < end for other in search_hits):
+                highlights.append((start, end, style + RichStyle(reverse=True)))
         parts: list[Segment] = []
-        done = 0
-        for start, end, hit in sorted(marks, key=_start):
-            parts += [Segment(text[done:start], style), Segment(text[start:end], hit)]
-            done = end
-        return [*parts, Segment(text[done:], style)]
+        position = 0
+        for start, end, hit_style in sorted(highlights, key=_get_start):
+            parts += [Segment(text[position:start], style), Segment(text[start:end], hit_style)]
+            position = end
+        return [*parts, Segment(text[position:], style)]
 
 
-def _start(mark: tuple[int, int, RichStyle]) -> int:
-    return mark[0]
+def _get_start(highlight: tuple[int, int, RichStyle]) -> int:
+    return highlight[0]

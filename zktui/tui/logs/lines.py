@@ -1,4 +1,4 @@
-"""A merged log on the line API: only the lines in view are ever looked at."""
+"""The view of the merged log, which uses Textual's line API to render only the visible lines."""
 
 from __future__ import annotations
 
@@ -18,32 +18,32 @@ from zktui.logs.buffer import LogBuffer, RowChange
 from zktui.logs.filter import LogFilter
 from zktui.logs.merge import stamp_sort_key
 from zktui.logs.pattern import SearchQuery
-from zktui.tui.logs.line_renderer import Look, Stamps
-from zktui.tui.support.text import sanitize, width
+from zktui.tui.logs.line_renderer import LineRenderer, TimestampFormat
+from zktui.tui.support.text import measure_width, sanitize
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.line_view import LongLines
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.line_view import VirtualLineView
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.concurrency import spawn_task
 
-CAPACITY = 200_000
-"""Lines kept over all members."""
-SLICE = 10_000
-"""Lines looked at between two turns of the event loop while a filter is applied: some 10 ms."""
-SLOWER = 5
-"""Times that a regular expression takes as long as words do."""
-HUES = 8
+MAX_LINES = 200_000
+"""The number of lines that are buffered for all members together."""
+SCAN_BATCH_SIZE = 10_000
+"""The number of lines that a filter scans before it yields to the event loop. A batch takes about 10 ms."""
+REGEX_COST_FACTOR = 5
+"""How many times slower a regular expression is than a search for words."""
+HUE_COUNT = 8
 
 
-class LogLines(Fed, LongLines):
-    """The newest `capacity` lines; follows the end until the reader scrolls up.
+class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
+    """Shows the newest `capacity` lines, and follows the end until the user scrolls up.
 
-    Where the reader is stays in view whatever else is shown: another filter, lines that come, lines that are dropped.
+    The reading position stays in view when the filter changes, and when lines arrive or are dropped.
     """
 
-    COMPONENT_CLASSES: ClassVar[set[str]] = {f"log--hue-{n}" for n in range(HUES)}
-    # Eight hues apart from green, yellow and red, which mean something here.
+    COMPONENT_CLASSES: ClassVar[set[str]] = {f"log--hue-{i}" for i in range(HUE_COUNT)}
+    # Eight hues that avoid green, yellow and red, which carry meaning.
     DEFAULT_CSS = """
-    LogLines {
+    BaseLogView {
         &:dark {
             & > .log--hue-0 { color: #56C7E8; } & > .log--hue-1 { color: #C79BFF; }
             & > .log--hue-2 { color: #FF9BC8; } & > .log--hue-3 { color: #7FA8FF; }
@@ -60,248 +60,265 @@ class LogLines(Fed, LongLines):
     """
 
     class Changed(Message, namespace="log_view"):
-        """Follow, filter, members or counts are not what they were."""
+        """Posted when the follow mode, the filter, the members or the line counts change."""
 
-    def __init__(self, capacity: int = CAPACITY, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
+    def __init__(self, capacity: int = MAX_LINES, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
         super().__init__(id=id)
-        self.shown = LogBuffer(capacity)
+        self.buffer = LogBuffer(capacity)
         self.follow = True
-        self.stamps = Stamps.TIME
+        self.timestamp_format = TimestampFormat.TIME
         self.raw = False
-        self.empty = ""
-        self.unseen = 0
-        """Lines that came in below the view since the reader left the end."""
-        self._place: tuple[int, int] | None = None
-        """Where the reader is: a line's number, and how far below the top of the view it is. None at the end."""
+        self.empty_message = ""
+        self.unseen_count = 0
+        """The number of lines that have arrived below the viewport since the user left the end."""
+        self._position: tuple[int, int] | None = None
+        """The reading position, as a line number and its offset from the top of the viewport. None at the end."""
         self._seeking = False
-        """That place is still to be found among the lines that another choice shows."""
-        self._scan: asyncio.Task[None] | None = None
+        """Whether the reading position has yet to be found among the lines that pass a new filter."""
+        self._filter_task: asyncio.Task[None] | None = None
         self._hues: dict[str, int] = {}
-        self._names = 4
+        self._name_width = 4
 
-    # -- what is shown
+    # -- content
 
     def __len__(self) -> int:
-        """Rows shown: the lines kept that pass the filter."""
-        return len(self.shown)
+        """Return the number of rows, which is the number of buffered lines that pass the filter."""
+        return len(self.buffer)
 
     @property
     def ring(self) -> LogRing:
-        return self.shown.ring
+        return self.buffer.ring
 
     @property
-    def choice(self) -> LogFilter:
-        """What is shown of the lines kept."""
-        return self.shown.filter
+    def line_filter(self) -> LogFilter:
+        """The filter that selects which buffered lines are shown."""
+        return self.buffer.filter
 
-    def line_at(self, row: int) -> LogLine:
-        """Raises IndexError below the last row."""
-        return self.shown.get_line(row)
+    def get_line(self, row: int) -> LogLine:
+        """Return the line in this row. Raise IndexError past the last row."""
+        return self.buffer.get_line(row)
 
     @property
-    def searching(self) -> bool:
-        """A filter is still being applied to older lines."""
-        return self._scan is not None
+    def is_filtering(self) -> bool:
+        """Whether the filter is still being applied to older lines."""
+        return self._filter_task is not None
 
     def set_members(self, pods: Sequence[str]) -> None:
-        """Names of the pods whose colours are given out in this order; names seen before keep theirs."""
+        """Assign colors to these pod names in order. Names that were seen before keep their color."""
         for pod in pods:
-            self._hues.setdefault(pod, len(self._hues) % HUES)
-        longest = max((width(sanitize(pod)) for pod in pods), default=4)
-        if longest != self._names:
-            self._names = longest
+            self._hues.setdefault(pod, len(self._hues) % HUE_COUNT)
+        longest = max((measure_width(sanitize(pod)) for pod in pods), default=4)
+        if longest != self._name_width:
+            self._name_width = longest
             self.repaint()
 
-    def hue(self, pod: str) -> Style:
-        """The colour of a pod's name, without a background."""
+    def get_pod_style(self, pod: str) -> Style:
+        """Return the color of a pod's name, without a background."""
         if not pod:
             return Style()
-        name = f"log--hue-{self._hues.setdefault(pod, len(self._hues) % HUES)}"
+        name = f"log--hue-{self._hues.setdefault(pod, len(self._hues) % HUE_COUNT)}"
         return self.get_visual_style(name, partial=True)
 
     def clear(self) -> None:
-        self.shown.clear()
+        self.buffer.clear()
         self._hues.clear()
-        self.unseen = 0
-        self._place = None
-        self._select(self.choice)
+        self.unseen_count = 0
+        self._position = None
+        self._apply_filter(self.line_filter)
 
     def extend(self, lines: Sequence[LogLine]) -> None:
-        """Append lines, oldest first; one repaint for all of them, and none for polls that are not shown."""
-        kept = self.shown.unfiltered_count
-        moved = self.shown.extend(lines)
-        if moved.added or moved.dropped:
-            self._arrange(max((len(line.text) for line in lines), default=0), moved)
-        elif self.shown.unfiltered_count != kept:
+        """Append lines, oldest first. They cause one repaint, or none if they are all hidden health checks."""
+        old_count = self.buffer.unfiltered_count
+        delta = self.buffer.extend(lines)
+        if delta.added or delta.dropped:
+            self._update_viewport(max((len(line.text) for line in lines), default=0), delta)
+        elif self.buffer.unfiltered_count != old_count:
             self.post_message(self.Changed())
 
     def insert(self, lines: Sequence[LogLine]) -> None:
-        """Put lines in where their time puts them, as long as that takes no longer than a look at a slice."""
-        last = self.ring[self.ring.total - 1].stamp if len(self.ring) else ""
-        if len(self.ring) > SLICE or not any(stamp_sort_key(line.stamp) < stamp_sort_key(last) for line in lines):
+        """Insert lines in time order. Append them instead if the buffer is larger than one scan batch."""
+        last_stamp = self.ring[self.ring.total - 1].stamp if len(self.ring) else ""
+        if len(self.ring) > SCAN_BATCH_SIZE or not any(
+            stamp_sort_key(line.stamp) < stamp_sort_key(last_stamp) for line in lines
+        ):
             self.extend(lines)
             return
-        place = self._place
-        read = self.ring[place[0]] if place is not None and place[0] >= self.ring.first else None
-        shown = merge_late_lines(self.shown, lines)
-        now = next((number for number, line in shown.ring.iter_from(0) if line == read), None)
-        self.restart(shown, (now, place[1]) if now is not None and place is not None else None)
+        position = self._position
+        current_line = self.ring[position[0]] if position is not None and position[0] >= self.ring.first else None
+        buffer = merge_late_lines(self.buffer, lines)
+        new_number = next((number for number, line in buffer.ring.iter_from(0) if line == current_line), None)
+        self.replace_buffer(
+            buffer, (new_number, position[1]) if new_number is not None and position is not None else None
+        )
 
-    def restart(self, shown: LogBuffer, place: tuple[int, int] | None = None) -> None:
-        """Show other lines, such as these with older ones before them, with the reader at this place or at the end."""
-        self.shown = shown
-        self._place = place
-        self._show_anew()
+    def replace_buffer(self, buffer: LogBuffer, position: tuple[int, int] | None = None) -> None:
+        """Replace the buffer, for example after a backfill, and scroll to `position`, or to the end if it is None."""
+        self.buffer = buffer
+        self._position = position
+        self._refilter()
 
-    def choose(self, needle: SearchQuery | None = None, **changes: object) -> None:
-        """Show other lines: any of a Choice's fields by name."""
-        choice = replace(self.choice, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
-        if needle is not None and needle.text != choice.query.text:
-            choice = replace(choice, query=needle)
-        if choice != self.choice:
-            self._select(choice)
+    def update_filter(self, query: SearchQuery | None = None, **changes: object) -> None:
+        """Change the filter. `changes` sets any of its fields by name."""
+        line_filter = replace(self.line_filter, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
+        if query is not None and query.text != line_filter.query.text:
+            line_filter = replace(line_filter, query=query)
+        if line_filter != self.line_filter:
+            self._apply_filter(line_filter)
 
     def set_follow(self, follow: bool) -> None:
-        """Stay at the newest line, or where the reader is."""
+        """Follow the newest line, or stay at the current position."""
         if follow:
-            self.unseen = 0
-            self._place = None
+            self.unseen_count = 0
+            self._position = None
             self._seeking = False
-        elif self._place is None:
-            self._note_place()
+        elif self._position is None:
+            self._save_position()
         if follow != self.follow:
             self.follow = follow
             self.post_message(self.Changed())
         if follow:
-            self.jump(self.max_scroll_y)
+            self.jump_to_row(self.max_scroll_y)
             self.refresh()
 
-    def show_number(self, number: int, below: int | None = None) -> None:
-        """Have this line, or the next one that is shown, in view: as many rows `below` the top, or somewhere."""
+    def show_line(self, number: int, offset: int | None = None) -> None:
+        """Scroll to the line with this number, or to the next one that passes the filter.
+
+        Place it `offset` rows below the top, or anywhere in view if `offset` is None.
+        """
         self.set_follow(False)
-        row = min(self.shown.find_row(number), len(self) - 1)
-        if below is None:
+        row = min(self.buffer.find_row(number), len(self) - 1)
+        if offset is None:
             self.reveal(row)
         else:
-            self.jump(row - below)
-        self._note_place(number)
+            self.jump_to_row(row - offset)
+        self._save_position(number)
 
     def show_time(self, stamp: str) -> None:
-        """Have the first line of that time or later at the top."""
-        wanted = stamp_sort_key(stamp)
-        row = bisect_left(range(len(self)), wanted, key=lambda row: stamp_sort_key(self.line_at(row).stamp))
+        """Scroll the first line at or after that time to the top."""
+        target = stamp_sort_key(stamp)
+        row = bisect_left(range(len(self)), target, key=lambda row: stamp_sort_key(self.get_line(row).stamp))
         if row < len(self):
-            self.show_number(self.shown.get_line_number(row), 0)
+            self.show_line(self.buffer.get_line_number(row), 0)
         else:
             self.set_follow(True)
 
-    def _note_place(self, number: int | None = None) -> None:
+    def _save_position(self, number: int | None = None) -> None:
         top = self.scroll_offset.y
         if number is None and len(self):
-            number = self.shown.get_line_number(min(top, len(self) - 1))
-        self._place = None if number is None else (number, max(0, self.shown.find_row(number) - top))
+            number = self.buffer.get_line_number(min(top, len(self) - 1))
+        self._position = None if number is None else (number, max(0, self.buffer.find_row(number) - top))
 
-    def _slice(self, needle: SearchQuery) -> int:
-        return max(1, SLICE // (SLOWER if needle.is_regex else 1))
+    def _get_batch_size(self, query: SearchQuery) -> int:
+        return max(1, SCAN_BATCH_SIZE // (REGEX_COST_FACTOR if query.is_regex else 1))
 
-    def _select(self, choice: LogFilter) -> None:
-        """Another choice: the newest lines are looked at at once, older ones as the event loop has time."""
-        self.shown.set_filter(choice)
-        self._show_anew()
+    def _apply_filter(self, line_filter: LogFilter) -> None:
+        """Apply a filter to the newest lines at once, and to older lines in the background."""
+        self.buffer.set_filter(line_filter)
+        self._refilter()
 
-    def _show_anew(self) -> None:
-        self._stop_scan()
+    def _refilter(self) -> None:
+        self._cancel_filter_task()
         self._strips.clear()
-        self._seeking = self._place is not None
-        self.unseen = 0
+        self._seeking = self._position is not None
+        self.unseen_count = 0
         if not self._seeking:
             self.set_follow(True)
-        self.shown.scan_older(self._slice(self.choice.query))
-        if self.shown.is_scanning:
-            self._scan = spawn_task(self._look_back(), "log filter", self._unfiltered)
-        self._arrange(0, RowChange(0, 0))
+        self.buffer.scan_older(self._get_batch_size(self.line_filter.query))
+        if self.buffer.is_scanning:
+            self._filter_task = spawn_task(self._filter_older_lines(), "log filter", self._handle_filter_error)
+        self._update_viewport(0, RowChange(0, 0))
 
-    def _stop_scan(self) -> None:
-        if self._scan is not None:
-            self._scan.cancel()
-            self._scan = None
+    def _cancel_filter_task(self) -> None:
+        if self._filter_task is not None:
+            self._filter_task.cancel()
+            self._filter_task = None
 
-    def _unfiltered(self, error: Exception) -> None:
-        self._scan = None
-        self.failed("filter", error)
+    def _handle_filter_error(self, error: Exception) -> None:
+        self._filter_task = None
+        self.record_failure("filter", error)
 
-    async def _look_back(self) -> None:
-        while self.shown.is_scanning:
+    async def _filter_older_lines(self) -> None:
+        while self.buffer.is_scanning:
             await asyncio.sleep(0)
-            self._arrange(0, RowChange(-self.shown.scan_older(self._slice(self.choice.query)), 0))
-        self._scan = None
-        self.succeeded("filter")
+            self._update_viewport(
+                0, RowChange(-self.buffer.scan_older(self._get_batch_size(self.line_filter.query)), 0)
+            )
+        self._filter_task = None
+        self.record_success("filter")
         self.post_message(self.Changed())
 
-    def _arrange(self, longest: int, moved: RowChange) -> None:
-        """Rows went at the top (or, below 0, came there) and came at the bottom: what is read stays where it is."""
+    def _update_viewport(self, longest: int, delta: RowChange) -> None:
+        """Keep the reading position after rows were dropped from the top and added at the bottom.
+
+        A negative number of dropped rows means that rows were added at the top.
+        """
         self.post_message(self.Changed())
-        longest = max(self.virtual_size.width, longest + 20 + self._names if longest else 0)
-        place = self._place
-        if self._seeking and place is not None and self.shown.is_scanning and self.shown.scanned_from > place[0]:
-            return  # what was in view stays painted for these few milliseconds
-        self.set_extent(longest, self.extent())
+        longest = max(self.virtual_size.width, longest + 20 + self._name_width if longest else 0)
+        position = self._position
+        if (
+            self._seeking
+            and position is not None
+            and self.buffer.is_scanning
+            and self.buffer.scanned_from > position[0]
+        ):
+            return  # the old content stays painted for these few milliseconds
+        self.set_content_size(longest, self.count_scrollable_rows())
         if self.follow:
-            self.jump(self.max_scroll_y)
+            self.jump_to_row(self.max_scroll_y)
         else:
-            self.unseen += moved.added
-            if self._seeking and place is not None:
+            self.unseen_count += delta.added
+            if self._seeking and position is not None:
                 self._seeking = False
-                self.jump(self.shown.find_row(place[0]) - place[1])
-            elif moved.dropped:
-                self.jump(self.scroll_offset.y - moved.dropped)
+                self.jump_to_row(self.buffer.find_row(position[0]) - position[1])
+            elif delta.dropped:
+                self.jump_to_row(self.scroll_offset.y - delta.dropped)
         self.refresh()
 
-    def extent(self) -> int:
-        """Rows that can be scrolled over."""
+    def count_scrollable_rows(self) -> int:
+        """Return the number of scrollable rows."""
         return len(self)
 
     def on_mount(self) -> None:
-        self.until_removed(self._stop_scan)
+        self.add_cleanup(self._cancel_filter_task)
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         super().watch_scroll_y(old_value, new_value)
         if not self.jumping and not self._seeking:
-            self.scrolled(at_end=new_value >= self.max_scroll_y)
+            self.handle_scroll(at_end=new_value >= self.max_scroll_y)
 
-    def scrolled(self, *, at_end: bool) -> None:
-        """The reader did, or the view has another size."""
-        self._place = None
+    def handle_scroll(self, *, at_end: bool) -> None:
+        """Update the follow mode after the user has scrolled or the viewport was resized."""
+        self._position = None
         self.set_follow(at_end)
 
     def on_resize(self) -> None:
         if self.follow:
-            self.jump(self.max_scroll_y)
+            self.jump_to_row(self.max_scroll_y)
 
     # -- painting
 
     @property
-    def look(self) -> Look:
-        return Look(self.stamps, self.raw, self._names, self.choice.query, None)
+    def renderer(self) -> LineRenderer:
+        return LineRenderer(self.timestamp_format, self.raw, self._name_width, self.line_filter.query, None)
 
-    def row_key(self, row: int) -> Hashable | None:
+    def get_row_key(self, row: int) -> Hashable | None:
         if row < len(self):
-            return self.shown.get_line_number(row)
+            return self.buffer.get_line_number(row)
         return "empty" if row == 0 else None
 
     def paint_row(self, row: int) -> Iterable[Segment]:
-        tones = self.tones(self.is_cursor(row))
+        tones = self.get_tone_styles(self.is_cursor_row(row))
         if row >= len(self):
-            return [Segment("  " + (self._why_empty()), tones[Tone.DIM])]
-        line = self.line_at(row)
-        hue = self.hue(line.pod)
-        if self.is_cursor(row):
-            return self.look.paint(line, tones[Tone.PLAIN] + hue.rich_style, tones)
-        return self.look.paint(line, (self.visual_style + hue).rich_style, tones)
+            return [Segment("  " + (self._describe_empty_view()), tones[Tone.DIM])]
+        line = self.get_line(row)
+        pod_style = self.get_pod_style(line.pod)
+        if self.is_cursor_row(row):
+            return self.renderer.render(line, tones[Tone.PLAIN] + pod_style.rich_style, tones)
+        return self.renderer.render(line, (self.visual_style + pod_style).rich_style, tones)
 
-    def _why_empty(self) -> str:
+    def _describe_empty_view(self) -> str:
         if not self.ring.total:
-            return self.empty
-        if not self.choice.is_restrictive:
+            return self.empty_message
+        if not self.line_filter.is_restrictive:
             return "No line so far but those of polls; p shows them."
-        return "Looking…" if self.searching else "No line passes; / changes the filter, esc takes it away."
+        return "Looking…" if self.is_filtering else "No line passes; / changes the filter, esc takes it away."

@@ -1,4 +1,4 @@
-"""What happened to an ensemble, told among its logs: elections, and the steps of a maintenance."""
+"""Adds marker lines to the log for elections, quorum changes and the steps of a maintenance run."""
 
 from __future__ import annotations
 
@@ -13,59 +13,59 @@ from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.report.log_markers import select_markers
 from zktui.session import Session
 
-Note = Callable[[LogLine], object]
+MarkerCallback = Callable[[LogLine], object]
 
 
-class Happenings:
-    """Compares each view with the one before; `note` is told of what is new, and when it was seen."""
+class MarkerTracker:
+    """Compares each view with the previous one, and passes a timestamped marker for each change to `add_marker`."""
 
-    def __init__(self, session: Session, note: Note) -> None:
+    def __init__(self, session: Session, add_marker: MarkerCallback) -> None:
         self._session = session
-        self._note = note
+        self._add_marker = add_marker
         self._leader = ""
         self._epoch: int | None = None
-        self._lost = False
-        self._late = False
-        self._run = ""
-        self._steps = 0
+        self._quorum_lost = False
+        self._has_late_members = False
+        self._run_id = ""
+        self._last_seq = 0
 
-    def forget(self) -> None:
-        """Another ensemble is shown."""
+    def reset(self) -> None:
+        """Forget the previous state. Called when another ensemble is shown."""
         self._leader = ""
         self._epoch: int | None = None
-        self._lost = self._late = False
-        self._run, self._steps = "", 0
+        self._quorum_lost = self._has_late_members = False
+        self._run_id, self._last_seq = "", 0
 
-    def see(self, view: EnsembleView) -> None:
-        quorum = view.quorum
+    def update(self, ensemble: EnsembleView) -> None:
+        quorum = ensemble.quorum
         if quorum.leader:
-            new = quorum.epoch if quorum.epoch is not None else self._epoch
-            if self._leader and (quorum.leader != self._leader or (self._epoch or 0) < (new or 0)):
-                after = "again" if quorum.leader == self._leader else f"after {self._leader}"
-                self._tell(f"{quorum.leader} was elected leader {after}{f', epoch {new}' if new else ''}")
-            self._leader, self._epoch = quorum.leader, new
-        if quorum.health is QuorumHealth.NO_QUORUM and not self._lost and self._leader:
-            late = list_late_members(view.members, view.config, self._session.clock.now())
-            if not (late and self._late):
-                self._tell(describe_late_members(late) if late else "quorum was lost")
-            self._lost, self._late = not late, bool(late)
-        elif quorum.health is QuorumHealth.QUORUM and (self._lost or self._late):
-            self._lost = self._late = False
-            self._tell(f"quorum again: {quorum.serving} of {quorum.voters} voters serve")
-        self._see_run()
+            epoch = quorum.epoch if quorum.epoch is not None else self._epoch
+            if self._leader and (quorum.leader != self._leader or (self._epoch or 0) < (epoch or 0)):
+                suffix = "again" if quorum.leader == self._leader else f"after {self._leader}"
+                self._emit_marker(f"{quorum.leader} was elected leader {suffix}{f', epoch {epoch}' if epoch else ''}")
+            self._leader, self._epoch = quorum.leader, epoch
+        if quorum.health is QuorumHealth.NO_QUORUM and not self._quorum_lost and self._leader:
+            late = list_late_members(ensemble.members, ensemble.config, self._session.clock.now())
+            if not (late and self._has_late_members):
+                self._emit_marker(describe_late_members(late) if late else "quorum was lost")
+            self._quorum_lost, self._has_late_members = not late, bool(late)
+        elif quorum.health is QuorumHealth.QUORUM and (self._quorum_lost or self._has_late_members):
+            self._quorum_lost = self._has_late_members = False
+            self._emit_marker(f"quorum again: {quorum.serving} of {quorum.voters} voters serve")
+        self._emit_run_steps()
 
-    def _see_run(self) -> None:
+    def _emit_run_steps(self) -> None:
         engine = self._session.engine
         if engine is None:
             return
-        if engine.run.id != self._run:
-            self._run, self._steps = engine.run.id, 0
-        events = engine.journal.tail(self._steps)
+        if engine.run.id != self._run_id:
+            self._run_id, self._last_seq = engine.run.id, 0
+        events = engine.journal.tail(self._last_seq)
         if events:
-            self._steps = events[-1].seq
+            self._last_seq = events[-1].seq
             for event in select_markers(events):
-                self._note(make_step_marker(self._run, event.text, event.timestamp))
+                self._add_marker(make_step_marker(self._run_id, event.text, event.timestamp))
 
-    def _tell(self, text: str) -> None:
-        """Something that was noticed just now."""
-        self._note(LogLine("", "", format_log_stamp(self._session.clock.timestamp()), text, marker=True))
+    def _emit_marker(self, text: str) -> None:
+        """Add a marker with the current time."""
+        self._add_marker(LogLine("", "", format_log_stamp(self._session.clock.timestamp()), text, marker=True))

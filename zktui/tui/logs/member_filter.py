@@ -1,4 +1,4 @@
-"""One line in which members are chosen by keys."""
+"""A one-line bar for choosing which members' logs are shown."""
 
 from __future__ import annotations
 
@@ -10,13 +10,16 @@ from textual.content import Content
 from textual.message import Message
 from textual.widget import Widget
 
-from zktui.tui.support.app_access import app_of
+from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import sanitize
 from zktui.tui.support.theme import Tone
 
 
 class MemberBar(Widget, can_focus=True):
-    """Names with a tick each. Hidden until `open`; escape or enter closes it, the choice holds at once."""
+    """Lists the member names with a tick each. It is hidden until `open`, and Escape or Enter closes it.
+
+    Each change applies at once.
+    """
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("left,h", "move(-1)", "Left", show=False),
@@ -30,8 +33,8 @@ class MemberBar(Widget, can_focus=True):
     MemberBar.-open { display: block; }
     """
 
-    class Chosen(Message):
-        """Another set of names is to be hidden."""
+    class Changed(Message):
+        """Posted when the set of hidden names changes."""
 
         def __init__(self, hidden: frozenset[str]) -> None:
             super().__init__()
@@ -45,8 +48,7 @@ class MemberBar(Widget, can_focus=True):
         self._names: tuple[str, ...] = ()
         self._hidden: frozenset[str] = frozenset()
         self._cursor = 0
-        self._before: Widget | None = None
-        """What had the focus."""
+        self._previous_focus: Widget | None = None
 
     def set_names(self, names: Sequence[str], hidden: frozenset[str]) -> None:
         self._names = tuple(names)
@@ -56,46 +58,46 @@ class MemberBar(Widget, can_focus=True):
 
     @property
     def is_open(self) -> bool:
-        """It takes what is typed."""
+        """Whether the bar is visible and receives the keys."""
         return self.has_class("-open") and self.screen.focused in (None, self)
 
     def open(self) -> None:
         self.add_class("-open")
-        self._before = self.screen.focused
-        self.screen.set_focus(self)  # at once, as in kit.prompt
+        self._previous_focus = self.screen.focused
+        self.screen.set_focus(self)  # Widget.focus is deferred; see Prompt.ask
 
     def render(self) -> Content:
         parts: list[str | tuple[str, str]] = [("Show  ", Tone.KEY.value)]
-        for number, name in enumerate(self._names):
+        for index, name in enumerate(self._names):
             tick = " " if name in self._hidden else "✓"
-            style = "reverse" if number == self._cursor else Tone.DIM.value if name in self._hidden else ""
+            style = "reverse" if index == self._cursor else Tone.DIM.value if name in self._hidden else ""
             parts += [(f"[{tick}] {sanitize(name)}", style), "  "]
         return Content.assemble(*parts)
 
-    def _choose(self, hidden: frozenset[str]) -> None:
+    def _set_hidden(self, hidden: frozenset[str]) -> None:
         self._hidden = hidden
         self.refresh()
-        self.post_message(self.Chosen(hidden))
+        self.post_message(self.Changed(hidden))
 
-    def action_move(self, by: int) -> None:
+    def action_move(self, step: int) -> None:
         if self._names:
-            self._cursor = (self._cursor + by) % len(self._names)
+            self._cursor = (self._cursor + step) % len(self._names)
             self.refresh()
 
     def action_tick(self) -> None:
         if self._names:
-            self._choose(self._hidden ^ {self._names[self._cursor]})
+            self._set_hidden(self._hidden ^ {self._names[self._cursor]})
 
     def action_all(self) -> None:
-        self._choose(frozenset())
+        self._set_hidden(frozenset())
 
     def action_close(self) -> None:
         self.remove_class("-open")
-        if self._before is not None:
-            self.screen.set_focus(self._before)
+        if self._previous_focus is not None:
+            self.screen.set_focus(self._previous_focus)
         self.post_message(self.Closed())
 
     def on_blur(self) -> None:
-        if self.has_class("-open") and not self.is_open and app_of(self).app_focus:
+        if self.has_class("-open") and not self.is_open and get_app(self).app_focus:
             self.remove_class("-open")
             self.post_message(self.Closed())

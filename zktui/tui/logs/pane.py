@@ -1,4 +1,4 @@
-"""The log pane: one merged, live stream of the ensemble's members."""
+"""The log pane, which shows the logs of an ensemble's members as one live stream."""
 
 from __future__ import annotations
 
@@ -17,31 +17,31 @@ from zktui.logs.pattern import SearchQuery
 from zktui.logs.stream import LogFeed
 from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
-from zktui.tui.logs.backfill_export import Keeping, RunOpener
-from zktui.tui.logs.markers import Happenings
+from zktui.tui.logs.backfill_export import BackfillExportMixin, RunOpener
+from zktui.tui.logs.markers import MarkerTracker
 from zktui.tui.logs.member_filter import MemberBar
 from zktui.tui.logs.view import LogView
 from zktui.tui.support import timezone
-from zktui.tui.support.app_access import app_of
+from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.prompt import Prompt
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.errors import UsageError
 from zktui.util.text import format_count
 
-NOBODY: Mapping[str, str] = {}
-_NOTHING = "There is no ensemble to follow."
-_LEVELS = {LogLevel.NONE: LogLevel.WARN, LogLevel.WARN: LogLevel.ERROR, LogLevel.ERROR: LogLevel.NONE}
-"""What the key for levels goes through."""
-WORDS = "words to find, !word to leave out, ~regular expression"
+NO_UNRESPONSIVE_MEMBERS: Mapping[str, str] = {}
+_NO_ENSEMBLE_MESSAGE = "There is no ensemble to follow."
+_NEXT_LEVEL = {LogLevel.NONE: LogLevel.WARN, LogLevel.WARN: LogLevel.ERROR, LogLevel.ERROR: LogLevel.NONE}
+"""The cycle of minimum levels that the level key steps through."""
+QUERY_PLACEHOLDER = "words to find, !word to leave out, ~regular expression"
 
 
-class LogPane(Keeping, Fed, Pane):
-    """Follows the logs of every member of the ensemble that is shown, through rebirths and cuts.
+class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
+    """Follows the logs of every member of the displayed ensemble, across pod replacements and lost connections.
 
-    `focus()` gives the keys to the lines; the pane's own keys work while any part of it has them.
+    `focus` passes the focus to the log view. The pane's own bindings work while any of its children has the focus.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -70,7 +70,7 @@ class LogPane(Keeping, Fed, Pane):
         Binding("enter", "run", "Its maintenance"),
         Binding("tab", "save_whole", "Shown or all"),
     ]
-    SUBJECT = "The log"
+    ERROR_SUBJECT = "The log"
     DEFAULT_CSS = """
     LogPane > LogView { height: 1fr; }
     """
@@ -78,291 +78,308 @@ class LogPane(Keeping, Fed, Pane):
     def __init__(self, session: Session, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
         super().__init__(id=id)
         self._session = session
-        self._lines = LogView()
-        self._members = MemberBar()
+        self._log_view = LogView()
+        self._member_bar = MemberBar()
         self._prompt = Prompt()
-        take, insert = self.guarded(self._lines.extend), self.guarded(self._lines.insert)
-        self._feed = LogFeed(session.logs, session.clock, take, self.keep, on_late_lines=insert)
-        self._key: EnsembleKey | None = None
-        self._names: tuple[str, ...] = ()
-        self._old = ""
-        self._silent = NOBODY
-        self._view: EnsembleView | None = None
-        self._happenings = Happenings(session, self._feed.add_marker)
-        self._wrong = ""
-        """What was typed last and can't be looked for."""
-        self._resume = False
-        """It was following when a search began that may be taken back."""
-        self._keys = (True, False, False, False, False)
-        """What decides which keys work: following, something is left out, a search is on, lines are selected, the
-        cursor is on a step of a maintenance."""
+        append, insert = self.guard_callback(self._log_view.extend), self.guard_callback(self._log_view.insert)
+        self._feed = LogFeed(session.logs, session.clock, append, self.report_error, on_late_lines=insert)
+        self._ensemble_key: EnsembleKey | None = None
+        self._member_names: tuple[str, ...] = ()
+        self._stale_since = ""
+        self._unresponsive_since = NO_UNRESPONSIVE_MEMBERS
+        self._ensemble: EnsembleView | None = None
+        self._markers = MarkerTracker(session, self._feed.add_marker)
+        self._query_error = ""
+        """The error in the query that was entered last, or ""."""
+        self._followed_before_search = False
+        """Whether the view was following when the search began. Cancelling the search restores that."""
+        self._binding_state = (True, False, False, False, False)
+        """The state that the bindings depend on.
+
+        The flags mean: following, filtered, searching, lines selected, and the cursor on a maintenance step.
+        """
 
     def compose(self) -> ComposeResult:
-        yield self._lines
-        yield self._members
+        yield self._log_view
+        yield self._member_bar
         yield self._prompt
 
     def on_mount(self) -> None:
-        self.until_removed(self._feed.stop)
-        self._retitle()
+        self.add_cleanup(self._feed.stop)
+        self._update_title()
 
     async def on_unmount(self) -> None:
         await self._feed.close()
 
     def focus(self, scroll_visible: bool = True) -> Self:
-        self._lines.focus(scroll_visible)
+        self._log_view.focus(scroll_visible)
         return self
 
     @property
-    def lines(self) -> LogView:
-        return self._lines
+    def log_view(self) -> LogView:
+        return self._log_view
 
-    def show(self, view: EnsembleView | None, old: str = "", silent: Mapping[str, str] = NOBODY) -> None:
-        """Follow this ensemble from now on; None when there is none. Cheap when nothing changed.
+    def show(
+        self,
+        ensemble: EnsembleView | None,
+        stale_since: str = "",
+        unresponsive_since: Mapping[str, str] = NO_UNRESPONSIVE_MEMBERS,
+    ) -> None:
+        """Follow this ensemble, or none. The call is cheap if nothing has changed.
 
-        `old` says since when no line can come, for want of the API server; empty while they can. `silent` says behind
-        which member's name since when it does not answer: what it wrote last may be long ago.
+        `stale_since` is the time since which the API server has been unavailable, or "". `unresponsive_since` maps
+        member names to the time since which they have not responded, because their last lines may be old.
         """
-        key = view.key if view else None
-        if key != self._key:
-            self._key = key
+        key = ensemble.key if ensemble else None
+        if key != self._ensemble_key:
+            self._ensemble_key = key
             self._feed.stop()
-            self._happenings.forget()
-            self.forget_past()
-            self._lines.clear()
-            self._lines.choose(hidden_pods=frozenset[str]())
-        names = tuple(dict.fromkeys(member.pod.name for member in view.members)) if view else ()
-        if names != self._names:
-            self._names = names
-            self._lines.set_members(names)
-            self._members.set_names(names, self._lines.choice.hidden_pods)
-            self._lines.empty = f"Waiting for the first line of {', '.join(names)}." if names else _NOTHING
-            self._retitle()
-        if (old, silent) != (self._old, self._silent):
-            self._old, self._silent = old, silent
-            self._lines.set_class(bool(old), "-old")
-            self._retitle()
-        self._view = view
-        if view is not None:
-            self._happenings.see(view)
-            self._feed.set_pods(view.ensemble, [member.pod for member in view.members])
+            self._markers.reset()
+            self.reset_backfill()
+            self._log_view.clear()
+            self._log_view.update_filter(hidden_pods=frozenset[str]())
+        names = tuple(dict.fromkeys(member.pod.name for member in ensemble.members)) if ensemble else ()
+        if names != self._member_names:
+            self._member_names = names
+            self._log_view.set_members(names)
+            self._member_bar.set_names(names, self._log_view.line_filter.hidden_pods)
+            self._log_view.empty_message = (
+                f"Waiting for the first line of {', '.join(names)}." if names else _NO_ENSEMBLE_MESSAGE
+            )
+            self._update_title()
+        if (stale_since, unresponsive_since) != (self._stale_since, self._unresponsive_since):
+            self._stale_since, self._unresponsive_since = stale_since, unresponsive_since
+            self._log_view.set_class(bool(stale_since), "-old")
+            self._update_title()
+        self._ensemble = ensemble
+        if ensemble is not None:
+            self._markers.update(ensemble)
+            self._feed.set_pods(ensemble.ensemble, [member.pod for member in ensemble.members])
 
     # -- title
 
     def on_log_view_changed(self) -> None:
-        self._retitle()
+        self._update_title()
 
-    def _retitle(self) -> None:
+    def _update_title(self) -> None:
         if not self.is_mounted:
             return
-        view = self._lines
+        view = self._log_view
         parts: list[str | tuple[str, str | Style]] = [("Logs ", Tone.STRONG.value)]
-        for name in self._names:
-            hidden = name in view.choice.hidden_pods
-            parts.append((f" {sanitize(name)}", f"{Tone.DIM.value} strike" if hidden else view.hue(name)))
-            if name in self._silent:
-                parts.append((f" ✗ silent since {self._silent[name]}", Tone.BLOCKED.value))
-        if self._key is not None:
-            parts += self._state()
+        for name in self._member_names:
+            hidden = name in view.line_filter.hidden_pods
+            parts.append((f" {sanitize(name)}", f"{Tone.DIM.value} strike" if hidden else view.get_pod_style(name)))
+            if name in self._unresponsive_since:
+                parts.append((f" ✗ silent since {self._unresponsive_since[name]}", Tone.BLOCKED.value))
+        if self._ensemble_key is not None:
+            parts += self._build_status_parts()
         self.set_title(Content.assemble(*parts))
-        chosen = (view.selected is not None, bool(self._run_at_cursor))
-        keys = (view.follow, view.choice.is_restrictive, view.search is not None, *chosen)
-        if keys != self._keys:
-            self._keys = keys
+        cursor_state = (view.selected_range is not None, bool(self._run_id_at_cursor))
+        state = (view.follow, view.line_filter.is_restrictive, view.search_query is not None, *cursor_state)
+        if state != self._binding_state:
+            self._binding_state = state
             self.refresh_bindings()
 
-    def _state(self) -> list[str | tuple[str, str]]:
-        view = self._lines
+    def _build_status_parts(self) -> list[str | tuple[str, str]]:
+        view = self._log_view
         parts: list[str | tuple[str, str]] = [" · "]
-        if self._old:
-            parts.append((f"⚠ old: nothing new since {self._old}", Tone.BLOCKED.value))
+        if self._stale_since:
+            parts.append((f"⚠ old: nothing new since {self._stale_since}", Tone.BLOCKED.value))
         elif view.follow:
             parts.append(("follow", Tone.SAFE.value))
         else:
             parts.append(("paused", Tone.WAITING.value))
-            parts += [f", {view.unseen:,} new below"] if view.unseen else []
-        if view.choice.query:
-            parts += [" · ", (sanitize(f"/{view.choice.query.text}"), Tone.KEY.value)]
-        if view.choice.level:
-            parts += [" · ", (f"{view.choice.level} and worse", Tone.KEY.value)]
-        parts += self._found()
+            parts += [f", {view.unseen_count:,} new below"] if view.unseen_count else []
+        if view.line_filter.query:
+            parts += [" · ", (sanitize(f"/{view.line_filter.query.text}"), Tone.KEY.value)]
+        if view.line_filter.level:
+            parts += [" · ", (f"{view.line_filter.level} and worse", Tone.KEY.value)]
+        parts += self._build_search_parts()
         parts.append(f" · {len(view):,}")
-        if len(view) != view.shown.unfiltered_count:
-            parts.append(f" of {view.shown.unfiltered_count:,}")
-        parts.append(" lines" + ("…" if view.searching else ""))
-        if not view.choice.show_polls:
+        if len(view) != view.buffer.unfiltered_count:
+            parts.append(f" of {view.buffer.unfiltered_count:,}")
+        parts.append(" lines" + ("…" if view.is_filtering else ""))
+        if not view.line_filter.show_polls:
             parts.append((", health checks hidden", Tone.DIM.value))
         if view.ring.dropped:
             parts.append((f" · {view.ring.dropped:,} older dropped", Tone.DIM.value))
         return parts
 
-    def _found(self) -> list[str | tuple[str, str]]:
-        view = self._lines
+    def _build_search_parts(self) -> list[str | tuple[str, str]]:
+        view = self._log_view
         parts: list[str | tuple[str, str]] = []
-        if view.search is not None:
-            at, matches = view.matches
-            which = f"{at} of {matches:,}" if at else format_count(matches, "match", "matches")
-            shown = f"{sanitize(view.search.text)}: {which}{'…' if view.counting else ''}"
-            parts += [" · search ", (shown, Tone.KEY.value)]
-        if any(needle is not None and needle.has_timed_out for needle in (view.choice.query, view.search)):
+        if view.search_query is not None:
+            current, matches = view.match_position
+            tally = f"{current} of {matches:,}" if current else format_count(matches, "match", "matches")
+            summary = f"{sanitize(view.search_query.text)}: {tally}{'…' if view.is_searching else ''}"
+            parts += [" · search ", (summary, Tone.KEY.value)]
+        if any(query is not None and query.has_timed_out for query in (view.line_filter.query, view.search_query)):
             parts += [" · ", ("⚠ that expression takes too long: nothing more is looked at", Tone.BLOCKED.value)]
-        if self._wrong:
-            parts += [" · ", (f"✗ {sanitize(self._wrong)}", Tone.WAITING.value)]
-        if self.fetching:
-            parts += [" · ", (sanitize(self.fetching), Tone.WAITING.value)]
+        if self._query_error:
+            parts += [" · ", (f"✗ {sanitize(self._query_error)}", Tone.WAITING.value)]
+        if self.backfill_status:
+            parts += [" · ", (sanitize(self.backfill_status), Tone.WAITING.value)]
         return parts
 
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  # overrides
         if action == "save_whole":
-            return self._prompt.is_open and self._prompt.asked == "save"
-        if self._prompt.is_open or self._members.is_open:
+            return self._prompt.is_open and self._prompt.purpose == "save"
+        if self._prompt.is_open or self._member_bar.is_open:
             return False
         match action:
             case "save":
                 return not self._session.settings.served
             case "pause":
-                return self._lines.follow
+                return self._log_view.follow
             case "follow":
-                return not self._lines.follow
+                return not self._log_view.follow
             case "run":
-                return bool(self._run_at_cursor) and isinstance(self.screen, RunOpener)
+                return bool(self._run_id_at_cursor) and isinstance(self.screen, RunOpener)
             case "match" | "end_search":
-                return self._lines.search is not None
+                return self._log_view.search_query is not None
             case "unselect":
-                return self._lines.selected is not None and self._lines.search is None
+                return self._log_view.selected_range is not None and self._log_view.search_query is None
             case "unfilter":
-                return self._lines.choice.is_restrictive and self._lines.search is None and self._lines.selected is None
+                return (
+                    self._log_view.line_filter.is_restrictive
+                    and self._log_view.search_query is None
+                    and self._log_view.selected_range is None
+                )
             case _:
                 return True
 
     def action_pause(self) -> None:
-        self._lines.set_follow(False)
+        self._log_view.set_follow(False)
 
     def action_follow(self) -> None:
-        self._lines.set_follow(True)
+        self._log_view.set_follow(True)
 
     def action_filter(self) -> None:
-        self._prompt.ask("filter", "/", WORDS, self._lines.choice.query.text)
+        self._prompt.ask("filter", "/", QUERY_PLACEHOLDER, self._log_view.line_filter.query.text)
 
     def action_unfilter(self) -> None:
-        self._lines.choose(SearchQuery(), level=LogLevel.NONE)
-        self._hide(frozenset())
+        self._log_view.update_filter(SearchQuery(), level=LogLevel.NONE)
+        self._set_hidden_members(frozenset())
 
     def action_find(self) -> None:
-        self._resume = self._lines.follow
-        self._prompt.ask("find", "search", WORDS)
+        self._followed_before_search = self._log_view.follow
+        self._prompt.ask("find", "search", QUERY_PLACEHOLDER)
 
-    def action_match(self, by: int) -> None:
-        self._lines.to_match(by)
+    def action_match(self, step: int) -> None:
+        self._log_view.go_to_match(step)
 
     def action_end_search(self) -> None:
-        self._lines.find(None)
+        self._log_view.find(None)
 
     def action_unselect(self) -> None:
-        self._lines.put_cursor(None)
+        self._log_view.set_cursor(None)
 
     def action_level(self) -> None:
-        """All events, those that warn, those that are errors."""
-        self._lines.choose(level=_LEVELS.get(self._lines.choice.level, LogLevel.NONE))
+        """Cycle through all levels, warnings and worse, and errors and worse."""
+        self._log_view.update_filter(level=_NEXT_LEVEL.get(self._log_view.line_filter.level, LogLevel.NONE))
 
     def action_wrap(self) -> None:
-        self._lines.toggle_wrap()
+        self._log_view.toggle_wrap()
 
     def action_incident(self) -> None:
-        """A timeline of the last hour; an entry leads to the lines of its time."""
-        from zktui.tui.logs.incident import IncidentScreen  # noqa: PLC0415  # the first paint does not pay for it
+        """Open the timeline of the last hour. Choosing an event shows the log lines of its time."""
+        from zktui.tui.logs.incident import IncidentScreen  # noqa: PLC0415  # keeps the first paint fast
 
-        def chosen(wanted: str | None) -> None:
-            if wanted is not None:
-                self.go_to(wanted)
+        def on_chosen(target: str | None) -> None:
+            if target is not None:
+                self.go_to_time(target)
 
-        if self._view is not None:
-            app_of(self).push_screen(IncidentScreen(self._session, self._view), chosen)
+        if self._ensemble is not None:
+            get_app(self).push_screen(IncidentScreen(self._session, self._ensemble), on_chosen)
 
     def action_go(self) -> None:
-        self._prompt.ask("go", "go to", f"{TIME_EXAMPLES} ({timezone.label(self._session.clock.timestamp())})")
+        self._prompt.ask(
+            "go", "go to", f"{TIME_EXAMPLES} ({timezone.get_zone_abbreviation(self._session.clock.timestamp())})"
+        )
 
     def action_members(self) -> None:
-        self._members.open()
+        self._member_bar.open()
 
-    def action_solo(self, by: int) -> None:
-        """All members, then each of them alone, then all again."""
-        shown = [name for name in self._names if name not in self._lines.choice.hidden_pods]
-        at = self._names.index(shown[0]) + 1 if len(shown) == 1 and len(self._names) > 1 else 0
-        at = (at + by) % (len(self._names) + 1)
-        self._hide(frozenset() if at == 0 else frozenset(self._names) - {self._names[at - 1]})
+    def action_solo(self, step: int) -> None:
+        """Cycle through all members, and then each member alone."""
+        visible = [name for name in self._member_names if name not in self._log_view.line_filter.hidden_pods]
+        index = self._member_names.index(visible[0]) + 1 if len(visible) == 1 and len(self._member_names) > 1 else 0
+        index = (index + step) % (len(self._member_names) + 1)
+        self._set_hidden_members(
+            frozenset() if index == 0 else frozenset(self._member_names) - {self._member_names[index - 1]}
+        )
 
     def action_polls(self) -> None:
-        """Show or leave out the lines that tell of four-letter words, zktui's own among them."""
-        self._lines.choose(show_polls=not self._lines.choice.show_polls)
+        """Show or hide the lines about four-letter words, including those that zktui sends."""
+        self._log_view.update_filter(show_polls=not self._log_view.line_filter.show_polls)
 
     def action_stamps(self) -> None:
-        self._lines.toggle_stamps()
+        self._log_view.cycle_timestamp_format()
 
     def action_raw(self) -> None:
-        self._lines.toggle_raw()
+        self._log_view.toggle_raw()
 
-    def _hide(self, names: frozenset[str]) -> None:
-        self._lines.choose(hidden_pods=names)
-        self._members.set_names(self._names, names)
-        self._retitle()
+    def _set_hidden_members(self, names: frozenset[str]) -> None:
+        self._log_view.update_filter(hidden_pods=names)
+        self._member_bar.set_names(self._member_names, names)
+        self._update_title()
 
-    def on_member_bar_chosen(self, event: MemberBar.Chosen) -> None:
+    def on_member_bar_changed(self, event: MemberBar.Changed) -> None:
         event.stop()
-        self._hide(event.hidden)
+        self._set_hidden_members(event.hidden)
 
     def on_member_bar_closed(self) -> None:
         self.refresh_bindings()
 
-    def on_prompt_typed(self, event: Prompt.Typed) -> None:
+    def on_prompt_changed(self, event: Prompt.Changed) -> None:
         event.stop()
-        if event.asked in ("filter", "find"):
-            self._look_for(event.asked, event.text)
+        if event.purpose in ("filter", "find"):
+            self._apply_query(event.purpose, event.text)
 
-    def on_prompt_entered(self, event: Prompt.Entered) -> None:
+    def on_prompt_submitted(self, event: Prompt.Submitted) -> None:
         event.stop()
-        match event.asked:
+        match event.purpose:
             case "go":
-                self._go(event.text)
+                self._go_to_entered_time(event.text)
             case "save":
                 self.save_to(event.text)
-            case asked:
-                self._look_for(asked, event.text)
+            case purpose:
+                self._apply_query(purpose, event.text)
 
     def on_prompt_cancelled(self, event: Prompt.Cancelled) -> None:
         event.stop()
-        if event.asked in ("filter", "find"):
-            self._look_for(event.asked, "")
-        if event.asked == "find" and self._resume:
-            self._lines.set_follow(True)
+        if event.purpose in ("filter", "find"):
+            self._apply_query(event.purpose, "")
+        if event.purpose == "find" and self._followed_before_search:
+            self._log_view.set_follow(True)
 
-    def on_prompt_left(self, event: Prompt.Left) -> None:
+    def on_prompt_blurred(self, event: Prompt.Blurred) -> None:
         event.stop()
         self.refresh_bindings()
 
-    def _look_for(self, asked: str, text: str) -> None:
-        """An expression that is not whole yet changes nothing but the title."""
-        self._wrong = ""
+    def _apply_query(self, purpose: str, text: str) -> None:
+        """Apply the text as a filter or a search. An invalid or incomplete expression changes only the title."""
+        self._query_error = ""
         try:
-            needle = SearchQuery(text)
+            query = SearchQuery(text)
         except UsageError as error:
-            self._wrong = error.message
-            self._retitle()
+            self._query_error = error.message
+            self._update_title()
             return
-        if asked == "filter":
-            self._lines.choose(needle)
-        elif self._lines.search is None or needle.text != self._lines.search.text:
-            self._lines.find(needle)
-        self._retitle()
+        if purpose == "filter":
+            self._log_view.update_filter(query)
+        elif self._log_view.search_query is None or query.text != self._log_view.search_query.text:
+            self._log_view.find(query)
+        self._update_title()
 
-    def _go(self, text: str) -> None:
+    def _go_to_entered_time(self, text: str) -> None:
         if not text.strip():
             return
         try:
-            wanted = format_log_stamp(parse_time(text, self._session.clock.timestamp()))
+            target = format_log_stamp(parse_time(text, self._session.clock.timestamp()))
         except ValueError as error:
             self.notify(f"{error}.", severity="warning", markup=False)
             return
-        self.go_to(wanted)
+        self.go_to_time(target)

@@ -1,4 +1,4 @@
-"""A log that is read by keys: a cursor, a selection, a search with its matches lit, and long lines wrapped."""
+"""The interactive log view, with a cursor, a selection, a search with highlighted matches, and line wrapping."""
 
 from __future__ import annotations
 
@@ -17,17 +17,17 @@ from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter
 from zktui.logs.pattern import SearchQuery
 from zktui.logs.search import LogSearch
-from zktui.tui.logs.line_renderer import Look
-from zktui.tui.logs.lines import LogLines
+from zktui.tui.logs.line_renderer import LineRenderer
+from zktui.tui.logs.lines import BaseLogView
 from zktui.tui.support.theme import Tone
 from zktui.util.concurrency import spawn_task
 
-NARROWEST = 20
-"""Cells for the message of a wrapped line; with fewer its next lines begin at the left."""
+MIN_MESSAGE_WIDTH = 20
+"""The minimum width of a wrapped message in cells. With less room, continuation lines are not indented."""
 
 
-class LogView(LogLines):
-    """What the keys of a log do to its lines."""
+class LogView(BaseLogView):
+    """Adds the cursor, selection, search, wrapping and key bindings to `BaseLogView`."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("up,k", "rows(-1)", "Up", show=False),
@@ -43,78 +43,78 @@ class LogView(LogLines):
     ]
 
     cursor: int | None = None
-    """Number of the line that keys are about; None while there is none."""
+    """The number of the line under the cursor, or None if there is no cursor."""
     wrap = False
     _anchor: int | None = None
-    """Where the selection began."""
+    """The number of the line at which the selection began."""
     _search: LogSearch | None = None
-    _searching: asyncio.Task[None] | None = None
-    _wanted: int | None = None
-    """The search is to go to the last match up to this line, as soon as it is found."""
-    _folds: tuple[Hashable, list[tuple[int, Strip]]] = (None, [])
-    """The wrapped lines in view, each with its row, and what they were made for."""
+    _search_task: asyncio.Task[None] | None = None
+    _jump_limit: int | None = None
+    """If set, the cursor jumps to the last match up to this line number as soon as the search finds it."""
+    _wrap_cache: tuple[Hashable, list[tuple[int, Strip]]] = (None, [])
+    """A cache key, and the visible wrapped lines with the row of each."""
 
     # -- cursor and selection
 
     @property
-    def selected(self) -> tuple[int, int] | None:
-        """Numbers of the first and the last line selected; the cursor's line alone is a selection too."""
+    def selected_range(self) -> tuple[int, int] | None:
+        """The numbers of the first and last selected lines. The cursor's line alone counts as a selection."""
         if self.cursor is None:
             return None
         anchor = self.cursor if self._anchor is None else self._anchor
         return min(anchor, self.cursor), max(anchor, self.cursor)
 
-    def selected_lines(self) -> list[LogLine]:
-        """Those of them that are shown. Without a cursor the last line in view, which has it from now on."""
+    def get_selected_lines(self) -> list[LogLine]:
+        """Return the selected lines that pass the filter. Without a cursor, first put it on the last visible line."""
         if self.cursor is None and len(self):
-            self.put_cursor(self.shown.get_line_number(self._last_in_view()))
-        if (span := self.selected) is None:
+            self.set_cursor(self.buffer.get_line_number(self._get_last_visible_row()))
+        if (bounds := self.selected_range) is None:
             return []
-        rows = range(self.shown.find_row(span[0]), self.shown.find_row(span[1] + 1))
-        return [self.line_at(row) for row in rows]
+        rows = range(self.buffer.find_row(bounds[0]), self.buffer.find_row(bounds[1] + 1))
+        return [self.get_line(row) for row in rows]
 
-    def put_cursor(self, number: int | None, *, extend: bool = False) -> None:
-        """None takes it away. With `extend` all lines from where it was are selected."""
+    def set_cursor(self, number: int | None, *, extend: bool = False) -> None:
+        """Move the cursor, or remove it if `number` is None. With `extend`, select the lines that it passes."""
         if not extend:
             self._anchor = None
         elif self._anchor is None:
             self._anchor = self.cursor
         self.cursor = number
         if number is not None:
-            self.show_number(number)
+            self.show_line(number)
         self.post_message(self.Changed())
         self.repaint()
 
-    def is_cursor(self, row: int) -> bool:
-        span = self.selected
-        return span is not None and row < len(self) and span[0] <= self.shown.get_line_number(row) <= span[1]
+    def is_cursor_row(self, row: int) -> bool:
+        bounds = self.selected_range
+        return bounds is not None and row < len(self) and bounds[0] <= self.buffer.get_line_number(row) <= bounds[1]
 
-    def _last_in_view(self) -> int:
+    def _get_last_visible_row(self) -> int:
         height = max(1, self.scrollable_content_region.height)
         if self.wrap:
-            return max((row for row, _ in self._folded()), default=0)
+            return max((row for row, _ in self._get_wrapped_lines()), default=0)
         return min(self.scroll_offset.y + height, len(self)) - 1
 
-    def _move(self, by: int, *, extend: bool = False) -> None:
+    def _move_cursor(self, step: int, *, extend: bool = False) -> None:
         if not len(self):
             return
         if self.cursor is None:
-            row = self._last_in_view()
+            row = self._get_last_visible_row()
         else:
-            row = max(0, min(self.shown.find_row(self.cursor) + by, len(self) - 1))
-        self.put_cursor(self.shown.get_line_number(row), extend=extend)
+            row = max(0, min(self.buffer.find_row(self.cursor) + step, len(self) - 1))
+        self.set_cursor(self.buffer.get_line_number(row), extend=extend)
 
     def on_click(self, event: events.Click) -> None:
         row = self.scroll_offset.y + event.y
         if self.wrap:
-            folds = self._folded()
-            row = folds[event.y][0] if event.y < len(folds) else len(self)
+            wrapped = self._get_wrapped_lines()
+            row = wrapped[event.y][0] if event.y < len(wrapped) else len(self)
         if row < len(self):
-            self.put_cursor(self.shown.get_line_number(row), extend=event.shift)
+            self.set_cursor(self.buffer.get_line_number(row), extend=event.shift)
 
-    def scrolled(self, *, at_end: bool) -> None:
+    def handle_scroll(self, *, at_end: bool) -> None:
         if self.cursor is None:
-            super().scrolled(at_end=at_end)
+            super().handle_scroll(at_end=at_end)
 
     def set_follow(self, follow: bool) -> None:
         if follow and self.cursor is not None:
@@ -125,79 +125,81 @@ class LogView(LogLines):
     # -- search
 
     @property
-    def search(self) -> SearchQuery | None:
-        """What is looked for; None while no search is on."""
+    def search_query(self) -> SearchQuery | None:
+        """The query that is being searched for, or None if there is no search."""
         return self._search.query if self._search is not None else None
 
     @property
-    def matches(self) -> tuple[int, int]:
-        """Which match the cursor is on, counting from 1 (0: on none), and how many there are among the lines shown."""
+    def match_position(self) -> tuple[int, int]:
+        """The 1-based index of the match under the cursor, or 0, and the number of matches among the shown lines."""
         numbers = self._search.matching_lines if self._search is not None else []
         if self.cursor is None:
             return 0, len(numbers)
-        at = bisect_left(numbers, self.cursor)
-        return at + 1 if numbers[at : at + 1] == [self.cursor] else 0, len(numbers)
+        index = bisect_left(numbers, self.cursor)
+        return index + 1 if numbers[index : index + 1] == [self.cursor] else 0, len(numbers)
 
     @property
-    def counting(self) -> bool:
-        """Older lines are still being searched."""
+    def is_searching(self) -> bool:
+        """Whether older lines are still being searched."""
         return self._search is not None and self._search.is_scanning
 
-    def find(self, needle: SearchQuery | None) -> None:
-        """Light every match, and go to the newest one that is not below the view. None ends the search."""
-        self._wanted = self.shown.get_line_number(self._last_in_view()) if len(self) else None
-        self._begin_search(needle)
+    def find(self, query: SearchQuery | None) -> None:
+        """Highlight every match, and go to the newest one that is not below the viewport. None ends the search."""
+        self._jump_limit = self.buffer.get_line_number(self._get_last_visible_row()) if len(self) else None
+        self._start_search(query)
 
-    def to_match(self, by: int) -> None:
-        """The next match, or the one before; behind the last comes the first."""
+    def go_to_match(self, step: int) -> None:
+        """Move the cursor to the next or previous match, wrapping around at the ends."""
         numbers = self._search.matching_lines if self._search is not None else []
         if not numbers:
             return
-        here = self.cursor if self.cursor is not None else self.shown.get_line_number(self._last_in_view())
-        at = bisect_right(numbers, here) if by > 0 else bisect_left(numbers, here) - 1
-        self.put_cursor(numbers[at % len(numbers)])
+        current = self.cursor if self.cursor is not None else self.buffer.get_line_number(self._get_last_visible_row())
+        index = bisect_right(numbers, current) if step > 0 else bisect_left(numbers, current) - 1
+        self.set_cursor(numbers[index % len(numbers)])
 
-    def _begin_search(self, needle: SearchQuery | None) -> None:
+    def _start_search(self, query: SearchQuery | None) -> None:
         self._stop_search()
-        if needle:
-            self._search = LogSearch(self.shown, needle)
-            self._look(self._search)
+        if query:
+            self._search = LogSearch(self.buffer, query)
+            self._search_batch(self._search)
             if self._search.is_scanning:
-                self._searching = spawn_task(self._search_on(self._search), "log search", self._unsearched)
+                self._search_task = spawn_task(
+                    self._search_older_lines(self._search), "log search", self._handle_search_error
+                )
         self.post_message(self.Changed())
         self.repaint()
 
-    def _look(self, search: LogSearch) -> None:
-        search.scan_older(self._slice(search.query))
-        if self._wanted is None:
+    def _search_batch(self, search: LogSearch) -> None:
+        search.scan_older(self._get_batch_size(search.query))
+        if self._jump_limit is None:
             return
-        at = bisect_right(search.matching_lines, self._wanted)
-        if at or not search.is_scanning:
-            self._wanted = None
-        if at:
-            self.put_cursor(search.matching_lines[at - 1])
+        index = bisect_right(search.matching_lines, self._jump_limit)
+        if index or not search.is_scanning:
+            self._jump_limit = None
+        if index:
+            self.set_cursor(search.matching_lines[index - 1])
 
-    async def _search_on(self, search: LogSearch) -> None:
+    async def _search_older_lines(self, search: LogSearch) -> None:
         while search.is_scanning:
             await asyncio.sleep(0)
-            self._look(search)
-        self.succeeded("search")
+            self._search_batch(search)
+        self.record_success("search")
         self.post_message(self.Changed())
 
-    def _unsearched(self, error: Exception) -> None:
+    def _handle_search_error(self, error: Exception) -> None:
         self._stop_search()
-        self.failed("search", error)
+        self.record_failure("search", error)
 
     def _stop_search(self) -> None:
-        if self._searching is not None:
-            self._searching.cancel()
-            self._searching = None
+        if self._search_task is not None:
+            self._search_task.cancel()
+            self._search_task = None
         self._search = None
 
-    def _select(self, choice: LogFilter) -> None:
-        super()._select(choice)
+    def _apply_filter(self, line_filter: LogFilter) -> None:
+        super()._apply_filter(line_filter)
         if self._search is not None:
-            self._begin_search(self._search.query)
+            self._start_search(self._search.query)
 
     def extend(self, lines: Sequence[LogLine]) -> None:
         super().extend(lines)
@@ -209,46 +211,46 @@ class LogView(LogLines):
         self.cursor = self._anchor = None
         super().clear()
 
-    def restart(self, shown: LogBuffer, place: tuple[int, int] | None = None) -> None:
+    def replace_buffer(self, buffer: LogBuffer, position: tuple[int, int] | None = None) -> None:
         self.cursor = self._anchor = None
-        super().restart(shown, place)
+        super().replace_buffer(buffer, position)
 
     def on_mount(self) -> None:
-        self.until_removed(self._stop_search)
+        self.add_cleanup(self._stop_search)
 
     # -- painting
 
     @property
-    def look(self) -> Look:
-        return replace(super().look, searched=self.search)
+    def renderer(self) -> LineRenderer:
+        return replace(super().renderer, search_query=self.search_query)
 
-    def toggle_stamps(self) -> None:
-        self.stamps = self.stamps.next
+    def cycle_timestamp_format(self) -> None:
+        self.timestamp_format = self.timestamp_format.next
         self.repaint()
 
     def toggle_raw(self) -> None:
-        """Lines as they were written, or in columns of level, message and source."""
+        """Toggle between the lines as written and columns of level, message and source."""
         self.raw = not self.raw
         self.repaint()
 
     def toggle_wrap(self) -> None:
-        """Long lines over several rows, or to be scrolled sideways."""
+        """Toggle between wrapping long lines and scrolling them horizontally."""
         self.wrap = not self.wrap
         self.scroll_to(x=0, animate=False)
-        self.set_extent(self.virtual_size.width, self.extent())
+        self.set_content_size(self.virtual_size.width, self.count_scrollable_rows())
         self.set_follow(self.follow)
         self.repaint()
 
-    def extent(self) -> int:
-        """With wrapped lines so many rows that the last ones can be scrolled into view whole."""
-        rows = super().extent()
+    def count_scrollable_rows(self) -> int:
+        """Return the number of scrollable rows, with enough extra for the last wrapped lines to be fully visible."""
+        rows = super().count_scrollable_rows()
         height = self.scrollable_content_region.height
         if not self.wrap or not height:
             return rows
         fitting, used = 0, 0
         while fitting < rows:
-            strip = self.strip_of(rows - fitting - 1)
-            used += len(self._fold(strip)) if strip is not None else 1
+            strip = self.get_row_strip(rows - fitting - 1)
+            used += len(self._wrap_strip(strip)) if strip is not None else 1
             if used > height and fitting:
                 break
             fitting += 1
@@ -256,81 +258,90 @@ class LogView(LogLines):
 
     def on_resize(self) -> None:
         if self.wrap:
-            self.set_extent(self.virtual_size.width, self.extent())
+            self.set_content_size(self.virtual_size.width, self.count_scrollable_rows())
 
     def reveal(self, row: int) -> None:
         if not self.wrap:
             super().reveal(row)
-        elif not any(row == each for each, _ in self._folded()):
-            self.jump(row - 1)
+        elif not any(row == visible_row for visible_row, _ in self._get_wrapped_lines()):
+            self.jump_to_row(row - 1)
 
     def paint_line(self, y: int) -> Strip:
         if not self.wrap:
             return super().paint_line(y)
-        folds = self._folded()
-        row, strip = folds[y] if y < len(folds) else (-1, Strip([]))
-        base = self.tones(row >= 0 and self.is_cursor(row))[Tone.PLAIN]
+        wrapped = self._get_wrapped_lines()
+        row, strip = wrapped[y] if y < len(wrapped) else (-1, Strip([]))
+        base = self.get_tone_styles(row >= 0 and self.is_cursor_row(row))[Tone.PLAIN]
         return strip.extend_cell_length(self.scrollable_content_region.width, base)
 
-    def _folded(self) -> list[tuple[int, Strip]]:
-        """The lines in view."""
+    def _get_wrapped_lines(self) -> list[tuple[int, Strip]]:
+        """Return the visible screen lines, each with the row that it belongs to."""
         top, size = self.scroll_offset.y, self.scrollable_content_region.size
-        made_for = (top, size, self.row_key(top), self.ring.total, len(self), self.look, self.selected, self.has_focus)
-        if self._folds[0] != made_for:
-            folds: list[tuple[int, Strip]] = []
+        cache_key = (
+            top,
+            size,
+            self.get_row_key(top),
+            self.ring.total,
+            len(self),
+            self.renderer,
+            self.selected_range,
+            self.has_focus,
+        )
+        if self._wrap_cache[0] != cache_key:
+            wrapped: list[tuple[int, Strip]] = []
             row = top
-            while len(folds) < size.height and (strip := self.strip_of(row)) is not None:
-                folds += [(row, each) for each in self._fold(strip)]
+            while len(wrapped) < size.height and (strip := self.get_row_strip(row)) is not None:
+                wrapped += [(row, line) for line in self._wrap_strip(strip)]
                 row += 1
-            self._folds = (made_for, folds[: size.height])
-        return self._folds[1]
+            self._wrap_cache = (cache_key, wrapped[: size.height])
+        return self._wrap_cache[1]
 
-    def _fold(self, strip: Strip) -> list[Strip]:
-        """One row of any length as lines of the view's width; all but the first are indented to the message."""
-        room = self.scrollable_content_region.width
-        if strip.cell_length <= room or room <= 0:
+    def _wrap_strip(self, strip: Strip) -> list[Strip]:
+        """Split a row into lines of the viewport's width. Continuation lines are indented to the message."""
+        width = self.scrollable_content_region.width
+        if strip.cell_length <= width or width <= 0:
             return [strip]
-        indent = self.look.indent
-        if room - indent < NARROWEST:
+        indent = self.renderer.indent
+        if width - indent < MIN_MESSAGE_WIDTH:
             indent = 0
-        lines, at = [strip.crop(0, room)], room
-        while at < strip.cell_length:
-            rest = strip.crop(at, at + room - indent)
-            lines.append(Strip([*Strip.blank(indent, self.tones()[Tone.PLAIN]), *rest]) if indent else rest)
-            at += room - indent
+        lines, offset = [strip.crop(0, width)], width
+        while offset < strip.cell_length:
+            rest = strip.crop(offset, offset + width - indent)
+            lines.append(Strip([*Strip.blank(indent, self.get_tone_styles()[Tone.PLAIN]), *rest]) if indent else rest)
+            offset += width - indent
         return lines
 
-    def styles_changed(self) -> None:
-        super().styles_changed()
-        self._folds = (None, [])
+    def clear_style_caches(self) -> None:
+        super().clear_style_caches()
+        self._wrap_cache = (None, [])
 
     # -- keys
 
-    def action_rows(self, by: int) -> None:
+    def action_rows(self, step: int) -> None:
         if self.cursor is not None:
-            self._move(by)
+            self._move_cursor(step)
         else:
-            self.scroll_to(y=self.scroll_offset.y + by, animate=False)
+            self.scroll_to(y=self.scroll_offset.y + step, animate=False)
 
-    def action_select(self, by: int) -> None:
-        self._move(by, extend=True)
+    def action_select(self, step: int) -> None:
+        self._move_cursor(step, extend=True)
 
-    def action_pages(self, by: int) -> None:
-        rows = by * max(1, self.scrollable_content_region.height - 1)
+    def action_pages(self, step: int) -> None:
+        rows = step * max(1, self.scrollable_content_region.height - 1)
         if self.cursor is not None:
-            self._move(rows)
+            self._move_cursor(rows)
         else:
             self.scroll_to(y=self.scroll_offset.y + rows, animate=False)
 
     def action_oldest(self) -> None:
         if self.cursor is not None and len(self):
-            self.put_cursor(self.shown.get_line_number(0))
+            self.set_cursor(self.buffer.get_line_number(0))
         else:
             self.scroll_to(y=0, animate=False)
 
     def action_newest(self) -> None:
         self.set_follow(True)
 
-    def action_sideways(self, by: int) -> None:
+    def action_sideways(self, step: int) -> None:
         if not self.wrap:
-            self.scroll_to(x=self.scroll_offset.x + by, animate=False)
+            self.scroll_to(x=self.scroll_offset.x + step, animate=False)

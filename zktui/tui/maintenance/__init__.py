@@ -1,4 +1,4 @@
-"""The maintenance wizard: choose nodes, review the plan, run it."""
+"""The maintenance wizard, in which the user chooses nodes, reviews the plan, and runs it."""
 
 from __future__ import annotations
 
@@ -9,13 +9,13 @@ from textual.app import App
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.session import Session
 from zktui.tui.maintenance.run_screen import RunScreen
-from zktui.tui.maintenance.select_nodes import ChooseScreen
+from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 
 
 def open_wizard(app: App[Any], session: Session, ensemble_key: EnsembleKey | None) -> None:
-    """Push the running screen when a run is under way, else the choice of nodes."""
+    """Open the run screen if a run is in progress, and otherwise the node selection."""
     engine = session.maintenance.engine
     if engine is not None and not engine.run.status.has_ended:
         app.push_screen(RunScreen(session, engine))
     else:
-        app.push_screen(ChooseScreen(session, ensemble_key))
+        app.push_screen(SelectNodesScreen(session, ensemble_key))

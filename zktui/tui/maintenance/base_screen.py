@@ -1,4 +1,4 @@
-"""What every screen of the wizard has: a title line, its body, the footer, and the width at which panes become tabs."""
+"""The base class of the wizard's screens, with the title line, the footer and the size thresholds."""
 
 from __future__ import annotations
 
@@ -11,25 +11,25 @@ from textual.screen import Screen
 from textual.widgets import Static
 
 from zktui.session import Session
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece, content
-from zktui.tui.support.theme import Tone, flag
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.text import Span, to_content
+from zktui.tui.support.theme import Tone, apply_context_color
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 
 T = TypeVar("T")
-NARROW = 100
-SHORT, TALL = 28, 45
+MIN_SPLIT_WIDTH = 100
+MIN_SPLIT_HEIGHT, TALL_HEIGHT = 28, 45
 STAGES = ("choose", "review", "run")
 
 
-class WizardScreen(Fed, Screen[T]):
-    """Title on top, footer below. The class `-narrow` is set on a terminal too small for panes side by side."""
+class WizardScreen(CancelOnRemoveMixin, Screen[T]):
+    """A screen with a title line and a footer. It has the CSS class `-narrow` if panes do not fit side by side."""
 
-    SUBJECT = "This screen"
-    REMEDY = "A run in progress continues. esc leaves the screen; open it again to reload."
+    ERROR_SUBJECT = "This screen"
+    ERROR_HINT = "A run in progress continues. esc leaves the screen; open it again to reload."
     STAGE: ClassVar[int | None] = 0
-    """Where it is in STAGES; None: beside them."""
+    """The screen's index in `STAGES`, or None if it is not one of the stages."""
     DEFAULT_CSS = """
     WizardScreen { background: $background; }
     WizardScreen #title { height: 1; background: $panel; }
@@ -48,22 +48,22 @@ class WizardScreen(Fed, Screen[T]):
     def __init__(self, session: Session) -> None:
         super().__init__()
         self.session = session
-        self._said: tuple[Piece, ...] = ()
+        self._title_spans: tuple[Span, ...] = ()
 
     def compose(self) -> ComposeResult:
         with Horizontal(id="title") as title:
-            flag(title, self.session.config.resolve_context(self.session.context.context).banner)
+            apply_context_color(title, self.session.config.resolve_context(self.session.context.context).banner)
             yield Static(id="what")
-            yield Static(self._where(), id="where")
+            yield Static(self._render_context(), id="where")
         yield from self.compose_body()
         yield KeyBar()
 
     def compose_body(self) -> ComposeResult:
-        """The widgets between title and footer."""
+        """Yield the widgets between the title and the footer."""
         raise NotImplementedError
 
     @property
-    def narrow(self) -> bool:
+    def is_narrow(self) -> bool:
         return self.has_class("-narrow")
 
     def on_mount(self) -> None:
@@ -73,31 +73,31 @@ class WizardScreen(Fed, Screen[T]):
         self.fit_to_size()
 
     def fit_to_size(self) -> None:
-        self.set_class(self.size.width < NARROW or self.size.height < SHORT, "-narrow")
-        self.set_class(self.size.height >= TALL, "-tall")
+        self.set_class(self.size.width < MIN_SPLIT_WIDTH or self.size.height < MIN_SPLIT_HEIGHT, "-narrow")
+        self.set_class(self.size.height >= TALL_HEIGHT, "-tall")
 
-    def become(self, screen: Screen[None]) -> None:
-        """Put another screen in the place of this one."""
-        app_of(self).switch_screen(screen)  # pyright: ignore[reportUnknownMemberType]  # its parameter's type is open
+    def replace_with(self, screen: Screen[None]) -> None:
+        """Replace this screen with another."""
+        get_app(self).switch_screen(screen)  # pyright: ignore[reportUnknownMemberType]  # Screen[Unknown]
 
-    def say(self, *pieces: Piece) -> None:
-        """The title's left part: the stage and what it is about."""
-        stages: list[Piece] = [Piece(" ")]
-        for number, stage in enumerate(STAGES if self.STAGE is not None else ()):
-            here = number == self.STAGE
-            if here or not self.narrow:
-                stages.append(Piece(f"{number + 1} {stage} ", Tone.STRONG if here else Tone.DIM))
-                stages.append(Piece("› " if number < len(STAGES) - 1 and not self.narrow else "", Tone.DIM))
-        if (said := (*stages, *pieces)) != self._said:
-            self._said = said
-            self.query_one("#what", Static).update(content(*said))
+    def set_title(self, *spans: Span) -> None:
+        """Set the left part of the title line to the stages, followed by `spans`."""
+        stages: list[Span] = [Span(" ")]
+        for index, stage in enumerate(STAGES if self.STAGE is not None else ()):
+            is_current = index == self.STAGE
+            if is_current or not self.is_narrow:
+                stages.append(Span(f"{index + 1} {stage} ", Tone.STRONG if is_current else Tone.DIM))
+                stages.append(Span("› " if index < len(STAGES) - 1 and not self.is_narrow else "", Tone.DIM))
+        if (title := (*stages, *spans)) != self._title_spans:
+            self._title_spans = title
+            self.query_one("#what", Static).update(to_content(*title))
 
-    def _where(self) -> Content:
-        place = self.session.context
-        pieces = [Piece(f" {place.context} ", Tone.DIM)]
+    def _render_context(self) -> Content:
+        context = self.session.context
+        spans = [Span(f" {context.context} ", Tone.DIM)]
         if self.session.maintenance.read_only:
-            pieces.append(Piece(" READ-ONLY ", Tone.WAITING))
-        return content(*pieces)
+            spans.append(Span(" READ-ONLY ", Tone.WAITING))
+        return to_content(*spans)
 
     def action_back(self) -> None:
         self.dismiss()

@@ -1,4 +1,4 @@
-"""The members' logs over a run; escape goes back to it."""
+"""The screen that shows the members' logs on top of a run."""
 
 from __future__ import annotations
 
@@ -11,32 +11,32 @@ from textual.screen import Screen
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.session import Session
 from zktui.tui.logs.pane import LogPane
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar
 
 
-class LogsScreen(Contained, Screen[None]):
-    """One ensemble's merged logs on the whole screen."""
+class LogsScreen(ErrorBoundaryMixin, Screen[None]):
+    """Shows one ensemble's merged logs in full screen."""
 
-    SUBJECT = "This screen"
+    ERROR_SUBJECT = "This screen"
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "back", "Back to the run")]
 
-    def __init__(self, session: Session, ensemble: EnsembleKey | None) -> None:
+    def __init__(self, session: Session, ensemble_key: EnsembleKey | None) -> None:
         super().__init__()
         self._session = session
-        self._key = ensemble
+        self._ensemble_key = ensemble_key
 
     def compose(self) -> ComposeResult:
         yield LogPane(self._session, id="logs")
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self._show()
+        self._update_pane()
         self.query_one(LogPane).focus()
-        self.set_interval(1.0, self.guarded(self._show))
+        self.set_interval(1.0, self.guard_callback(self._update_pane))
 
-    def _show(self) -> None:
-        self.query_one(LogPane).show(self._session.store.get_view().get_ensemble(self._key))
+    def _update_pane(self) -> None:
+        self.query_one(LogPane).show(self._session.store.get_view().get_ensemble(self._ensemble_key))
 
     def action_back(self) -> None:
         self.dismiss()

@@ -1,4 +1,4 @@
-"""The options of a review, by kubectl drain's names where it has them."""
+"""The editor for a maintenance's options, which have the names of `kubectl drain` flags where those exist."""
 
 from __future__ import annotations
 
@@ -16,30 +16,30 @@ from textual.widgets import Static
 from zktui.core.kube.labels import parse_selector
 from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD, Hold, HoldKind, Options
 from zktui.tui.support.format import format_duration
-from zktui.tui.support.text import Piece, content
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
 from zktui.tui.widgets.columns import Column
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.prompt import Prompt
-from zktui.tui.widgets.table import Cell, Grid, TableLayout
+from zktui.tui.widgets.table import Grid, TableCell, TableLayout
 
-MOST_DIGITS = 6
+MAX_DIGITS = 6
 
 
-class Choice(Struct, frozen=True):
-    """How one option is changed: the options that follow and precede, and, where seconds or words can be typed, how."""
+class OptionEditor(Struct, frozen=True):
+    """Describes how one option is displayed and edited: by cycling through presets, or by typing seconds or text."""
 
     field: str
-    value: Callable[[Options], str]
-    steps: Callable[[Options], Sequence[Options]]
-    """All values that the arrow keys go through, in order; the first stands where typed seconds are erased."""
-    typed: Callable[[Options, int], Options] | None = None
-    seconds: Callable[[Options], float] | None = None
-    words: Callable[[Options], str] = lambda _: ""
-    written: Callable[[Options, str], Options] | None = None
-    """It takes words: the options with these. Raises ValueError with what is wrong about them."""
-    hint: str = ""
+    format_value: Callable[[Options], str]
+    list_presets: Callable[[Options], Sequence[Options]]
+    """Lists the values that the arrow keys cycle through. The first also applies when all digits are erased."""
+    with_seconds: Callable[[Options, int], Options] | None = None
+    get_seconds: Callable[[Options], float] | None = None
+    get_text: Callable[[Options], str] = lambda _: ""
+    with_text: Callable[[Options, str], Options] | None = None
+    """For a text option, returns the options with that text. Raises ValueError if the text is invalid."""
+    placeholder: str = ""
     danger: bool = False
 
     @property
@@ -47,21 +47,21 @@ class Choice(Struct, frozen=True):
         return OPTION_SPECS_BY_FIELD[self.field].name
 
     @property
-    def why(self) -> str:
+    def summary(self) -> str:
         return OPTION_SPECS_BY_FIELD[self.field].summary
 
 
-def _flag(field: str, *, danger: bool = True) -> Choice:
-    def value(options: Options) -> str:
+def _build_flag_editor(field: str, *, danger: bool = True) -> OptionEditor:
+    def format_value(options: Options) -> str:
         return "yes" if getattr(options, field) else "no"
 
-    def steps(options: Options) -> Sequence[Options]:
+    def list_presets(options: Options) -> Sequence[Options]:
         return [replace(options, **{field: False}), replace(options, **{field: True})]
 
-    return Choice(field, value, steps, danger=danger)
+    return OptionEditor(field, format_value, list_presets, danger=danger)
 
 
-def _hold_value(options: Options) -> str:
+def _format_hold(options: Options) -> str:
     match options.hold.kind:
         case HoldKind.ASK:
             return "until u"
@@ -71,109 +71,112 @@ def _hold_value(options: Options) -> str:
             return "left cordoned"
 
 
-def _hold_steps(options: Options) -> Sequence[Options]:
-    waits = [Hold(HoldKind.SECONDS, seconds) for seconds in (60.0, 300.0, 900.0, 3600.0)]
-    return [replace(options, hold=hold) for hold in (Hold(), *waits, Hold(HoldKind.LEAVE))]
+def _list_hold_presets(options: Options) -> Sequence[Options]:
+    timed_holds = [Hold(HoldKind.SECONDS, seconds) for seconds in (60.0, 300.0, 900.0, 3600.0)]
+    return [replace(options, hold=hold) for hold in (Hold(), *timed_holds, Hold(HoldKind.LEAVE))]
 
 
-def _timeout_steps(options: Options) -> Sequence[Options]:
+def _list_timeout_presets(options: Options) -> Sequence[Options]:
     return [replace(options, timeout=seconds) for seconds in (0.0, 60.0, 300.0, 900.0, 3600.0)]
 
 
-def _skip_steps(options: Options) -> Sequence[Options]:
+def _list_skip_wait_presets(options: Options) -> Sequence[Options]:
     return [replace(options, skip_wait_for_delete_timeout=seconds) for seconds in (0, 60, 300, 900)]
 
 
-def _spare_steps(options: Options) -> Sequence[Options]:
+def _list_spare_presets(options: Options) -> Sequence[Options]:
     return [replace(options, spare=voters) for voters in (None, 0, 1, 2)]
 
 
-def _dwell_steps(options: Options) -> Sequence[Options]:
+def _list_dwell_presets(options: Options) -> Sequence[Options]:
     return [replace(options, dwell=seconds) for seconds in (None, 5.0, 10.0, 30.0, 60.0)]
 
 
-def _grace_value(options: Options) -> str:
+def _format_grace_period(options: Options) -> str:
     if options.grace_period is None:
         return "the pod's own"
     return format_duration(options.grace_period) if options.grace_period else "0 s: not for members"
 
 
-def _grace_steps(options: Options) -> Sequence[Options]:
+def _list_grace_period_presets(options: Options) -> Sequence[Options]:
     return [replace(options, grace_period=seconds) for seconds in (None, 0, 10, 30, 60, 300)]
 
 
-def _selected(options: Options, text: str) -> Options:
+def _with_pod_selector(options: Options, text: str) -> Options:
     parse_selector(text)
     return replace(options, pod_selector=text.strip())
 
 
-CHOICES = (
-    _flag("ignore_daemonsets", danger=False),
-    _flag("delete_emptydir_data"),
-    _flag("force"),
-    _flag("accept_outage"),
-    Choice(
+OPTION_EDITORS = (
+    _build_flag_editor("ignore_daemonsets", danger=False),
+    _build_flag_editor("delete_emptydir_data"),
+    _build_flag_editor("force"),
+    _build_flag_editor("accept_outage"),
+    OptionEditor(
         "hold",
-        _hold_value,
-        _hold_steps,
+        _format_hold,
+        _list_hold_presets,
         lambda options, seconds: replace(options, hold=Hold(HoldKind.SECONDS, float(seconds))),
         lambda options: options.hold.seconds,
     ),
-    Choice(
+    OptionEditor(
         "timeout",
         lambda options: format_duration(options.timeout) if options.timeout else "none",
-        _timeout_steps,
+        _list_timeout_presets,
         lambda options, seconds: replace(options, timeout=float(seconds)),
         lambda options: options.timeout,
     ),
-    Choice(
+    OptionEditor(
         "grace_period",
-        _grace_value,
-        _grace_steps,
+        _format_grace_period,
+        _list_grace_period_presets,
         lambda options, seconds: replace(options, grace_period=seconds),
         lambda options: options.grace_period or 0,
     ),
-    Choice(
+    OptionEditor(
         "skip_wait_for_delete_timeout",
         lambda options: (
             format_duration(options.skip_wait_for_delete_timeout) if options.skip_wait_for_delete_timeout else "wait"
         ),
-        _skip_steps,
+        _list_skip_wait_presets,
         lambda options, seconds: replace(options, skip_wait_for_delete_timeout=seconds),
         lambda options: options.skip_wait_for_delete_timeout,
         danger=True,
     ),
-    Choice(
+    OptionEditor(
         "pod_selector",
         lambda options: options.pod_selector or "every pod",
         lambda options: [options],
-        words=lambda options: options.pod_selector,
-        written=_selected,
-        hint="as kubectl's: app=web,tier in (a,b)",
+        get_text=lambda options: options.pod_selector,
+        with_text=_with_pod_selector,
+        placeholder="as kubectl's: app=web,tier in (a,b)",
     ),
-    Choice(
+    OptionEditor(
         "spare",
         lambda options: "automatic" if options.spare is None else str(options.spare),
-        _spare_steps,
+        _list_spare_presets,
         danger=True,
     ),
-    Choice(
+    OptionEditor(
         "dwell",
         lambda options: "syncLimit" if options.dwell is None else format_duration(options.dwell),
-        _dwell_steps,
+        _list_dwell_presets,
         lambda options, seconds: replace(options, dwell=float(seconds)),
         lambda options: options.dwell or 0.0,
         danger=True,
     ),
-    _flag("cordon_ahead", danger=False),
-    _flag("keep_node", danger=False),
-    _flag("probe", danger=False),
-    _flag("probe_writes", danger=False),
+    _build_flag_editor("cordon_ahead", danger=False),
+    _build_flag_editor("keep_node", danger=False),
+    _build_flag_editor("probe", danger=False),
+    _build_flag_editor("probe_writes", danger=False),
 )
 
 
 class OptionGrid(Grid):
-    """All keys as bindings of one widget: handlers and priority bindings would overtake the keys typed before them."""
+    """The table of options.
+
+    It binds all keys itself, because handlers and priority bindings would overtake the keys typed before them.
+    """
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "screen.done", "review with these", show=False),
@@ -184,11 +187,11 @@ class OptionGrid(Grid):
     ]
 
 
-class OptionsScreen(Contained, ModalScreen[Options | None]):
-    """Answers the changed options, or None when left by escape."""
+class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
+    """Edits the options and returns them, or None if the user presses Escape."""
 
-    SUBJECT = "The list of options"
-    REMEDY = "esc leaves it."
+    ERROR_SUBJECT = "The list of options"
+    ERROR_HINT = "esc leaves it."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "leave", "leave as it was", show=False),
     ]
@@ -208,88 +211,94 @@ class OptionsScreen(Contained, ModalScreen[Options | None]):
         self.options = options
         self._prompt = Prompt()
         self._typing = False
-        """Digits go on from those before them; else the first one begins a new number."""
+        """Whether the next digit continues the current number rather than starting a new one."""
 
     def compose(self) -> ComposeResult:
         with Vertical() as box:
             box.border_title = "Options"
-            yield OptionGrid(TABLE.columns, id="options")
+            yield OptionGrid(OPTIONS_TABLE.columns, id="options")
             yield Static(id="why")
             yield self._prompt
             keys = (("space", "change"), ("0-9", "type seconds"), ("enter", "review with these"), ("esc", "back"))
-            told = [piece for key, does in keys for piece in (Piece(f"{key} ", Tone.KEY), Piece(f"{does}   "))]
-            yield Static(content(*told), id="keys")
+            hints = [
+                span for key, description in keys for span in (Span(f"{key} ", Tone.KEY), Span(f"{description}   "))
+            ]
+            yield Static(to_content(*hints), id="keys")
 
     def on_mount(self) -> None:
         self._paint()
         self.query_one(Grid).focus()
 
     def _paint(self) -> None:
-        self.query_one(Grid).set_rows([TABLE.build_row(choice.name, choice, self.options) for choice in CHOICES])
-        self.query_one("#why", Static).update(content(self._choice.why))
+        self.query_one(Grid).set_rows(
+            [OPTIONS_TABLE.build_row(editor.name, editor, self.options) for editor in OPTION_EDITORS]
+        )
+        self.query_one("#why", Static).update(to_content(self._current_editor.summary))
 
-    def on_grid_moved(self) -> None:
+    def on_grid_cursor_moved(self) -> None:
         self._typing = False
         self._paint()
 
     @property
-    def _choice(self) -> Choice:
-        return CHOICES[self.query_one(Grid).cursor_line]
+    def _current_editor(self) -> OptionEditor:
+        return OPTION_EDITORS[self.query_one(Grid).cursor_line]
 
-    def action_turn(self, by: int) -> None:
+    def action_turn(self, step: int) -> None:
         self._typing = False
-        choice = self._choice
-        if choice.written is not None:
-            self._prompt.ask(choice.name, choice.name, choice.hint, choice.words(self.options))
+        editor = self._current_editor
+        if editor.with_text is not None:
+            self._prompt.ask(editor.name, editor.name, editor.placeholder, editor.get_text(self.options))
             return
-        values = list(choice.steps(self.options))
-        at = values.index(self.options) if self.options in values else 0 if by < 0 else -1
-        self.options = values[(at + by) % len(values)]
+        presets = list(editor.list_presets(self.options))
+        index = presets.index(self.options) if self.options in presets else 0 if step < 0 else -1
+        self.options = presets[(index + step) % len(presets)]
         self._paint()
 
     def action_digit(self, digit: str) -> None:
-        before, self._typing = self._typing, True
-        self._type(lambda seconds: f"{seconds if before else ''}{digit}")
+        was_typing, self._typing = self._typing, True
+        self._edit_seconds(lambda seconds: f"{seconds if was_typing else ''}{digit}")
 
     def action_erase(self) -> None:
         self._typing = True
-        self._type(lambda seconds: str(seconds)[:-1])
+        self._edit_seconds(lambda seconds: str(seconds)[:-1])
 
-    def _type(self, change: Callable[[int], str]) -> None:
-        choice = self._choice
-        if choice.typed is None or choice.seconds is None:
+    def _edit_seconds(self, edit: Callable[[int], str]) -> None:
+        editor = self._current_editor
+        if editor.with_seconds is None or editor.get_seconds is None:
             return
-        digits = change(int(choice.seconds(self.options)))[:MOST_DIGITS]
-        self.options = choice.typed(self.options, int(digits)) if digits else choice.steps(self.options)[0]
+        digits = edit(int(editor.get_seconds(self.options)))[:MAX_DIGITS]
+        self.options = (
+            editor.with_seconds(self.options, int(digits)) if digits else editor.list_presets(self.options)[0]
+        )
         self._paint()
 
-    def on_prompt_typed(self, event: Prompt.Typed) -> None:
-        self._write(event.text)
+    def on_prompt_changed(self, event: Prompt.Changed) -> None:
+        self._parse_text(event.text)
 
-    def on_prompt_entered(self, event: Prompt.Entered) -> None:
-        """What is not understood leaves the option as it was, and stays to be seen until the cursor moves."""
-        if (kept := self._write(event.text)) is not None:
-            self.options = kept
+    def on_prompt_submitted(self, event: Prompt.Submitted) -> None:
+        """Apply the text. If it is invalid, keep the option, and show the error until the cursor moves."""
+        if (options := self._parse_text(event.text)) is not None:
+            self.options = options
             self._paint()
 
     def on_prompt_cancelled(self) -> None:
         self._paint()
 
-    def on_prompt_left(self) -> None:
+    def on_prompt_blurred(self) -> None:
         self._paint()
 
-    def _write(self, text: str) -> Options | None:
-        """The options with these words; None, and why, where they are not understood."""
-        choice = next(each for each in CHOICES if each.name == self._prompt.asked)
-        assert choice.written is not None, "only what takes words is asked for"
-        why = self.query_one("#why", Static)
+    def _parse_text(self, text: str) -> Options | None:
+        """Return the options with this text applied. If it is invalid, show the error and return None."""
+        editor = next(editor for editor in OPTION_EDITORS if editor.name == self._prompt.purpose)
+        assert editor.with_text is not None, "only what takes words is asked for"
+        help_line = self.query_one("#why", Static)
         try:
-            kept = choice.written(self.options, text)
+            options = editor.with_text(self.options, text)
         except ValueError as error:
-            why.update(content(Piece(f"! {error}", Tone.BLOCKED)))
+            help_line.update(to_content(Span(f"! {error}", Tone.BLOCKED)))
             return None
-        why.update(content(choice.why))
-        return kept
+        help_line.update(to_content(editor.summary))
+        return options
 
     def action_leave(self) -> None:
         self.dismiss(None)
@@ -298,14 +307,14 @@ class OptionsScreen(Contained, ModalScreen[Options | None]):
         self.dismiss(self.options)
 
 
-def _build_value_cell(choice: Choice, options: Options) -> Cell:
-    value = choice.value(options)
-    changed = value != choice.value(Options())
-    tone = (Tone.WAITING if choice.danger else Tone.SAFE) if changed else Tone.PLAIN
-    return table.cell(value, tone)
+def _build_value_cell(editor: OptionEditor, options: Options) -> TableCell:
+    value = editor.format_value(options)
+    changed = value != editor.format_value(Options())
+    tone = (Tone.WAITING if editor.danger else Tone.SAFE) if changed else Tone.PLAIN
+    return table.build_cell(value, tone)
 
 
-TABLE = TableLayout[Choice, Options](
-    (Column("OPTION", 28), lambda choice, _: table.cell(choice.name)),
+OPTIONS_TABLE = TableLayout[OptionEditor, Options](
+    (Column("OPTION", 28), lambda editor, _: table.build_cell(editor.name)),
     (Column("VALUE", 16, 44), _build_value_cell),
 )

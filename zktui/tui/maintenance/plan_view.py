@@ -1,4 +1,4 @@
-"""The review of a plan as rows: the order and what each node costs, who feels it, and all that stands in the way."""
+"""Renders a plan for review: the node order, the cost of each node, the client impact, and the findings."""
 
 from __future__ import annotations
 
@@ -20,317 +20,374 @@ from zktui.maintenance.model.run import (
 )
 from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.maintenance.state.journal_header import format_option_flags, options_to_json
-from zktui.tui.maintenance.panels.safety import Answer, Light
-from zktui.tui.support.format import NEXT, OK, STOP, Cell, format_duration, key, role, table
-from zktui.tui.support.text import Piece
+from zktui.tui.maintenance.panels.safety import Headline, Severity
+from zktui.tui.support.format import (
+    OK_MARK,
+    PENDING_MARK,
+    STOP_MARK,
+    CellContent,
+    format_duration,
+    format_key_hint,
+    format_role,
+    format_table,
+)
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.page import Row, row
+from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.text import format_count, join_names
 
-BLANK = row()
-OFFER = "f"
-"""The key for what zktui offers to do about a finding."""
-LEVELS = {
-    FindingLevel.STOP: (f" {STOP} ", Tone.BLOCKED),
+BLANK_ROW = build_row()
+REMEDIATE_KEY = "f"
+"""The key that accepts the action offered for a finding."""
+LEVEL_MARKS = {
+    FindingLevel.STOP: (f" {STOP_MARK} ", Tone.BLOCKED),
     FindingLevel.WARN: (" ! ", Tone.WAITING),
     FindingLevel.INFO: (" · ", Tone.DIM),
 }
 
 
-def answer(plan: Plan) -> Answer:
-    """Whether this plan can go, in one second."""
+def build_plan_headline(plan: Plan) -> Headline:
+    """Summarize whether the plan can start."""
     if not plan.can_start:
-        stops = [(who, finding) for who, finding in told(plan) if finding.level is FindingLevel.STOP]
-        first = sentence(*stops[0]).rstrip(".")
-        more = f" And {format_count(len(stops) - 1, 'more reason')}." if len(stops) > 1 else ""
-        return Answer(Light.BLOCKED, STOP, "STOP", f"{first}.{more}")
-    if asked := plan.unacknowledged:
-        first = sentence("", asked[0]).rstrip(".")
-        more = f" And {format_count(len(asked) - 1, 'more')}." if len(asked) > 1 else ""
-        return Answer(Light.WAITING, "!", "READ THIS", f"{first}.{more} Press k to continue anyway.")
-    warnings = sum(finding.level is FindingLevel.WARN for _, finding in told(plan))
+        blockers = [
+            (subject, finding) for subject, finding in list_findings(plan) if finding.level is FindingLevel.STOP
+        ]
+        first = format_finding(*blockers[0]).rstrip(".")
+        more = f" And {format_count(len(blockers) - 1, 'more reason')}." if len(blockers) > 1 else ""
+        return Headline(Severity.BLOCKED, STOP_MARK, "STOP", f"{first}.{more}")
+    if pending := plan.unacknowledged:
+        first = format_finding("", pending[0]).rstrip(".")
+        more = f" And {format_count(len(pending) - 1, 'more')}." if len(pending) > 1 else ""
+        return Headline(Severity.WAITING, "!", "READ THIS", f"{first}.{more} Press k to continue anyway.")
+    warnings = sum(finding.level is FindingLevel.WARN for _, finding in list_findings(plan))
     cost = f"{format_count(plan.evictions, 'member eviction')} and {format_count(plan.elections, 'election')}.".capitalize()
     # A gate that only asks for a typed name is no obstacle here, because the wizard can ask.
     if (closed := plan.closed_gate) is not None and not closed.remedy_kind.is_user_choice:
-        return Answer(Light.WAITING, "…", "NOT NOW", f"{sentence('', closed).rstrip('.')}.")
+        return Headline(Severity.WAITING, "…", "NOT NOW", f"{format_finding('', closed).rstrip('.')}.")
     if warnings:
-        known = "thing" if warnings == 1 else "things"
-        return Answer(Light.WAITING, "!", "READY", f"{cost} {warnings} {known} you should know first.")
-    return Answer(Light.SAFE, "●", "READY", f"{cost} Nothing blocks it.")
+        noun = "thing" if warnings == 1 else "things"
+        return Headline(Severity.WAITING, "!", "READY", f"{cost} {warnings} {noun} you should know first.")
+    return Headline(Severity.SAFE, "●", "READY", f"{cost} Nothing blocks it.")
 
 
-def rows(plan: Plan, narrow: bool) -> list[Row]:
-    """The whole review, in the order in which a person asks."""
-    lines = [row([Piece(" Order", Tone.STRONG)]), *_order(plan, narrow), *_ahead(plan), BLANK]
+def build_rows(plan: Plan, narrow: bool) -> list[PageRow]:
+    """Build all sections of the review."""
+    rows = [
+        build_row([Span(" Order", Tone.STRONG)]),
+        *_build_order_rows(plan, narrow),
+        *_build_cordon_ahead_rows(plan),
+        BLANK_ROW,
+    ]
     if plan.order_reasons or plan.savings:
-        lines.append(row([Piece(" Why this order", Tone.STRONG)]))
-        lines += [row(" · ", [Piece(reason)]) for reason in plan.order_reasons]
-        lines += (
-            [row([Piece(f" {OK} ", Tone.SAFE)], [Piece(f"{plan.savings[:1].upper()}{plan.savings[1:]}", Tone.SAFE)])]
+        rows.append(build_row([Span(" Why this order", Tone.STRONG)]))
+        rows += [build_row(" · ", [Span(reason)]) for reason in plan.order_reasons]
+        rows += (
+            [
+                build_row(
+                    [Span(f" {OK_MARK} ", Tone.SAFE)],
+                    [Span(f"{plan.savings[:1].upper()}{plan.savings[1:]}", Tone.SAFE)],
+                )
+            ]
             if plan.savings
             else []
         )
-        lines.append(BLANK)
-    found = findings(plan)
-    if found:
-        lines += [row([Piece(" What to know", Tone.STRONG)]), *found, BLANK]
-    nowhere = [(n, m) for n in plan.nodes for m in n.members if m.placement.needs_uncordon]
-    for node, member in nowhere:
-        lines.append(_nowhere(node, member))
-        lines += [row("     ", [Piece(f"{name}: {why}", Tone.DIM)]) for name, why in member.placement.rejections]
-    if nowhere:
-        lines.append(BLANK)
-    if each := verdicts(plan.nodes):
-        lines += [row([Piece(" Other pods", Tone.STRONG)]), *each, BLANK]
-    if feel := who_feels_it(plan):
-        lines += [row([Piece(" Client impact", Tone.STRONG)]), *feel, BLANK]
+        rows.append(BLANK_ROW)
+    finding_rows = build_finding_rows(plan)
+    if finding_rows:
+        rows += [build_row([Span(" What to know", Tone.STRONG)]), *finding_rows, BLANK_ROW]
+    unplaceable = [(n, m) for n in plan.nodes for m in n.members if m.placement.needs_uncordon]
+    for node, member in unplaceable:
+        rows.append(_build_unplaceable_row(node, member))
+        rows += [
+            build_row("     ", [Span(f"{name}: {reason}", Tone.DIM)]) for name, reason in member.placement.rejections
+        ]
+    if unplaceable:
+        rows.append(BLANK_ROW)
+    if verdict_rows := build_other_pod_rows(plan.nodes):
+        rows += [build_row([Span(" Other pods", Tone.STRONG)]), *verdict_rows, BLANK_ROW]
+    if impact_rows := build_client_impact_rows(plan):
+        rows += [build_row([Span(" Client impact", Tone.STRONG)]), *impact_rows, BLANK_ROW]
     if plan.steps:
-        lines += [row([Piece(" Step by step, as simulated", Tone.STRONG)]), *simulated(plan.steps), BLANK]
-    return [*lines, row([Piece(" Options", Tone.STRONG)]), *options(plan.options)]
+        rows += [
+            build_row([Span(" Step by step, as simulated", Tone.STRONG)]),
+            *build_simulation_rows(plan.steps),
+            BLANK_ROW,
+        ]
+    return [*rows, build_row([Span(" Options", Tone.STRONG)]), *build_option_rows(plan.options)]
 
 
-def _order(plan: Plan, narrow: bool) -> list[Row]:
+def _build_order_rows(plan: Plan, narrow: bool) -> list[PageRow]:
     nodes = plan.nodes
     heading = ["   #", "NODE", "MEMBER", "ROLE", "LANDS ON", "BUDGET", "" if narrow else "OTHER PODS"]
-    cells: list[list[Cell]] = [[Piece(name, Tone.DIM) for name in heading]]
+    cells: list[list[CellContent]] = [[Span(name, Tone.DIM) for name in heading]]
     for number, node in enumerate(nodes, 1):
-        first: list[Cell] = [Piece(f"{number:>4}", Tone.DIM), Piece(node.name, Tone.STRONG)]
-        others = "" if narrow else _others(node)
+        first: list[CellContent] = [Span(f"{number:>4}", Tone.DIM), Span(node.name, Tone.STRONG)]
+        others = "" if narrow else _summarize_other_pods(node)
         if not node.members:
-            none = Piece("no member", Tone.DIM) if node.has_known_pods else Piece("? not known", Tone.WAITING)
-            cells.append([*first, none, "", "", "", Piece(others, Tone.DIM)])
-        for at, member in enumerate(node.members):
-            start: list[Cell] = first if at == 0 else ["", ""]
-            cells.append([*start, *_member(member, plan), Piece(others if at == 0 else "", Tone.DIM)])
-    lines = [row(line) for line in table(cells, ("right",))]
+            placeholder = Span("no member", Tone.DIM) if node.has_known_pods else Span("? not known", Tone.WAITING)
+            cells.append([*first, placeholder, "", "", "", Span(others, Tone.DIM)])
+        for index, member in enumerate(node.members):
+            start: list[CellContent] = first if index == 0 else ["", ""]
+            cells.append([*start, *_build_member_cells(member, plan), Span(others if index == 0 else "", Tone.DIM)])
+    rows = [build_row(line) for line in format_table(cells, ("right",))]
     if narrow:
-        lines += [row("     ", [Piece(f"{node.name}: {pods}", Tone.DIM)]) for node in nodes if (pods := _others(node))]
-    return lines
+        rows += [
+            build_row("     ", [Span(f"{node.name}: {pods}", Tone.DIM)])
+            for node in nodes
+            if (pods := _summarize_other_pods(node))
+        ]
+    return rows
 
 
-def _member(member: PlannedMember, plan: Plan) -> list[Cell]:
+def _build_member_cells(member: PlannedMember, plan: Plan) -> list[CellContent]:
     if not member.placement.is_known:
-        lands = Piece("? not known", Tone.WAITING)
+        destination = Span("? not known", Tone.WAITING)
     elif member.placement.needs_uncordon:
-        lands = Piece("waits for uncordon", Tone.WAITING)
+        destination = Span("waits for uncordon", Tone.WAITING)
     else:
         first, *more = member.placement.nodes
-        lands = Piece(f"{first} +{len(more)}" if more else first)
-    return [member.pod.name, role(member.mode), lands, _budget(member, plan)]
+        destination = Span(f"{first} +{len(more)}" if more else first)
+    return [member.pod.name, format_role(member.mode), destination, _format_budget_change(member, plan)]
 
 
-def _budget(member: PlannedMember, plan: Plan) -> Piece:
+def _format_budget_change(member: PlannedMember, plan: Plan) -> Span:
     allowed = member.allowed_before
     if allowed is None:
-        return Piece("none" if plan.has_known_budgets else "? not known", Tone.WAITING)
-    return Piece(f"{allowed} → {max(0, allowed - 1)}", Tone.SAFE if allowed else Tone.BLOCKED)
+        return Span("none" if plan.has_known_budgets else "? not known", Tone.WAITING)
+    return Span(f"{allowed} → {max(0, allowed - 1)}", Tone.SAFE if allowed else Tone.BLOCKED)
 
 
-VERDICTS = (
+DRAIN_ACTION_LABELS = (
     (DrainAction.REFUSE, "refused", Tone.BLOCKED),
     (DrainAction.EVICT, "evicted", Tone.PLAIN),
     (DrainAction.SKIP, "stay", Tone.DIM),
 )
 
 
-def verdicts(nodes: Sequence[NodePlan]) -> list[Row]:
-    """What becomes of each pod that is no member, by name; why stands among the findings."""
-    cells: list[list[Cell]] = []
+def build_other_pod_rows(nodes: Sequence[NodePlan]) -> list[PageRow]:
+    """List what happens to each pod that is not a member. The reasons are among the findings."""
+    cells: list[list[CellContent]] = []
     for node in nodes:
-        first = node.name
-        for verdict, word, tone in VERDICTS:
-            names = [other.pod.name for other in node.others if other.action is verdict]
+        node_label = node.name
+        for action, label, tone in DRAIN_ACTION_LABELS:
+            names = [other.pod.name for other in node.others if other.action is action]
             if names:
-                cells.append([Piece(f"   {first}"), Piece(word, tone), Piece(", ".join(names), tone)])
-                first = ""
-    # The names wrap beside what stands before them.
-    return [row(line[:-1], line[-1:]) for line in table(cells)]
+                cells.append([Span(f"   {node_label}"), Span(label, tone), Span(", ".join(names), tone)])
+                node_label = ""
+    # The names wrap beside the columns before them.
+    return [build_row(line[:-1], line[-1:]) for line in format_table(cells)]
 
 
-def _others(node: NodePlan) -> str:
-    words: list[str] = []
-    for verdict, word in ((DrainAction.EVICT, "evicted"), (DrainAction.SKIP, "stay"), (DrainAction.REFUSE, "refused")):
-        number = sum(other.action is verdict for other in node.others)
-        if number:
-            words.append(f"{number} {word}")
-    return ", ".join(words)
+def _summarize_other_pods(node: NodePlan) -> str:
+    phrases: list[str] = []
+    for action, label in ((DrainAction.EVICT, "evicted"), (DrainAction.SKIP, "stay"), (DrainAction.REFUSE, "refused")):
+        pod_count = sum(other.action is action for other in node.others)
+        if pod_count:
+            phrases.append(f"{pod_count} {label}")
+    return ", ".join(phrases)
 
 
-def _ahead(plan: Plan) -> list[Row]:
-    """Which nodes are cordoned before their own turn; or that none is, where it was switched off."""
-    lines = [
-        row(
-            [Piece(f"   {NEXT} ", Tone.DIM)],
-            [Piece(f"{join_names(node.cordon_ahead)} cordoned ahead, right before {node.name}.")],
+def _build_cordon_ahead_rows(plan: Plan) -> list[PageRow]:
+    """List the nodes that are cordoned before their turn, with the key that toggles the option."""
+    rows = [
+        build_row(
+            [Span(f"   {PENDING_MARK} ", Tone.DIM)],
+            [Span(f"{join_names(node.cordon_ahead)} cordoned ahead, right before {node.name}.")],
         )
         for node in plan.nodes
         if node.cordon_ahead
     ]
-    toggle = key("c", "to leave that out" if plan.options.cordon_ahead else "to cordon ahead where there is room")
-    if lines or not plan.options.cordon_ahead:
-        lines.append(row("     ", [Piece("press", Tone.DIM), *toggle]))
-    return lines
+    toggle = format_key_hint(
+        "c", "to leave that out" if plan.options.cordon_ahead else "to cordon ahead where there is room"
+    )
+    if rows or not plan.options.cordon_ahead:
+        rows.append(build_row("     ", [Span("press", Tone.DIM), *toggle]))
+    return rows
 
 
-def who_feels_it(plan: Plan) -> list[Row]:
-    """Clients of each member that moves, and whether a session could end while it does."""
-    cells: list[list[Cell]] = []
+def build_client_impact_rows(plan: Plan) -> list[PageRow]:
+    """List the clients of each member that moves, and whether a session could expire during the move."""
+    cells: list[list[CellContent]] = []
     for member in (member for node in plan.nodes for member in node.members):
-        figures = (
+        metrics = (
             (member.connections, "connection", "connections"),
             (member.watches, "watch", "watches"),
             (member.ephemerals, "ephemeral znode", "ephemeral znodes"),
         )
-        known = [format_count(number, one, many) for number, one, many in figures if number is not None]
-        cells.append([Piece(f"   {member.pod.name}"), Piece(", ".join(known) or "not reported", Tone.DIM)])
-    lines = [row(line) for line in table(cells)]
+        phrases = [format_count(number, singular, plural) for number, singular, plural in metrics if number is not None]
+        cells.append([Span(f"   {member.pod.name}"), Span(", ".join(phrases) or "not reported", Tone.DIM)])
+    rows = [build_row(line) for line in format_table(cells)]
     if plan.session_timeout is not None:
         if plan.expected_gap < plan.session_timeout:
-            sign, tone, end = OK, Tone.SAFE, ""
-        elif plan.expected_gap == plan.session_timeout:  # what a client was seen to take is no bound: no promise
-            sign, tone, end = "·", Tone.DIM, ": one with that timeout may expire, and its ephemeral znodes go too"
+            sign, tone, caveat = OK_MARK, Tone.SAFE, ""
+        elif plan.expected_gap == plan.session_timeout:  # an observed gap is not an upper bound
+            sign, tone, caveat = "·", Tone.DIM, ": one with that timeout may expire, and its ephemeral znodes go too"
         else:
-            sign, tone, end = "!", Tone.WAITING, ": some may expire, and their ephemeral znodes go too"
-        words = f"A client is without its member for about {format_duration(plan.expected_gap)}; a session may time out after "
-        lines.append(row([Piece(f" {sign} ", tone)], [Piece(f"{words}{format_duration(plan.session_timeout)}{end}.")]))
-    return lines
+            sign, tone, caveat = "!", Tone.WAITING, ": some may expire, and their ephemeral znodes go too"
+        text = f"A client is without its member for about {format_duration(plan.expected_gap)}; a session may time out after "
+        rows.append(
+            build_row([Span(f" {sign} ", tone)], [Span(f"{text}{format_duration(plan.session_timeout)}{caveat}.")])
+        )
+    return rows
 
 
-def simulated(steps: Sequence[PlanStep]) -> list[Row]:
-    """The whole run on paper; other pods of a node are counted, and their budgets shown only where they would wait."""
-    cells: list[list[Cell]] = [[Piece(name, Tone.DIM) for name in ("   ", "", "BUDGET", "SERVING")]]
-    for number, node_steps in enumerate(_grouped(steps), 1):
+def build_simulation_rows(steps: Sequence[PlanStep]) -> list[PageRow]:
+    """List the simulated steps. Other pods are counted, and their PDBs are shown only if they cause a wait."""
+    cells: list[list[CellContent]] = [[Span(name, Tone.DIM) for name in ("   ", "", "BUDGET", "SERVING")]]
+    for number, node_steps in enumerate(_group_steps(steps), 1):
         step = node_steps[-1]
-        cells.append([Piece(f"{number:>4}", Tone.DIM), _act(node_steps), _allowed(step), _serving(step)])
-    return [row(line) for line in table(cells, ("right",))]
+        cells.append(
+            [
+                Span(f"{number:>4}", Tone.DIM),
+                _describe_step_group(node_steps),
+                _format_step_budget(step),
+                _format_step_quorum(step),
+            ]
+        )
+    return [build_row(line) for line in format_table(cells, ("right",))]
 
 
-def _grouped(steps: Sequence[PlanStep]) -> list[list[PlanStep]]:
-    """Evictions of other pods that follow each other on one node as one, but for those that would wait."""
+def _group_steps(steps: Sequence[PlanStep]) -> list[list[PlanStep]]:
+    """Group consecutive evictions of non-member pods on one node, except those that would wait for a PDB."""
     groups: list[list[PlanStep]] = []
     for step in steps:
         last = groups[-1][-1] if groups else None
-        quiet = [
-            each.kind is PlanStepKind.EVICT and not each.member and not each.waits_for_pdb
-            for each in (last, step)
-            if each
+        groupable = [
+            item.kind is PlanStepKind.EVICT and not item.member and not item.waits_for_pdb
+            for item in (last, step)
+            if item
         ]
-        if last is not None and all(quiet) and last.node == step.node:
+        if last is not None and all(groupable) and last.node == step.node:
             groups[-1].append(step)
         else:
             groups.append([step])
     return groups
 
 
-def _act(steps: Sequence[PlanStep]) -> Piece:
+def _describe_step_group(steps: Sequence[PlanStep]) -> Span:
     step = steps[-1]
     match step.kind:
         case PlanStepKind.CORDON_AHEAD:
-            return Piece(f"cordon {step.node} ahead")
+            return Span(f"cordon {step.node} ahead")
         case PlanStepKind.CORDON:
-            return Piece(f"cordon {step.node}")
+            return Span(f"cordon {step.node}")
         case PlanStepKind.EVICT if step.member:
-            return Piece(f"evict {step.pod} from {step.node}", Tone.STRONG)
+            return Span(f"evict {step.pod} from {step.node}", Tone.STRONG)
         case PlanStepKind.EVICT:
-            what = f"{format_count(len(steps), 'other pod')}" if len(steps) > 1 else step.pod
-            return Piece(f"evict {what} from {step.node}")
+            pods = f"{format_count(len(steps), 'other pod')}" if len(steps) > 1 else step.pod
+            return Span(f"evict {pods} from {step.node}")
         case PlanStepKind.REJOIN:
-            return Piece(f"{step.pod} is back on {step.node}")
+            return Span(f"{step.pod} is back on {step.node}")
         case PlanStepKind.HOLD:
-            return Piece(f"hold {step.node}: it is yours")
+            return Span(f"hold {step.node}: it is yours")
         case PlanStepKind.UNCORDON:
-            return Piece(f"uncordon {step.node}")
+            return Span(f"uncordon {step.node}")
 
 
-def _allowed(step: PlanStep) -> Piece:
+def _format_step_budget(step: PlanStep) -> Span:
     if step.allowed_before is None or (not step.member and not step.waits_for_pdb):
-        return Piece("")
-    words = f"{step.allowed_before} → {step.allowed_after}" if step.allowed_after is not None else "…"
+        return Span("")
+    text = f"{step.allowed_before} → {step.allowed_after}" if step.allowed_after is not None else "…"
     if step.waits_for_pdb:
-        return Piece(f"{step.allowed_before}: waits", Tone.WAITING)
-    return Piece(words, Tone.SAFE if step.kind is not PlanStepKind.EVICT or step.allowed_before else Tone.BLOCKED)
+        return Span(f"{step.allowed_before}: waits", Tone.WAITING)
+    return Span(text, Tone.SAFE if step.kind is not PlanStepKind.EVICT or step.allowed_before else Tone.BLOCKED)
 
 
-def _serving(step: PlanStep) -> Piece:
-    """Voters that serve after the step, and what that is worth."""
+def _format_step_quorum(step: PlanStep) -> Span:
+    """Format the voters that are serving after the step, in a tone for the margin that remains."""
     if step.spare is None:
-        return Piece("")
+        return Span("")
     tone = Tone.BLOCKED if step.spare < 0 else Tone.WAITING if step.spare == 0 else Tone.SAFE
-    return Piece(step.quorum_summary, tone)
+    return Span(step.quorum_summary, tone)
 
 
-def _nowhere(node: NodePlan, member: PlannedMember) -> Row:
-    tied = ": its volume is tied to that node" if member.placement.pinned else ""
-    text = f"{member.pod.name} has nowhere to go while {node.name} is cordoned{tied}. It comes back after the uncordon."
-    return row([Piece(" ! ", Tone.WAITING)], [Piece(text)])
+def _build_unplaceable_row(node: NodePlan, member: PlannedMember) -> PageRow:
+    cause = ": its volume is tied to that node" if member.placement.pinned else ""
+    text = (
+        f"{member.pod.name} has nowhere to go while {node.name} is cordoned{cause}. It comes back after the uncordon."
+    )
+    return build_row([Span(" ! ", Tone.WAITING)], [Span(text)])
 
 
-def told(plan: Plan) -> list[tuple[str, Finding]]:
-    """Every finding once, with whom it is about: what stops first."""
-    found: list[tuple[str, Finding]] = [("", finding) for finding in plan.findings]
+def list_findings(plan: Plan) -> list[tuple[str, Finding]]:
+    """Return each distinct finding with the name of its subject, blocking findings first."""
+    findings: list[tuple[str, Finding]] = [("", finding) for finding in plan.findings]
     for node in plan.nodes:
-        found += [(node.name, finding) for finding in node.findings]
-        found += [(member.pod.name, finding) for member in node.members for finding in member.findings]
-        found += [(other.pod.name, finding) for other in node.others for finding in other.findings]
+        findings += [(node.name, finding) for finding in node.findings]
+        findings += [(member.pod.name, finding) for member in node.members for finding in member.findings]
+        findings += [(other.pod.name, finding) for other in node.others for finding in other.findings]
     rank = {FindingLevel.STOP: 0, FindingLevel.WARN: 1, FindingLevel.INFO: 2}
-    unique = {(who, finding.text): (who, finding) for who, finding in found}
+    unique = {(subject, finding.text): (subject, finding) for subject, finding in findings}
     return sorted(unique.values(), key=lambda pair: rank[pair[1].level])
 
 
-def sentence(who: str, finding: Finding) -> str:
-    return f"{who}: {finding.text}" if who and who not in finding.text else finding.text
+def format_finding(subject: str, finding: Finding) -> str:
+    return f"{subject}: {finding.text}" if subject and subject not in finding.text else finding.text
 
 
-def offered(plan: Plan) -> Action | None:
-    """What zktui could do about a finding, on `f`; where it could do several things, the first."""
-    return next((finding.action for _, finding in told(plan) if finding.action is not None), None)
+def find_remediation(plan: Plan) -> Action | None:
+    """Return the first action that zktui offers for a finding, which the user accepts with `f`."""
+    return next((finding.action for _, finding in list_findings(plan) if finding.action is not None), None)
 
 
-def asked(plan: Plan) -> Finding | None:
-    """What `k` is about: what stops the plan until it is accepted, else, in a plan that can go, what has to be read."""
-    stops = [finding for finding in plan.unacknowledged if finding.level is FindingLevel.STOP]
-    return next(iter(stops or (plan.unacknowledged if plan.can_start else ())), None)
+def find_finding_to_acknowledge(plan: Plan) -> Finding | None:
+    """Return the finding that `k` acknowledges: a blocking one, or else any other if the plan can start."""
+    blockers = [finding for finding in plan.unacknowledged if finding.level is FindingLevel.STOP]
+    return next(iter(blockers or (plan.unacknowledged if plan.can_start else ())), None)
 
 
-def findings(plan: Plan) -> list[Row]:
-    lines: list[Row] = []
-    for who, finding in told(plan):
-        sign, tone = LEVELS[finding.level]
-        lines.append(row([Piece(sign, tone)], [Piece(sentence(who, finding))]))
+def build_finding_rows(plan: Plan) -> list[PageRow]:
+    rows: list[PageRow] = []
+    for subject, finding in list_findings(plan):
+        sign, tone = LEVEL_MARKS[finding.level]
+        rows.append(build_row([Span(sign, tone)], [Span(format_finding(subject, finding))]))
         if finding.needs_acknowledgment:
-            known = finding.code in plan.options.acknowledged
-            accepted = [Piece(f"{OK} acknowledged by you", Tone.SAFE)]
-            word = get_confirmation(finding.code)
-            how = f"and type {word} to evict it" if word else "to continue anyway"
-            lines.append(row("   → ", accepted if known else [Piece("press"), *key("k", how)]))
-            if word:
+            acknowledged = finding.code in plan.options.acknowledged
+            acknowledged_spans = [Span(f"{OK_MARK} acknowledged by you", Tone.SAFE)]
+            confirmation = get_confirmation(finding.code)
+            description = f"and type {confirmation} to evict it" if confirmation else "to continue anyway"
+            rows.append(
+                build_row(
+                    "   → ", acknowledged_spans if acknowledged else [Span("press"), *format_key_hint("k", description)]
+                )
+            )
+            if confirmation:
                 continue
-        if finding.action is not None and finding.action is offered(plan):
-            lines.append(row("   → ", [Piece("press"), *key(OFFER, f"to {finding.action.text}")]))
+        if finding.action is not None and finding.action is find_remediation(plan):
+            rows.append(
+                build_row("   → ", [Span("press"), *format_key_hint(REMEDIATE_KEY, f"to {finding.action.text}")])
+            )
         elif finding.remedy:
-            weight = Tone.STRONG if finding.level is FindingLevel.STOP else Tone.DIM
-            option = [Piece(" · press"), *key("o", "for options")] if finding.remedy_kind is RemedyKind.OPTION else []
-            lines.append(row("   → ", [Piece(finding.remedy, weight), *option]))
-    return lines
+            remedy_tone = Tone.STRONG if finding.level is FindingLevel.STOP else Tone.DIM
+            option = (
+                [Span(" · press"), *format_key_hint("o", "for options")]
+                if finding.remedy_kind is RemedyKind.OPTION
+                else []
+            )
+            rows.append(build_row("   → ", [Span(finding.remedy, remedy_tone), *option]))
+    return rows
 
 
-ALWAYS = ("hold", "timeout", "grace_period", "acknowledged")
-"""Options that are named in words, or beside their findings."""
+NON_FLAG_OPTIONS = ("hold", "timeout", "grace_period", "acknowledged")
+"""The options that are described in words or beside their findings, rather than as flags."""
 
 
-def options(chosen: Options) -> list[Row]:
-    """The options that a run would go by, by kubectl drain's names where it has them."""
-    match chosen.hold.kind:
+def build_option_rows(options: Options) -> list[PageRow]:
+    """Describe the run's options, with the names of `kubectl drain` flags where those exist."""
+    match options.hold.kind:
         case HoldKind.ASK:
             hold = "until you press u"
         case HoldKind.SECONDS:
-            hold = f"for {format_duration(chosen.hold.seconds)}"
+            hold = f"for {format_duration(options.hold.seconds)}"
         case HoldKind.LEAVE:
             hold = "left cordoned"
-    told = {name: value for name, value in options_to_json(chosen).items() if name not in ALWAYS}
-    timeout = format_duration(chosen.timeout) if chosen.timeout else "none"
-    grace = "each pod's own" if chosen.grace_period is None else format_duration(chosen.grace_period)
-    words = f"hold {hold} · timeout {timeout} · grace period {grace}"
+    flag_values = {name: value for name, value in options_to_json(options).items() if name not in NON_FLAG_OPTIONS}
+    timeout = format_duration(options.timeout) if options.timeout else "none"
+    grace = "each pod's own" if options.grace_period is None else format_duration(options.grace_period)
+    summary = f"hold {hold} · timeout {timeout} · grace period {grace}"
     return [
-        row("   ", [Piece(words), Piece("".join(f" · {flag}" for flag in format_option_flags(told)), Tone.WAITING)])
+        build_row(
+            "   ",
+            [Span(summary), Span("".join(f" · {flag}" for flag in format_option_flags(flag_values)), Tone.WAITING)],
+        )
     ]

@@ -1,4 +1,4 @@
-"""Second screen: the plan, read fresh and judged; nothing has been changed yet."""
+"""The wizard's second screen, which builds a plan from fresh reads and shows it before anything is changed."""
 
 from __future__ import annotations
 
@@ -17,33 +17,32 @@ from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Action, FindingLevel, Options, Plan
 from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.session import Session
-from zktui.tui.maintenance import dialogs
-from zktui.tui.maintenance import plan_view as words
+from zktui.tui.maintenance import dialogs, plan_view
 from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.dialogs import NoteScreen
 from zktui.tui.maintenance.options import OptionsScreen
-from zktui.tui.maintenance.panels.gates import noted
-from zktui.tui.maintenance.panels.safety import Answer, Light
-from zktui.tui.maintenance.panels.status_banner import Band
-from zktui.tui.support.app_access import app_of
+from zktui.tui.maintenance.panels.gates import build_note_rows
+from zktui.tui.maintenance.panels.safety import Headline, Severity
+from zktui.tui.maintenance.panels.status_banner import StatusBanner
+from zktui.tui.support.app_access import get_app
 from zktui.tui.support.format import format_duration
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.confirm import Confirm
-from zktui.tui.widgets.page import Page, Row, row
+from zktui.tui.widgets.confirm import ConfirmScreen
+from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.util.text import format_count, join_names
 
 
-class Wanted(Struct, frozen=True):
-    """What is kept from one review to the next."""
+class ReviewDraft(Struct, frozen=True):
+    """The options and note that carry over from one review to the next."""
 
     options: Options = Options()
     note: str = ""
-    """Why, for anyone who looks at the run."""
+    """The reason for the run, shown to anyone who looks at it."""
 
 
-class ReviewScreen(WizardScreen[Engine | Wanted | None]):
-    """Answers the engine of a run that has begun, else what to keep for the next review."""
+class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
+    """Shows the plan. It returns the engine if the user starts the run, and otherwise the draft for the next review."""
 
     STAGE = 1
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -57,26 +56,26 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
         Binding("escape", "back", "Back"),
     ]
 
-    def __init__(self, session: Session, nodes: Sequence[str], wanted: Wanted) -> None:
+    def __init__(self, session: Session, nodes: Sequence[str], draft: ReviewDraft) -> None:
         super().__init__(session)
-        self._names = tuple(nodes)
-        self._options = wanted.options
-        self._note = wanted.note
+        self._node_names = tuple(nodes)
+        self._options = draft.options
+        self._note = draft.note
         self.plan: Plan | None = None
-        """The plan on screen; None while it is being made."""
-        self._done: Piece | None = None
-        """What came of the last thing that zktui was told to do itself."""
+        """The displayed plan, or None while it is being built."""
+        self._remediation_result: Span | None = None
+        """The result of the last action that the user asked zktui to take."""
 
     def compose_body(self) -> ComposeResult:
         with Vertical(id="body"):
-            yield Band()
+            yield StatusBanner()
             page = Page(id="plan")
-            page.entitle("Plan")
+            page.set_title("Plan")
             yield page
 
     def on_mount(self) -> None:
         super().on_mount()
-        self.say(Piece(f"  {join_names(self._names)}", Tone.STRONG))
+        self.set_title(Span(f"  {join_names(self._node_names)}", Tone.STRONG))
         self.query_one(Page).focus()
         self.action_again()
 
@@ -85,28 +84,30 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
         self._paint()
 
     def action_again(self) -> None:
-        """Read everything again, with the options as they are now."""
-        self.run_worker(self._review, name="wizard: review", exclusive=True)
+        """Build the plan again, from fresh reads and with the current options."""
+        self.run_worker(self._load_plan, name="wizard: review", exclusive=True)
 
-    async def _review(self) -> None:
+    async def _load_plan(self) -> None:
         self.plan = None
         self._paint()
         self.refresh_bindings()
-        self.plan = await self.session.maintenance.review(self._names, self._options)
+        self.plan = await self.session.maintenance.review(self._node_names, self._options)
         self._paint()
         self.refresh_bindings()
         self.query_one(Page).scroll_home(animate=False)
 
     def _paint(self) -> None:
-        band, page = self.query_one(Band), self.query_one(Page)
+        banner, page = self.query_one(StatusBanner), self.query_one(Page)
         if self.plan is None:
-            reading = "Reading nodes, pods, budgets, volumes and every member. Nothing is changed."
-            band.tell(Answer(Light.IDLE, "…", "READING", reading))
+            message = "Reading nodes, pods, budgets, volumes and every member. Nothing is changed."
+            banner.show(Headline(Severity.IDLE, "…", "READING", message))
             page.show([])
             return
-        band.tell(words.answer(self.plan))
-        done = [row(" ", [self._done]), row()] if self._done is not None else []
-        page.show([*done, *noted(self._note), *words.rows(self.plan, self.narrow)])
+        banner.show(plan_view.build_plan_headline(self.plan))
+        result_rows = (
+            [build_row(" ", [self._remediation_result]), build_row()] if self._remediation_result is not None else []
+        )
+        page.show([*result_rows, *build_note_rows(self._note), *plan_view.build_rows(self.plan, self.is_narrow)])
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action == "start":
@@ -119,57 +120,67 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
             )
             return True if ready else None
         if action == "acknowledge":
-            return self.plan is not None and words.asked(self.plan) is not None
+            return self.plan is not None and plan_view.find_finding_to_acknowledge(self.plan) is not None
         if action == "act":
             return (
                 self.plan is not None
-                and words.offered(self.plan) is not None
+                and plan_view.find_remediation(self.plan) is not None
                 and not self.session.maintenance.read_only
             )
         if action == "cordon_ahead":
-            return bool(self._names[1:])
+            return bool(self._node_names[1:])
         return super().check_action(action, parameters)
 
     def action_acknowledge(self) -> None:
-        """One finding at a time. What stops the plan takes a typed word, and the plan is made again after it."""
-        finding = words.asked(self.plan) if self.plan is not None else None
+        """Acknowledge one finding. A blocking finding needs a typed confirmation, and the plan is then built again."""
+        finding = plan_view.find_finding_to_acknowledge(self.plan) if self.plan is not None else None
         if finding is None:
             return
-        word, stops = get_confirmation(finding.code), finding.level is FindingLevel.STOP
-        lines = [row("", [Piece(f"{words.sentence(word, finding)}.", Tone.STRONG)])]
-        lines += [row("", [Piece(f"Instead: {finding.remedy}", Tone.DIM)])] if finding.remedy and not word else []
+        confirmation, blocking = get_confirmation(finding.code), finding.level is FindingLevel.STOP
+        lines = [build_row("", [Span(f"{plan_view.format_finding(confirmation, finding)}.", Tone.STRONG)])]
+        lines += (
+            [build_row("", [Span(f"Instead: {finding.remedy}", Tone.DIM)])]
+            if finding.remedy and not confirmation
+            else []
+        )
 
-        def answered(yes: bool | None) -> None:
-            if yes and self.plan is not None:
-                accepted = self._options.acknowledged | {finding.code}
-                self._options = replace(self._options, acknowledged=accepted)
-                if stops:
+        def on_answered(confirmed: bool | None) -> None:
+            if confirmed and self.plan is not None:
+                acknowledged = self._options.acknowledged | {finding.code}
+                self._options = replace(self._options, acknowledged=acknowledged)
+                if blocking:
                     self.action_again()
                     return
                 self.plan = replace(self.plan, options=self._options)
                 self._paint()
                 self.refresh_bindings()
 
-        title, yes = (f"Evict {word}?", "evict it") if word else ("Continue anyway?", "continue anyway")
-        app_of(self).push_screen(Confirm(title, lines, yes, word=word, danger=True), answered)
+        title, yes_label = (
+            (f"Evict {confirmation}?", "evict it") if confirmation else ("Continue anyway?", "continue anyway")
+        )
+        get_app(self).push_screen(
+            ConfirmScreen(title, lines, yes_label, confirmation=confirmation, danger=True), on_answered
+        )
 
     def action_act(self) -> None:
-        """What a finding offers that zktui can do itself; then everything is read again."""
-        offer = words.offered(self.plan) if self.plan is not None else None
-        if offer is None:
+        """Confirm and take the action that a finding offers, and then build the plan again."""
+        action = plan_view.find_remediation(self.plan) if self.plan is not None else None
+        if action is None:
             return
 
-        def answered(yes: bool | None) -> None:
-            if yes:
-                self.run_worker(partial(self._act, offer), name="wizard: act", group="act")
+        def on_answered(confirmed: bool | None) -> None:
+            if confirmed:
+                self.run_worker(partial(self._run_remediation, action), name="wizard: act", group="act")
 
-        app_of(self).push_screen(dialogs.act(offer), answered)
+        get_app(self).push_screen(dialogs.build_action_dialog(action), on_answered)
 
-    async def _act(self, offer: Action) -> None:
+    async def _run_remediation(self, action: Action) -> None:
         try:
-            self._done = Piece(await self.session.maintenance.remediate(offer, offer.confirmation), Tone.SAFE)
+            self._remediation_result = Span(
+                await self.session.maintenance.remediate(action, action.confirmation), Tone.SAFE
+            )
         except RunStartError as error:
-            self._done = Piece(f"{error.message} {error.hint}".strip(), Tone.BLOCKED)
+            self._remediation_result = Span(f"{error.message} {error.hint}".strip(), Tone.BLOCKED)
         self.action_again()
 
     def action_cordon_ahead(self) -> None:
@@ -177,74 +188,74 @@ class ReviewScreen(WizardScreen[Engine | Wanted | None]):
         self.action_again()
 
     def action_options(self) -> None:
-        app_of(self).push_screen(OptionsScreen(self._options), self._chosen)
+        get_app(self).push_screen(OptionsScreen(self._options), self._apply_options)
 
-    def _chosen(self, options: Options | None) -> None:
+    def _apply_options(self, options: Options | None) -> None:
         if options is not None and options != self._options:
             self._options = options
             self.action_again()
 
     def action_note(self) -> None:
-        def written(text: str | None) -> None:
+        def on_note(text: str | None) -> None:
             if text is not None:
                 self._note = text
                 self._paint()
 
-        app_of(self).push_screen(NoteScreen(self._note), written)
+        get_app(self).push_screen(NoteScreen(self._note), on_note)
 
     def action_start(self) -> None:
         if self.plan is None:
             return
-        app_of(self).push_screen(_start(self.plan, self._note), self._confirmed)
+        get_app(self).push_screen(_build_start_dialog(self.plan, self._note), self._start_if_confirmed)
 
-    def _confirmed(self, yes: bool | None) -> None:
-        if not yes or self.plan is None:
+    def _start_if_confirmed(self, confirmed: bool | None) -> None:
+        if not confirmed or self.plan is None:
             return
         try:
             engine = self.session.maintenance.start(self.plan, self._note)
         except RunStartError as error:
-            band = self.query_one(Band)
-            band.tell(Answer(Light.BLOCKED, "✖", "NOT BEGUN", f"{error.message} {error.hint}".strip()))
+            banner = self.query_one(StatusBanner)
+            banner.show(Headline(Severity.BLOCKED, "✖", "NOT BEGUN", f"{error.message} {error.hint}".strip()))
             return
         self.dismiss(engine)
 
     def action_back(self) -> None:
-        self.dismiss(Wanted(self._options, self._note))
+        self.dismiss(ReviewDraft(self._options, self._note))
 
 
-def _start(plan: Plan, note: str) -> Confirm:
-    """What is about to happen; a typed word where something is lost that can't be brought back."""
+def _build_start_dialog(plan: Plan, note: str) -> ConfirmScreen:
+    """Confirm the start of the run. If an option causes an irreversible loss, a name must be typed."""
     names = join_names(node.name for node in plan.nodes)
-    each = ", one at a time" if plan.nodes[1:] else ""
+    suffix = ", one at a time" if plan.nodes[1:] else ""
     cost = f"{format_count(plan.evictions, 'member eviction')}, {format_count(plan.elections, 'election')}."
-    lines: list[Row] = [
-        row("", [Piece(f"zktui will cordon and drain {names}{each}.", Tone.STRONG)]),
-        row("", [Piece(cost.capitalize())]),
-        row("", [Piece("You can pause or stop it at any time; a request already sent will finish.", Tone.DIM)]),
+    lines: list[PageRow] = [
+        build_row("", [Span(f"zktui will cordon and drain {names}{suffix}.", Tone.STRONG)]),
+        build_row("", [Span(cost.capitalize())]),
+        build_row("", [Span("You can pause or stop it at any time; a request already sent will finish.", Tone.DIM)]),
     ]
-    lines += [row([Piece("Note: ", Tone.DIM)], [Piece(note)])] if note else []
+    lines += [build_row([Span("Note: ", Tone.DIM)], [Span(note)])] if note else []
     options = plan.options
     losses = [
-        told
-        for on, told in (
+        warning
+        for enabled, warning in (
             (options.accept_outage, "The ensemble has no quorum while a member is away."),
             (options.delete_emptydir_data, "Data in emptyDir volumes is lost."),
             (options.force, "Pods without a controller do not come back."),
         )
-        if on
+        if enabled
     ]
-    lines += [row("", [Piece(f"! {told}", Tone.WAITING)]) for told in losses]
+    lines += [build_row("", [Span(f"! {warning}", Tone.WAITING)]) for warning in losses]
     if options.timeout:
         lines.append(
-            row(
+            build_row(
                 "",
                 [
-                    Piece(
+                    Span(
                         f"It fails when one pod or one gate takes longer than {format_duration(options.timeout)}.",
                         Tone.DIM,
                     )
                 ],
             )
         )
-    word = (plan.ensembles[0].name if plan.ensembles else plan.nodes[0].name) if losses else ""
-    return Confirm(f"Drain {names}?", lines, "start", word=word, danger=bool(losses))
+    confirmation = (plan.ensembles[0].name if plan.ensembles else plan.nodes[0].name) if losses else ""
+    return ConfirmScreen(f"Drain {names}?", lines, "start", confirmation=confirmation, danger=bool(losses))

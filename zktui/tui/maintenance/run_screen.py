@@ -1,6 +1,6 @@
-"""The run on screen: steps, why we wait, the budget as it changes, the ensemble, and the journal.
+"""The run screen, which shows a run's steps, gates, PDB, ensemble and journal.
 
-The screen reads an engine and sends it commands. It owns nothing of the run: closed, the run goes on.
+The screen reads an engine and sends it commands. It owns no part of the run, which continues if the screen is closed.
 """
 
 from __future__ import annotations
@@ -26,26 +26,26 @@ from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.dialogs import NoteScreen
 from zktui.tui.maintenance.logs import LogsScreen
 from zktui.tui.maintenance.panels import gates, journal, pdb, steps, summary
-from zktui.tui.maintenance.panels.safety import answer, safety
-from zktui.tui.maintenance.panels.status_banner import Band, figures
+from zktui.tui.maintenance.panels.safety import build_run_headline, build_safety_indicator
+from zktui.tui.maintenance.panels.status_banner import StatusBanner, build_stats
 from zktui.tui.support import timezone
-from zktui.tui.support.app_access import app_of
+from zktui.tui.support.app_access import get_app
 from zktui.tui.support.format import format_duration
-from zktui.tui.support.text import Piece, content, sanitize
+from zktui.tui.support.text import Span, sanitize, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.confirm import Confirm
-from zktui.tui.widgets.page import Page, Row
+from zktui.tui.widgets.confirm import ConfirmScreen
+from zktui.tui.widgets.page import Page, PageRow
 from zktui.util.text import format_time
 
-PAINTS_A_SECOND = 10
+MAX_PAINTS_PER_SECOND = 10
 TABS = ("now", "steps", "budget", "journal")
-PANES = Binding.Group("Panes")
-UNSKIPPABLE = (NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN, NodeStep.VERIFIED, NodeStep.LEFT_CORDONED)
-"""Steps from which the node is given back anyway."""
+PANE_KEYS = Binding.Group("Panes")
+UNSKIPPABLE_STEPS = (NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN, NodeStep.VERIFIED, NodeStep.LEFT_CORDONED)
+"""The steps from which the node is released anyway."""
 
 
-class Runner(Protocol):
-    """What the screen needs of a run; `maintenance.engine.Engine` is one."""
+class RunHandle(Protocol):
+    """The part of a run's engine that the screen uses. `Engine` implements it."""
 
     @property
     def run(self) -> Run: ...
@@ -57,12 +57,12 @@ class Runner(Protocol):
     def journal(self) -> Journal: ...
     @property
     def probe(self) -> ProbeSummary | None: ...
-    def command(self, command: RunCommand) -> None: ...
-    def changes(self) -> AbstractAsyncContextManager[asyncio.Event]: ...
+    def send_command(self, command: RunCommand) -> None: ...
+    def subscribe(self) -> AbstractAsyncContextManager[asyncio.Event]: ...
 
 
 class RunScreen(WizardScreen[None]):
-    """Watches one run to its end and beyond."""
+    """Shows one run while it is in progress, and its summary after it has ended."""
 
     STAGE = 2
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -77,7 +77,7 @@ class RunScreen(WizardScreen[None]):
         Binding("l", "logs", "Logs"),
         Binding("d,escape", "back", "Detach", key_display="d"),
         Binding("enter,d,escape", "close", "Close", key_display="⏎"),
-        *(Binding(str(n), f"tab('{name}')", name.capitalize(), group=PANES) for n, name in enumerate(TABS, 1)),
+        *(Binding(str(n), f"tab('{name}')", name.capitalize(), group=PANE_KEYS) for n, name in enumerate(TABS, 1)),
     ]
     DEFAULT_CSS = """
     RunScreen #tabs { display: none; height: 1; background: $panel; }
@@ -101,42 +101,44 @@ class RunScreen(WizardScreen[None]):
     RunScreen.-narrow.journal #journal { height: 1fr; }
     """
 
-    def __init__(self, session: Session, engine: Runner) -> None:
+    def __init__(self, session: Session, engine: RunHandle) -> None:
         super().__init__(session)
         self._engine = engine
-        self._offered: tuple[bool | None, ...] = ()
-        self.told = 0
-        """Number of the last journal event that is on screen."""
-        self.painted: Run | None = None
-        """The snapshot that is on screen."""
+        self._binding_state: tuple[bool | None, ...] = ()
+        self.last_event_seq = 0
+        """The sequence number of the last journal event that is displayed."""
+        self.painted_run: Run | None = None
+        """The state of the run that is displayed."""
 
     def compose_body(self) -> ComposeResult:
-        yield Band()
+        yield StatusBanner()
         yield Static(id="tabs")
         with Vertical(id="body"):
             with Horizontal(id="panes"):
-                yield _page("steps", "Steps")
-                yield _page("now", "Now")
+                yield _build_page("steps", "Steps")
+                yield _build_page("now", "Now")
                 with Vertical(id="right"):
-                    yield _page("chart", "Budget")
-                    yield _page("ensemble", "Ensemble")
-            yield _page("journal", f"Journal ({timezone.label(self.session.clock.timestamp())})", follow=True)
+                    yield _build_page("chart", "Budget")
+                    yield _build_page("ensemble", "Ensemble")
+            yield _build_page(
+                "journal", f"Journal ({timezone.get_zone_abbreviation(self.session.clock.timestamp())})", follow=True
+            )
 
     def on_mount(self) -> None:
         super().on_mount()
         self.action_tab("now")
-        self.run_worker(self._watch, name="wizard: run", exclusive=True)
+        self.run_worker(self._paint_on_changes, name="wizard: run", exclusive=True)
 
     def fit_to_size(self) -> None:
         super().fit_to_size()
-        # The chart is drawn to its pane's width, which is known after the layout.
-        self.call_after_refresh(self.guarded(self.paint))
+        # The chart is drawn to its pane's width, which is known only after the layout.
+        self.call_after_refresh(self.guard_callback(self.paint))
 
-    async def _watch(self) -> None:
-        """Paint at each change, at most ten times a second, and each second for the ages."""
-        async with self._engine.changes() as changed:
+    async def _paint_on_changes(self) -> None:
+        """Paint on each change, at most ten times a second, and once a second to update the ages."""
+        async with self._engine.subscribe() as changed:
             while True:
-                with self.containing("paint"):
+                with self.catch_errors("paint"):
                     self.paint()
                 try:
                     async with asyncio.timeout(1.0):
@@ -144,109 +146,113 @@ class RunScreen(WizardScreen[None]):
                 except TimeoutError:
                     continue
                 changed.clear()
-                with self.containing("paint"):
+                with self.catch_errors("paint"):
                     self.paint()
-                await asyncio.sleep(1 / PAINTS_A_SECOND)
+                await asyncio.sleep(1 / MAX_PAINTS_PER_SECOND)
 
     # -- painting
 
     @property
-    def _key(self) -> EnsembleKey | None:
-        """The ensemble that the panes are about: that of the member at work, else the plan's first."""
+    def _ensemble_key(self) -> EnsembleKey | None:
+        """The ensemble to display: that of the current node's first member, or else the plan's first."""
         run = self._engine.run
-        mine = [pod.ensemble for pod in (run.node.pods if run.node else ()) if pod.member and pod.ensemble]
-        return next(iter((*mine, *run.plan.ensembles)), None)
+        current_keys = [pod.ensemble for pod in (run.node.pods if run.node else ()) if pod.member and pod.ensemble]
+        return next(iter((*current_keys, *run.plan.ensembles)), None)
 
     def paint(self) -> None:
-        """Bring every pane to the engine's newest snapshot."""
-        if self.leaving:
+        """Update every pane from the engine's newest state."""
+        if self.is_being_removed:
             return
         run, now = self._engine.run, self.session.clock.now()
-        view = self.session.store.get_view().get_ensemble(self._key)
-        members = pdb.newest(view, self._engine.members)
-        quorum = pdb.quorum(view, members, now)
-        self._head(run, now)
-        known = pdb.figures(self._engine.timeline, view.budgets if view else ())
-        lines = figures(run, quorum, known, self._engine.probe, now, short=self.narrow)
-        self.query_one(Band).tell(answer(run, quorum, now), safety(run, self._key, quorum), lines)
-        self._page("steps", steps.rows(run, now))
-        title, lines = (summary.title(run), summary.rows(run)) if run.status.has_ended else gates.middle(run, now)
-        self._page("now", lines, title)
-        self._budget(run, view, now)
-        name = f"Ensemble {view.ensemble.name}" if view else "Ensemble"
+        view = self.session.store.get_view().get_ensemble(self._ensemble_key)
+        members = pdb.merge_member_reports(view, self._engine.members)
+        quorum = pdb.evaluate_current_quorum(view, members, now)
+        self._update_title(run, now)
+        budget_status = pdb.get_budget_status(self._engine.timeline, view.budgets if view else ())
+        lines = build_stats(run, quorum, budget_status, self._engine.probe, now, short=self.is_narrow)
+        self.query_one(StatusBanner).show(
+            build_run_headline(run, quorum, now), build_safety_indicator(run, self._ensemble_key, quorum), lines
+        )
+        self._update_page("steps", steps.build_rows(run, now))
+        title, lines = (
+            (summary.format_title(run), summary.build_rows(run)) if run.status.has_ended else gates.build_pane(run, now)
+        )
+        self._update_page("now", lines, title)
+        self._update_budget(run, view, now)
+        ensemble_title = f"Ensemble {view.ensemble.name}" if view else "Ensemble"
         width = self.query_one("#ensemble", Page).scrollable_content_region.width
-        self._page("ensemble", pdb.ensemble(members, run, now, width), name)
-        self._journal()
-        self._offer()
-        self.painted = run
+        self._update_page("ensemble", pdb.build_member_rows(members, run, now, width), ensemble_title)
+        self._update_journal()
+        self._update_bindings()
+        self.painted_run = run
 
-    def _page(self, name: str, lines: Sequence[Row], title: str = "") -> None:
+    def _update_page(self, name: str, rows: Sequence[PageRow], title: str = "") -> None:
         page = self.query_one(f"#{name}", Page)
-        page.show(lines)
+        page.show(rows)
         if title:
-            page.entitle(title)
+            page.set_title(title)
 
-    def _budget(self, run: Run, view: EnsembleView | None, now: float) -> None:
+    def _update_budget(self, run: Run, view: EnsembleView | None, now: float) -> None:
         page = self.query_one("#chart", Page)
         budgets = view.budgets if view else ()
         timeline = self._engine.timeline
         width = page.scrollable_content_region.width
-        rows = pdb.budget(run, timeline, budgets, now, self._begun(run, now), width)
-        self._page("chart", rows, pdb.budget_name(timeline, budgets))
+        rows = pdb.build_budget_rows(run, timeline, budgets, now, self._get_start_timestamp(run, now), width)
+        self._update_page("chart", rows, pdb.get_budget_name(timeline, budgets))
 
-    def _journal(self) -> None:
-        """Only what is new: a long run's journal is not gone through again at each paint."""
-        if events := self._engine.journal.tail(self.told):
-            self.query_one("#journal", Page).extend(journal.rows(events))
-            self.told = events[-1].seq
+    def _update_journal(self) -> None:
+        """Append only the new events, so that a long journal is not processed again on each paint."""
+        if events := self._engine.journal.tail(self.last_event_seq):
+            self.query_one("#journal", Page).extend(journal.build_rows(events))
+            self.last_event_seq = events[-1].seq
 
-    def _begun(self, run: Run, now: float) -> float:
-        """When the run began, in seconds since the epoch."""
+    def _get_start_timestamp(self, run: Run, now: float) -> float:
+        """Return when the run began, in seconds since the epoch."""
         return self.session.clock.timestamp() - (now - (run.started_at if run.started_at is not None else now))
 
-    def _head(self, run: Run, now: float) -> None:
-        number = len(run.nodes or run.plan.nodes)
-        pieces = [Piece(f"  {number} {'node' if number == 1 else 'nodes'}", Tone.STRONG)]
-        if run.node is not None and not run.status.has_ended and number > 1:
-            pieces.append(Piece(f" · node {run.current + 1} of {number}: {run.node.name}"))
+    def _update_title(self, run: Run, now: float) -> None:
+        node_count = len(run.nodes or run.plan.nodes)
+        spans = [Span(f"  {node_count} {'node' if node_count == 1 else 'nodes'}", Tone.STRONG)]
+        if run.node is not None and not run.status.has_ended and node_count > 1:
+            spans.append(Span(f" · node {run.current + 1} of {node_count}: {run.node.name}"))
         if run.started_at is not None:
             end = run.ended_at if run.ended_at is not None else now
-            pieces.append(Piece(f" · begun {format_time(self._begun(run, now), seconds=False)}", Tone.DIM))
-            pieces.append(Piece(f" · {format_duration(end - run.started_at)}"))
-        self.say(*pieces)
+            spans.append(Span(f" · begun {format_time(self._get_start_timestamp(run, now), seconds=False)}", Tone.DIM))
+            spans.append(Span(f" · {format_duration(end - run.started_at)}"))
+        self.set_title(*spans)
 
-    def _offer(self) -> None:
-        """Let the footer follow what can be done now."""
+    def _update_bindings(self) -> None:
+        """Refresh the footer if the available actions have changed."""
         names = ("pause", "resume", "uncordon", "act", "override", "skip", "note", "abort", "back", "close")
-        offered = tuple(self.check_action(name, ()) for name in names)
-        if offered != self._offered:
-            self._offered = offered
+        states = tuple(self.check_action(name, ()) for name in names)
+        if states != self._binding_state:
+            self._binding_state = states
             self.refresh_bindings()
 
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         run = self._engine.run
-        going = not run.status.has_ended and not run.aborting
+        active = not run.status.has_ended and not run.aborting
         halted = run.status is RunStatus.PAUSED or run.pausing
         match action:
             case "pause":
-                return going and not halted
+                return active and not halted
             case "resume":
-                return going and halted
+                return active and halted
             case "abort":
-                return going
+                return active
             case "uncordon":
                 held = run.node is not None and run.node.step is NodeStep.HOLD
-                offered = held or gates.uncordon_offered(run) is not None
-                return going and offered and run.status is not RunStatus.PAUSED
+                offered = held or gates.find_uncordon_action(run) is not None
+                return active and offered and run.status is not RunStatus.PAUSED
             case "override":
-                awaited = bool(run.awaiting_node) and run.status is not RunStatus.PAUSED
-                return going and (awaited or gates.overridable(run) is not None)
+                awaiting_node = bool(run.awaiting_node) and run.status is not RunStatus.PAUSED
+                return active and (awaiting_node or gates.find_overridable_gate(run) is not None)
             case "act":
-                return going and gates.offered(run) is not None
+                return active and gates.find_remediation(run) is not None
             case "skip":
-                return going and run.node is not None and run.node.step not in UNSKIPPABLE
+                return active and run.node is not None and run.node.step not in UNSKIPPABLE_STEPS
             case "note":
                 return not run.status.has_ended
             case "back":
@@ -263,84 +269,88 @@ class RunScreen(WizardScreen[None]):
         self._send(RunCommand(CommandKind.RESUME))
 
     def action_uncordon(self) -> None:
-        """The node in Hold; else the one that a blocked gate names, by its typed name, for it is not this run's."""
+        """Uncordon the held node, or else, after a confirmation, the node that a blocked gate names."""
         run = self._engine.run
         if run.node is not None and run.node.step is NodeStep.HOLD:
             self._send(RunCommand(CommandKind.UNCORDON, node=run.node.name))
-        elif offer := gates.uncordon_offered(run):
-            command = RunCommand(CommandKind.UNCORDON, confirmation=offer.target, node=offer.target)
-            self._ask(dialogs.uncordon(offer, run), command)
+        elif action := gates.find_uncordon_action(run):
+            command = RunCommand(CommandKind.UNCORDON, confirmation=action.target, node=action.target)
+            self._confirm_and_send(dialogs.build_uncordon_dialog(action, run), command)
 
     def action_act(self) -> None:
-        """What a blocked gate offers that zktui can do itself."""
-        if offer := gates.offered(self._engine.run):
-            self._ask(
-                dialogs.act(offer), RunCommand(CommandKind.REMEDIATE, confirmation=offer.confirmation, action=offer)
+        """Confirm and take the action that a blocked gate offers."""
+        if action := gates.find_remediation(self._engine.run):
+            self._confirm_and_send(
+                dialogs.build_action_dialog(action),
+                RunCommand(CommandKind.REMEDIATE, confirmation=action.confirmation, action=action),
             )
 
     def action_skip(self) -> None:
-        self._ask(dialogs.skip(self._engine.run), RunCommand(CommandKind.SKIP))
+        self._confirm_and_send(dialogs.build_skip_dialog(self._engine.run), RunCommand(CommandKind.SKIP))
 
     def action_abort(self) -> None:
-        self._ask(dialogs.abort(self._engine.run), RunCommand(CommandKind.ABORT))
+        self._confirm_and_send(dialogs.build_abort_dialog(self._engine.run), RunCommand(CommandKind.ABORT))
 
     def action_override(self) -> None:
-        """One gate, one step, by the pod's typed name; which gate is fixed when the question is asked."""
+        """Override one gate for one step, once the pod's name is typed. The gate is fixed when the dialog opens."""
         run = self._engine.run
-        gate, pod = gates.overridable(run), gates.gated(run)
+        gate, pod = gates.find_overridable_gate(run), gates.find_gated_pod(run)
         if run.awaiting_node and run.node is not None:
             name = run.node.name
-            self._ask(
-                dialogs.uncordon_anyway(name, run), RunCommand(CommandKind.UNCORDON, confirmation=name, node=name)
+            self._confirm_and_send(
+                dialogs.build_forced_uncordon_dialog(name, run),
+                RunCommand(CommandKind.UNCORDON, confirmation=name, node=name),
             )
         elif gate is not None and pod is not None:
-            self._ask(dialogs.override(gate, pod), RunCommand(CommandKind.OVERRIDE, gate.name, pod.pod.name))
+            self._confirm_and_send(
+                dialogs.build_override_dialog(gate, pod), RunCommand(CommandKind.OVERRIDE, gate.name, pod.pod.name)
+            )
 
-    def _ask(self, question: Confirm, command: RunCommand) -> None:
-        """Send the command if the answer is yes. Both are fixed now, whatever the run does meanwhile."""
+    def _confirm_and_send(self, dialog: ConfirmScreen, command: RunCommand) -> None:
+        """Send the command if the user confirms. Dialog and command stay fixed, whatever the run does meanwhile."""
 
-        def answered(yes: bool | None) -> None:
-            if yes:
+        def on_answered(confirmed: bool | None) -> None:
+            if confirmed:
                 self._send(command)
 
-        app_of(self).push_screen(question, answered)
+        get_app(self).push_screen(dialog, on_answered)
 
     def action_note(self) -> None:
-        def written(text: str | None) -> None:
+        def on_note(text: str | None) -> None:
             if text is not None and text != self._engine.run.note:
                 self._send(RunCommand(CommandKind.NOTE, text=text))
 
-        app_of(self).push_screen(NoteScreen(self._engine.run.note), written)
+        get_app(self).push_screen(NoteScreen(self._engine.run.note), on_note)
 
     def _send(self, command: RunCommand) -> None:
-        before = self._engine.run.message
-        self._engine.command(command)
-        if (said := self._engine.run.message) not in ("", before):
-            self.notify(sanitize(said), markup=False)
+        old_message = self._engine.run.message
+        self._engine.send_command(command)
+        if (message := self._engine.run.message) not in ("", old_message):
+            self.notify(sanitize(message), markup=False)
         self.paint()
 
     def action_logs(self) -> None:
-        app_of(self).push_screen(LogsScreen(self.session, self._key))
+        get_app(self).push_screen(LogsScreen(self.session, self._ensemble_key))
 
     def action_close(self) -> None:
         self.dismiss()
 
     def action_tab(self, name: str) -> None:
-        """Show one pane where they do not fit side by side; focus it in any case."""
-        for each in TABS:
-            self.set_class(each == name, each)
+        """Focus a pane, and bring it to the front if the panes are tabs."""
+        for tab in TABS:
+            self.set_class(tab == name, tab)
         self.query_one("#chart" if name == "budget" else f"#{name}").focus()
-        pieces = [Piece(" ")]
-        for number, each in enumerate(TABS, 1):
-            here = each == name
-            pieces += [Piece(f" {number} ", Tone.KEY), Piece(f"{each}  ", Tone.STRONG if here else Tone.DIM)]
-        # The footer has no room for all keys where the panes are tabs.
-        pieces += [Piece(" l ", Tone.KEY), Piece("logs  ", Tone.DIM), Piece(" d ", Tone.KEY), Piece("leave", Tone.DIM)]
-        self.query_one("#tabs", Static).update(content(*pieces))
-        self.call_after_refresh(self.guarded(self.paint))
+        spans = [Span(" ")]
+        for number, tab in enumerate(TABS, 1):
+            is_active = tab == name
+            spans += [Span(f" {number} ", Tone.KEY), Span(f"{tab}  ", Tone.STRONG if is_active else Tone.DIM)]
+        # In the tabbed layout, the footer has no room for these keys.
+        spans += [Span(" l ", Tone.KEY), Span("logs  ", Tone.DIM), Span(" d ", Tone.KEY), Span("leave", Tone.DIM)]
+        self.query_one("#tabs", Static).update(to_content(*spans))
+        self.call_after_refresh(self.guard_callback(self.paint))
 
 
-def _page(name: str, title: str, *, follow: bool = False) -> Page:
+def _build_page(name: str, title: str, *, follow: bool = False) -> Page:
     page = Page(id=name, follow=follow)
-    page.entitle(title)
+    page.set_title(title)
     return page

@@ -1,4 +1,4 @@
-"""First screen: which nodes, one by one, by label, or all that carry the ensemble; and who is on each."""
+"""The wizard's first screen, where the user selects nodes one by one, by label, or by ensemble."""
 
 from __future__ import annotations
 
@@ -19,27 +19,29 @@ from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.session import Session
 from zktui.tui.maintenance.base_screen import WizardScreen
-from zktui.tui.maintenance.review import ReviewScreen, Wanted
+from zktui.tui.maintenance.review import ReviewDraft, ReviewScreen
 from zktui.tui.maintenance.run_screen import RunScreen
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.format import LEADER_SIGN, NEXT, WAIT, key
-from zktui.tui.support.repaint import EVERY
-from zktui.tui.support.text import Piece
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.format import LEADER_MARK, PENDING_MARK, WAIT_MARK, format_key_hint
+from zktui.tui.support.repaint import PAINT_INTERVAL
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
 from zktui.tui.widgets.columns import Column
-from zktui.tui.widgets.page import Page, Row, row
+from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.prompt import Prompt
-from zktui.tui.widgets.table import Cell, Grid, TableLayout
+from zktui.tui.widgets.table import Grid, TableCell, TableLayout
 from zktui.util.text import format_count, join_names
 
-EMPTY = "No node is known yet. If this stays, look at the banner of the main screen: nodes may not be readable for you."
+NO_NODES_MESSAGE = (
+    "No node is known yet. If this stays, look at the banner of the main screen: nodes may not be readable for you."
+)
 
 
 class NodeGrid(Grid):
-    """The grid's keys with the words that they have here.
+    """The table of nodes, with the descriptions that its keys have on this screen.
 
-    Not priority bindings of the screen: those would overtake the cursor keys typed before them.
+    They are not priority bindings of the screen, because those would overtake the cursor keys typed before them.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -49,11 +51,11 @@ class NodeGrid(Grid):
     ]
 
 
-class ChooseScreen(WizardScreen[None]):
-    """Marks nodes; Enter reviews the marked ones, or the one under the cursor.
+class SelectNodesScreen(WizardScreen[None]):
+    """Lets the user mark nodes. Enter reviews the marked nodes, or the node under the cursor.
 
-    Labels and ensemble add to what is marked, as the options of `zktui maintain` do; what they found is seen before
-    anything is reviewed.
+    Selecting by label or by ensemble adds to the marks, as the flags of `zktui maintain` do. The user sees the
+    selection before it is reviewed.
     """
 
     STAGE = 0
@@ -64,52 +66,51 @@ class ChooseScreen(WizardScreen[None]):
         Binding("escape", "back", "Back"),
     ]
     DEFAULT_CSS = """
-    ChooseScreen #nodes { width: 2fr; }
-    ChooseScreen #told { width: 1fr; min-width: 36; margin-left: 1; }
-    ChooseScreen.-narrow #body { layout: vertical; }
-    ChooseScreen.-narrow #nodes { width: 1fr; height: 2fr; }
-    ChooseScreen.-narrow #told { width: 1fr; height: 1fr; min-height: 6; margin-left: 0; }
+    SelectNodesScreen #nodes { width: 2fr; }
+    SelectNodesScreen #told { width: 1fr; min-width: 36; margin-left: 1; }
+    SelectNodesScreen.-narrow #body { layout: vertical; }
+    SelectNodesScreen.-narrow #nodes { width: 1fr; height: 2fr; }
+    SelectNodesScreen.-narrow #told { width: 1fr; height: 1fr; min-height: 6; margin-left: 0; }
     """
 
-    def __init__(self, session: Session, ensemble: EnsembleKey | None) -> None:
+    def __init__(self, session: Session, ensemble_key: EnsembleKey | None) -> None:
         super().__init__(session)
-        self._key = ensemble
-        self._wanted = Wanted()
+        self._ensemble_key = ensemble_key
+        self._draft = ReviewDraft()
         self._prompt = Prompt()
-        self._before: frozenset[str] = frozenset()
-        """What was marked before a selector is typed."""
-        self._wrong = ""
-        """Why what is typed chooses nothing."""
-        self._reader: Worker[None] | None = None
-        self._reading = False
-        """Whether it is being read which empty nodes the ensemble needs."""
-        self._asked = False
-        """A review was asked for meanwhile: it waits for that, so that speed decides nothing."""
-        self._taking = frozenset[str]()
-        """Empty nodes that have to take a member."""
-        self.painted = -1
-        """Revision of the view that is on screen."""
+        self._marks_before_selector: frozenset[str] = frozenset()
+        self._selection_error = ""
+        """The reason why the last selection matched nothing, or ""."""
+        self._lookup_worker: Worker[None] | None = None
+        self._lookup_running = False
+        """Whether the lookup of the empty nodes that the ensemble needs is running."""
+        self._review_requested = False
+        """Whether a review waits for the lookup, so that the selection does not depend on typing speed."""
+        self._destination_nodes = frozenset[str]()
+        """The empty nodes that must receive a member."""
+        self.painted_revision = -1
+        """The revision of the view that is displayed."""
 
     def compose_body(self) -> ComposeResult:
         with Horizontal(id="body"):
-            nodes = NodeGrid(TABLE.columns, empty=EMPTY, marking=True, id="nodes")
-            nodes.border_title = "Nodes"
-            yield nodes
-            told = Page(id="told")
-            told.entitle("Chosen")
-            yield told
+            grid = NodeGrid(NODE_SELECTION_TABLE.columns, empty_message=NO_NODES_MESSAGE, markable=True, id="nodes")
+            grid.border_title = "Nodes"
+            yield grid
+            summary = Page(id="told")
+            summary.set_title("Chosen")
+            yield summary
         yield self._prompt
 
     def on_mount(self) -> None:
         super().on_mount()
-        self.say(Piece("  Which nodes?", Tone.STRONG))
+        self.set_title(Span("  Which nodes?", Tone.STRONG))
         self.query_one(Grid).focus()
-        self.run_worker(self._watch, name="wizard: choose", exclusive=True)
+        self.run_worker(self._paint_on_changes, name="wizard: choose", exclusive=True)
 
-    async def _watch(self) -> None:
+    async def _paint_on_changes(self) -> None:
         async with self.session.store.subscribe() as changed:
             while True:
-                with self.containing("paint"):
+                with self.catch_errors("paint"):
                     self._paint()
                 try:
                     async with asyncio.timeout(1.0):
@@ -117,211 +118,237 @@ class ChooseScreen(WizardScreen[None]):
                 except TimeoutError:
                     continue
                 changed.clear()
-                await asyncio.sleep(EVERY)
+                await asyncio.sleep(PAINT_INTERVAL)
 
     def _paint(self) -> None:
         view = self.session.store.rebuild_view()
-        self.query_one(Grid).set_rows([TABLE.build_row(node.uid, node, view, self._key) for node in view.nodes])
-        self._tell(view)
-        self.painted = view.revision
+        self.query_one(Grid).set_rows(
+            [NODE_SELECTION_TABLE.build_row(node.uid, node, view, self._ensemble_key) for node in view.nodes]
+        )
+        self._update_summary(view)
+        self.painted_revision = view.revision
 
-    def _tell(self, view: ClusterView) -> None:
+    def _update_summary(self, view: ClusterView) -> None:
         marks = self.query_one(Grid).marks
-        chosen = [node for node in view.nodes if node.uid in marks]
-        wrong = [row([Piece(" ! ", Tone.WAITING)], [Piece(self._wrong)]), row()] if self._wrong else []
-        if self._reading:
-            words = "Reading whether an empty node has to take a member." + " Then the review." * self._asked
-            wrong = [row([Piece(f" {WAIT} ", Tone.WAITING)], [Piece(words)]), row()]
-        self.query_one("#told", Page).show([*wrong, *_told(chosen, view, self._key, self._taking)])
+        selected = [node for node in view.nodes if node.uid in marks]
+        notice = (
+            [build_row([Span(" ! ", Tone.WAITING)], [Span(self._selection_error)]), build_row()]
+            if self._selection_error
+            else []
+        )
+        if self._lookup_running:
+            message = (
+                "Reading whether an empty node has to take a member." + " Then the review." * self._review_requested
+            )
+            notice = [build_row([Span(f" {WAIT_MARK} ", Tone.WAITING)], [Span(message)]), build_row()]
+        self.query_one("#told", Page).show(
+            [*notice, *_build_summary_rows(selected, view, self._ensemble_key, self._destination_nodes)]
+        )
 
-    def on_grid_marked(self) -> None:
-        self._tell(self.session.store.get_view())
+    def on_grid_marks_changed(self) -> None:
+        self._update_summary(self.session.store.get_view())
 
-    def on_grid_chosen(self) -> None:
+    def on_grid_row_chosen(self) -> None:
         self.action_review()
 
     def action_clear(self) -> None:
-        if self._reader is not None:
-            self._reader.cancel()
-        self._reading = self._asked = False
+        if self._lookup_worker is not None:
+            self._lookup_worker.cancel()
+        self._lookup_running = self._review_requested = False
         self.query_one(Grid).set_marks(frozenset())
-        self._mark(set(), "")
+        self._add_marks(set(), "")
 
-    # -- many at once
+    # -- selecting several nodes
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action in ("ensemble", "label", "clear") and self._prompt.is_open:
-            return False  # its letters are typed into the question
+            return False  # the letters belong to the prompt
         return super().check_action(action, parameters)
 
     def action_ensemble(self) -> None:
-        """Every node on which a member of the ensemble runs, of any where none was chosen; then what else it needs."""
+        """Mark the nodes of the ensemble's members, or of all ensembles if none is chosen, and the nodes it needs."""
         view = self.session.store.get_view()
-        mine = [e for e in view.ensembles if self._key in (None, e.key)]
-        pods = [member.pod for ensemble in mine for member in ensemble.members]
-        carrying = frozenset(pod.node for pod in pods if pod.node and not pod.is_finished)
-        self._reading = bool(carrying)
-        self._mark({node.uid for node in view.nodes if node.name in carrying}, "No node carries a member now.")
-        if carrying:
-            self._reader = self.run_worker(
-                self._needed(carrying), name="wizard: needed nodes", group="needed", exclusive=True
+        ensembles = [e for e in view.ensembles if self._ensemble_key in (None, e.key)]
+        pods = [member.pod for ensemble in ensembles for member in ensemble.members]
+        member_nodes = frozenset(pod.node for pod in pods if pod.node and not pod.is_finished)
+        self._lookup_running = bool(member_nodes)
+        self._add_marks({node.uid for node in view.nodes if node.name in member_nodes}, "No node carries a member now.")
+        if member_nodes:
+            self._lookup_worker = self.run_worker(
+                self._mark_destination_nodes(member_nodes), name="wizard: needed nodes", group="needed", exclusive=True
             )
 
-    async def _needed(self, carrying: frozenset[str]) -> None:
-        """Mark what `--ensemble-nodes` would name besides: nodes that have to take a member, since no other can."""
-        wrong, names = "Whether an empty node has to take a member is not known.", frozenset[str]()
-        with self.containing("read which nodes are needed"):
+    async def _mark_destination_nodes(self, member_nodes: frozenset[str]) -> None:
+        """Mark the other nodes that `--ensemble-nodes` selects: those that must receive a member, as no other can."""
+        error, names = "Whether an empty node has to take a member is not known.", frozenset[str]()
+        with self.catch_errors("read which nodes are needed"):
             try:
-                found = await self.session.maintenance.select_nodes(ensemble_nodes=True, ensemble=self._key)
-                wrong, names = "", frozenset(found) - carrying
-            except RunStartError as refused:
-                wrong = f"{wrong} {refused.message}"
-        self._reading = False
-        self._taking |= names
+                node_names = await self.session.maintenance.select_nodes(
+                    ensemble_nodes=True, ensemble=self._ensemble_key
+                )
+                error, names = "", frozenset(node_names) - member_nodes
+            except RunStartError as exc:
+                error = f"{error} {exc.message}"
+        self._lookup_running = False
+        self._destination_nodes |= names
         uids = {node.uid for node in self.session.store.get_view().nodes if node.name in names}
-        self._before |= uids
-        self._mark(uids, wrong)
-        if self._asked and not wrong:
+        self._marks_before_selector |= uids
+        self._add_marks(uids, error)
+        if self._review_requested and not error:
             self.action_review()
-        self._asked = False
+        self._review_requested = False
 
     def action_label(self) -> None:
-        self._before = self.query_one(Grid).marks
+        self._marks_before_selector = self.query_one(Grid).marks
         self._prompt.ask("label", "labels", "as kubectl's -l: pool=zk,zone in (a,b)")
         self.refresh_bindings()
 
-    def on_prompt_typed(self, event: Prompt.Typed) -> None:
-        """While it is typed, what it would mark is marked already."""
-        self._select(event.text)
+    def on_prompt_changed(self, event: Prompt.Changed) -> None:
+        """Mark the matching nodes while the selector is being typed."""
+        self._apply_selector(event.text)
 
-    def on_prompt_entered(self, event: Prompt.Entered) -> None:
-        self._select(event.text)
+    def on_prompt_submitted(self, event: Prompt.Submitted) -> None:
+        self._apply_selector(event.text)
         self.refresh_bindings()
 
     def on_prompt_cancelled(self) -> None:
-        self._select("")
+        self._apply_selector("")
         self.refresh_bindings()
 
-    def on_prompt_left(self) -> None:
+    def on_prompt_blurred(self) -> None:
         self.refresh_bindings()
 
-    def _select(self, text: str) -> None:
-        grid_ = self.query_one(Grid)
-        grid_.set_marks(self._before)
+    def _apply_selector(self, text: str) -> None:
+        grid = self.query_one(Grid)
+        grid.set_marks(self._marks_before_selector)
         if not text.strip():
-            self._mark(set(), "")
+            self._add_marks(set(), "")
             return
         try:
-            wanted = parse_selector(text)
+            selector = parse_selector(text)
         except ValueError as error:
-            self._mark(set(), f"{str(error).capitalize()}.")
+            self._add_marks(set(), f"{str(error).capitalize()}.")
             return
         nodes = self.session.store.get_view().nodes
-        self._mark({node.uid for node in nodes if wanted.matches(node.labels)}, f"No node has the labels {text}.")
+        self._add_marks(
+            {node.uid for node in nodes if selector.matches(node.labels)}, f"No node has the labels {text}."
+        )
 
-    def _mark(self, uids: set[str], none: str) -> None:
-        """Mark these too; `none` is what to say when there are none."""
-        nodes = self.query_one(Grid)
-        self._wrong = "" if uids else none
-        nodes.set_marks(nodes.marks | uids)
-        self._tell(self.session.store.get_view())
+    def _add_marks(self, uids: set[str], empty_error: str) -> None:
+        """Add these nodes to the marks, or show `empty_error` if there are none."""
+        grid = self.query_one(Grid)
+        self._selection_error = "" if uids else empty_error
+        grid.set_marks(grid.marks | uids)
+        self._update_summary(self.session.store.get_view())
 
-    # -- what comes next
+    # -- review
 
-    def chosen(self) -> list[str]:
-        """Names of the marked nodes, or of the one under the cursor."""
-        nodes = self.query_one(Grid)
-        marks = nodes.marks or {nodes.cursor_uid}
+    def get_selected_names(self) -> list[str]:
+        """Return the names of the marked nodes, or of the node under the cursor."""
+        grid = self.query_one(Grid)
+        marks = grid.marks or {grid.cursor_uid}
         return [node.name for node in self.session.store.get_view().nodes if node.uid in marks]
 
     def action_review(self) -> None:
-        if self._reading:
-            self._asked = True
-            self._tell(self.session.store.get_view())
-        elif names := self.chosen():
-            app_of(self).push_screen(ReviewScreen(self.session, names, self._wanted), self._reviewed)
+        if self._lookup_running:
+            self._review_requested = True
+            self._update_summary(self.session.store.get_view())
+        elif names := self.get_selected_names():
+            get_app(self).push_screen(ReviewScreen(self.session, names, self._draft), self._finish_review)
 
-    def _reviewed(self, outcome: Engine | Wanted | None) -> None:
-        """Back from the review: with what to keep, or with a run that has begun."""
-        if isinstance(outcome, Wanted):
-            self._wanted = outcome
+    def _finish_review(self, outcome: Engine | ReviewDraft | None) -> None:
+        """Keep the review's draft, or switch to the run screen if the review started a run."""
+        if isinstance(outcome, ReviewDraft):
+            self._draft = outcome
         elif outcome is not None:
-            self.become(RunScreen(self.session, outcome))
+            self.replace_with(RunScreen(self.session, outcome))
 
 
-def _status(node: Node) -> Cell:
+def _build_status_cell(node: Node) -> TableCell:
     if node.ready:
-        return table.cell("Ready", Tone.SAFE)
-    return table.cell("NotReady" if node.ready is False else "Unknown", Tone.BLOCKED)
+        return table.build_cell("Ready", Tone.SAFE)
+    return table.build_cell("NotReady" if node.ready is False else "Unknown", Tone.BLOCKED)
 
 
-def _on(node: Node, view: ClusterView) -> list[tuple[EnsembleKey, Member]]:
-    return [(each.key, member) for each in view.ensembles for member in each.list_members_on(node.name)]
+def _list_members_on(node: Node, view: ClusterView) -> list[tuple[EnsembleKey, Member]]:
+    return [(ensemble.key, member) for ensemble in view.ensembles for member in ensemble.list_members_on(node.name)]
 
 
-def _members(node: Node, view: ClusterView, mine: EnsembleKey | None) -> list[Piece]:
-    found: list[Piece] = []
-    for key_, member in _on(node, view):
-        if found:
-            found.append(Piece(", "))
-        other = "" if mine is None or key_ == mine else f"{key_.namespace}/"
-        found.append(Piece(f"{other}{member.pod.name} "))
+def _format_members(node: Node, view: ClusterView, selected_key: EnsembleKey | None) -> list[Span]:
+    spans: list[Span] = []
+    for key, member in _list_members_on(node, view):
+        if spans:
+            spans.append(Span(", "))
+        prefix = "" if selected_key is None or key == selected_key else f"{key.namespace}/"
+        spans.append(Span(f"{prefix}{member.pod.name} "))
         fresh = member.report.is_fresh(view.at)
         if fresh and member.role is ServerMode.LEADER:
-            found.append(Piece(f"{LEADER_SIGN} leader", Tone.LEADER))
+            spans.append(Span(f"{LEADER_MARK} leader", Tone.LEADER))
         else:
-            word = member.role.value if fresh else "not known"
+            role = member.role.value if fresh else "not known"
             serving = fresh and member.role.is_serving
-            found.append(Piece(word, Tone.DIM if serving else Tone.BLOCKED))
+            spans.append(Span(role, Tone.DIM if serving else Tone.BLOCKED))
         if not member.pod.ready:
-            found.append(Piece(" not ready", Tone.WAITING))
-    return found or [Piece("–", Tone.DIM)]
+            spans.append(Span(" not ready", Tone.WAITING))
+    return spans or [Span("–", Tone.DIM)]
 
 
-def _told(chosen: Sequence[Node], view: ClusterView, mine: EnsembleKey | None, taking: frozenset[str]) -> list[Row]:
-    """What marking these nodes means, before any review; `taking` are empty ones that have to take a member."""
-    if not chosen:
+def _build_summary_rows(
+    selected: Sequence[Node], view: ClusterView, selected_key: EnsembleKey | None, destination_nodes: frozenset[str]
+) -> list[PageRow]:
+    """Summarize the selection before the review. `destination_nodes` are empty nodes that must receive a member."""
+    if not selected:
         return [
-            row(key("space", " "), "marks the node under the cursor."),
-            row(key("e", "     "), "marks all that carry the ensemble, and an empty one that it needs."),
-            row(key("l", "     "), "marks by label."),
-            row(key("⏎", "     "), "reviews the marked nodes, or that one."),
-            row(),
-            row(" ", [Piece("A review reads and changes nothing.", Tone.DIM)]),
+            build_row(format_key_hint("space", " "), "marks the node under the cursor."),
+            build_row(
+                format_key_hint("e", "     "), "marks all that carry the ensemble, and an empty one that it needs."
+            ),
+            build_row(format_key_hint("l", "     "), "marks by label."),
+            build_row(format_key_hint("⏎", "     "), "reviews the marked nodes, or that one."),
+            build_row(),
+            build_row(" ", [Span("A review reads and changes nothing.", Tone.DIM)]),
         ]
-    members = [pair for node in chosen for pair in _on(node, view)]
-    lines = [
-        row(" ", [Piece(join_names(node.name for node in chosen), Tone.STRONG)]),
-        row(" ", [Piece(f"{format_count(len(chosen), 'node')}, {format_count(len(members), 'member')} to move.")]),
+    members = [pair for node in selected for pair in _list_members_on(node, view)]
+    rows = [
+        build_row(" ", [Span(join_names(node.name for node in selected), Tone.STRONG)]),
+        build_row(
+            " ", [Span(f"{format_count(len(selected), 'node')}, {format_count(len(members), 'member')} to move.")]
+        ),
     ]
     for _, member in members:
         if member.role is ServerMode.LEADER:
             text = f"{member.pod.name} leads: at least one election, and it is evicted last."
-            lines.append(row([Piece(f" {LEADER_SIGN} ", Tone.LEADER)], [Piece(text)]))
-    for node in chosen:
-        if node.name in taking and not _on(node, view):
+            rows.append(build_row([Span(f" {LEADER_MARK} ", Tone.LEADER)], [Span(text)]))
+    for node in selected:
+        if node.name in destination_nodes and not _list_members_on(node, view):
             text = f"{node.name} is empty and has to take a member: no other node can."
-            lines.append(row([Piece(f" {NEXT} ", Tone.DIM)], [Piece(text)]))
+            rows.append(build_row([Span(f" {PENDING_MARK} ", Tone.DIM)], [Span(text)]))
         if node.ready is not True:
             text = f"{node.name} is not Ready: an eviction from it may never end."
-            lines.append(row([Piece(" ! ", Tone.WAITING)], [Piece(text)]))
+            rows.append(build_row([Span(" ! ", Tone.WAITING)], [Span(text)]))
         if node.unschedulable:
             text = f"{node.name} was cordoned by someone else and stays cordoned."
-            lines.append(row([Piece(" ! ", Tone.WAITING)], [Piece(text)]))
-    here = view.get_ensemble(mine)
-    if here is not None:
-        lines += [row(), row(" ", [Piece(f"{here.ensemble.name} {here.quorum.describe()}.", Tone.DIM)])]
-    return lines
+            rows.append(build_row([Span(" ! ", Tone.WAITING)], [Span(text)]))
+    ensemble = view.get_ensemble(selected_key)
+    if ensemble is not None:
+        rows += [
+            build_row(),
+            build_row(" ", [Span(f"{ensemble.ensemble.name} {ensemble.quorum.describe()}.", Tone.DIM)]),
+        ]
+    return rows
 
 
-def _build_scheduling_cell(node: Node) -> Cell:
-    return table.cell("cordoned", Tone.WAITING) if node.unschedulable else table.cell("open", Tone.DIM)
+def _build_scheduling_cell(node: Node) -> TableCell:
+    return table.build_cell("cordoned", Tone.WAITING) if node.unschedulable else table.build_cell("open", Tone.DIM)
 
 
-TABLE = TableLayout[Node, ClusterView, EnsembleKey | None](
-    (Column("NODE", 10, 40), lambda node, _, __: table.cell(node.name, Tone.STRONG)),
-    (Column("STATUS", 8, 20), lambda node, _, __: _status(node)),
-    (Column("SCHEDULING", 10, 24, priority=1), lambda node, _, __: _build_scheduling_cell(node)),
-    (Column("MEMBERS", 20, 60), lambda node, view, selected: Cell(tuple(_members(node, view, selected)))),
-    (Column("NOTES", 5, 40, priority=2), lambda node, _, __: table.cell(", ".join(node.pressures), Tone.WAITING)),
+NODE_SELECTION_TABLE = TableLayout[Node, ClusterView, EnsembleKey | None](
+    (Column("NODE", 10, 40), lambda node, _, __: table.build_cell(node.name, Tone.STRONG)),
+    (Column("STATUS", 8, 20), lambda node, _, __: _build_status_cell(node)),
+    (Column("SCHEDULING", 10, 24, drop_priority=1), lambda node, _, __: _build_scheduling_cell(node)),
+    (Column("MEMBERS", 20, 60), lambda node, view, selected: TableCell(tuple(_format_members(node, view, selected)))),
+    (
+        Column("NOTES", 5, 40, drop_priority=2),
+        lambda node, _, __: table.build_cell(", ".join(node.pressures), Tone.WAITING),
+    ),
 )

@@ -1,4 +1,4 @@
-"""A run that is not over: whose it is, where it stands, and what can be done about it."""
+"""The screen for unfinished runs, which shows each run's holder and progress, and what can be done about it."""
 
 from __future__ import annotations
 
@@ -17,27 +17,35 @@ from zktui.maintenance.model.run import NodeStep, RunStatus, UnfinishedRun
 from zktui.maintenance.state.lease import parse_holder
 from zktui.session import Session
 from zktui.tui.maintenance.base_screen import WizardScreen
-from zktui.tui.maintenance.panels.safety import Answer, Light
-from zktui.tui.maintenance.panels.status_banner import Band
+from zktui.tui.maintenance.panels.safety import Headline, Severity
+from zktui.tui.maintenance.panels.status_banner import StatusBanner
 from zktui.tui.maintenance.run_screen import RunScreen
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.format import NEXT, NOW, OK, STOP, WAIT, format_duration, key
-from zktui.tui.support.text import Piece
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.format import (
+    CURRENT_MARK,
+    OK_MARK,
+    PENDING_MARK,
+    STOP_MARK,
+    WAIT_MARK,
+    format_duration,
+    format_key_hint,
+)
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
 from zktui.tui.widgets.columns import Column
-from zktui.tui.widgets.confirm import Confirm
-from zktui.tui.widgets.page import Page, Row, row
-from zktui.tui.widgets.table import Cell, Grid, TableLayout
+from zktui.tui.widgets.confirm import ConfirmScreen
+from zktui.tui.widgets.page import Page, PageRow, build_row
+from zktui.tui.widgets.table import Grid, TableCell, TableLayout
 from zktui.util.text import format_count, format_time, join_names
 
-LOOK = 2.0
-"""Seconds between two looks at the leases: one has expired once it was seen unchanged for its whole duration."""
-BLANK = row()
+SCAN_INTERVAL = 2.0
+"""The seconds between two scans of the Leases. A Lease has expired once it was seen unchanged for its duration."""
+BLANK_ROW = build_row()
 
 
 class UnfinishedScreen(WizardScreen[None]):
-    """Resumes a run, aborts it, or leaves it as it is. Reads the leases again and again while it is shown."""
+    """Lets the user resume, abort or leave an unfinished run. It polls the Leases while it is open."""
 
     STAGE = None
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -49,242 +57,266 @@ class UnfinishedScreen(WizardScreen[None]):
     UnfinishedScreen #all { height: auto; max-height: 6; }
     """
 
-    def __init__(self, session: Session, found: Sequence[UnfinishedRun]) -> None:
-        """`found` is what is known already; at least one."""
+    def __init__(self, session: Session, runs: Sequence[UnfinishedRun]) -> None:
+        """`runs` holds the unfinished runs that are already known, of which there must be at least one."""
         super().__init__(session)
-        self.found = tuple(found)
-        self._refused = ""
-        """Why the last thing asked for was not done."""
+        self.runs = tuple(runs)
+        self._takeover_error = ""
+        """The reason why the last request to resume or abort failed, or ""."""
         self._busy = False
 
     def compose_body(self) -> ComposeResult:
         with Vertical(id="body"):
-            yield Band()
-            runs = Grid(TABLE.columns, empty="Every run is over, and nothing is left cordoned.", id="all")
-            runs.border_title = "Unfinished"
-            yield runs
+            yield StatusBanner()
+            grid = Grid(
+                UNFINISHED_TABLE.columns, empty_message="Every run is over, and nothing is left cordoned.", id="all"
+            )
+            grid.border_title = "Unfinished"
+            yield grid
             page = Page(id="one")
-            page.entitle("Progress")
+            page.set_title("Progress")
             yield page
 
     def on_mount(self) -> None:
         super().on_mount()
-        self.query_one("#all" if len(self.found) > 1 else "#one").focus()
+        self.query_one("#all" if len(self.runs) > 1 else "#one").focus()
         self._paint()
-        self.run_worker(self._watch, name="wizard: unfinished", exclusive=True)
+        self.run_worker(self._poll_runs, name="wizard: unfinished", exclusive=True)
 
-    async def _watch(self) -> None:
+    async def _poll_runs(self) -> None:
         while True:
-            await asyncio.sleep(LOOK)
-            with self.containing("read what is unfinished"):
-                self.found = await self.session.maintenance.list_unfinished()
+            await asyncio.sleep(SCAN_INTERVAL)
+            with self.catch_errors("read what is unfinished"):
+                self.runs = await self.session.maintenance.list_unfinished()
                 self._paint()
 
     @property
-    def chosen(self) -> UnfinishedRun | None:
+    def selected_run(self) -> UnfinishedRun | None:
         """The run under the cursor."""
         uid = self.query_one(Grid).cursor_uid
-        return next((one for one in self.found if _uid(one) == uid), next(iter(self.found), None))
+        return next((run for run in self.runs if _get_row_uid(run) == uid), next(iter(self.runs), None))
 
-    def on_grid_moved(self) -> None:
-        self._refused = ""
+    def on_grid_cursor_moved(self) -> None:
+        self._takeover_error = ""
         self._paint()
 
     def _paint(self) -> None:
         now = self.session.clock.timestamp()
-        self.query_one("#all", Grid).set_rows([TABLE.build_row(_uid(run), run, now) for run in self.found])
-        self.query_one("#all").display = len(self.found) > 1
-        number = len(self.found)
-        unread = "" if number else "; ".join(map(str, self.session.maintenance.read_failures))
-        none = " Not known" if unread else " Every run is over"
-        self.say(Piece(f" {format_count(number, 'unfinished run')}" if number else none, Tone.STRONG))
-        one = self.chosen
-        band = self.query_one(Band)
-        if self._refused:
-            band.tell(Answer(Light.BLOCKED, STOP, "NOT DONE", self._refused))
-        elif unread:
-            band.tell(Answer(Light.WAITING, "?", "NOT KNOWN", f"Whether a run is unfinished can't be seen: {unread}"))
+        self.query_one("#all", Grid).set_rows(
+            [UNFINISHED_TABLE.build_row(_get_row_uid(run), run, now) for run in self.runs]
+        )
+        self.query_one("#all").display = len(self.runs) > 1
+        run_count = len(self.runs)
+        read_errors = "" if run_count else "; ".join(map(str, self.session.maintenance.read_failures))
+        empty_title = " Not known" if read_errors else " Every run is over"
+        self.set_title(Span(f" {format_count(run_count, 'unfinished run')}" if run_count else empty_title, Tone.STRONG))
+        run = self.selected_run
+        banner = self.query_one(StatusBanner)
+        if self._takeover_error:
+            banner.show(Headline(Severity.BLOCKED, STOP_MARK, "NOT DONE", self._takeover_error))
+        elif read_errors:
+            banner.show(
+                Headline(
+                    Severity.WAITING, "?", "NOT KNOWN", f"Whether a run is unfinished can't be seen: {read_errors}"
+                )
+            )
         else:
-            band.tell(answer(one, now))
-        self.query_one("#one", Page).show(rows(one, now) if one is not None else [])
+            banner.show(build_unfinished_headline(run, now))
+        self.query_one("#one", Page).show(build_rows(run, now) if run is not None else [])
         self.refresh_bindings()
 
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        one = self.chosen if self.is_mounted else None
+        run = self.selected_run if self.is_mounted else None
         if action in ("resume", "abort"):
-            possible = one is not None and one.free and not self._busy and not self.session.maintenance.read_only
-            return True if possible and (action == "abort" or _resumable(one)) else None
+            possible = run is not None and run.free and not self._busy and not self.session.maintenance.read_only
+            return True if possible and (action == "abort" or _is_resumable(run)) else None
         return super().check_action(action, parameters)
 
     def action_resume(self) -> None:
-        if (one := self.chosen) is not None:
-            lines = [row("", [Piece(one.next_step, Tone.STRONG)])]
-            lines.append(row("", [Piece("What was evicted already is not evicted again.", Tone.DIM)]))
-            self._ask(one, "Resume this run?", "resume it", lines, resume=True)
+        if (run := self.selected_run) is not None:
+            lines = [build_row("", [Span(run.next_step, Tone.STRONG)])]
+            lines.append(build_row("", [Span("What was evicted already is not evicted again.", Tone.DIM)]))
+            self._confirm_takeover(run, "Resume this run?", "resume it", lines, resume=True)
 
     def action_abort(self) -> None:
-        if (one := self.chosen) is not None:
-            lines = [row("", [Piece("No other change is made: this marks the run aborted and releases its lease.")])]
-            if one.cordoned:
-                left = f"{join_names(one.cordoned)} stays cordoned: nothing is uncordoned automatically."
-                lines.append(row("", [Piece(f"! {left}", Tone.WAITING)]))
-            self._ask(one, "End this run?", "end it", lines, resume=False)
+        if (run := self.selected_run) is not None:
+            lines = [
+                build_row("", [Span("No other change is made: this marks the run aborted and releases its lease.")])
+            ]
+            if run.cordoned:
+                warning = f"{join_names(run.cordoned)} stays cordoned: nothing is uncordoned automatically."
+                lines.append(build_row("", [Span(f"! {warning}", Tone.WAITING)]))
+            self._confirm_takeover(run, "End this run?", "end it", lines, resume=False)
 
-    def _ask(self, one: UnfinishedRun, title: str, yes: str, lines: list[Row], *, resume: bool) -> None:
-        if one.confirmation:
-            whose = f"! {parse_holder(one.holder).identity or 'Somebody'} may still be working on it. If so, "
-            lines.append(row("", [Piece(f"{whose}their run stops before its next change.", Tone.WAITING)]))
+    def _confirm_takeover(
+        self, run: UnfinishedRun, title: str, yes_label: str, lines: list[PageRow], *, resume: bool
+    ) -> None:
+        if run.confirmation:
+            warning = f"! {parse_holder(run.holder).identity or 'Somebody'} may still be working on it. If so, "
+            lines.append(build_row("", [Span(f"{warning}their run stops before its next change.", Tone.WAITING)]))
 
-        def answered(sure: bool | None) -> None:
-            if sure:
-                self.run_worker(partial(self._take, one, resume=resume), name="wizard: take over", group="take")
+        def on_answered(confirmed: bool | None) -> None:
+            if confirmed:
+                self.run_worker(partial(self._take_over, run, resume=resume), name="wizard: take over", group="take")
 
-        app_of(self).push_screen(
-            Confirm(title, lines, yes, word=one.confirmation, danger=bool(one.confirmation)), answered
+        get_app(self).push_screen(
+            ConfirmScreen(title, lines, yes_label, confirmation=run.confirmation, danger=bool(run.confirmation)),
+            on_answered,
         )
 
-    async def _take(self, one: UnfinishedRun, *, resume: bool) -> None:
-        desk = self.session.maintenance
+    async def _take_over(self, run: UnfinishedRun, *, resume: bool) -> None:
+        service = self.session.maintenance
         self._busy = True
-        self._refused = ""
+        self._takeover_error = ""
         self.refresh_bindings()
         try:
-            take = desk.resume if resume else desk.abandon
-            engine: Engine = await take(one, one.confirmation)
+            take_over = service.resume if resume else service.abandon
+            engine: Engine = await take_over(run, run.confirmation)
         except RunStartError as error:
-            self._refused = f"{error.message} {error.hint}".strip()
+            self._takeover_error = f"{error.message} {error.hint}".strip()
             self._busy = False
             self._paint()
             return
         except Exception:
             self._busy = False
             raise
-        self.become(RunScreen(self.session, engine))
+        self.replace_with(RunScreen(self.session, engine))
 
 
-def _uid(one: UnfinishedRun) -> str:
-    return f"{one.namespace}/{one.run_id}"
+def _get_row_uid(run: UnfinishedRun) -> str:
+    return f"{run.namespace}/{run.run_id}"
 
 
-def _resumable(one: UnfinishedRun | None) -> bool:
-    return one is not None and not one.blocking_reason
+def _is_resumable(run: UnfinishedRun | None) -> bool:
+    return run is not None and not run.blocking_reason
 
 
-def _whose(one: UnfinishedRun) -> str:
-    return parse_holder(one.holder).identity or ("none; started on this machine" if one.has_local_journal else "none")
+def _describe_holder(run: UnfinishedRun) -> str:
+    return parse_holder(run.holder).identity or ("none; started on this machine" if run.has_local_journal else "none")
 
 
-def _build_state_cell(run: UnfinishedRun, _now: float) -> Cell:
-    return table.cell(run.status.value, Tone.BLOCKED if run.status is RunStatus.FAILED else Tone.WAITING)
+def _build_state_cell(run: UnfinishedRun, _now: float) -> TableCell:
+    return table.build_cell(run.status.value, Tone.BLOCKED if run.status is RunStatus.FAILED else Tone.WAITING)
 
 
-TABLE = TableLayout[UnfinishedRun, float](
-    (Column("BEGUN", 8, 16), lambda run, now: table.cell(_when(run.started, now))),
-    (Column("WHOSE", 8, 32), lambda run, _: table.cell(_whose(run), Tone.STRONG)),
+UNFINISHED_TABLE = TableLayout[UnfinishedRun, float](
+    (Column("BEGUN", 8, 16), lambda run, now: table.build_cell(_format_start(run.started, now))),
+    (Column("WHOSE", 8, 32), lambda run, _: table.build_cell(_describe_holder(run), Tone.STRONG)),
     (Column("STATE", 8, 16), _build_state_cell),
-    (Column("CORDONED", 8, 30), lambda run, _: table.cell(join_names(run.cordoned), Tone.WAITING)),
-    (Column("NAMESPACE", 9, 20, priority=1), lambda run, _: table.cell(run.namespace)),
-    (Column("RUN", 10, 24, priority=2), lambda run, _: table.cell(run.run_id, Tone.DIM)),
+    (Column("CORDONED", 8, 30), lambda run, _: table.build_cell(join_names(run.cordoned), Tone.WAITING)),
+    (Column("NAMESPACE", 9, 20, drop_priority=1), lambda run, _: table.build_cell(run.namespace)),
+    (Column("RUN", 10, 24, drop_priority=2), lambda run, _: table.build_cell(run.run_id, Tone.DIM)),
 )
 
 
-def _when(wall: float, now: float) -> str:
-    if not wall:
+def _format_start(timestamp: float, now: float) -> str:
+    if not timestamp:
         return "not known"
-    return f"{format_duration(now - wall)} ago" if now - wall < 36_000 else format_time(wall)
+    return f"{format_duration(now - timestamp)} ago" if now - timestamp < 36_000 else format_time(timestamp)
 
 
-def answer(one: UnfinishedRun | None, now: float) -> Answer:
-    """What to do about it, in one sentence."""
-    if one is None:
-        return Answer(Light.SAFE, OK, "ALL OVER", "Every run is over, and nothing is left cordoned.")
-    if one.blocking_reason:
-        return Answer(Light.BLOCKED, STOP, "BY HAND", f"It can't be resumed. {one.blocking_reason}")
-    if not one.free:
-        wait = (
-            f"Its lease expires in {format_duration(one.wait)} unless it is renewed."
-            if one.wait is not None
+def build_unfinished_headline(run: UnfinishedRun | None, now: float) -> Headline:
+    """Summarize the state of an unfinished run, and what the user can do about it."""
+    if run is None:
+        return Headline(Severity.SAFE, OK_MARK, "ALL OVER", "Every run is over, and nothing is left cordoned.")
+    if run.blocking_reason:
+        return Headline(Severity.BLOCKED, STOP_MARK, "BY HAND", f"It can't be resumed. {run.blocking_reason}")
+    if not run.free:
+        expiry = (
+            f"Its lease expires in {format_duration(run.wait)} unless it is renewed."
+            if run.wait is not None
             else "It is active."
         )
-        return Answer(
-            Light.WAITING,
+        return Headline(
+            Severity.WAITING,
             "…",
             "HELD",
-            f"{one.holder or 'Somebody'} holds it, renewed {format_duration(now - one.renewed)} ago. {wait}",
+            f"{run.holder or 'Somebody'} holds it, renewed {format_duration(now - run.renewed)} ago. {expiry}",
         )
-    if one.status.has_ended:
-        return Answer(
-            Light.WAITING, "!", "LEFT BEHIND", f"It {one.status.value}, and {join_names(one.cordoned)} stays cordoned."
+    if run.status.has_ended:
+        return Headline(
+            Severity.WAITING,
+            "!",
+            "LEFT BEHIND",
+            f"It {run.status.value}, and {join_names(run.cordoned)} stays cordoned.",
         )
-    return Answer(Light.WAITING, "!", "UNATTENDED", f"This run is not active. {one.next_step}")
+    return Headline(Severity.WAITING, "!", "UNATTENDED", f"This run is not active. {run.next_step}")
 
 
-def rows(one: UnfinishedRun, now: float) -> list[Row]:
-    """Whose, where, what next, and how to finish by hand."""
-    begun = f"{format_time(one.started)}, {format_duration(now - one.started)} ago" if one.started else "not known"
-    lines = [
-        _fact("run", [Piece(one.run_id, Tone.STRONG), Piece(f" in {one.namespace}", Tone.DIM)]),
-        _fact("whose", [Piece(_whose(one), Tone.STRONG), Piece(_alive(one, now), Tone.DIM)]),
-        _fact("begun", [Piece(begun)]),
-        _fact("state", [Piece(one.status.value, Tone.WAITING), Piece(f": {one.message}" if one.message else "")]),
+def build_rows(run: UnfinishedRun, now: float) -> list[PageRow]:
+    """Build the run's details: its holder, its progress, the next step, and the commands to finish it manually."""
+    started = f"{format_time(run.started)}, {format_duration(now - run.started)} ago" if run.started else "not known"
+    rows = [
+        _build_field("run", [Span(run.run_id, Tone.STRONG), Span(f" in {run.namespace}", Tone.DIM)]),
+        _build_field("whose", [Span(_describe_holder(run), Tone.STRONG), Span(_describe_renewal(run, now), Tone.DIM)]),
+        _build_field("begun", [Span(started)]),
+        _build_field("state", [Span(run.status.value, Tone.WAITING), Span(f": {run.message}" if run.message else "")]),
     ]
-    if one.note:
-        lines.append(_fact("note", [Piece(one.note, Tone.STRONG)]))
-    lines.append(
-        _fact("cordoned", [Piece(join_names(one.cordoned, "nothing"), Tone.WAITING if one.cordoned else Tone.SAFE)])
+    if run.note:
+        rows.append(_build_field("note", [Span(run.note, Tone.STRONG)]))
+    rows.append(
+        _build_field(
+            "cordoned", [Span(join_names(run.cordoned, "nothing"), Tone.WAITING if run.cordoned else Tone.SAFE)]
+        )
     )
-    if one.members_down:
-        lines.append(_fact("not back", [Piece(join_names(one.members_down), Tone.BLOCKED)]))
-    lines += [BLANK, *_choices(one)]
-    if one.manual_commands:
-        lines += [BLANK, row([Piece(" To finish by hand", Tone.STRONG)])]
-        lines += [
-            row("   ", [Piece(line, Tone.DIM if line.startswith("#") else Tone.KEY)]) for line in one.manual_commands
+    if run.members_down:
+        rows.append(_build_field("not back", [Span(join_names(run.members_down), Tone.BLOCKED)]))
+    rows += [BLANK_ROW, *_build_choice_rows(run)]
+    if run.manual_commands:
+        rows += [BLANK_ROW, build_row([Span(" To finish by hand", Tone.STRONG)])]
+        rows += [
+            build_row("   ", [Span(line, Tone.DIM if line.startswith("#") else Tone.KEY)])
+            for line in run.manual_commands
         ]
-    return [*lines, BLANK, row([Piece(" Nodes", Tone.STRONG)]), *_nodes(one)]
+    return [*rows, BLANK_ROW, build_row([Span(" Nodes", Tone.STRONG)]), *_build_node_rows(run)]
 
 
-def _choices(one: UnfinishedRun) -> list[Row]:
-    """What can be done here, by its key."""
-    leave = row(key("esc", ""), [Piece("leave it: ", Tone.STRONG), Piece("nothing is changed.")])
-    if not one.free:
-        return [row([Piece(f" {WAIT} ", Tone.WAITING)], "It can be taken over once its lease has expired."), leave]
-    abort = row(key("a", "  "), [Piece("abort: ", Tone.STRONG), Piece("it is over; what is cordoned stays so.")])
-    if not _resumable(one):
-        cant = [Piece(f"It can't be resumed. {one.blocking_reason}")]
-        return [row([Piece(f" {STOP} ", Tone.BLOCKED)], cant), abort, leave]
-    return [row(key("r", "  "), [Piece("resume: ", Tone.STRONG), Piece(one.next_step)]), abort, leave]
+def _build_choice_rows(run: UnfinishedRun) -> list[PageRow]:
+    """List the available actions with their keys."""
+    leave = build_row(format_key_hint("esc", ""), [Span("leave it: ", Tone.STRONG), Span("nothing is changed.")])
+    if not run.free:
+        return [
+            build_row([Span(f" {WAIT_MARK} ", Tone.WAITING)], "It can be taken over once its lease has expired."),
+            leave,
+        ]
+    abort = build_row(
+        format_key_hint("a", "  "), [Span("abort: ", Tone.STRONG), Span("it is over; what is cordoned stays so.")]
+    )
+    if not _is_resumable(run):
+        explanation = [Span(f"It can't be resumed. {run.blocking_reason}")]
+        return [build_row([Span(f" {STOP_MARK} ", Tone.BLOCKED)], explanation), abort, leave]
+    return [build_row(format_key_hint("r", "  "), [Span("resume: ", Tone.STRONG), Span(run.next_step)]), abort, leave]
 
 
-def _fact(name: str, body: list[Piece]) -> Row:
-    return row([Piece(f" {name:<10}", Tone.DIM)], body)
+def _build_field(name: str, body: list[Span]) -> PageRow:
+    return build_row([Span(f" {name:<10}", Tone.DIM)], body)
 
 
-def _alive(one: UnfinishedRun, now: float) -> str:
-    if not one.holder:
+def _describe_renewal(run: UnfinishedRun, now: float) -> str:
+    if not run.holder:
         return ""
-    renewed = f", renewed {format_duration(now - one.renewed)} ago" if one.renewed else ""
-    return renewed + (", from this machine" if one.has_local_journal else "")
+    renewed = f", renewed {format_duration(now - run.renewed)} ago" if run.renewed else ""
+    return renewed + (", from this machine" if run.has_local_journal else "")
 
 
-def _nodes(one: UnfinishedRun) -> list[Row]:
-    lines: list[Row] = []
-    for node in one.nodes:
+def _build_node_rows(run: UnfinishedRun) -> list[PageRow]:
+    rows: list[PageRow] = []
+    for node in run.nodes:
         match node.step:
             case NodeStep.VERIFIED:
-                sign, tone = OK, Tone.SAFE
+                sign, tone = OK_MARK, Tone.SAFE
             case NodeStep.PENDING | NodeStep.SKIPPED:
-                sign, tone = NEXT, Tone.DIM
+                sign, tone = PENDING_MARK, Tone.DIM
             case NodeStep.STOPPED:
-                sign, tone = STOP, Tone.BLOCKED
+                sign, tone = STOP_MARK, Tone.BLOCKED
             case NodeStep.LEFT_CORDONED:
-                sign, tone = WAIT, Tone.WAITING
+                sign, tone = WAIT_MARK, Tone.WAITING
             case _:
-                sign, tone = NOW, Tone.STRONG
+                sign, tone = CURRENT_MARK, Tone.STRONG
         step = "not begun" if node.step is NodeStep.PENDING else node.step.value
         moved = [f"{pod.pod.name} {pod.step.value}" for pod in node.pods if pod.member]
-        told = f"  {step}" + (f": {', '.join(moved)}" if moved and node.step is not NodeStep.VERIFIED else "")
-        lines.append(row([Piece(f"   {sign} ", tone)], [Piece(node.name, tone), Piece(told, Tone.DIM)]))
-    return lines
+        detail = f"  {step}" + (f": {', '.join(moved)}" if moved and node.step is not NodeStep.VERIFIED else "")
+        rows.append(build_row([Span(f"   {sign} ", tone)], [Span(node.name, tone), Span(detail, Tone.DIM)]))
+    return rows

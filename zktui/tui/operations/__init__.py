@@ -1,1 +1,1 @@
-"""Deploys, rolling updates and drills."""
+"""The screens for deploys, rolling updates and drills."""

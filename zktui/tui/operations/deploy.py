@@ -1,4 +1,4 @@
-"""Deploying an ensemble from the screen: `zktui deploy`, with the same gates."""
+"""The TUI's deploy operation. It has the same gates as `zktui deploy`."""
 
 from __future__ import annotations
 
@@ -10,82 +10,88 @@ from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.service import RolloutService
-from zktui.tui.operations.rollout import ending_of
-from zktui.tui.operations.task import Ending, Prepared, Tell, list_stop_codes
-from zktui.tui.support.text import Piece
+from zktui.tui.operations.rollout import summarize_rollout
+from zktui.tui.operations.task import OperationPreview, OperationResult, ProgressCallback, list_stop_codes
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.page import Row, row
+from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.text import format_count
 
-MARKS = {ApplyStatus.CREATED: "+", ApplyStatus.CONFIGURED: "~", ApplyStatus.UNCHANGED: "="}
+STATUS_MARKS = {ApplyStatus.CREATED: "+", ApplyStatus.CONFIGURED: "~", ApplyStatus.UNCHANGED: "="}
 
 
-class DeployWork:
-    """One deployment into the namespace of `wanted`."""
+class DeployOperation:
+    """One deploy into the namespace of `spec`."""
 
     verb = "deploy"
-    stoppable = True
+    can_stop = True
 
-    def __init__(self, workloads: RolloutService, wanted: DeploySpec) -> None:
-        self._workloads = workloads
-        self._wanted = wanted
-        self._planned: DeployPlan | None = None
+    def __init__(self, service: RolloutService, spec: DeploySpec) -> None:
+        self._service = service
+        self._spec = spec
+        self._plan: DeployPlan | None = None
         self._stopped = False
-        self.title = f"Deployment of {wanted.namespace}/{wanted.name}"
+        self.title = f"Deployment of {spec.namespace}/{spec.name}"
 
-    async def prepare(self) -> Prepared:
-        """By a dry run of every object."""
-        self._planned = planned = await self._workloads.plan_deploy(self._wanted)
-        rows = [row(Piece(" What would be done", Tone.STRONG)), *_rows(planned.results)] if planned.results else []
-        against = tuple(o.text for o in planned.obstacles)
-        return Prepared(
-            tuple(rows), against, planned.confirmation, planned.fatal_obstacle is None, findings=planned.findings
+    async def prepare(self) -> OperationPreview:
+        """Plan the deploy with a dry run of every object."""
+        self._plan = plan = await self._service.plan_deploy(self._spec)
+        rows = (
+            [build_row(Span(" What would be done", Tone.STRONG)), *_build_result_rows(plan.results)]
+            if plan.results
+            else []
+        )
+        obstacles = tuple(o.text for o in plan.obstacles)
+        return OperationPreview(
+            tuple(rows), obstacles, plan.confirmation, plan.fatal_obstacle is None, findings=plan.findings
         )
 
-    async def carry_out(self, typed: str, tell: Tell) -> Ending:
-        planned = self._planned
-        assert planned is not None, "it was prepared"
-        clock = self._workloads.clients.clock
+    async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
+        plan = self._plan
+        assert plan is not None, "it was prepared"
+        clock = self._service.clients.clock
         try:
-            done = await self._workloads.execute_deploy(
-                planned,
-                typed,
-                lambda outcome: tell(clock.timestamp(), outcome.summary),
-                lambda told: tell(told.timestamp, told.text),
+            result = await self._service.execute_deploy(
+                plan,
+                confirmation,
+                lambda applied: on_progress(clock.timestamp(), applied.summary),
+                lambda event: on_progress(event.timestamp, event.text),
                 lambda: self._stopped,
-                waivers=Waivers(acknowledged=list_stop_codes(planned.findings)),
+                waivers=Waivers(acknowledged=list_stop_codes(plan.findings)),
             )
-        except RunStartError as refused:
-            return Ending(False, f"{refused.message} {refused.hint}".strip())
-        return _ending(done)
+        except RunStartError as error:
+            return OperationResult(False, f"{error.message} {error.hint}".strip())
+        return _summarize_deploy(result)
 
     def stop(self) -> None:
-        """What was applied stays."""
+        """Request a stop. Objects that were already applied remain."""
         self._stopped = True
 
 
-def _ending(done: DeployResult) -> Ending:
-    if done.rejected is not None:
-        return Ending(False, f"{done.rejected.title} was not applied. The objects listed above it were.")
-    if done.rollout is not None:
-        return ending_of(done.rollout)
-    if done.snapshot is None:
-        why = f" {done.error}." if done.error else ""
-        return Ending(False, f"Stopped: the objects listed above were applied.{why}")
-    if done.is_healthy:
-        members, leader = format_count(len(done.snapshot.members), "member"), done.snapshot.quorum.leader
-        return Ending(True, f"{done.snapshot.ensemble.name} is in quorum: {members}, leader {leader}.")
-    return Ending(False, f"Not in quorum yet; it waits for {'; '.join(done.unready_reasons)}. What was applied stays.")
+def _summarize_deploy(result: DeployResult) -> OperationResult:
+    if result.rejected is not None:
+        return OperationResult(False, f"{result.rejected.title} was not applied. The objects listed above it were.")
+    if result.rollout is not None:
+        return summarize_rollout(result.rollout)
+    if result.snapshot is None:
+        detail = f" {result.error}." if result.error else ""
+        return OperationResult(False, f"Stopped: the objects listed above were applied.{detail}")
+    if result.is_healthy:
+        members, leader = format_count(len(result.snapshot.members), "member"), result.snapshot.quorum.leader
+        return OperationResult(True, f"{result.snapshot.ensemble.name} is in quorum: {members}, leader {leader}.")
+    return OperationResult(
+        False, f"Not in quorum yet; it waits for {'; '.join(result.unready_reasons)}. What was applied stays."
+    )
 
 
-def _rows(outcomes: Sequence[ApplyResult]) -> Iterator[Row]:
-    for outcome in outcomes:
-        mark = MARKS.get(outcome.status, "!")
-        again = "   (its members are replaced)" if outcome.replaces_members else ""
-        yield row(
-            f"   {mark} ", [Piece(outcome.title + again, Tone.PLAIN if outcome.status.is_accepted else Tone.BLOCKED)]
+def _build_result_rows(results: Sequence[ApplyResult]) -> Iterator[PageRow]:
+    for result in results:
+        mark = STATUS_MARKS.get(result.status, "!")
+        note = "   (its members are replaced)" if result.replaces_members else ""
+        yield build_row(
+            f"   {mark} ", [Span(result.title + note, Tone.PLAIN if result.status.is_accepted else Tone.BLOCKED)]
         )
-        if outcome.status is ApplyStatus.CONFIGURED:
+        if result.status is ApplyStatus.CONFIGURED:
             yield from (
-                row("       ", [Piece(line, Tone.DIM)]) for d in outcome.differences for line in d.format_lines()
+                build_row("       ", [Span(line, Tone.DIM)]) for d in result.differences for line in d.format_lines()
             )

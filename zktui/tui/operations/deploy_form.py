@@ -1,4 +1,4 @@
-"""What the ensemble is to be that is deployed."""
+"""The form for the settings of a new ensemble."""
 
 from __future__ import annotations
 
@@ -6,33 +6,33 @@ from functools import partial
 
 from zktui.core.kube.quantity import parse_quantity
 from zktui.operations.rollout.manifest import DEFAULT_NAME, DeploySpec, find_spec_error
-from zktui.tui.widgets.form import Entry, Form, Given
+from zktui.tui.widgets.form import FormField, FormScreen, FormValues
 
-ENTRIES = (
-    Entry("name", "name", DEFAULT_NAME),
-    Entry("members", "members", "3"),
-    Entry("size", "size of each volume", "10Gi"),
-    Entry("class", "storage class", "the cluster's default"),
-    Entry("image", "image", "ZooKeeper 3.9's official one"),
+FIELDS = (
+    FormField("name", "name", DEFAULT_NAME),
+    FormField("members", "members", "3"),
+    FormField("size", "size of each volume", "10Gi"),
+    FormField("class", "storage class", "the cluster's default"),
+    FormField("image", "image", "ZooKeeper 3.9's official one"),
 )
 
 
-class DeployForm(Form[DeploySpec]):
-    """A line for each option; what is left empty is as shown in grey."""
+class DeployFormScreen(FormScreen[DeploySpec]):
+    """A form with one field per option. An empty field takes the default that is shown in gray."""
 
     def __init__(self, namespace: str) -> None:
         title = f"An ensemble in namespace {namespace}"
-        super().__init__(title, ENTRIES, "look at what would be made", partial(wanted_of, namespace))
+        super().__init__(title, FIELDS, "look at what would be made", partial(parse_deploy_form, namespace))
 
 
-def wanted_of(namespace: str, given: Given) -> DeploySpec | str:
-    """What the lines ask for, or what can't be deployed of it, in words."""
-    members = given["members"] or "3"
+def parse_deploy_form(namespace: str, values: FormValues) -> DeploySpec | str:
+    """Return the spec for the form's values, or an error message if they are invalid."""
+    members = values["members"] or "3"
     if not members.isdecimal() or int(members) % 2 == 0:
         return "the number of members is odd: an even one adds a member and no tolerance"
-    if given["size"] and parse_quantity(given["size"]) is None:
-        return f"{given['size']} is not an amount such as 10Gi"
-    wanted = DeploySpec(
-        namespace, given["name"] or DEFAULT_NAME, int(members), given["class"], given["size"], given["image"]
+    if values["size"] and parse_quantity(values["size"]) is None:
+        return f"{values['size']} is not an amount such as 10Gi"
+    spec = DeploySpec(
+        namespace, values["name"] or DEFAULT_NAME, int(members), values["class"], values["size"], values["image"]
     )
-    return find_spec_error(wanted) or wanted
+    return find_spec_error(spec) or spec

@@ -1,4 +1,4 @@
-"""What the command palette offers beside the keys: works on the ensemble."""
+"""The command palette's entries for operations on an ensemble."""
 
 from __future__ import annotations
 
@@ -11,110 +11,129 @@ from textual.app import App, SystemCommand
 from zktui.core import command_hints
 from zktui.core.cache.view import EnsembleView
 from zktui.session import Session
-from zktui.tui.operations.task import Work, Works
+from zktui.tui.operations.task import Operation, OperationRunner
 from zktui.tui.support.repaint import Painter
 
 if TYPE_CHECKING:
     from zktui.operations.drills.service import DrillService
 
 
-def work_commands(
-    app: App[object], session: Session, painter: Painter, works: Works, ensemble: EnsembleView | None
+def iter_operation_commands(
+    app: App[object], session: Session, painter: Painter, runner: OperationRunner, ensemble: EnsembleView | None
 ) -> Iterator[SystemCommand]:
-    """Each opens a screen that shows what would happen; nothing is done before a question there."""
-    # Imported at first use: the first paint does not pay for them.
-    from zktui.tui.operations.task_screen import WorkScreen  # noqa: PLC0415
+    """Yield the palette's commands. Each opens a preview screen, and nothing changes until the user confirms there."""
+    # Imported on first use, to keep the first paint fast.
+    from zktui.tui.operations.task_screen import OperationScreen  # noqa: PLC0415
 
-    def open_work(work: Work | None) -> None:
-        app.push_screen(WorkScreen(session, painter, works, work, ensemble.key if ensemble is not None else None))
+    def open_operation(operation: Operation | None) -> None:
+        app.push_screen(
+            OperationScreen(session, painter, runner, operation, ensemble.key if ensemble is not None else None)
+        )
 
-    if works.under_way is not None:
-        yield SystemCommand(f"Under way: {works.under_way.work.title}", "show its progress", lambda: open_work(None))
+    if runner.active_run is not None:
+        yield SystemCommand(
+            f"Under way: {runner.active_run.operation.title}", "show its progress", lambda: open_operation(None)
+        )
     if session.objects is not None and not session.settings.all_namespaces:
-        yield _deployment(app, session, open_work)
-    # What changes a workload, or breaks it for a drill, knows single StatefulSets alone.
-    single = ensemble if ensemble is not None and ensemble.ensemble.is_statefulset else None
-    if single is not None and session.objects is not None:
-        yield from _rollouts(app, session, single, open_work)
+        yield _build_deploy_command(app, session, open_operation)
+    # Rollouts and drills support only ensembles that consist of a single StatefulSet.
+    sts_view = ensemble if ensemble is not None and ensemble.ensemble.is_statefulset else None
+    if sts_view is not None and session.objects is not None:
+        yield from _iter_rollout_commands(app, session, sts_view, open_operation)
     if session.drills is not None:
-        yield from _cut_off(session.drills, open_work)
-    if single is not None and session.drills is not None:
-        yield from _drills(session.drills, single, open_work)
+        yield from _iter_finish_commands(session.drills, open_operation)
+    if sts_view is not None and session.drills is not None:
+        yield from _iter_drill_commands(session.drills, sts_view, open_operation)
 
 
-def _deployment(app: App[object], session: Session, open_work: Callable[[Work | None], None]) -> SystemCommand:
+def _build_deploy_command(
+    app: App[object], session: Session, open_operation: Callable[[Operation | None], None]
+) -> SystemCommand:
     from zktui.operations.rollout.manifest import DeploySpec  # noqa: PLC0415  # as above
-    from zktui.tui.operations.deploy import DeployWork  # noqa: PLC0415  # as above
-    from zktui.tui.operations.deploy_form import DeployForm  # noqa: PLC0415  # as above
+    from zktui.tui.operations.deploy import DeployOperation  # noqa: PLC0415  # as above
+    from zktui.tui.operations.deploy_form import DeployFormScreen  # noqa: PLC0415  # as above
 
-    def filled_in(wanted: DeploySpec | None) -> None:
-        if wanted is not None and session.workloads is not None:
-            open_work(DeployWork(session.workloads, wanted))
+    def on_submitted(spec: DeploySpec | None) -> None:
+        if spec is not None and session.workloads is not None:
+            open_operation(DeployOperation(session.workloads, spec))
 
     return SystemCommand(
         "Deploy an ensemble",
         f"{command_hints.format_zktui('deploy')}: shows what would be created first",
-        lambda: app.push_screen(DeployForm(session.context.namespace), filled_in),
+        lambda: app.push_screen(DeployFormScreen(session.context.namespace), on_submitted),
     )
 
 
-def _rollouts(
-    app: App[object], session: Session, view: EnsembleView, open_work: Callable[[Work | None], None]
+def _iter_rollout_commands(
+    app: App[object], session: Session, view: EnsembleView, open_operation: Callable[[Operation | None], None]
 ) -> Iterator[SystemCommand]:
     from zktui.operations.rollout.resources import ResourceRequirements  # noqa: PLC0415  # as above
     from zktui.operations.rollout.template_change import UpdateAction  # noqa: PLC0415  # as above
-    from zktui.tui.operations.resources_form import WishScreen  # noqa: PLC0415  # as above
-    from zktui.tui.operations.rollout import HISTORY, TITLES, History, Rollout  # noqa: PLC0415  # as above
+    from zktui.tui.operations.resources_form import ResourcesFormScreen  # noqa: PLC0415  # as above
+    from zktui.tui.operations.rollout import ACTION_TITLES, HISTORY_TITLE, HistoryOperation, UpdateOperation  # noqa: PLC0415  # as above
 
     ensemble = view.ensemble
 
-    def change(verb: UpdateAction, wish: ResourceRequirements | None = None) -> None:
+    def open_update(action: UpdateAction, resources: ResourceRequirements | None = None) -> None:
         if session.workloads is not None:
-            open_work(Rollout(session.workloads, ensemble, verb, wish))
+            open_operation(UpdateOperation(session.workloads, ensemble, action, resources))
 
-    def look() -> None:
+    def open_history() -> None:
         if session.workloads is not None:
-            open_work(History(session.workloads, ensemble))
+            open_operation(HistoryOperation(session.workloads, ensemble))
 
-    def opener(verb: UpdateAction) -> Callable[[], object]:
-        if verb is UpdateAction.SET_RESOURCES:
-            return lambda: app.push_screen(WishScreen(), lambda wish: change(verb, wish) if wish is not None else None)
-        return lambda: change(verb)
+    def make_opener(action: UpdateAction) -> Callable[[], object]:
+        if action is UpdateAction.SET_RESOURCES:
+            return lambda: app.push_screen(
+                ResourcesFormScreen(),
+                lambda resources: open_update(action, resources) if resources is not None else None,
+            )
+        return lambda: open_update(action)
 
-    def line(*words: str) -> str:
-        return command_hints.format_zktui(*words, namespace=ensemble.namespace)
+    def format_command(*args: str) -> str:
+        return command_hints.format_zktui(*args, namespace=ensemble.namespace)
 
-    yield SystemCommand(HISTORY, f"{line('rollout', 'status')}, {line('rollout', 'history')}", look)
-    for verb in UpdateAction:
-        command = line(*((verb.value,) if verb is UpdateAction.SET_RESOURCES else ("rollout", verb.value)))
-        yield SystemCommand(TITLES[verb], f"{command}: shows what would happen first", opener(verb))
+    yield SystemCommand(
+        HISTORY_TITLE, f"{format_command('rollout', 'status')}, {format_command('rollout', 'history')}", open_history
+    )
+    for action in UpdateAction:
+        command = format_command(
+            *((action.value,) if action is UpdateAction.SET_RESOURCES else ("rollout", action.value))
+        )
+        yield SystemCommand(ACTION_TITLES[action], f"{command}: shows what would happen first", make_opener(action))
 
 
-def _cut_off(drills: DrillService, open_work: Callable[[Work | None], None]) -> Iterator[SystemCommand]:
-    """Also where no ensemble is left: its StatefulSet may be what such a drill has to bring back."""
-    from zktui.tui.operations.drill import FinishWork  # noqa: PLC0415  # as above
+def _iter_finish_commands(
+    drills: DrillService, open_operation: Callable[[Operation | None], None]
+) -> Iterator[SystemCommand]:
+    """Yield a command per interrupted drill. No ensemble is needed, because the drill may have to restore it."""
+    from zktui.tui.operations.drill import FinishDrillOperation  # noqa: PLC0415  # as above
 
-    for which in drills.list_unfinished():
-        work = partial(FinishWork, drills, which)
-        title = f"Drill: finish the one of {which.namespace}/{which.name} that was cut off"
+    for drill in drills.list_unfinished():
+        create_operation = partial(FinishDrillOperation, drills, drill)
+        title = f"Drill: finish the one of {drill.namespace}/{drill.name} that was cut off"
         yield SystemCommand(
-            title, f"{which.finish_command}: shows what would happen first", lambda made=work: open_work(made())
+            title,
+            f"{drill.finish_command}: shows what would happen first",
+            lambda create=create_operation: open_operation(create()),
         )
 
 
-def _drills(
-    drills: DrillService, view: EnsembleView, open_work: Callable[[Work | None], None]
+def _iter_drill_commands(
+    drills: DrillService, view: EnsembleView, open_operation: Callable[[Operation | None], None]
 ) -> Iterator[SystemCommand]:
-    from zktui.tui.operations.drill import ProcessWork, StorageWork  # noqa: PLC0415  # as above
+    from zktui.tui.operations.drill import ProcessDrillOperation, StorageDrillOperation  # noqa: PLC0415  # as above
 
-    told = "shows what would happen first, and asks for a typed name"
+    hint = "shows what would happen first, and asks for a typed name"
     for member in view.members:
         name = member.pod.name
-        work = partial(ProcessWork, drills, view.ensemble, name)
-        command = f"{command_hints.format_zktui('drill', 'process', name, namespace=view.ensemble.namespace)}: {told}"
-        yield SystemCommand(f"Drill: end the server of {name}", command, lambda made=work: open_work(made()))
-    for orphan, what in ((True, "keep its pods"), (False, "and its pods, an outage")):
-        work = partial(StorageWork, drills, view.ensemble, orphan=orphan)
-        title = f"Drill: delete the StatefulSet, {what}"
-        command = f"{command_hints.format_zktui('drill', 'storage', namespace=view.ensemble.namespace)}: {told}"
-        yield SystemCommand(title, command, lambda made=work: open_work(made()))
+        create_operation = partial(ProcessDrillOperation, drills, view.ensemble, name)
+        command = f"{command_hints.format_zktui('drill', 'process', name, namespace=view.ensemble.namespace)}: {hint}"
+        yield SystemCommand(
+            f"Drill: end the server of {name}", command, lambda create=create_operation: open_operation(create())
+        )
+    for orphan, scope in ((True, "keep its pods"), (False, "and its pods, an outage")):
+        create_operation = partial(StorageDrillOperation, drills, view.ensemble, orphan=orphan)
+        title = f"Drill: delete the StatefulSet, {scope}"
+        command = f"{command_hints.format_zktui('drill', 'storage', namespace=view.ensemble.namespace)}: {hint}"
+        yield SystemCommand(title, command, lambda create=create_operation: open_operation(create()))

@@ -1,4 +1,4 @@
-"""How much CPU and memory the members are to have."""
+"""The form for the members' CPU and memory."""
 
 from __future__ import annotations
 
@@ -11,62 +11,62 @@ from textual.screen import ModalScreen
 from textual.widgets import Input, Static
 
 from zktui.operations.rollout.resources import InvalidQuantityError, ResourceRequirements, parse_resources
-from zktui.tui.support.text import Piece, content
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 
 
-class WishScreen(Contained, ModalScreen[ResourceRequirements | None]):
-    """Two lines in kubectl set resources' own words. Ends with what is wished, or None."""
+class ResourcesFormScreen(ErrorBoundaryMixin, ModalScreen[ResourceRequirements | None]):
+    """Asks for requests and limits in the syntax of kubectl set resources. The result is None if the user cancels."""
 
-    SUBJECT = "This question"
-    REMEDY = "esc leaves it; nothing has been done."
+    ERROR_SUBJECT = "This question"
+    ERROR_HINT = "esc leaves it; nothing has been done."
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "dismiss(None)", "Back")]
     DEFAULT_CSS = """
-    WishScreen { align: center middle; background: $background 60%; }
-    WishScreen > Vertical {
+    ResourcesFormScreen { align: center middle; background: $background 60%; }
+    ResourcesFormScreen > Vertical {
         width: 74; max-width: 95%; height: auto; background: $surface; border: round $primary;
         border-title-style: bold; padding: 1 2;
     }
-    WishScreen Input { margin: 0 0 1 0; padding: 0 1; background: $panel; }
-    WishScreen Static { height: auto; }
+    ResourcesFormScreen Input { margin: 0 0 1 0; padding: 0 1; background: $panel; }
+    ResourcesFormScreen Static { height: auto; }
     """
 
     def compose(self) -> ComposeResult:
         with Vertical() as box:
-            box.border_title = content("CPU and memory of each member")
-            yield Static(content(Piece("requests", Tone.STRONG)))
+            box.border_title = to_content("CPU and memory of each member")
+            yield Static(to_content(Span("requests", Tone.STRONG)))
             yield Input(placeholder="cpu=300m,memory=1Gi", compact=True, id="requests")
-            yield Static(content(Piece("limits", Tone.STRONG)))
+            yield Static(to_content(Span("limits", Tone.STRONG)))
             yield Input(placeholder="memory=1Gi", compact=True, id="limits")
             yield Static(id="told")
 
     def on_mount(self) -> None:
-        self._tell("")
+        self._show_status("")
 
-    def _tell(self, problem: str) -> None:
+    def _show_status(self, error: str) -> None:
         keys = [
-            Piece("enter ", Tone.KEY),
-            Piece("look at what would change   "),
-            Piece("esc ", Tone.KEY),
-            Piece("back"),
+            Span("enter ", Tone.KEY),
+            Span("look at what would change   "),
+            Span("esc ", Tone.KEY),
+            Span("back"),
         ]
         self.query_one("#told", Static).update(
-            content(Piece(f"✗ {problem}", Tone.BLOCKED)) if problem else content(*keys)
+            to_content(Span(f"✗ {error}", Tone.BLOCKED)) if error else to_content(*keys)
         )
 
     def on_input_changed(self) -> None:
-        self._tell("")
+        self._show_status("")
 
     def on_input_submitted(self) -> None:
-        """What is left empty stays as it is."""
+        """Validate and submit the form. An empty field leaves those resources unchanged."""
         requests, limits = (self.query_one(name, Input).value.strip() for name in ("#requests", "#limits"))
         try:
-            wish = ResourceRequirements(parse_resources(requests), parse_resources(limits))
-        except InvalidQuantityError as problem:
-            self._tell(str(problem))
+            resources = ResourceRequirements(parse_resources(requests), parse_resources(limits))
+        except InvalidQuantityError as error:
+            self._show_status(str(error))
             return
-        if wish:
-            self.dismiss(wish)
+        if resources:
+            self.dismiss(resources)
         else:
-            self._tell("nothing was asked for")
+            self._show_status("nothing was asked for")

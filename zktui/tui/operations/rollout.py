@@ -1,4 +1,4 @@
-"""Rolling updates from the screen: the verbs of `zktui rollout` and `zktui set-resources`, with the same gates."""
+"""The TUI's rolling update operations. They have the same gates as `zktui rollout` and `zktui set-resources`."""
 
 from __future__ import annotations
 
@@ -15,139 +15,152 @@ from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import RolloutSnapshot
 from zktui.operations.rollout.template_change import UpdateAction, UpdatePlan, UpdateRequest
-from zktui.tui.operations.task import Ending, Prepared, Tell, list_stop_codes
-from zktui.tui.support.text import Piece
+from zktui.tui.operations.task import OperationPreview, OperationResult, ProgressCallback, list_stop_codes
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.page import Row, build_heading, build_indented_row, row
+from zktui.tui.widgets.page import PageRow, build_heading, build_indented_row, build_row
 
-TITLES = {
+ACTION_TITLES = {
     UpdateAction.RESTART: "Restart every member",
     UpdateAction.UNDO: "Undo the last update",
     UpdateAction.RESUME: "Resume an update",
     UpdateAction.PAUSE: "Pause an update",
     UpdateAction.SET_RESOURCES: "Change CPU or memory",
 }
-HISTORY = "Updates and their history"
-BLANK = row()
+HISTORY_TITLE = "Updates and their history"
+BLANK_ROW = build_row()
 
 
-class History:
-    """Where the update of one ensemble stands, and what each one before it changed: there to be read."""
+class HistoryOperation:
+    """A read-only view of an ensemble's update status, and of the changes in each revision."""
 
     verb = ""
-    stoppable = False
+    can_stop = False
 
-    def __init__(self, workloads: RolloutService, ensemble: Ensemble) -> None:
-        self._workloads = workloads
+    def __init__(self, service: RolloutService, ensemble: Ensemble) -> None:
+        self._service = service
         self._ensemble = ensemble
-        self.title = f"{HISTORY}, {ensemble.name}"
+        self.title = f"{HISTORY_TITLE}, {ensemble.name}"
 
-    async def prepare(self) -> Prepared:
-        look = await self._workloads.read_overview(self._ensemble)
-        rows = [*_state(look.snapshot), BLANK, *_history(look.revisions, look.snapshot)]
-        return Prepared(tuple(rows), may_begin=False, only_told=True)
+    async def prepare(self) -> OperationPreview:
+        overview = await self._service.read_overview(self._ensemble)
+        rows = [
+            *_build_status_rows(overview.snapshot),
+            BLANK_ROW,
+            *_build_history_rows(overview.revisions, overview.snapshot),
+        ]
+        return OperationPreview(tuple(rows), can_start=False, view_only=True)
 
-    async def carry_out(self, typed: str, tell: Tell) -> Ending:
-        del typed, tell
+    async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
+        del confirmation, on_progress
         raise AssertionError("there is nothing to be done")
 
     def stop(self) -> None:
         pass
 
 
-class Rollout:
-    """One change of one ensemble's members."""
+class UpdateOperation:
+    """One update of one ensemble's members."""
 
     def __init__(
         self,
-        workloads: RolloutService,
+        service: RolloutService,
         ensemble: Ensemble,
-        verb: UpdateAction,
-        wish: ResourceRequirements | None = None,
+        action: UpdateAction,
+        resources: ResourceRequirements | None = None,
     ) -> None:
-        """`wish` is for RESOURCES."""
-        self._workloads = workloads
+        """`resources` applies only to SET_RESOURCES."""
+        self._service = service
         self._ensemble = ensemble
-        self._update = UpdateRequest(verb, resources=wish or ResourceRequirements())
-        self._review: UpdatePlan | None = None
+        self._request = UpdateRequest(action, resources=resources or ResourceRequirements())
+        self._plan: UpdatePlan | None = None
         self._stopped = False
-        self.title = f"{TITLES[verb]} of {ensemble.name}"
-        self.verb = verb.value.replace("-", " ")
-        self.stoppable = verb is not UpdateAction.PAUSE
+        self.title = f"{ACTION_TITLES[action]} of {ensemble.name}"
+        self.verb = action.value.replace("-", " ")
+        self.can_stop = action is not UpdateAction.PAUSE
 
-    async def prepare(self) -> Prepared:
-        look = await self._workloads.read_overview(self._ensemble)
-        self._review = found = await self._workloads.plan_update(self._ensemble, self._update, overview=look)
-        would = [build_indented_row(line) for line in (*found.steps, found.order) if line]
-        rows = [*_state(look.snapshot), BLANK, *_history(look.revisions, look.snapshot)]
-        rows += [BLANK, build_heading("What would be done"), *would] if would else []
-        return Prepared(
+    async def prepare(self) -> OperationPreview:
+        overview = await self._service.read_overview(self._ensemble)
+        self._plan = plan = await self._service.plan_update(self._ensemble, self._request, overview=overview)
+        step_rows = [build_indented_row(line) for line in (*plan.steps, plan.order) if line]
+        rows = [
+            *_build_status_rows(overview.snapshot),
+            BLANK_ROW,
+            *_build_history_rows(overview.revisions, overview.snapshot),
+        ]
+        rows += [BLANK_ROW, build_heading("What would be done"), *step_rows] if step_rows else []
+        return OperationPreview(
             tuple(rows),
-            tuple(o.text for o in found.obstacles),
-            found.confirmation,
-            found.fatal_obstacle is None,
-            findings=found.findings,
+            tuple(o.text for o in plan.obstacles),
+            plan.confirmation,
+            plan.fatal_obstacle is None,
+            findings=plan.findings,
         )
 
-    async def carry_out(self, typed: str, tell: Tell) -> Ending:
-        found = self._review
-        assert found is not None, "it was prepared"
+    async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
+        plan = self._plan
+        assert plan is not None, "it was prepared"
         try:
-            end = await self._workloads.execute_update(
-                found,
-                typed,
-                lambda told: tell(told.timestamp, told.text),
+            result = await self._service.execute_update(
+                plan,
+                confirmation,
+                lambda event: on_progress(event.timestamp, event.text),
                 lambda: self._stopped,
-                waivers=Waivers(acknowledged=list_stop_codes(found.findings)),
+                waivers=Waivers(acknowledged=list_stop_codes(plan.findings)),
             )
-        except RunStartError as refused:
-            return Ending(False, f"{refused.message} {refused.hint}".strip())
-        return ending_of(end, moved=self.stoppable)
+        except RunStartError as error:
+            return OperationResult(False, f"{error.message} {error.hint}".strip())
+        return summarize_rollout(result, with_stats=self.can_stop)
 
     def stop(self) -> None:
         self._stopped = True
 
 
-def ending_of(end: RolloutResult, *, moved: bool = True) -> Ending:
-    """`moved`: members were to be replaced, so that it shows what that cost."""
-    figures = f" {end.stats_summary}." if moved else ""
-    if end.status is RolloutStatus.DONE:
-        return Ending(True, f"{end.message}{figures}")
-    left = (
-        f" On the old template still: {', '.join(end.outdated)}. It is held: no other is touched."
-        if end.outdated
+def summarize_rollout(result: RolloutResult, *, with_stats: bool = True) -> OperationResult:
+    """Return the result to display. Set `with_stats` if members were to be replaced, to show what that cost."""
+    stats = f" {result.stats_summary}." if with_stats else ""
+    if result.status is RolloutStatus.DONE:
+        return OperationResult(True, f"{result.message}{stats}")
+    outdated_note = (
+        f" On the old template still: {', '.join(result.outdated)}. It is held: no other is touched."
+        if result.outdated
         else ""
     )
-    return Ending(False, f"{end.status.value}: {end.message}.{figures}{left}")
+    return OperationResult(False, f"{result.status.value}: {result.message}.{stats}{outdated_note}")
 
 
-def _state(reading: RolloutSnapshot) -> list[Row]:
-    sts = reading.statefulset
-    updated = sum(not reading.is_outdated(m) for m in reading.members)
+def _build_status_rows(snapshot: RolloutSnapshot) -> list[PageRow]:
+    sts = snapshot.statefulset
+    updated = sum(not snapshot.is_outdated(m) for m in snapshot.members)
     held = f", held below ordinal {sts.first_ordinal + sts.partition}" if sts.partition else ""
-    head = (
-        f"{updated} of {sts.replicas} on {sts.update_revision}{held}; {sts.update_strategy}; {describe_quorum(reading)}"
-    )
-    lines = [
+    summary = f"{updated} of {sts.replicas} on {sts.update_revision}{held}; {sts.update_strategy}; {describe_quorum(snapshot)}"
+    rows = [
         build_heading("Now"),
-        build_indented_row(reading.error, Tone.BLOCKED) if reading.error else build_indented_row(head),
+        build_indented_row(snapshot.error, Tone.BLOCKED) if snapshot.error else build_indented_row(summary),
     ]
-    for member in reading.members:
-        tone = Tone.SAFE if reading.is_healthy(member) else Tone.WAITING
-        name = Piece(f"   {member.pod.name}  ", Tone.STRONG)
-        lines.append(row([name], [Piece(describe_member(reading, member), tone)]))
-    return lines
+    for member in snapshot.members:
+        tone = Tone.SAFE if snapshot.is_healthy(member) else Tone.WAITING
+        name = Span(f"   {member.pod.name}  ", Tone.STRONG)
+        rows.append(build_row([name], [Span(describe_member(snapshot, member), tone)]))
+    return rows
 
 
-def _history(past: Reply[tuple[Revision, ...]], reading: RolloutSnapshot) -> list[Row]:
-    """The newest first, with what each changed."""
-    if not isinstance(past, Success):
-        return [build_heading("History"), build_indented_row(f"the revisions: {failure_reason(past)}", Tone.WAITING)]
-    lines = [build_heading("History")]
-    for one in reversed(past.value):
-        members = ", ".join(m.pod.name for m in reading.members if m.pod.revision == one.name)
-        cause = f"  {one.cause}" if one.cause else ""
-        lines.append(build_indented_row(f"{one.number}  {one.name}  {one.created}  {members or 'no member'}{cause}"))
-        changes: Iterable[str] = (line for difference in one.changes for line in difference.format_lines())
-        lines += [row("      ", [Piece(line, Tone.DIM)]) for line in changes]
-    return lines
+def _build_history_rows(revisions: Reply[tuple[Revision, ...]], snapshot: RolloutSnapshot) -> list[PageRow]:
+    """Return rows for the revisions, newest first, with the changes of each."""
+    if not isinstance(revisions, Success):
+        return [
+            build_heading("History"),
+            build_indented_row(f"the revisions: {failure_reason(revisions)}", Tone.WAITING),
+        ]
+    rows = [build_heading("History")]
+    for revision in reversed(revisions.value):
+        members = ", ".join(m.pod.name for m in snapshot.members if m.pod.revision == revision.name)
+        cause = f"  {revision.cause}" if revision.cause else ""
+        rows.append(
+            build_indented_row(
+                f"{revision.number}  {revision.name}  {revision.created}  {members or 'no member'}{cause}"
+            )
+        )
+        changes: Iterable[str] = (line for difference in revision.changes for line in difference.format_lines())
+        rows += [build_row("      ", [Span(line, Tone.DIM)]) for line in changes]
+    return rows

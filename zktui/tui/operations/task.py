@@ -1,4 +1,4 @@
-"""What changes an ensemble beside the maintenance: prepared, asked for, and carried out whatever screen is open."""
+"""Operations other than a maintenance. They are previewed, confirmed, and run regardless of the open screen."""
 
 from __future__ import annotations
 
@@ -10,120 +10,125 @@ from typing import Protocol
 from msgspec import Struct
 
 from zktui.maintenance.model.run import Finding
-from zktui.tui.widgets.page import Row
+from zktui.tui.widgets.page import PageRow
 from zktui.util.concurrency import spawn_task
 
-Tell = Callable[[float, str], None]
-"""Seconds since the epoch, and what is told then; the words may be raw."""
+ProgressCallback = Callable[[float, str], None]
+"""A callback that receives a timestamp in seconds since the epoch, and a message that may be unsanitized."""
 
 
-class Prepared(Struct, frozen=True):
-    """What was read before the question."""
+class OperationPreview(Struct, frozen=True):
+    """The information that is shown before the user confirms an operation."""
 
-    rows: tuple[Row, ...]
-    """How it is, and what would be changed."""
+    rows: tuple[PageRow, ...]
+    """The current state and the planned changes."""
     obstacles: tuple[str, ...] = ()
-    """What stands in the way."""
-    word: str = ""
-    """To be typed; empty where a key is enough."""
-    may_begin: bool = True
-    """False: there is nothing to be done, or no word goes past the obstacles."""
-    only_told: bool = False
-    """Nothing was ever to be done: it is there to be read."""
+    confirmation: str = ""
+    """The text that the user must type, or "" if a key press is enough."""
+    can_start: bool = True
+    """False if there is nothing to do, or if no confirmation can override the obstacles."""
+    view_only: bool = False
+    """Whether the operation only displays information and has nothing to execute."""
     findings: tuple[Finding, ...] = ()
-    """Warnings, and stops. The screen begins the work only after a typed confirmation of every stop."""
+    """The warnings and stops. The screen starts the operation only after a typed confirmation of every stop."""
 
 
 def list_stop_codes(findings: Iterable[Finding]) -> frozenset[str]:
-    """Return the codes that the user has accepted by the time a work with these findings is carried out."""
+    """Return the codes that the user has accepted by the time an operation with these findings is executed."""
     return frozenset(finding.code for finding in findings if finding.needs_acknowledgment)
 
 
-class Ending(Struct, frozen=True):
-    done: bool
+class OperationResult(Struct, frozen=True):
+    succeeded: bool
     text: str
 
 
-class Work(Protocol):
-    """One thing to do, made for one screen."""
+class Operation(Protocol):
+    """An operation that `OperationScreen` can preview and start."""
 
     @property
     def title(self) -> str: ...
 
     @property
     def verb(self) -> str:
-        """For the question's key: `restart`."""
+        """The label of the confirmation key, such as `restart`."""
         ...
 
     @property
-    def stoppable(self) -> bool:
-        """It can be ended halfway, after what is in flight."""
+    def can_stop(self) -> bool:
+        """Whether the operation can be stopped midway, after the step in progress."""
         ...
 
-    async def prepare(self) -> Prepared:
-        """Read everything fresh. Changes and raises nothing."""
+    async def prepare(self) -> OperationPreview:
+        """Read the current state, and return the preview. Changes nothing and never raises."""
         ...
 
-    async def carry_out(self, typed: str, tell: Tell) -> Ending:
-        """After `prepare`. Raises nothing; never cancelled."""
+    async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
+        """Execute the prepared operation. It never raises, and is never cancelled."""
         ...
 
     def stop(self) -> None: ...
 
 
 @dataclass
-class Doing:
-    """A work that goes on, or is over."""
+class OperationRun:
+    """A running or finished operation, with its progress lines."""
 
-    work: Work
+    operation: Operation
     lines: list[tuple[float, str]] = field(default_factory=list[tuple[float, str]])
-    ending: Ending | None = None
+    result: OperationResult | None = None
 
 
-CUT = "zktui failed while doing this"
-LOOK = "What it had sent may have been carried out: look at the ensemble before you begin it again."
+CRASH_MESSAGE = "zktui failed while doing this"
+CRASH_HINT = "What it had sent may have been carried out: look at the ensemble before you begin it again."
 
 
-def _raised(error: Exception) -> str:
+def _reraise(error: Exception) -> str:
     raise error
 
 
-class Works:
-    """One at a time. A work is nobody's screen: it goes on while another one is open."""
+class OperationRunner:
+    """Runs one operation at a time. An operation belongs to no screen, and continues while another one is open."""
 
     def __init__(
-        self, ended: Callable[[Doing], object] = lambda _: None, keep: Callable[[Exception], str] = _raised
+        self,
+        on_finished: Callable[[OperationRun], object] = lambda _: None,
+        report_error: Callable[[Exception], str] = _reraise,
     ) -> None:
-        """`ended` is told about each one that is over; `keep` writes an unexpected error down and returns where."""
-        self._ended = ended
-        self._keep = keep
-        self.now: Doing | None = None
-        """The one under way, or the last one."""
+        """`on_finished` receives each finished run. `report_error` saves a crash report and returns its location."""
+        self._on_finished = on_finished
+        self._report_error = report_error
+        self.latest: OperationRun | None = None
+        """The current run, or else the last one."""
         self._task: asyncio.Task[None] | None = None
 
     @property
-    def under_way(self) -> Doing | None:
-        return self.now if self.now is not None and self.now.ending is None else None
+    def active_run(self) -> OperationRun | None:
+        return self.latest if self.latest is not None and self.latest.result is None else None
 
-    def begin(self, work: Work, typed: str) -> Doing | None:
-        """None when another one is under way."""
-        if self.under_way is not None:
+    def start(self, operation: Operation, confirmation: str) -> OperationRun | None:
+        """Start the operation and return its run, or None if another operation is running."""
+        if self.active_run is not None:
             return None
-        self.now = doing = Doing(work)
+        self.latest = run = OperationRun(operation)
 
-        async def carry_out() -> None:
+        async def execute() -> None:
             try:
-                doing.ending = await work.carry_out(typed, lambda wall, text: doing.lines.append((wall, text)))
-            except Exception as error:  # noqa: BLE001  # whatever it is, it must not seem to be under way for ever
-                doing.ending = Ending(False, f"{CUT} ({type(error).__name__}). {LOOK} {self._keep(error)}")
-            self._ended(doing)
+                run.result = await operation.execute(
+                    confirmation, lambda timestamp, text: run.lines.append((timestamp, text))
+                )
+            except Exception as error:  # noqa: BLE001  # A crashed run must not appear to run forever.
+                run.result = OperationResult(
+                    False, f"{CRASH_MESSAGE} ({type(error).__name__}). {CRASH_HINT} {self._report_error(error)}"
+                )
+            self._on_finished(run)
 
-        self._task = spawn_task(carry_out(), f"work: {work.title}")
-        return doing
+        self._task = spawn_task(execute(), f"work: {operation.title}")
+        return run
 
-    async def finish(self) -> None:
-        """End what is under way after what is in flight, and wait for it."""
-        doing = self.under_way
-        if doing is not None and self._task is not None:
-            doing.work.stop()
+    async def stop(self) -> None:
+        """Stop the running operation after its current step, and wait for it."""
+        run = self.active_run
+        if run is not None and self._task is not None:
+            run.operation.stop()
             await asyncio.wait({self._task})

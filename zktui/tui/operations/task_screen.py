@@ -1,4 +1,4 @@
-"""One work on the ensemble: what it would do, what stands in the way, the question, and how it goes."""
+"""The screen for one operation: its preview, obstacles, confirmation and progress."""
 
 from __future__ import annotations
 
@@ -15,29 +15,36 @@ from zktui.maintenance.model.run import Finding
 from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.session import Session
 from zktui.tui.ensemble.banner import Banner
-from zktui.tui.operations.task import Doing, Ending, Prepared, Work, Works, list_stop_codes
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.member_problems import Onsets
+from zktui.tui.operations.task import (
+    Operation,
+    OperationPreview,
+    OperationResult,
+    OperationRun,
+    OperationRunner,
+    list_stop_codes,
+)
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.member_problems import OnsetTracker
 from zktui.tui.support.repaint import Painter
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.confirm import Confirm
+from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.page import Page, Row, row
+from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.text import format_time
 
-LOOK = 0.2
-"""Seconds between two looks at what was told."""
-BLANK = row()
+REFRESH_INTERVAL = 0.2
+"""Seconds between checks for new progress lines."""
+BLANK_ROW = build_row()
 
 
-class WorkScreen(Fed, Screen[None]):
-    """Closing it stops nothing; a work under way is found here again."""
+class OperationScreen(CancelOnRemoveMixin, Screen[None]):
+    """Previews an operation and shows its progress. Closing the screen stops nothing, and reopening shows the run."""
 
-    SUBJECT = "This screen"
-    REMEDY = "r reloads; work in progress continues."
+    ERROR_SUBJECT = "This screen"
+    ERROR_HINT = "r reloads; work in progress continues."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("s", "start", "Start"),
         Binding("x", "stop", "Stop"),
@@ -46,24 +53,34 @@ class WorkScreen(Fed, Screen[None]):
     ]
 
     def __init__(
-        self, session: Session, painter: Painter, works: Works, work: Work | None, key: EnsembleKey | None = None
+        self,
+        session: Session,
+        painter: Painter,
+        runner: OperationRunner,
+        operation: Operation | None,
+        key: EnsembleKey | None = None,
     ) -> None:
-        """Shows the work under way instead, where there is one; None is for that alone. `key` is for the banner."""
+        """Show the running operation if there is one, else `operation`.
+
+        `operation` may be None only while one is running. `key` selects the banner's ensemble.
+        """
         super().__init__()
         self._session = session
         self._painter = painter
         self._key = key
         self._banner = Banner()
-        self._works = works
-        self._doing: Doing | None = works.under_way if work is None or works.under_way is not None else None
-        shown = self._doing.work if self._doing is not None else work
+        self._runner = runner
+        self._run: OperationRun | None = (
+            runner.active_run if operation is None or runner.active_run is not None else None
+        )
+        shown = self._run.operation if self._run is not None else operation
         assert shown is not None, "there is nothing to show"
-        self._work = shown
-        self._onsets = Onsets()
-        self._prepared: Prepared | None = None
-        self._page = Page(follow=self._doing is not None)
+        self._operation = shown
+        self._onsets = OnsetTracker()
+        self._preview: OperationPreview | None = None
+        self._page = Page(follow=self._run is not None)
         self._pane = Pane(self._page)
-        self._shown = (-1, False)
+        self._painted_state = (-1, False)
 
     def compose(self) -> ComposeResult:
         yield self._banner
@@ -71,146 +88,150 @@ class WorkScreen(Fed, Screen[None]):
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self.until_removed(self._painter.watch(self.guarded(self._view)))
+        self.add_cleanup(self._painter.subscribe(self.guard_callback(self._paint_banner)))
         self._page.focus()
-        self.set_interval(LOOK, self.guarded(self._look))
-        if self._doing is None:
+        self.set_interval(REFRESH_INTERVAL, self.guard_callback(self._repaint_if_changed))
+        if self._run is None:
             self.action_again()
         self._paint()
 
     def action_again(self) -> None:
-        """Read again; after an ending, that is forgotten."""
-        if self._works.under_way is None:
-            self._doing = None
+        """Reload the preview, and discard the result of a finished run."""
+        if self._runner.active_run is None:
+            self._run = None
             self.run_worker(self._prepare, name="work: prepare", exclusive=True)
 
     async def _prepare(self) -> None:
-        self._prepared = None
+        self._preview = None
         self._paint()
-        self._prepared = await self._work.prepare()
+        self._preview = await self._operation.prepare()
         self._paint()
         self._page.scroll_home(animate=False)
 
-    def _look(self) -> None:
-        if self._doing is not None and self._shown != (len(self._doing.lines), self._doing.ending is not None):
+    def _repaint_if_changed(self) -> None:
+        if self._run is not None and self._painted_state != (len(self._run.lines), self._run.result is not None):
             self._paint()
 
     # -- painting
 
-    def _view(self, view: ClusterView) -> None:
-        """Quorum and budget beside it, as they are now."""
+    def _paint_banner(self, view: ClusterView) -> None:
+        """Show the current quorum and PDB status in the banner."""
         ensemble = view.get_ensemble(self._key) or next(iter(view.ensembles), None)
         read_only = self._session.settings.read_only
-        self._onsets.see(view)
+        self._onsets.update(view)
         self._banner.paint(view, ensemble, self._session.context, None, self._onsets, read_only=read_only, tabbed=False)
 
     def _paint(self) -> None:
-        doing = self._doing
+        run = self._run
         self.refresh_bindings()
-        if doing is not None:
-            self._shown = (len(doing.lines), doing.ending is not None)
-            self._page.show(_told(doing))
+        if run is not None:
+            self._painted_state = (len(run.lines), run.result is not None)
+            self._page.show(_build_progress_rows(run))
             self._page.scroll_end(animate=False)
-            self._pane.titled(f"{self._work.title} ", _standing(doing.ending))
-        elif self._prepared is None:
-            self._page.show([row(" ", [Piece("Reading. Nothing is changed.", Tone.DIM)])])
-            self._pane.titled(f"{self._work.title} ", Piece("… reading", Tone.WAITING))
+            self._pane.set_title_spans(f"{self._operation.title} ", _build_status_span(run.result))
+        elif self._preview is None:
+            self._page.show([build_row(" ", [Span("Reading. Nothing is changed.", Tone.DIM)])])
+            self._pane.set_title_spans(f"{self._operation.title} ", Span("… reading", Tone.WAITING))
         else:
-            self._page.show(_before(self._prepared))
-            ready = self._prepared.may_begin
-            sign = Piece("✓ s starts it", Tone.SAFE) if ready else Piece("✗ nothing to start", Tone.BLOCKED)
-            if self._prepared.only_told:
-                sign = Piece("· read-only", Tone.DIM)
-            elif ready and (self._prepared.obstacles or list_stop_codes(self._prepared.findings)):
-                sign = Piece("! blocked: see below", Tone.WAITING)
-            self._pane.titled(f"{self._work.title} ", sign)
+            self._page.show(_build_preview_rows(self._preview))
+            ready = self._preview.can_start
+            status = Span("✓ s starts it", Tone.SAFE) if ready else Span("✗ nothing to start", Tone.BLOCKED)
+            if self._preview.view_only:
+                status = Span("· read-only", Tone.DIM)
+            elif ready and (self._preview.obstacles or list_stop_codes(self._preview.findings)):
+                status = Span("! blocked: see below", Tone.WAITING)
+            self._pane.set_title_spans(f"{self._operation.title} ", status)
 
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
-        if action == "start" and self._prepared is not None and self._prepared.only_told:
+        if action == "start" and self._preview is not None and self._preview.view_only:
             return False
         if action == "start":
-            return True if self._doing is None and self._prepared is not None and self._prepared.may_begin else None
+            return True if self._run is None and self._preview is not None and self._preview.can_start else None
         if action == "stop":
-            return self._doing is not None and self._doing.ending is None and self._work.stoppable
+            return self._run is not None and self._run.result is None and self._operation.can_stop
         if action == "again":
-            return self._works.under_way is None
+            return self._runner.active_run is None
         return True
 
     def action_start(self) -> None:
-        prepared = self._prepared
-        if prepared is None or not prepared.may_begin or self._doing is not None:
+        preview = self._preview
+        if preview is None or not preview.can_start or self._run is not None:
             return
-        self._acknowledge(prepared, [finding for finding in prepared.findings if finding.needs_acknowledgment])
+        self._acknowledge(preview, [finding for finding in preview.findings if finding.needs_acknowledgment])
 
-    def _acknowledge(self, prepared: Prepared, stops: Sequence[Finding]) -> None:
-        """Have each stop accepted by a typed word in turn, and then ask whether to begin."""
+    def _acknowledge(self, preview: OperationPreview, stops: Sequence[Finding]) -> None:
+        """Ask for a typed confirmation of each stop in turn, and then ask whether to start."""
         if not stops:
-            self._confirm(prepared)
+            self._confirm(preview)
             return
 
-        def answered(yes: bool | None) -> None:
-            if yes:
-                self._acknowledge(prepared, stops[1:])
+        def on_answer(confirmed: bool | None) -> None:
+            if confirmed:
+                self._acknowledge(preview, stops[1:])
 
-        lines = [row("", [Piece(stops[0].text, Tone.BLOCKED)])]
-        app_of(self).push_screen(
-            Confirm(
+        rows = [build_row("", [Span(stops[0].text, Tone.BLOCKED)])]
+        get_app(self).push_screen(
+            ConfirmScreen(
                 "Accept this risk?",
-                lines,
+                rows,
                 "accept it",
-                word=get_confirmation(stops[0].code) or stops[0].code,
+                confirmation=get_confirmation(stops[0].code) or stops[0].code,
                 danger=True,
             ),
-            answered,
+            on_answer,
         )
 
-    def _confirm(self, prepared: Prepared) -> None:
-        lines = [row("", [Piece(f"! {each}", Tone.WAITING)]) for each in prepared.obstacles]
-        lines = lines or [row("", [Piece("Nothing blocks it now.", Tone.SAFE)])]
-        word, title = prepared.word, f"{self._work.title}?"
-        asked = Confirm(title, lines, self._work.verb, word=word, danger=bool(prepared.obstacles or word))
+    def _confirm(self, preview: OperationPreview) -> None:
+        rows = [build_row("", [Span(f"! {obstacle}", Tone.WAITING)]) for obstacle in preview.obstacles]
+        rows = rows or [build_row("", [Span("Nothing blocks it now.", Tone.SAFE)])]
+        confirmation, title = preview.confirmation, f"{self._operation.title}?"
+        dialog = ConfirmScreen(
+            title, rows, self._operation.verb, confirmation=confirmation, danger=bool(preview.obstacles or confirmation)
+        )
 
-        def answered(yes: bool | None) -> None:
-            if yes:
-                self._doing = self._works.begin(self._work, word)
+        def on_answer(confirmed: bool | None) -> None:
+            if confirmed:
+                self._run = self._runner.start(self._operation, confirmation)
                 self._page.focus()
                 self._paint()
 
-        app_of(self).push_screen(asked, answered)
+        get_app(self).push_screen(dialog, on_answer)
 
     def action_stop(self) -> None:
-        lines = [row("", [Piece("The request already sent will finish; nothing else is started.")])]
+        rows = [build_row("", [Span("The request already sent will finish; nothing else is started.")])]
 
-        def answered(yes: bool | None) -> None:
-            if yes:
-                self._work.stop()
+        def on_answer(confirmed: bool | None) -> None:
+            if confirmed:
+                self._operation.stop()
 
-        app_of(self).push_screen(Confirm("Stop it?", lines, "stop it", "keep it running", stops=True), answered)
-
-
-def _standing(ending: Ending | None) -> Piece:
-    if ending is None:
-        return Piece("▸ under way", Tone.WAITING)
-    return Piece("✓ done", Tone.SAFE) if ending.done else Piece("✗ not done", Tone.BLOCKED)
+        get_app(self).push_screen(
+            ConfirmScreen("Stop it?", rows, "stop it", "keep it running", unguarded=True), on_answer
+        )
 
 
-def _before(prepared: Prepared) -> Sequence[Row]:
-    if prepared.only_told:
-        return prepared.rows
-    stands = [row(Piece(" ! ", Tone.WAITING), [Piece(each, Tone.WAITING)]) for each in prepared.obstacles]
-    if not stands and not list_stop_codes(prepared.findings):
-        stands = [row(Piece(" ✓ ", Tone.SAFE), [Piece("nothing blocks it now", Tone.SAFE)])]
-    for finding in prepared.findings:
+def _build_status_span(result: OperationResult | None) -> Span:
+    if result is None:
+        return Span("▸ under way", Tone.WAITING)
+    return Span("✓ done", Tone.SAFE) if result.succeeded else Span("✗ not done", Tone.BLOCKED)
+
+
+def _build_preview_rows(preview: OperationPreview) -> Sequence[PageRow]:
+    if preview.view_only:
+        return preview.rows
+    rows = [build_row(Span(" ! ", Tone.WAITING), [Span(obstacle, Tone.WAITING)]) for obstacle in preview.obstacles]
+    if not rows and not list_stop_codes(preview.findings):
+        rows = [build_row(Span(" ✓ ", Tone.SAFE), [Span("nothing blocks it now", Tone.SAFE)])]
+    for finding in preview.findings:
         mark, tone = (" ✗ ", Tone.BLOCKED) if finding.needs_acknowledgment else (" ! ", Tone.WAITING)
-        stands.append(row(Piece(mark, tone), [Piece(finding.text, tone)]))
-    return [*stands, BLANK, *prepared.rows]
+        rows.append(build_row(Span(mark, tone), [Span(finding.text, tone)]))
+    return [*rows, BLANK_ROW, *preview.rows]
 
 
-def _told(doing: Doing) -> Sequence[Row]:
-    lines = [row([Piece(f" {format_time(wall)}  ", Tone.DIM)], text) for wall, text in doing.lines]
-    if doing.ending is None:
-        return [*lines, row(" ", [Piece("…", Tone.WAITING)])]
-    mark, tone = ("✓", Tone.SAFE) if doing.ending.done else ("✗", Tone.BLOCKED)
-    return [*lines, BLANK, row(Piece(f" {mark} ", tone), [Piece(doing.ending.text, tone)])]
+def _build_progress_rows(run: OperationRun) -> Sequence[PageRow]:
+    rows = [build_row([Span(f" {format_time(timestamp)}  ", Tone.DIM)], text) for timestamp, text in run.lines]
+    if run.result is None:
+        return [*rows, build_row(" ", [Span("…", Tone.WAITING)])]
+    mark, tone = ("✓", Tone.SAFE) if run.result.succeeded else ("✗", Tone.BLOCKED)
+    return [*rows, BLANK_ROW, build_row(Span(f" {mark} ", tone), [Span(run.result.text, tone)])]

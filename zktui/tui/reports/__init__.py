@@ -1,1 +1,1 @@
-"""Past runs and their reports."""
+"""The screen for past runs and their reports."""

@@ -1,7 +1,4 @@
-"""A past run in words: its line in the list, and its report.
-
-Past runs: the list, and what is told about the one under the cursor.
-"""
+"""The screen that lists past runs and shows the report of the run under the cursor."""
 
 from __future__ import annotations
 
@@ -16,7 +13,7 @@ from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from zktui.core.kube.unstructured import get_strings
-from zktui.maintenance.report import outline as outlined
+from zktui.maintenance.report import outline as outline
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, PastRun, list_runs
 from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport
 from zktui.maintenance.report.outages import BELOW_MAJORITY, QUORUM_UNKNOWN, SINGLE_POLL_SECONDS
@@ -25,20 +22,20 @@ from zktui.maintenance.report.probe_gaps import list_open_gaps
 from zktui.maintenance.state.journal_header import parse_context, to_connection_flags
 from zktui.maintenance.state.lease import parse_holder
 from zktui.session import Session
-from zktui.tui.support.format import LEADER_SIGN, Cell, format_duration, table
-from zktui.tui.support.text import Piece
+from zktui.tui.support.format import LEADER_MARK, CellContent, format_duration, format_table
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets import table as grid
+from zktui.tui.widgets import table
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.page import Page, Row, row
+from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.widgets.table import Grid
 from zktui.util.text import format_path, format_time
 
-BLANK = row()
-LOOKS = {
+BLANK_ROW = build_row()
+STYLE_TONES = {
     TextStyle.PLAIN: Tone.PLAIN,
     TextStyle.STRONG: Tone.STRONG,
     TextStyle.MUTED: Tone.DIM,
@@ -48,158 +45,167 @@ LOOKS = {
     TextStyle.LEADER: Tone.LEADER,
 }
 STATUS_TONES = {"done": Tone.SAFE, "failed": Tone.BLOCKED, STATUS_BROKEN: Tone.BLOCKED, STATUS_RUNNING: Tone.STRONG}
-SIGNS = {"done": "✓ ", "failed": "✖ ", STATUS_BROKEN: "✖ ", STATUS_RUNNING: "▸ "}
+STATUS_MARKS = {"done": "✓ ", "failed": "✖ ", STATUS_BROKEN: "✖ ", STATUS_RUNNING: "▸ "}
 
 
-def row_of(run: PastRun) -> grid.Row:
-    """One line of the list."""
-    return TABLE.build_row(run.id, run)
+def build_run_row(run: PastRun) -> table.TableRow:
+    return RUNS_TABLE.build_row(run.id, run)
 
 
-def _build_begun_cell(run: PastRun) -> grid.Cell:
+def _build_begun_cell(run: PastRun) -> table.TableCell:
     return (
-        grid.cell(run.id) if run.report is None else grid.cell(_date(run.report.started_at), rank=run.report.started_at)
+        table.build_cell(run.id)
+        if run.report is None
+        else table.build_cell(_format_date(run.report.started_at), sort_value=run.report.started_at)
     )
 
 
-def _build_status_cell(run: PastRun) -> grid.Cell:
-    return grid.cell(f"{SIGNS.get(run.status, '! ')}{run.status}", STATUS_TONES.get(run.status, Tone.WAITING))
+def _build_status_cell(run: PastRun) -> table.TableCell:
+    return table.build_cell(
+        f"{STATUS_MARKS.get(run.status, '! ')}{run.status}", STATUS_TONES.get(run.status, Tone.WAITING)
+    )
 
 
-def _build_nodes_cell(report: RunReport) -> grid.Cell:
-    return grid.cell(", ".join(get_strings(report.plan, "nodes")) or "–")
+def _build_nodes_cell(report: RunReport) -> table.TableCell:
+    return table.build_cell(", ".join(get_strings(report.plan, "nodes")) or "–")
 
 
-def _build_moved_cell(report: RunReport) -> grid.Cell:
-    return grid.cell(str(len(report.member_moves)), rank=len(report.member_moves))
+def _build_moved_cell(report: RunReport) -> table.TableCell:
+    return table.build_cell(str(len(report.member_moves)), sort_value=len(report.member_moves))
 
 
-def _build_duration_cell(report: RunReport) -> grid.Cell:
+def _build_duration_cell(report: RunReport) -> table.TableCell:
     seconds = report.ended_at - report.started_at
-    return grid.cell(format_duration(seconds), rank=seconds)
+    return table.build_cell(format_duration(seconds), sort_value=seconds)
 
 
-def _build_holder_cell(report: RunReport) -> grid.Cell:
-    return grid.cell(parse_holder(report.user).identity or "–", Tone.DIM)
+def _build_holder_cell(report: RunReport) -> table.TableCell:
+    return table.build_cell(parse_holder(report.user).identity or "–", Tone.DIM)
 
 
-def _below(report: RunReport) -> grid.Cell:
-    least, most = report.sum_outage_seconds(BELOW_MAJORITY)
+def _build_below_majority_cell(report: RunReport) -> table.TableCell:
+    min_seconds, max_seconds = report.sum_outage_seconds(BELOW_MAJORITY)
     outages = report.list_outages(BELOW_MAJORITY)
     if not outages:
-        watched = most == 0 and not report.list_outages(QUORUM_UNKNOWN)
-        return grid.cell("never seen", Tone.SAFE, 0) if watched else grid.cell("partly unknown", Tone.WAITING, 0)
+        fully_observed = max_seconds == 0 and not report.list_outages(QUORUM_UNKNOWN)
+        return (
+            table.build_cell("never seen", Tone.SAFE, 0)
+            if fully_observed
+            else table.build_cell("partly unknown", Tone.WAITING, 0)
+        )
     if not all(outage.has_ended for outage in outages):
-        return grid.cell(f"{least:.1f} s, open", Tone.BLOCKED, least)
-    return grid.cell("seen once" if least < SINGLE_POLL_SECONDS else f"{least:.1f} s at least", Tone.WAITING, least)
-
-
-def _format_gap(report: RunReport) -> grid.Cell:
-    probe = report.probe
-    if probe is None or not probe.sessions:
-        return grid.cell("–", Tone.DIM)
-    return grid.cell(
-        format_duration(probe.longest_gap) + (", open" if list_open_gaps(probe) else ""), rank=probe.longest_gap
+        return table.build_cell(f"{min_seconds:.1f} s, open", Tone.BLOCKED, min_seconds)
+    return table.build_cell(
+        "seen once" if min_seconds < SINGLE_POLL_SECONDS else f"{min_seconds:.1f} s at least", Tone.WAITING, min_seconds
     )
 
 
-def _require_report(build_cell: Callable[[RunReport], grid.Cell]) -> Callable[[PastRun], grid.Cell]:
-    """Wrap `build_cell` so that a run whose report cannot be read shows a dash."""
-    return lambda run: grid.cell("–", Tone.DIM) if run.report is None else build_cell(run.report)
+def _build_gap_cell(report: RunReport) -> table.TableCell:
+    probe = report.probe
+    if probe is None or not probe.sessions:
+        return table.build_cell("–", Tone.DIM)
+    return table.build_cell(
+        format_duration(probe.longest_gap) + (", open" if list_open_gaps(probe) else ""), sort_value=probe.longest_gap
+    )
 
 
-TABLE = grid.TableLayout[PastRun](
+def _require_report(cell_builder: Callable[[RunReport], table.TableCell]) -> Callable[[PastRun], table.TableCell]:
+    """Wrap `cell_builder` so that a run whose report cannot be read shows a dash."""
+    return lambda run: table.build_cell("–", Tone.DIM) if run.report is None else cell_builder(run.report)
+
+
+RUNS_TABLE = table.TableLayout[PastRun](
     (Column("BEGUN", 16), _build_begun_cell),
     (Column("STATUS", 8, 12), _build_status_cell),
     (Column("NODES", 8, 30), _require_report(_build_nodes_cell)),
     (Column("MOVED", 5, align="right"), _require_report(_build_moved_cell)),
     (Column("TOOK", 8, 13, align="right"), _require_report(_build_duration_cell)),
-    (Column("BELOW MAJORITY", 14, 16, priority=1), _require_report(_below)),
-    (Column("LONGEST GAP", 11, priority=2, align="right"), _require_report(_format_gap)),
-    (Column("BY", 8, 24, priority=3), _require_report(_build_holder_cell)),
+    (Column("BELOW MAJORITY", 14, 16, drop_priority=1), _require_report(_build_below_majority_cell)),
+    (Column("LONGEST GAP", 11, drop_priority=2, align="right"), _require_report(_build_gap_cell)),
+    (Column("BY", 8, 24, drop_priority=3), _require_report(_build_holder_cell)),
 )
 
 
-def rows(run: PastRun) -> list[Row]:
-    """The whole report."""
-    told = run.report
-    problem = [row([Piece(" ! ", Tone.WAITING)], [Piece(run.problem, Tone.WAITING)])] if run.problem else []
-    if told is None:
-        return [*problem, row(" ", [Piece("Nothing of this run could be read.", Tone.DIM)])]
-    lines = [*problem, *_head(run, told)]
-    for section in (_left(told), *map(_section, build_outline(told))):
-        lines += [BLANK, *section] if section else []
-    return lines
+def build_report_rows(run: PastRun) -> list[PageRow]:
+    """Build the rows of a run's whole report."""
+    report = run.report
+    problem = [build_row([Span(" ! ", Tone.WAITING)], [Span(run.problem, Tone.WAITING)])] if run.problem else []
+    if report is None:
+        return [*problem, build_row(" ", [Span("Nothing of this run could be read.", Tone.DIM)])]
+    rows = [*problem, *_build_header_rows(run, report)]
+    for section in (_build_cordoned_rows(report), *map(_build_section_rows, build_outline(report))):
+        rows += [BLANK_ROW, *section] if section else []
+    return rows
 
 
-def _section(section: ReportSection) -> list[Row]:
-    lines = [row([Piece(f" {section.title}", Tone.STRONG)])]
-    rows = [[_piece(cell) for cell in cells] for cells in section.rows]
+def _build_section_rows(section: ReportSection) -> list[PageRow]:
+    lines = [build_row([Span(f" {section.title}", Tone.STRONG)])]
+    rows = [[_to_span(cell) for cell in cells] for cells in section.rows]
     if section.headers:
-        rows.insert(0, [Piece(name.upper(), Tone.DIM) for name in section.headers])
+        rows.insert(0, [Span(name.upper(), Tone.DIM) for name in section.headers])
     if section.rows:
-        lines += [row(line) for line in table([_indented(cells) for cells in rows])]
+        lines += [build_row(line) for line in format_table([_indent_cells(cells) for cells in rows])]
     for line in section.lines:
-        at = [
-            Piece("   "),
-            *([Piece(f"{format_time(line.timestamp)}  ", Tone.DIM)] if line.timestamp is not None else []),
+        head = [
+            Span("   "),
+            *([Span(f"{format_time(line.timestamp)}  ", Tone.DIM)] if line.timestamp is not None else []),
         ]
-        lines.append(row(at, [Piece(line.text, LOOKS[line.style])]))
+        lines.append(build_row(head, [Span(line.text, STYLE_TONES[line.style])]))
     return lines
 
 
-def _indented(cells: Sequence[Piece]) -> list[Cell]:
-    return [[Piece("   "), cells[0]], *cells[1:]]
+def _indent_cells(cells: Sequence[Span]) -> list[CellContent]:
+    return [[Span("   "), cells[0]], *cells[1:]]
 
 
-def _piece(cell: outlined.ReportCell) -> Piece:
-    sign = f"{LEADER_SIGN} " if cell.style is TextStyle.LEADER else ""
-    return Piece(f"{sign}{cell.text}", LOOKS[cell.style])
+def _to_span(cell: outline.ReportCell) -> Span:
+    sign = f"{LEADER_MARK} " if cell.style is TextStyle.LEADER else ""
+    return Span(f"{sign}{cell.text}", STYLE_TONES[cell.style])
 
 
-def _head(run: PastRun, told: RunReport) -> list[Row]:
+def _build_header_rows(run: PastRun, report: RunReport) -> list[PageRow]:
     tone = STATUS_TONES.get(run.status, Tone.WAITING)
     lines = [
-        row(" ", [Piece(told.message, tone)]),
-        row(
+        build_row(" ", [Span(report.message, tone)]),
+        build_row(
             " ",
-            f"{_date(told.started_at)}, {format_duration(told.ended_at - told.started_at)}, by {told.user or 'an unknown user'}",
+            f"{_format_date(report.started_at)}, {format_duration(report.ended_at - report.started_at)}, by {report.user or 'an unknown user'}",
         ),
     ]
-    if told.parts > 1:
-        lines.append(row(" ", [Piece(f"resumed: {told.parts} programs worked at it", Tone.DIM)]))
-    lines += [row([Piece(" note  ", Tone.DIM)], [Piece(note, Tone.STRONG)]) for note in told.notes]
-    if (place := parse_context(told.plan)) is not None:
-        lines.append(row([Piece(" context  ", Tone.DIM)], [Piece(place.context)]))
-    lines.append(row([Piece(" file  ", Tone.DIM)], [Piece(format_path(run.markdown_path), Tone.DIM)]))
+    if report.parts > 1:
+        lines.append(build_row(" ", [Span(f"resumed: {report.parts} programs worked at it", Tone.DIM)]))
+    lines += [build_row([Span(" note  ", Tone.DIM)], [Span(note, Tone.STRONG)]) for note in report.notes]
+    if (context := parse_context(report.plan)) is not None:
+        lines.append(build_row([Span(" context  ", Tone.DIM)], [Span(context.context)]))
+    lines.append(build_row([Span(" file  ", Tone.DIM)], [Span(format_path(run.markdown_path), Tone.DIM)]))
     return lines
 
 
-def _left(told: RunReport) -> list[Row]:
-    if not told.cordoned:
+def _build_cordoned_rows(report: RunReport) -> list[PageRow]:
+    if not report.cordoned:
         return []
-    perhaps = ", as far as its journal goes" if told.status == STATUS_UNATTENDED else ""
-    lines = [row([Piece(" ! ", Tone.WAITING)], [Piece(f"Left cordoned by this run{perhaps}:", Tone.WAITING)])]
-    # It may be a run of another cluster than the one on the screen.
-    undo = to_connection_flags(parse_context(told.plan)).format_kubectl("uncordon", *told.cordoned)
-    return [*lines, row("   ", [Piece(undo, Tone.KEY)])]
+    caveat = ", as far as its journal goes" if report.status == STATUS_UNATTENDED else ""
+    lines = [build_row([Span(" ! ", Tone.WAITING)], [Span(f"Left cordoned by this run{caveat}:", Tone.WAITING)])]
+    # The run may belong to a different cluster from the one that is displayed.
+    command = to_connection_flags(parse_context(report.plan)).format_kubectl("uncordon", *report.cordoned)
+    return [*lines, build_row("   ", [Span(command, Tone.KEY)])]
 
 
-def _date(wall: float) -> str:
-    return time.strftime("%Y-%m-%d %H:%M", time.localtime(wall))
+def _format_date(timestamp: float) -> str:
+    return time.strftime("%Y-%m-%d %H:%M", time.localtime(timestamp))
 
 
-List = Callable[[Path], tuple[PastRun, ...]]
+RunLister = Callable[[Path], tuple[PastRun, ...]]
 
 
-class RunsScreen(Fed, Screen[PastRun | None]):
-    """Reads the state folder when it opens and when it is told to, never on the event loop.
+class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
+    """Lists past runs, and returns the run whose logs the user wants to see, or None.
 
-    Its result is the run whose logs are to be shown.
+    It reads the state directory in a thread, on opening and on request.
     """
 
-    SUBJECT = "The list of runs"
-    REMEDY = "r reads them again."
+    ERROR_SUBJECT = "The list of runs"
+    ERROR_HINT = "r reads them again."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "whole", "Whole report"),
         Binding("tab", "app.focus_next", "Next pane", show=False),
@@ -214,28 +220,28 @@ class RunsScreen(Fed, Screen[PastRun | None]):
     RunsScreen.-whole #all { display: none; }
     """
 
-    def __init__(self, session: Session, read: List = list_runs, chosen: str = "") -> None:
-        """`read` lists the runs of a state folder, newest first; it may block. `chosen` is the run to begin with."""
+    def __init__(self, session: Session, read_runs: RunLister = list_runs, initial_run_id: str = "") -> None:
+        """`read_runs` lists the runs in a state directory, newest first, and may block."""
         super().__init__()
         self._session = session
-        self._chosen = chosen
-        self._folder = session.settings.state_dir
-        self._place = format_path(self._folder / "runs")
-        self._read = read
-        self._found: dict[str, PastRun] = {}
-        self._grid = RunGrid(TABLE.columns, empty="Reading …")
+        self._initial_run_id = initial_run_id
+        self._state_dir = session.settings.state_dir
+        self._runs_dir_label = format_path(self._state_dir / "runs")
+        self._read_runs = read_runs
+        self._runs: dict[str, PastRun] = {}
+        self._grid = RunGrid(RUNS_TABLE.columns, empty_message="Reading …")
         self._page = Page()
-        self._list = GridPane(self._grid, id="all")
-        self._one = Pane(self._page, id="one")
+        self._list_pane = GridPane(self._grid, id="all")
+        self._report_pane = Pane(self._page, id="one")
 
     def compose(self) -> ComposeResult:
-        yield self._list
-        yield self._one
+        yield self._list_pane
+        yield self._report_pane
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self._list.titled("Runs")
-        self._one.titled("Report")
+        self._list_pane.set_title_spans("Runs")
+        self._report_pane.set_title_spans("Report")
         self._grid.focus()
         self.action_again()
 
@@ -243,45 +249,45 @@ class RunsScreen(Fed, Screen[PastRun | None]):
         self.run_worker(self._load, name="runs", exclusive=True)
 
     async def _load(self) -> None:
-        found = await asyncio.to_thread(self._read, self._folder)
-        self._found = {run.id: run for run in found}
-        self._grid.set_empty(f"No run yet. Each leaves its journal and its report in {self._place}.")
-        self._grid.set_rows([row_of(run) for run in found])
-        if self._chosen in self._found:
-            self._grid.move_to(self._chosen)
-        self._chosen = ""
-        self._list.titled("Runs ", Piece(f"{len(found)} in {self._place}", Tone.DIM))
-        self._show()
+        runs = await asyncio.to_thread(self._read_runs, self._state_dir)
+        self._runs = {run.id: run for run in runs}
+        self._grid.set_empty_message(f"No run yet. Each leaves its journal and its report in {self._runs_dir_label}.")
+        self._grid.set_rows([build_run_row(run) for run in runs])
+        if self._initial_run_id in self._runs:
+            self._grid.move_to(self._initial_run_id)
+        self._initial_run_id = ""
+        self._list_pane.set_title_spans("Runs ", Span(f"{len(runs)} in {self._runs_dir_label}", Tone.DIM))
+        self._show_report()
 
-    def on_grid_moved(self) -> None:
-        self._show()
+    def on_grid_cursor_moved(self) -> None:
+        self._show_report()
 
-    def _show(self) -> None:
-        run = self._found.get(self._grid.cursor_uid)
+    def _show_report(self) -> None:
+        run = self._runs.get(self._grid.cursor_uid)
         if run is None:
             self._page.show([])
-            self._one.titled("Report")
+            self._report_pane.set_title_spans("Report")
             return
-        self._page.show(rows(run))
+        self._page.show(build_report_rows(run))
         self._page.scroll_home(animate=False)
         tone = STATUS_TONES.get(run.status, Tone.WAITING)
-        self._one.titled(f"Report  {run.id} ", Piece(run.status, tone))
+        self._report_pane.set_title_spans(f"Report  {run.id} ", Span(run.status, tone))
 
     def action_whole(self) -> None:
-        """The report on the whole screen; again, the list beside it."""
-        if not self._found:
+        """Toggle between the report in full screen and the report below the list."""
+        if not self._runs:
             return
         self.toggle_class("-whole")
         (self._page if self.has_class("-whole") else self._grid).focus()
 
     def action_logs(self) -> None:
-        """What the members logged at that time."""
-        run = self._found.get(self._grid.cursor_uid)
+        """Close the screen and show what the members logged during the selected run."""
+        run = self._runs.get(self._grid.cursor_uid)
         if run is None or run.report is None:
             return
-        place = parse_context(run.report.plan)
-        if place is not None and place.server != self._session.context.server:
-            self.notify(f"That run was made in another cluster, by context {place.context}.", markup=False)
+        context = parse_context(run.report.plan)
+        if context is not None and context.server != self._session.context.server:
+            self.notify(f"That run was made in another cluster, by context {context.context}.", markup=False)
             return
         self.dismiss(run)
 
@@ -293,6 +299,6 @@ class RunsScreen(Fed, Screen[PastRun | None]):
 
 
 class RunGrid(Grid):
-    """The grid's keys without marks, which mean nothing here."""
+    """The table of past runs, whose bindings leave out marking."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("s", "sort(1)", "Sort")]

@@ -1,1 +1,1 @@
-"""The main screen, help, and the questions when the program ends."""
+"""The main screen, the help screen, and the app's other top-level screens and dialogs."""

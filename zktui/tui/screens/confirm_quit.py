@@ -1,4 +1,4 @@
-"""Before the program is left while a run goes on: what happens to it."""
+"""The dialog that asks what to do with a maintenance run when the user quits."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ from textual.widgets import Static
 
 from zktui.core import command_hints
 from zktui.maintenance.model.run import NodeStep, Run
-from zktui.tui.support.text import Piece, content
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 
-Leaving = Literal["detach", "unattended", "abort"]
+QuitChoice = Literal["detach", "unattended", "abort"]
 
 
-class LeaveScreen(Contained, ModalScreen[Leaving | None]):
-    """Ends with what is to become of the run, or None: stay.
+class LeaveScreen(ErrorBoundaryMixin, ModalScreen[QuitChoice | None]):
+    """A dialog that returns what to do with the run on exit, or None to stay.
 
-    `detach`: it goes on in the terminal; `unattended`: nobody drives it, and it can be resumed; `abort`: it is over.
-    There is no daemon, so that one of the three it must be.
+    With `detach` the run continues in the terminal. With `unattended` it stops and can be resumed. With `abort` it
+    ends. There is no daemon, so the user must choose one of the three.
     """
 
-    SUBJECT = "This question"
-    REMEDY = "esc leaves it; the run goes on."
+    ERROR_SUBJECT = "This question"
+    ERROR_HINT = "esc leaves it; the run goes on."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape,n", "dismiss(None)", "Stay"),
         Binding("l", "dismiss('detach')", "Leave"),
@@ -50,35 +50,35 @@ class LeaveScreen(Contained, ModalScreen[Leaving | None]):
     def compose(self) -> ComposeResult:
         run = self._run
         lines = [
-            content(Piece(f"A maintenance is under way: {_where(run)}.", Tone.WAITING)),
-            *(content(line) for line in _stays(run)),
+            to_content(Span(f"A maintenance is under way: {_describe_position(run)}.", Tone.WAITING)),
+            *(to_content(line) for line in _describe_leftovers(run)),
             Content(""),
-            _way("l", "leave the screen; the run continues in this terminal, as text"),
-            _way("w", "leave it unattended: the request already sent will finish, then"),
-            _way(
-                "", "nothing more is done. To resume it:", Piece(f" {command_hints.format_zktui('resume')}", Tone.KEY)
+            _format_choice("l", "leave the screen; the run continues in this terminal, as text"),
+            _format_choice("w", "leave it unattended: the request already sent will finish, then"),
+            _format_choice(
+                "", "nothing more is done. To resume it:", Span(f" {command_hints.format_zktui('resume')}", Tone.KEY)
             ),
-            _way("a", "abort the run and leave; the request already sent will finish"),
-            _way("esc", "stay"),
+            _format_choice("a", "abort the run and leave; the request already sent will finish"),
+            _format_choice("esc", "stay"),
         ]
         with Vertical():
             yield Static(Content("\n").join(lines))
 
 
-def _way(key: str, *words: Piece | str) -> Content:
-    return content(Piece(f"{key:<5}", Tone.KEY), *words)
+def _format_choice(key: str, *description: Span | str) -> Content:
+    return to_content(Span(f"{key:<5}", Tone.KEY), *description)
 
 
-def _where(run: Run) -> str:
-    number = f"node {min(run.current + 1, len(run.nodes))} of {len(run.nodes)}"
+def _describe_position(run: Run) -> str:
+    position = f"node {min(run.current + 1, len(run.nodes))} of {len(run.nodes)}"
     node = run.node
     if node is None:
-        return number
-    return f"{number}, {node.name}, {'yours' if node.step is NodeStep.HOLD else node.step.value}"
+        return position
+    return f"{position}, {node.name}, {'yours' if node.step is NodeStep.HOLD else node.step.value}"
 
 
-def _stays(run: Run) -> list[str]:
-    """What is not as it was, and stays so while nobody drives the run."""
+def _describe_leftovers(run: Run) -> list[str]:
+    """Describe the cordoned nodes and missing members that remain if the run is left unattended."""
     lines = [f"Cordoned by it: {', '.join(run.cordoned)}." if run.cordoned else "It has cordoned nothing."]
-    away = [pod.pod.name for node in run.nodes for pod in node.pods if pod.member and pod.step.is_possibly_down]
-    return [*lines, f"Not back yet: {', '.join(away)}."] if away else lines
+    missing = [pod.pod.name for node in run.nodes for pod in node.pods if pod.member and pod.step.is_possibly_down]
+    return [*lines, f"Not back yet: {', '.join(missing)}."] if missing else lines

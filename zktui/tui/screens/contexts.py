@@ -1,4 +1,4 @@
-"""Choose another context of the kubeconfig, or another namespace."""
+"""The screen for switching to another kubeconfig context or namespace."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ from textual.screen import ModalScreen
 
 from zktui.config.settings import Settings
 from zktui.session import Session
-from zktui.tui.support.app_access import app_of
+from zktui.tui.support.app_access import get_app
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.form import Entry, Form, Given
+from zktui.tui.widgets.form import FormField, FormScreen, FormValues
 from zktui.tui.widgets.pane import GridPane
-from zktui.tui.widgets.table import Grid, Row, cell
+from zktui.tui.widgets.table import Grid, TableRow, build_cell
 
-ALL = "*"
+ALL_NAMESPACES = "*"
 
 
-class ContextsScreen(Contained, ModalScreen[Settings | None]):
-    """Ends with the settings that lead there. The kubeconfig's current context stays as it is."""
+class ContextsScreen(ErrorBoundaryMixin, ModalScreen[Settings | None]):
+    """A picker that returns the settings for the chosen context. The kubeconfig's current context is not changed."""
 
-    SUBJECT = "The list of contexts"
+    ERROR_SUBJECT = "The list of contexts"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "choose", "Switch"),
         Binding("n", "namespace", "Another namespace"),
@@ -46,42 +46,46 @@ class ContextsScreen(Contained, ModalScreen[Settings | None]):
 
     def compose(self) -> ComposeResult:
         pane = GridPane(self._grid)
-        pane.titled("Contexts")
+        pane.set_title_spans("Contexts")
         yield from (pane, KeyBar())
 
     def on_mount(self) -> None:
-        here = self._session.context.context
-        names = self._session.context.contexts or (here,)
-        self._grid.set_rows([Row(name, (cell(name), cell("● here" * (name == here), Tone.SAFE))) for name in names])
-        self._grid.move_to(here)
+        current = self._session.context.context
+        names = self._session.context.contexts or (current,)
+        self._grid.set_rows(
+            [TableRow(name, (build_cell(name), build_cell("● here" * (name == current), Tone.SAFE))) for name in names]
+        )
+        self._grid.move_to(current)
         self._grid.focus()
 
-    def on_grid_chosen(self) -> None:
+    def on_grid_row_chosen(self) -> None:
         self.action_choose()
 
     def action_choose(self) -> None:
         if context := self._grid.cursor_uid:
-            self.dismiss(self._leading_to(context, ""))
+            self.dismiss(self._build_settings(context, ""))
 
     def action_namespace(self) -> None:
-        def chosen(settings: Settings | None) -> None:
+        def on_chosen(settings: Settings | None) -> None:
             if settings is not None:
                 self.dismiss(settings)
 
         if context := self._grid.cursor_uid:
-            entry = Entry("namespace", "namespace", f"the context's own; {ALL} for all")
-            app_of(self).push_screen(Form(context, (entry,), "switch", partial(self._read, context)), chosen)
+            field = FormField("namespace", "namespace", f"the context's own; {ALL_NAMESPACES} for all")
+            get_app(self).push_screen(
+                FormScreen(context, (field,), "switch", partial(self._parse_namespace_form, context)), on_chosen
+            )
 
-    def _read(self, context: str, given: Given) -> Settings | str:
-        if not re.fullmatch(r"\*|[a-z0-9-]{0,63}", given["namespace"]):
+    def _parse_namespace_form(self, context: str, values: FormValues) -> Settings | str:
+        if not re.fullmatch(r"\*|[a-z0-9-]{0,63}", values["namespace"]):
             return "a namespace has small letters, digits and hyphens"
-        return self._leading_to(context, given["namespace"])
+        return self._build_settings(context, values["namespace"])
 
-    def _leading_to(self, context: str, namespace: str) -> Settings:
+    def _build_settings(self, context: str, namespace: str) -> Settings:
         return replace(
             self._session.settings,
-            context=context if self._session.context.contexts else None,  # a pod's own account has none
-            namespace=None if namespace in ("", ALL) else namespace,
-            all_namespaces=namespace == ALL,
+            context=context if self._session.context.contexts else None,  # None for in-cluster credentials
+            namespace=None if namespace in ("", ALL_NAMESPACES) else namespace,
+            all_namespaces=namespace == ALL_NAMESPACES,
             ensemble=None,
         )

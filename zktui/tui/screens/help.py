@@ -1,4 +1,4 @@
-"""Help: every key that works where one came from, and what the marks mean."""
+"""The help screen, which lists the keys of the previous screen and explains the marks."""
 
 from __future__ import annotations
 
@@ -14,71 +14,70 @@ from textual.content import Content
 from textual.screen import ModalScreen
 from textual.widgets import Static
 
-from zktui.tui.support.text import Piece, content, fit
+from zktui.tui.support.text import Span, fit_to_width, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.error_boundary import Contained
-from zktui.tui.widgets.footer import Key, KeyBar
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
+from zktui.tui.widgets.footer import KeyBar, KeyHint
 
-MOVE = "Move"
-MOVES = frozenset(
+MOVE_LABEL = "Move"
+MOVE_DESCRIPTIONS = frozenset(
     {"up", "down", "first", "last"}
-    | {f"page {where}" for where in ("up", "down", "left", "right")}
-    | {f"scroll {where}" for where in ("up", "down", "left", "right", "home", "end")}
+    | {f"page {direction}" for direction in ("up", "down", "left", "right")}
+    | {f"scroll {direction}" for direction in ("up", "down", "left", "right", "home", "end")}
 )
-"""What a grid and Textual's own scrolling call them, in small letters."""
-WORDS = 22
-"""Cells for what a key does."""
-MARKS = (
-    (Piece("●", Tone.SAFE), "serves, or safe to go on"),
-    (Piece("★", Tone.LEADER), "the leader"),
-    (Piece("○", Tone.SAFE), "an observer: serves, has no vote"),
-    (Piece("◌", Tone.WAITING), "up, not serving: looking for a leader, or read-only"),
-    (Piece("▲", Tone.WAITING), "quorum holds, and no member may be lost"),
-    (Piece("✗", Tone.BLOCKED), "silent, lost, or blocked"),
-    (Piece("?", Tone.STALE), "not known now: the last answer is too old to count"),
-    (Piece("⊘", Tone.WAITING), "cordoned: nothing new is scheduled there"),
-    (Piece("⚠", Tone.BLOCKED), "look here"),
+"""The lowercase descriptions of the navigation bindings of `Grid` and of Textual's scrolling."""
+DESCRIPTION_WIDTH = 22
+MARK_LEGEND = (
+    (Span("●", Tone.SAFE), "serves, or safe to go on"),
+    (Span("★", Tone.LEADER), "the leader"),
+    (Span("○", Tone.SAFE), "an observer: serves, has no vote"),
+    (Span("◌", Tone.WAITING), "up, not serving: looking for a leader, or read-only"),
+    (Span("▲", Tone.WAITING), "quorum holds, and no member may be lost"),
+    (Span("✗", Tone.BLOCKED), "silent, lost, or blocked"),
+    (Span("?", Tone.STALE), "not known now: the last answer is too old to count"),
+    (Span("⊘", Tone.WAITING), "cordoned: nothing new is scheduled there"),
+    (Span("⚠", Tone.BLOCKED), "look here"),
 )
 
 
-def help_text(keys: Sequence[Key]) -> Content:
-    """Keys by the widget that owns them, the focused one's first; then the marks."""
-    shown = folded(keys)
+def render_help(hints: Sequence[KeyHint]) -> Content:
+    """Render the keys grouped by widget, the focused widget first, and then the legend of marks."""
+    merged = merge_navigation_keys(hints)
     lines: list[Content] = []
-    for owner, owned in groupby(shown, lambda key: key.owner):
-        lines.append(content(Piece(spaced(owner), Tone.DIM)))
-        for key in owned:
-            tone = Tone.KEY if key.enabled else Tone.STALE
-            lines.append(content("  ", fit(key.words, WORDS), Piece(key.keys, tone)))
+    for owner, owner_hints in groupby(merged, lambda hint: hint.owner):
+        lines.append(to_content(Span(format_heading(owner), Tone.DIM)))
+        for hint in owner_hints:
+            tone = Tone.KEY if hint.enabled else Tone.STALE
+            lines.append(to_content("  ", fit_to_width(hint.description, DESCRIPTION_WIDTH), Span(hint.keys, tone)))
         lines.append(Content(""))
-    lines.append(content(Piece("Marks", Tone.DIM)))
-    lines += [content("  ", mark, "  ", words) for mark, words in MARKS]
+    lines.append(to_content(Span("Marks", Tone.DIM)))
+    lines += [to_content("  ", mark, "  ", meaning) for mark, meaning in MARK_LEGEND]
     return Content("\n").join(lines)
 
 
-def folded(keys: Sequence[Key]) -> tuple[Key, ...]:
-    """The keys that only move, as one entry for each widget."""
-    made: list[Key] = []
-    for key in keys:
-        if key.words.lower() not in MOVES:
-            made.append(key)
-        elif made and (made[-1].owner, made[-1].words) == (key.owner, MOVE):
-            made[-1] = replace(made[-1], keys=f"{made[-1].keys} {key.keys}")
+def merge_navigation_keys(hints: Sequence[KeyHint]) -> tuple[KeyHint, ...]:
+    """Merge the navigation keys of each widget into one hint."""
+    merged: list[KeyHint] = []
+    for hint in hints:
+        if hint.description.lower() not in MOVE_DESCRIPTIONS:
+            merged.append(hint)
+        elif merged and (merged[-1].owner, merged[-1].description) == (hint.owner, MOVE_LABEL):
+            merged[-1] = replace(merged[-1], keys=f"{merged[-1].keys} {hint.keys}")
         else:
-            made.append(replace(key, words=MOVE))
-    return tuple(made)
+            merged.append(replace(hint, description=MOVE_LABEL))
+    return tuple(merged)
 
 
-def spaced(name: str) -> str:
-    """`EnsemblePane` as `Ensemble pane`."""
-    words = "".join(f" {char.lower()}" if char.isupper() else char for char in name).strip()
-    words = words.removesuffix(" screen") if words != "main screen" else "everywhere here"
-    return {"zktui app": "always", "grid": "table"}.get(words, words).capitalize()
+def format_heading(class_name: str) -> str:
+    """Turn a class name into a heading, such as `EnsemblePane` into `Ensemble pane`."""
+    heading = "".join(f" {char.lower()}" if char.isupper() else char for char in class_name).strip()
+    heading = heading.removesuffix(" screen") if heading != "main screen" else "everywhere here"
+    return {"zktui app": "always", "grid": "table"}.get(heading, heading).capitalize()
 
 
-class HelpScreen(Contained, ModalScreen[None]):
-    SUBJECT = "This help"
-    REMEDY = "esc leaves it."
+class HelpScreen(ErrorBoundaryMixin, ModalScreen[None]):
+    ERROR_SUBJECT = "This help"
+    ERROR_HINT = "esc leaves it."
     BINDINGS: ClassVar[list[BindingType]] = [Binding("escape,question_mark,q", "dismiss(None)", "Back")]
     DEFAULT_CSS = """
     HelpScreen { align: center middle; }
@@ -89,13 +88,13 @@ class HelpScreen(Contained, ModalScreen[None]):
     HelpScreen Static { height: auto; }
     """
 
-    def __init__(self, keys: Sequence[Key]) -> None:
-        """`keys` as they work on the screen from which help was asked."""
+    def __init__(self, hints: Sequence[KeyHint]) -> None:
+        """`hints` are the keys of the screen from which help was opened."""
         super().__init__()
-        self._keys = tuple(keys)
+        self._hints = tuple(hints)
 
     def compose(self) -> ComposeResult:
         with VerticalScroll() as scroll:
             scroll.border_title = "Keys and marks"
-            yield Static(help_text(self._keys))
+            yield Static(render_help(self._hints))
         yield KeyBar()

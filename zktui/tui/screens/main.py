@@ -1,4 +1,4 @@
-"""The main screen: banner, ensemble and nodes, logs, znodes; checks in their place; keys."""
+"""The main screen, with the banner and the panes for members, nodes, logs, znodes and checks."""
 
 from __future__ import annotations
 
@@ -22,33 +22,38 @@ from zktui.maintenance.model.run import UnfinishedRun
 from zktui.operations.checks.model import Chapter
 from zktui.session import Session
 from zktui.tui.checks.pane import ChecksPane
-from zktui.tui.ensemble.alerts import Helpers, old_logs, old_znodes, silences
+from zktui.tui.ensemble.alerts import (
+    RunActivity,
+    describe_logs_stale_since,
+    describe_unresponsive_since,
+    describe_znodes_stale_since,
+)
 from zktui.tui.ensemble.banner import Banner
-from zktui.tui.ensemble.empty_state import Situation, situation
-from zktui.tui.ensemble.history import Trends
+from zktui.tui.ensemble.empty_state import EmptyState, find_empty_state
+from zktui.tui.ensemble.history import MetricHistory
 from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.ensemble.nodes import NodesPane
-from zktui.tui.logs.backfill_export import RunWanted
+from zktui.tui.logs.backfill_export import RunRequested
 from zktui.tui.logs.pane import LogPane
-from zktui.tui.operations.palette import work_commands
-from zktui.tui.operations.task import Works
-from zktui.tui.screens.pane_tabs import TabLine
+from zktui.tui.operations.palette import iter_operation_commands
+from zktui.tui.operations.task import OperationRunner
+from zktui.tui.screens.pane_tabs import PaneTabs
 from zktui.tui.support import timezone
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.member_problems import Onsets
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.member_problems import OnsetTracker
 from zktui.tui.support.repaint import Painter
-from zktui.tui.support.text import Piece, content
-from zktui.tui.support.theme import flag
+from zktui.tui.support.text import Span, to_content
+from zktui.tui.support.theme import apply_context_color
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.widgets.table import Grid
 from zktui.tui.znodes.pane import ZnodePane
 
-WIDE = (100, 30)
-"""Columns and lines from which all panes are shown at once; below, they are tabs."""
-TALL = 50
-"""Lines from which the logs get twice as many as the znodes."""
-PANES = Binding.Group("Panes")
+MIN_SPLIT_SIZE = (100, 30)
+"""The columns and lines needed to show all panes at once. A smaller terminal shows them as tabs."""
+TALL_HEIGHT = 50
+"""The height from which the log pane gets twice as many lines as the znode pane."""
+PANE_KEYS = Binding.Group("Panes")
 TABS = (("ensemble", "1 Ensemble"), ("logs", "2 Logs"), ("znodes", "3 Znodes"), ("checks", "4 Checks"))
 
 
@@ -57,10 +62,10 @@ if TYPE_CHECKING:
     from zktui.tui.tour.panel import LessonPanel
 
 
-class MainScreen(Fed, Screen[None]):
-    """Shows the chosen ensemble of the newest view; panes keep cursor, filter and scroll to themselves."""
+class MainScreen(CancelOnRemoveMixin, Screen[None]):
+    """Shows the selected ensemble from the newest view. Each pane keeps its own cursor, filter and scroll position."""
 
-    SUBJECT = "The main screen"
+    ERROR_SUBJECT = "The main screen"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("greater_than_sign", "lesson('next')", "Next lesson", key_display=">"),
         Binding("less_than_sign", "lesson('back')", "Back", key_display="<"),
@@ -72,13 +77,13 @@ class MainScreen(Fed, Screen[None]):
         Binding("enter", "details", "Details", show=False),
         Binding("z", "zoom", "Zoom"),
         Binding("e", "ensembles", "Ensembles"),
-        Binding("1", "focus_pane('ensemble')", "Ensemble", group=PANES),
-        Binding("2", "focus_pane('logs')", "Logs", group=PANES),
-        Binding("3", "focus_pane('znodes')", "Znodes", group=PANES),
-        Binding("4", "focus_pane('checks')", "Checks", group=PANES),
-        Binding("5", "runs", "Runs", group=PANES),
+        Binding("1", "focus_pane('ensemble')", "Ensemble", group=PANE_KEYS),
+        Binding("2", "focus_pane('logs')", "Logs", group=PANE_KEYS),
+        Binding("3", "focus_pane('znodes')", "Znodes", group=PANE_KEYS),
+        Binding("4", "focus_pane('checks')", "Checks", group=PANE_KEYS),
+        Binding("5", "runs", "Runs", group=PANE_KEYS),
         Binding("r", "runs", "Runs", show=False),
-        Binding("n", "focus_pane('nodes')", "Nodes", group=PANES),
+        Binding("n", "focus_pane('nodes')", "Nodes", group=PANE_KEYS),
         Binding("H", "history", "History", show=False),
         Binding("B", "budget", "Budget", show=False),
         Binding("K", "app.contexts", "Context, namespace", show=False),
@@ -116,45 +121,46 @@ class MainScreen(Fed, Screen[None]):
     }
     """
 
-    def __init__(self, session: Session, painter: Painter, works: Works, breaker: FaultInjector | None = None) -> None:
+    def __init__(
+        self, session: Session, painter: Painter, task_manager: OperationRunner, injector: FaultInjector | None = None
+    ) -> None:
         super().__init__()
         self._session = session
-        self._works = works
+        self._task_manager = task_manager
         self._painter = painter
-        self._chosen: EnsembleKey | None = None
-        self._situation: Situation | None = None
-        self._tab = self._before_checks = "ensemble"
-        self._unfinished: tuple[UnfinishedRun, ...] = ()
-        self._stands = False
-        """The first frame was drawn."""
-        self._looked = False
-        """Somebody was asked for unfinished runs."""
-        self._shown = False
-        """What the first answer told of them was shown."""
-        self._onsets = Onsets()
-        self._trends = Trends()
+        self._selected_key: EnsembleKey | None = None
+        self._empty_state: EmptyState | None = None
+        self._active_pane = self._pane_before_checks = "ensemble"
+        self._unfinished_runs: tuple[UnfinishedRun, ...] = ()
+        self._first_frame_drawn = False
+        self._scan_started = False
+        """Whether a scan for unfinished runs has been started."""
+        self._first_scan_done = False
+        """Whether the first scan has finished. Only its result opens the screen of unfinished runs."""
+        self._onsets = OnsetTracker()
+        self._trends = MetricHistory()
         self._banner = Banner(id="banner")
-        flag(self._banner, session.config.resolve_context(session.context.context).banner)
-        self._tabs = TabLine(TABS, id="tabs")
-        self._words = Static(id="situation", markup=False)
-        self._top = Horizontal(id="top", classes="-shown")
+        apply_context_color(self._banner, session.config.resolve_context(session.context.context).banner)
+        self._tabs = PaneTabs(TABS, id="tabs")
+        self._empty_state_text = Static(id="situation", markup=False)
+        self._top_row = Horizontal(id="top", classes="-shown")
         self._ensemble_pane = EnsemblePane(session.config.screen.columns)
         self._nodes_pane = NodesPane()
         self._log_pane = LogPane(session, id="logs")
         self._znode_pane = ZnodePane(session, id="znodes")
         self._checks_pane = ChecksPane(session, id="checks")
         self._lessons: LessonPanel | None = None
-        if session.settings.lessons and breaker is not None:
-            from zktui.tui.tour import panel  # noqa: PLC0415  # for a learner alone
+        if session.settings.lessons and injector is not None:
+            from zktui.tui.tour import panel  # noqa: PLC0415  # only needed for lessons
 
-            self._lessons = panel.LessonPanel(session, breaker)
+            self._lessons = panel.LessonPanel(session, injector)
 
     def compose(self) -> ComposeResult:
         yield self._banner
         yield self._tabs
-        yield self._words
+        yield self._empty_state_text
         with Vertical(id="panes"):
-            with self._top:
+            with self._top_row:
                 yield self._ensemble_pane
                 yield self._nodes_pane
             yield self._log_pane
@@ -165,217 +171,227 @@ class MainScreen(Fed, Screen[None]):
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self.until_removed(self._painter.watch(self._paint))
+        self.add_cleanup(self._painter.subscribe(self._paint))
         self._ensemble_pane.grid.focus()
-        for words in self._ensemble_pane.warnings[:1]:
-            self.notify(words, severity="warning", timeout=20, markup=False)
+        for warning in self._ensemble_pane.warnings[:1]:
+            self.notify(warning, severity="warning", timeout=20, markup=False)
         if warnings := self._session.config.warnings:
             more = f"\n{len(warnings) - 1} more: zktui status names them." if warnings[1:] else ""
             self.notify(f"{warnings[0]}{more}", severity="warning", timeout=20, markup=False)
         if reason := self._session.config.guard_error_reason(self._session.context.context):
             self.notify(reason, severity="error", timeout=20, markup=False)
-        self.call_after_refresh(self.guarded(self._fill))
+        self.call_after_refresh(self.guard_callback(self._finish_startup))
 
-    def _fill(self) -> None:
-        """The members stand. Logs, znodes and unfinished runs each load code, and would have held them up."""
-        self._stands = True
+    def _finish_startup(self) -> None:
+        """Start logs, znodes and unfinished runs after the first frame. Their imports would have delayed the
+        members.
+        """
+        self._first_frame_drawn = True
         self._paint(self._painter.view)
-        self._tell_of_drills()
+        self._warn_of_unfinished_drills()
 
-    # -- which ensemble
+    # -- ensemble selection
 
     @property
     def ensemble(self) -> EnsembleView | None:
-        """The ensemble that is shown."""
-        return self._pick(self._painter.view)
+        """The ensemble that is displayed."""
+        return self._resolve_ensemble(self._painter.view)
 
-    def switch(self, key: EnsembleKey) -> None:
-        """Show this ensemble from now on."""
-        self._chosen = key
+    def select_ensemble(self, key: EnsembleKey) -> None:
+        self._selected_key = key
         self._paint(self._painter.view)
 
-    def _pick(self, view: ClusterView) -> EnsembleView | None:
-        """The chosen one; the same name when it was deleted and recreated; else the first."""
-        found = view.get_ensemble(self._chosen)
-        if found is None and self._chosen is not None:
-            name = self._chosen[:2]
-            found = next((e for e in view.ensembles if e.key[:2] == name), None)
-        return found or next(iter(view.ensembles), None)
+    def _resolve_ensemble(self, view: ClusterView) -> EnsembleView | None:
+        """Return the selected ensemble, or one that was recreated under the same name, or else the first."""
+        selected = view.get_ensemble(self._selected_key)
+        if selected is None and self._selected_key is not None:
+            name = self._selected_key[:2]
+            selected = next((e for e in view.ensembles if e.key[:2] == name), None)
+        return selected or next(iter(view.ensembles), None)
 
     # -- painting
 
     def _paint(self, view: ClusterView) -> None:
-        ensemble = self._pick(view)
-        if ensemble is not None and ensemble.key != self._chosen:
-            self._chosen = ensemble.key
+        ensemble = self._resolve_ensemble(view)
+        if ensemble is not None and ensemble.key != self._selected_key:
+            self._selected_key = ensemble.key
             self.refresh_bindings()
         session = self._session
-        with self.containing("paint the banner"):
+        with self.catch_errors("paint the banner"):
             self._paint_banner(view, ensemble)
-        # What drives runs is loaded for it: the members come first.
-        if self._stands and not self._looked and view.ensembles and all(map(_asked, view.ensembles)):
-            self._looked = True
-            self._look_soon()
-        self._say(situation(view, session.context, session.settings))
-        # Each by itself: where one fails the others still tell of the ensemble.
-        with self._ensemble_pane.containing("show"):
-            self._ensemble_pane.show(view, ensemble, figures=not self.has_class("-tabbed"))
-        with self._nodes_pane.containing("show"):
+        # The scan imports the maintenance code, so it waits until the members have been polled.
+        if (
+            self._first_frame_drawn
+            and not self._scan_started
+            and view.ensembles
+            and all(map(_is_polled, view.ensembles))
+        ):
+            self._scan_started = True
+            self._start_unfinished_scan()
+        self._show_empty_state(find_empty_state(view, session.context, session.settings))
+        # Each pane has its own boundary, so that the others keep updating if one fails.
+        with self._ensemble_pane.catch_errors("show"):
+            self._ensemble_pane.show(view, ensemble, show_counts=not self.has_class("-tabbed"))
+        with self._nodes_pane.catch_errors("show"):
             self._nodes_pane.show(view, ensemble)
-        self._fit_top(view)
-        if not self._stands:
+        self._fit_top_row(view)
+        if not self._first_frame_drawn:
             return
-        with self._log_pane.containing("show"):
-            old = old_logs(view, self._onsets)
-            self._log_pane.show(ensemble, old, silences(view, ensemble, self._onsets))
-        with self._znode_pane.containing("show"):
-            self._znode_pane.show(ensemble, old_znodes(view, ensemble, self._onsets) if ensemble else "")
-        with self._checks_pane.containing("show"):
+        with self._log_pane.catch_errors("show"):
+            stale_since = describe_logs_stale_since(view, self._onsets)
+            self._log_pane.show(ensemble, stale_since, describe_unresponsive_since(view, ensemble, self._onsets))
+        with self._znode_pane.catch_errors("show"):
+            self._znode_pane.show(
+                ensemble, describe_znodes_stale_since(view, ensemble, self._onsets) if ensemble else ""
+            )
+        with self._checks_pane.catch_errors("show"):
             self._checks_pane.show(ensemble)
-        self._teach()
+        self._update_lesson()
 
     def on_screen_suspend(self) -> None:
-        self._teach()
+        self._update_lesson()
 
-    def _teach(self) -> None:
+    def _update_lesson(self) -> None:
         if self._lessons is not None and (ensemble := self.ensemble) is not None:
-            with self._lessons.containing("check the step"):
-                top = type(app_of(self).screen).__name__
-                checked = {chapter: looked.at for chapter, looked in self._checks_pane.findings.items()}
-                self._lessons.see(self._painter.view, ensemble, top, checked, self._znode_pane.value)
+            with self._lessons.catch_errors("check the step"):
+                screen_name = type(get_app(self).screen).__name__
+                checked = {chapter: result.at for chapter, result in self._checks_pane.results.items()}
+                self._lessons.update_progress(
+                    self._painter.view, ensemble, screen_name, checked, self._znode_pane.value
+                )
 
     def _paint_banner(self, view: ClusterView, ensemble: EnsembleView | None) -> None:
         session = self._session
         engine = session.engine
-        self._onsets.see(view)
-        self._trends.see(view)
+        self._onsets.update(view)
+        self._trends.update(view)
         self._banner.paint(
             view,
             ensemble,
             session.context,
-            Helpers(
+            RunActivity(
                 engine.run if engine is not None else None,
-                frozenset(name for run in self._unfinished for name in run.members_down),
+                frozenset(name for run in self._unfinished_runs for name in run.members_down),
             ),
             self._onsets,
             read_only=session.settings.read_only,
             tabbed=self.has_class("-tabbed"),
-            unfinished=len(self._unfinished),
+            unfinished_count=len(self._unfinished_runs),
         )
 
-    def _say(self, now: Situation | None) -> None:
-        if now == self._situation:
+    def _show_empty_state(self, state: EmptyState | None) -> None:
+        if state == self._empty_state:
             return
-        self._situation = now
-        self.set_class(now is not None, "-nothing")
-        if now is not None:
+        self._empty_state = state
+        self.set_class(state is not None, "-nothing")
+        if state is not None:
             self.set_focus(None)
-            words: list[Content] = [content(Piece(now.headline, now.tone)), Content("")]
-            words += [content(line) for line in now.lines]
-            self._words.update(Content("\n").join(words))
+            lines: list[Content] = [to_content(Span(state.headline, state.tone)), Content("")]
+            lines += [to_content(line) for line in state.lines]
+            self._empty_state_text.update(Content("\n").join(lines))
         elif self.focused is None:
             self._ensemble_pane.grid.focus()
 
-    def _fit_top(self, view: ClusterView) -> None:
-        """The upper panes take what their rows need, within a third of the screen."""
+    def _fit_top_row(self, view: ClusterView) -> None:
+        """Size the upper panes to their rows, up to a third of the screen."""
         rows = max(self._ensemble_pane.lines_needed, len(view.nodes) + 2)
         height = max(8, min(rows, max(9, self.size.height // 3)))
-        top = self._top
-        wanted = None if self.has_class("-tabbed") or self.has_class("-zoomed") else height
-        if wanted is None:
+        top = self._top_row
+        fixed_height = None if self.has_class("-tabbed") or self.has_class("-zoomed") else height
+        if fixed_height is None:
             top.styles.clear_rule("height")
         else:
-            top.styles.height = wanted
+            top.styles.height = fixed_height
 
-    # -- runs that nobody drives
+    # -- unfinished runs
 
-    def _look_soon(self) -> None:
-        self.run_worker(self._look, name="main: unfinished runs", exclusive=True, group="unfinished")
+    def _start_unfinished_scan(self) -> None:
+        self.run_worker(self._scan_unfinished_runs, name="main: unfinished runs", exclusive=True, group="unfinished")
 
-    async def _look(self) -> None:
-        """Find out which runs are not over. What is found first is shown, unless another screen is open by then."""
-        found = await self._session.maintenance.list_unfinished()
-        show, self._shown = not self._shown, True
-        if found != self._unfinished:
-            self._unfinished = found
+    async def _scan_unfinished_runs(self) -> None:
+        """Find the unfinished runs. Show the result of the first scan, unless another screen is open by then."""
+        runs = await self._session.maintenance.list_unfinished()
+        is_first_scan, self._first_scan_done = not self._first_scan_done, True
+        if runs != self._unfinished_runs:
+            self._unfinished_runs = runs
             self.refresh_bindings()
             self._paint(self._painter.view)
-        if show and found and self.is_current:
+        if is_first_scan and runs and self.is_current:
             self.action_unfinished()
 
-    def _tell_of_drills(self) -> None:
-        """Once, at the start: a StatefulSet may be missing for no other reason than such a drill."""
-        from zktui.operations.drills.storage_recovery import list_unfinished_drills  # noqa: PLC0415  # the first paint does not pay for it
+    def _warn_of_unfinished_drills(self) -> None:
+        """Warn once, at startup, of interrupted storage drills, which may be why a StatefulSet is missing."""
+        from zktui.operations.drills.storage_recovery import list_unfinished_drills  # noqa: PLC0415  # lazy import
 
-        for which in list_unfinished_drills(self._session.settings.state_dir, self._session.context):
-            if not which.is_running:
-                words = f"A storage drill of {which.namespace}/{which.name} was cut off. : offers its end."
-                self.notify(words, severity="warning", timeout=20, markup=False)
+        for drill in list_unfinished_drills(self._session.settings.state_dir, self._session.context):
+            if not drill.is_running:
+                message = f"A storage drill of {drill.namespace}/{drill.name} was cut off. : offers its end."
+                self.notify(message, severity="warning", timeout=20, markup=False)
 
     def on_screen_resume(self, event: events.ScreenResume) -> None:
-        """Something was closed: a run may have been resumed, or left."""
-        if not self._stands:
-            event.refresh_styles = False  # they were applied a moment ago
-        if self._looked:
-            self._look_soon()
+        """Scan again after another screen closes, because a run may have been resumed or left there."""
+        if not self._first_frame_drawn:
+            event.refresh_styles = False  # the styles have just been applied
+        if self._scan_started:
+            self._start_unfinished_scan()
 
     # -- layout
 
     def on_resize(self, event: events.Resize) -> None:
-        tabbed = event.size.width < WIDE[0] or event.size.height < WIDE[1]
+        tabbed = event.size.width < MIN_SPLIT_SIZE[0] or event.size.height < MIN_SPLIT_SIZE[1]
         self.set_class(tabbed, "-tabbed")
-        self.set_class(event.size.height >= TALL, "-tall")
-        self._reveal()
+        self.set_class(event.size.height >= TALL_HEIGHT, "-tall")
+        self._update_pane_visibility()
         self._paint(self._painter.view)
 
     def on_descendant_focus(self) -> None:
-        pane = self._pane_of_focus()
+        pane = self._get_focused_pane_id()
         if pane:
-            self._tab = pane
-            self._reveal()
+            self._active_pane = pane
+            self._update_pane_visibility()
 
-    def _pane_of_focus(self) -> str:
+    def _get_focused_pane_id(self) -> str:
         names = ("ensemble", "nodes", "logs", "znodes", "checks")
         chain = self.focused.ancestors_with_self if self.focused is not None else ()
         return next((node.id for node in chain if node.id in names), "")
 
-    def _reveal(self) -> None:
-        """In tabs or zoomed, only the pane with the focus is shown; the checks always take the place of all others."""
-        if self._tab != "checks":
-            self._before_checks = self._tab
-        self.set_class(self._tab == "checks", "-checking")
-        top = self._tab in ("ensemble", "nodes")
-        shown = {"top": top, "logs": self._tab == "logs", "znodes": self._tab == "znodes"}
-        shown |= {"ensemble": self._tab == "ensemble", "nodes": self._tab == "nodes"}
-        for name, on in shown.items():
-            self.query_one(f"#{name}").set_class(on, "-shown")
-        self._tabs.choose("ensemble" if top else self._tab)
+    def _update_pane_visibility(self) -> None:
+        """Show only the active pane when tabbed or zoomed. The checks pane always replaces all the others."""
+        if self._active_pane != "checks":
+            self._pane_before_checks = self._active_pane
+        self.set_class(self._active_pane == "checks", "-checking")
+        in_top_row = self._active_pane in ("ensemble", "nodes")
+        visibility = {"top": in_top_row, "logs": self._active_pane == "logs", "znodes": self._active_pane == "znodes"}
+        visibility |= {"ensemble": self._active_pane == "ensemble", "nodes": self._active_pane == "nodes"}
+        for name, visible in visibility.items():
+            self.query_one(f"#{name}").set_class(visible, "-shown")
+        self._tabs.set_active("ensemble" if in_top_row else self._active_pane)
 
-    def on_tab_line_chosen(self, event: TabLine.Chosen) -> None:
+    def on_pane_tabs_selected(self, event: PaneTabs.Selected) -> None:
         self.action_focus_pane(event.name)
 
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
         if action == "unfinished":
-            return bool(self._unfinished)
+            return bool(self._unfinished_runs)
         if action == "ensembles":
             return len(self._painter.view.ensembles) > 1
-        if action == "zoom" and self._tab == "checks":
+        if action == "zoom" and self._active_pane == "checks":
             return False
         if action == "lesson":
             return self._lessons is not None
         if action == "budget":
             return self.ensemble is not None and bool(self.ensemble.budgets)
         if action == "details":
-            return self._subject() is not None
+            return self._get_object_under_cursor() is not None
         if action in ("focus_pane", "zoom", "maintain", "history"):
-            return self._situation is None
+            return self._empty_state is None
         return True
 
     def action_focus_pane(self, name: str) -> None:
-        self._tab = name
-        self._reveal()
+        self._active_pane = name
+        self._update_pane_visibility()
         match name:
             case "ensemble":
                 self._ensemble_pane.grid.focus()
@@ -388,117 +404,127 @@ class MainScreen(Fed, Screen[None]):
             case _:
                 self._znode_pane.focus()
 
-    def on_checks_pane_left(self, event: ChecksPane.Left) -> None:
+    def on_checks_pane_close_requested(self, event: ChecksPane.CloseRequested) -> None:
         event.stop()
-        self.action_focus_pane(self._before_checks)
+        self.action_focus_pane(self._pane_before_checks)
 
-    def commands(self) -> Iterable[SystemCommand]:
-        """What the command palette offers here beside the keys."""
-        if self._situation is not None:  # where there is no ensemble yet, one can be made
-            yield from work_commands(app_of(self), self._session, self._painter, self._works, None)
+    def get_palette_commands(self) -> Iterable[SystemCommand]:
+        """Yield this screen's palette commands that have no key binding."""
+        if self._empty_state is not None:  # without an ensemble, offer to deploy one
+            yield from iter_operation_commands(get_app(self), self._session, self._painter, self._task_manager, None)
             return
-        yield SystemCommand("Run all checks", "the tutorial's chapters, member by member", self._checking())
+        yield SystemCommand("Run all checks", "the tutorial's chapters, member by member", self._make_check_command())
         for chapter in Chapter:
             name = f"Run checks: {int(chapter)} {chapter.title}"
-            yield SystemCommand(name, command_hints.format_zktui("check", str(int(chapter))), self._checking(chapter))
+            yield SystemCommand(
+                name, command_hints.format_zktui("check", str(int(chapter))), self._make_check_command(chapter)
+            )
 
-        yield from work_commands(app_of(self), self._session, self._painter, self._works, self.ensemble)
+        yield from iter_operation_commands(
+            get_app(self), self._session, self._painter, self._task_manager, self.ensemble
+        )
 
-    def _checking(self, *chapters: Chapter) -> Callable[[], None]:
-        def check() -> None:
+    def _make_check_command(self, *chapters: Chapter) -> Callable[[], None]:
+        def run_checks() -> None:
             self.action_focus_pane("checks")
-            self._checks_pane.run(chapters)
+            self._checks_pane.run_checks(chapters)
 
-        return check
+        return run_checks
 
     def action_zoom(self) -> None:
         self.toggle_class("-zoomed")
-        self._fit_top(self._painter.view)
+        self._fit_top_row(self._painter.view)
 
     def action_maintain(self) -> None:
         ensemble = self.ensemble
         if ensemble is None:
             return
-        # Imported at first use: the first paint does not pay for the wizard.
+        # Imported on first use to keep the first paint fast.
         from zktui.tui.maintenance import open_wizard  # noqa: PLC0415
 
-        open_wizard(app_of(self), self._session, ensemble.key)
+        open_wizard(get_app(self), self._session, ensemble.key)
 
     def action_unfinished(self) -> None:
-        from zktui.tui.maintenance.unfinished import UnfinishedScreen  # noqa: PLC0415  # likewise
+        from zktui.tui.maintenance.unfinished import UnfinishedScreen  # noqa: PLC0415  # lazy import
 
-        app_of(self).push_screen(UnfinishedScreen(self._session, self._unfinished))
+        get_app(self).push_screen(UnfinishedScreen(self._session, self._unfinished_runs))
 
     def action_runs(self, run: str = "") -> None:
-        from zktui.tui.reports.screen import RunsScreen  # noqa: PLC0415  # likewise
+        from zktui.tui.reports.screen import RunsScreen  # noqa: PLC0415  # lazy import
 
-        app_of(self).push_screen(RunsScreen(self._session, chosen=run), self._show_logs_of)
+        get_app(self).push_screen(RunsScreen(self._session, initial_run_id=run), self._show_run_logs)
 
-    def on_run_wanted(self, event: RunWanted) -> None:
+    def on_run_requested(self, event: RunRequested) -> None:
         event.stop()
-        self.action_runs(event.run)
+        self.action_runs(event.run_id)
 
-    def _show_logs_of(self, run: PastRun | None) -> None:
-        """What the members logged while a past run was under way."""
-        if run is not None and self._situation is None:
+    def _show_run_logs(self, run: PastRun | None) -> None:
+        """Show what the members logged during a past run."""
+        if run is not None and self._empty_state is None:
             self.action_focus_pane("logs")
             self._log_pane.show_run(run.id, run.started_at, run.paths)
 
     def action_ensembles(self) -> None:
-        from zktui.tui.ensemble.picker import EnsemblesScreen  # noqa: PLC0415  # likewise
+        from zktui.tui.ensemble.picker import EnsemblesScreen  # noqa: PLC0415  # lazy import
 
-        def chosen(key: EnsembleKey | None) -> None:
+        def on_chosen(key: EnsembleKey | None) -> None:
             if key is not None:
-                self.switch(key)
+                self.select_ensemble(key)
 
-        app_of(self).push_screen(EnsemblesScreen(self._painter, self._chosen), chosen)
+        get_app(self).push_screen(EnsemblesScreen(self._painter, self._selected_key), on_chosen)
 
-    def on_grid_chosen(self, event: Grid.Chosen) -> None:
+    def on_grid_row_chosen(self, event: Grid.RowChosen) -> None:
         event.stop()
         self.action_details()
 
-    def _subject(self) -> Pod | Node | None:
-        """The member's pod, or the node, under the cursor."""
+    def _get_object_under_cursor(self) -> Pod | Node | None:
+        """Return the member's pod or the node under the cursor."""
         view = self._painter.view
-        for grid, known in ((self._ensemble_pane.grid, view.pods), (self._nodes_pane.grid, view.nodes)):
+        for grid, objects in ((self._ensemble_pane.grid, view.pods), (self._nodes_pane.grid, view.nodes)):
             if self.focused is grid:
-                return next((one for one in known if one.uid == grid.cursor_uid), None)
+                return next((obj for obj in objects if obj.uid == grid.cursor_uid), None)
         return None
 
     def action_details(self) -> None:
-        if (subject := self._subject()) is not None:
-            self._open(subject)
+        if (subject := self._get_object_under_cursor()) is not None:
+            self._open_details(subject)
 
     def action_budget(self) -> None:
-        """Where there are several, closing one shows the next."""
+        """Show the details of the ensemble's PDBs. If there are several, closing one reveals the next."""
         for budget in reversed(self.ensemble.budgets if self.ensemble is not None else ()):
-            self._open(budget)
+            self._open_details(budget)
 
-    def _open(self, subject: Pod | Node | DisruptionBudget) -> None:
-        from zktui.tui.ensemble.details import DetailsScreen  # noqa: PLC0415  # likewise
+    def _open_details(self, subject: Pod | Node | DisruptionBudget) -> None:
+        from zktui.tui.ensemble.details import DetailsScreen  # noqa: PLC0415  # lazy import
 
-        app_of(self).push_screen(DetailsScreen(self._session, self._painter, subject))
+        get_app(self).push_screen(DetailsScreen(self._session, self._painter, subject))
 
     def action_history(self) -> None:
-        from zktui.tui.ensemble.history import HistoryScreen  # noqa: PLC0415  # likewise
+        from zktui.tui.ensemble.history import HistoryScreen  # noqa: PLC0415  # lazy import
 
         if self.ensemble is not None:
-            app_of(self).push_screen(HistoryScreen(self._session, self._painter, self.ensemble, self._trends))
+            get_app(self).push_screen(HistoryScreen(self._session, self._painter, self.ensemble, self._trends))
 
-    def action_lesson(self, what: str) -> None:
+    def action_lesson(self, command: str) -> None:
         if self._lessons is not None:
-            self._lessons.obey(what)
+            self._lessons.run_command(command)
 
     def action_zone(self) -> None:
-        wall, own = self._painter.view.timestamp, self._session.config.screen.time_zone
-        timezone.use(timezone.UTC if timezone.label(wall) != timezone.UTC else "" if own == timezone.UTC else own)
-        self._log_pane.lines.repaint()
+        timestamp, configured = self._painter.view.timestamp, self._session.config.screen.time_zone
+        timezone.set_zone(
+            timezone.UTC
+            if timezone.get_zone_abbreviation(timestamp) != timezone.UTC
+            else ""
+            if configured == timezone.UTC
+            else configured
+        )
+        self._log_pane.log_view.repaint()
         self._paint(self._painter.view)
-        self.notify(f"Times are in {timezone.label(wall)}.", timeout=2, markup=False)
+        self.notify(f"Times are in {timezone.get_zone_abbreviation(timestamp)}.", timeout=2, markup=False)
 
 
-def _asked(ensemble: EnsembleView) -> bool:
-    """Each member that runs has answered, or it is known why not."""
+def _is_polled(ensemble: EnsembleView) -> bool:
+    """Return whether every running member has responded or has a known error."""
     return not any(
         m.pod.phase == "Running" and m.report.mode is ServerMode.UNKNOWN and not m.report.error
         for m in ensemble.members

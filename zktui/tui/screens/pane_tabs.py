@@ -1,4 +1,4 @@
-"""The names of the panes in one line, for the layout in which only one of them is shown."""
+"""The tab bar for the layout that shows one pane at a time."""
 
 from __future__ import annotations
 
@@ -9,18 +9,18 @@ from textual.content import Content
 from textual.message import Message
 from textual.widget import Widget
 
-from zktui.tui.support.text import Piece, content, width
+from zktui.tui.support.text import Span, measure_width, to_content
 from zktui.tui.support.theme import Tone
 
 
-class TabLine(Widget):
-    """Shows which pane is in view. The keys are the screen's; a click on a name chooses it."""
+class PaneTabs(Widget):
+    """Shows which pane is visible, and posts a message when a tab is clicked. The screen handles the keys."""
 
     DEFAULT_CSS = """
-    TabLine { height: 1; width: 1fr; padding: 0 1; background: $surface; text-wrap: nowrap; }
+    PaneTabs { height: 1; width: 1fr; padding: 0 1; background: $surface; text-wrap: nowrap; }
     """
 
-    class Chosen(Message):
+    class Selected(Message):
         def __init__(self, name: str) -> None:
             super().__init__()
             self.name = name
@@ -29,24 +29,27 @@ class TabLine(Widget):
         """`tabs` are (name, label) pairs."""
         super().__init__(id=id)
         self._tabs = tuple(tabs)
-        self._chosen = self._tabs[0][0]
+        self._active = self._tabs[0][0]
 
-    def choose(self, name: str) -> None:
-        if name != self._chosen:
-            self._chosen = name
+    def set_active(self, name: str) -> None:
+        if name != self._active:
+            self._active = name
             self.refresh()
 
     def render(self) -> Content:
-        pieces: list[Piece] = []
+        spans: list[Span] = []
         for name, label in self._tabs:
-            chosen = name == self._chosen
-            pieces += [Piece(f"▸{label} " if chosen else f" {label} ", Tone.KEY if chosen else Tone.DIM), Piece("  ")]
-        return content(*pieces)
+            is_active = name == self._active
+            spans += [
+                Span(f"▸{label} " if is_active else f" {label} ", Tone.KEY if is_active else Tone.DIM),
+                Span("  "),
+            ]
+        return to_content(*spans)
 
     def on_click(self, event: events.Click) -> None:
         left = self.styles.padding.left
         for name, label in self._tabs:
-            left += width(label) + 4
+            left += measure_width(label) + 4
             if event.x < left:
-                self.post_message(self.Chosen(name))
+                self.post_message(self.Selected(name))
                 return

@@ -1,4 +1,4 @@
-"""Which theme the screen begins with, and how a choice is kept for the next start."""
+"""Selects the theme at startup, and saves the user's choice for the next start."""
 
 from __future__ import annotations
 
@@ -6,25 +6,28 @@ from collections.abc import Collection
 from contextlib import suppress
 
 from zktui.session import Session
-from zktui.tui.support.theme import DARK
+from zktui.tui.support.theme import DARK_THEME
 from zktui.util.errors import UsageError
 
-FILE = "theme"
-"""In the state folder: the chosen theme, and in a second line what the configuration file said at that time."""
+THEME_FILE = "theme"
+"""A file in the state directory, with the chosen theme and, on a second line, the theme configured at the time."""
 
 
-def first_theme(session: Session, known: Collection[str]) -> str:
-    """`--theme`, else the newer of the last choice and the configuration file's. Raises UsageError for the flag."""
-    wanted, configured = session.settings.theme, session.config.screen.theme
-    if wanted and wanted not in known:
-        raise UsageError(f"There is no theme {wanted}.", f"Choose one of: {', '.join(sorted(known))}.")
+def resolve_initial_theme(session: Session, available: Collection[str]) -> str:
+    """Return the theme from `--theme`, or else the last choice or the configured theme, whichever is newer.
+
+    Raise UsageError if the flag names an unknown theme.
+    """
+    preferred, configured = session.settings.theme, session.config.screen.theme
+    if preferred and preferred not in available:
+        raise UsageError(f"There is no theme {preferred}.", f"Choose one of: {', '.join(sorted(available))}.")
     with suppress(OSError, ValueError):
-        chosen, then = (session.settings.state_dir / FILE).read_text("utf-8").split("\n")
-        wanted = wanted or (chosen if then == configured else "")
-    return next(name for name in (wanted, configured, DARK.name) if name and name in known)
+        chosen, configured_then = (session.settings.state_dir / THEME_FILE).read_text("utf-8").split("\n")
+        preferred = preferred or (chosen if configured_then == configured else "")
+    return next(name for name in (preferred, configured, DARK_THEME.name) if name and name in available)
 
 
-def remember_theme(session: Session, name: str) -> None:
+def save_theme(session: Session, name: str) -> None:
     with suppress(OSError):
         session.settings.state_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
-        (session.settings.state_dir / FILE).write_text(f"{name}\n{session.config.screen.theme}", "utf-8")
+        (session.settings.state_dir / THEME_FILE).write_text(f"{name}\n{session.config.screen.theme}", "utf-8")

@@ -1,4 +1,4 @@
-"""What is shown when the terminal is too small for anything to be read safely."""
+"""The screen that is shown while the terminal is too small to be read safely."""
 
 from __future__ import annotations
 
@@ -12,26 +12,26 @@ from textual.screen import ModalScreen
 from textual.widgets import Static
 
 from zktui.session import Session
-from zktui.tui.ensemble.health_bar import mark
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece, content
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.ensemble.health_bar import get_health_mark
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.text import Span, to_content
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 
-LEAST = Size(60, 20)
-"""Half of a window that tmux has split."""
-
-
-def too_small(size: Size) -> bool:
-    return size.width < LEAST.width or size.height < LEAST.height
+MIN_TERMINAL_SIZE = Size(60, 20)
+"""About half of a window that is split by tmux."""
 
 
-class TooSmallScreen(Contained, ModalScreen[None]):
-    """Covers everything until the terminal is large enough. A run that goes on is not touched by it.
+def is_too_small(size: Size) -> bool:
+    return size.width < MIN_TERMINAL_SIZE.width or size.height < MIN_TERMINAL_SIZE.height
 
-    Whether the ensemble is safe, and what the run does, are still said.
+
+class TooSmallScreen(ErrorBoundaryMixin, ModalScreen[None]):
+    """Covers the app until the terminal is large enough. A run in progress is not affected.
+
+    The screen still shows whether each ensemble is safe, and what the run is doing.
     """
 
-    SUBJECT = "This screen"
+    ERROR_SUBJECT = "This screen"
     BINDINGS: ClassVar[list[BindingType]] = [Binding("q", "app.quit", "Quit")]
     DEFAULT_CSS = """
     TooSmallScreen { background: $background; padding: 1 2; }
@@ -43,57 +43,61 @@ class TooSmallScreen(Contained, ModalScreen[None]):
         self._session = session
 
     def compose(self) -> ComposeResult:
-        yield Static(self._words())
+        yield Static(self._build_text())
 
     def on_mount(self) -> None:
-        self.set_interval(1.0, self.guarded(self._tell))
+        self.set_interval(1.0, self.guard_callback(self._update_text))
 
     def on_resize(self) -> None:
-        self._fit()
+        self._check_size()
 
     def on_screen_resume(self) -> None:
-        # A question stood above it while the terminal grew.
-        self._fit()
+        # The terminal may have grown while a dialog covered this screen.
+        self._check_size()
 
-    def _fit(self) -> None:
-        if too_small(app_of(self).size):
-            self._tell()
+    def _check_size(self) -> None:
+        if is_too_small(get_app(self).size):
+            self._update_text()
         elif self.is_active:
             self.dismiss()
 
-    def _tell(self) -> None:
-        self.query_one(Static).update(self._words())
+    def _update_text(self) -> None:
+        self.query_one(Static).update(self._build_text())
 
-    def _words(self) -> Content:
-        size = app_of(self).size
+    def _build_text(self) -> Content:
+        size = get_app(self).size
         lines = [
-            content(Piece(f"This terminal is too small: {size.width} x {size.height}.")),
-            content(Piece(f"zktui needs {LEAST.width} x {LEAST.height}. Make it larger, or press q to leave.")),
+            to_content(Span(f"This terminal is too small: {size.width} x {size.height}.")),
+            to_content(
+                Span(
+                    f"zktui needs {MIN_TERMINAL_SIZE.width} x {MIN_TERMINAL_SIZE.height}. Make it larger, or press q to leave."
+                )
+            ),
             Content(""),
-            *_standing(self._session),
+            *_build_status_lines(self._session),
         ]
         return Content("\n").join(lines)
 
 
-def _standing(session: Session) -> list[Content]:
-    """A line for each ensemble, and one for the run under way."""
-    from zktui.tui.maintenance.panels.safety import answer, safety  # noqa: PLC0415
-    from zktui.tui.maintenance.panels.status_banner import TONES  # noqa: PLC0415  # the first paint does not pay for it
+def _build_status_lines(session: Session) -> list[Content]:
+    """Build a line for each ensemble, and one for the run in progress."""
+    from zktui.tui.maintenance.panels.safety import build_run_headline, build_safety_indicator  # noqa: PLC0415
+    from zktui.tui.maintenance.panels.status_banner import SEVERITY_TONES  # noqa: PLC0415  # lazy import
 
     view = session.store.rebuild_view()
     engine = session.engine
     run = engine.run if engine is not None and not engine.run.status.has_ended else None
     lines: list[Content] = []
-    for each in view.ensembles:
-        quorum = each.quorum
-        sign, tone = mark(quorum)
-        if run is not None and each.key in run.plan.ensembles:
-            judged = safety(run, each.key, quorum)
-            sign, tone = f"{judged.sign} {judged.word}", TONES[judged.light]
-        lines.append(content(Piece(sign, tone), Piece(f"  {each.ensemble.name} {quorum.describe()}")))
+    for ensemble in view.ensembles:
+        quorum = ensemble.quorum
+        sign, tone = get_health_mark(quorum)
+        if run is not None and ensemble.key in run.plan.ensembles:
+            assessment = build_safety_indicator(run, ensemble.key, quorum)
+            sign, tone = f"{assessment.sign} {assessment.label}", SEVERITY_TONES[assessment.severity]
+        lines.append(to_content(Span(sign, tone), Span(f"  {ensemble.ensemble.name} {quorum.describe()}")))
     if run is not None:
-        first = next((e.quorum for e in view.ensembles if e.key in run.plan.ensembles), None)
-        told = answer(run, first, session.clock.now())
-        where = f"  maintenance, {run.node.name}" if run.node is not None else "  maintenance"
-        lines.append(content(Piece(f"{told.sign} {told.word}", TONES[told.light]), Piece(where)))
+        first_quorum = next((e.quorum for e in view.ensembles if e.key in run.plan.ensembles), None)
+        status = build_run_headline(run, first_quorum, session.clock.now())
+        label = f"  maintenance, {run.node.name}" if run.node is not None else "  maintenance"
+        lines.append(to_content(Span(f"{status.sign} {status.label}", SEVERITY_TONES[status.severity]), Span(label)))
     return lines

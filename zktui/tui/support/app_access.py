@@ -1,4 +1,4 @@
-"""The app, with a type: Textual's own property leaves its return type unknown, which strict checking refuses."""
+"""Typed access to the app. Textual's `app` property has a partly unknown type, which strict checking rejects."""
 
 from __future__ import annotations
 
@@ -8,5 +8,5 @@ from textual.app import App
 from textual.message_pump import MessagePump
 
 
-def app_of(node: MessagePump) -> App[object]:
+def get_app(node: MessagePump) -> App[object]:
     return cast("App[object]", node.app)  # pyright: ignore[reportUnknownMemberType]  # see above

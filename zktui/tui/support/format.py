@@ -1,17 +1,17 @@
-"""How the wizard says times, members and keys; one way for all its panes."""
+"""Formatting of durations, roles, key hints and tables, shared by the maintenance wizard's panes."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 from zktui.core.zookeeper.types import ServerMode
-from zktui.tui.support.text import Align, Piece, sanitize, width
+from zktui.tui.support.text import Align, Span, measure_width, sanitize
 from zktui.tui.support.theme import Tone
 
-LEADER_SIGN = "★"
-OK, WAIT, STOP, NOW, NEXT = "✓", "…", "■", "▸", "·"
+LEADER_MARK = "★"
+OK_MARK, WAIT_MARK, STOP_MARK, CURRENT_MARK, PENDING_MARK = "✓", "…", "■", "▸", "·"
 
-Cell = Sequence[Piece] | Piece | str
+CellContent = Sequence[Span] | Span | str
 
 
 def format_duration(seconds: float) -> str:
@@ -19,71 +19,71 @@ def format_duration(seconds: float) -> str:
     seconds = max(0.0, seconds)
     if seconds < 9.95:
         return f"{seconds:.1f} s"
-    whole = round(seconds)
-    if whole < 60:
-        return f"{whole} s"
-    if whole < 3600:
-        return f"{whole // 60} min {whole % 60:02d} s"
-    return f"{whole // 3600} h {whole % 3600 // 60:02d} min"
+    rounded = round(seconds)
+    if rounded < 60:
+        return f"{rounded} s"
+    if rounded < 3600:
+        return f"{rounded // 60} min {rounded % 60:02d} s"
+    return f"{rounded // 3600} h {rounded % 3600 // 60:02d} min"
 
 
-def stopwatch(seconds: float) -> str:
-    """A clock that runs: `0:07`, `12:34`, `1:02:03`."""
-    whole = max(0, int(seconds))
-    hours, rest = divmod(whole, 3600)
+def format_stopwatch(seconds: float) -> str:
+    """Format elapsed time like a stopwatch: `0:07`, `12:34`, `1:02:03`."""
+    total = max(0, int(seconds))
+    hours, rest = divmod(total, 3600)
     return f"{hours}:{rest // 60:02d}:{rest % 60:02d}" if hours else f"{rest // 60}:{rest % 60:02d}"
 
 
-def bar(done: float, needed: float, cells: int = 8) -> str:
-    """Progress in blocks; full only when nothing is left."""
-    share = 1.0 if needed <= 0 else min(1.0, max(0.0, done / needed))
-    full = int(share * cells)
-    return "▰" * full + "▱" * (cells - full)
+def format_progress_bar(done: float, total: float, width: int = 8) -> str:
+    """Return a bar of `width` blocks that is full only when `done` has reached `total`."""
+    fraction = 1.0 if total <= 0 else min(1.0, max(0.0, done / total))
+    filled = int(fraction * width)
+    return "▰" * filled + "▱" * (width - filled)
 
 
-def role(mode: ServerMode) -> list[Piece]:
-    """A member's role in one word, the leader with its sign."""
+def format_role(mode: ServerMode) -> list[Span]:
+    """Format a member's role, with a star for the leader."""
     match mode:
         case ServerMode.LEADER:
-            return [Piece(f"{LEADER_SIGN} leader", Tone.LEADER)]
+            return [Span(f"{LEADER_MARK} leader", Tone.LEADER)]
         case ServerMode.FOLLOWER | ServerMode.OBSERVER | ServerMode.STANDALONE:
-            return [Piece(mode.value)]
+            return [Span(mode.value)]
         case _:
-            return [Piece(mode.value, Tone.BLOCKED)]
+            return [Span(mode.value, Tone.BLOCKED)]
 
 
-def key(name: str, does: str) -> list[Piece]:
-    """A key and what it does, as the panes offer it."""
-    return [Piece(f" {name} ", Tone.KEY), Piece(does)]
+def format_key_hint(name: str, description: str) -> list[Span]:
+    """Format a key and the description of its action."""
+    return [Span(f" {name} ", Tone.KEY), Span(description)]
 
 
-def pieces(cell: Cell) -> list[Piece]:
+def to_spans(cell: CellContent) -> list[Span]:
     if isinstance(cell, str):
-        return [Piece(cell)]
-    return [cell] if isinstance(cell, Piece) else list(cell)
+        return [Span(cell)]
+    return [cell] if isinstance(cell, Span) else list(cell)
 
 
-def cells(cell: Cell) -> int:
-    """Terminal cells that a table cell takes."""
-    return sum(width(sanitize(piece.text)) for piece in pieces(cell))
+def measure_cell(cell: CellContent) -> int:
+    """Return the width of a table cell, in terminal cells."""
+    return sum(measure_width(sanitize(span.text)) for span in to_spans(cell))
 
 
-def padded(cell: Cell, to: int, align: Align = "left") -> list[Piece]:
-    """A cell in at least `to` terminal cells."""
-    blank = Piece(" " * max(0, to - cells(cell)))
-    return [blank, *pieces(cell)] if align == "right" else [*pieces(cell), blank]
+def pad_cell(cell: CellContent, min_width: int, align: Align = "left") -> list[Span]:
+    """Pad a table cell to at least `min_width` terminal cells."""
+    padding = Span(" " * max(0, min_width - measure_cell(cell)))
+    return [padding, *to_spans(cell)] if align == "right" else [*to_spans(cell), padding]
 
 
-def table(rows: Sequence[Sequence[Cell]], aligns: Sequence[Align] = (), gap: int = 2) -> list[list[Piece]]:
-    """Rows of cells in columns as wide as their widest cell; the last column is not padded."""
-    columns = max((len(cells_) for cells_ in rows), default=0)
-    widths = [max((cells(r[i]) for r in rows if i < len(r)), default=0) for i in range(columns)]
-    lines: list[list[Piece]] = []
-    for each in rows:
-        line: list[Piece] = []
-        for i, cell in enumerate(each):
+def format_table(rows: Sequence[Sequence[CellContent]], aligns: Sequence[Align] = (), gap: int = 2) -> list[list[Span]]:
+    """Lay out rows in columns that are as wide as their widest cell. The last column gets no trailing padding."""
+    column_count = max((len(row) for row in rows), default=0)
+    widths = [max((measure_cell(row[i]) for row in rows if i < len(row)), default=0) for i in range(column_count)]
+    lines: list[list[Span]] = []
+    for row in rows:
+        line: list[Span] = []
+        for i, cell in enumerate(row):
             align = aligns[i] if i < len(aligns) else "left"
-            last = i == len(each) - 1 and align == "left"
-            line += pieces(cell) if last else [*padded(cell, widths[i], align), Piece(" " * gap)]
+            is_last = i == len(row) - 1 and align == "left"
+            line += to_spans(cell) if is_last else [*pad_cell(cell, widths[i], align), Span(" " * gap)]
         lines.append(line)
     return lines

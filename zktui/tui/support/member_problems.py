@@ -1,6 +1,6 @@
-"""Which members of an ensemble do not serve, and what keeps each of them from it.
+"""Finds the members of an ensemble that are not serving, the reason for each, and when each problem began.
 
-Since when something is wrong: noted at its first sight, so that what is said of it stands still.
+A problem's start time is recorded when it is first observed, so that the displayed text stays stable.
 """
 
 from __future__ import annotations
@@ -19,11 +19,9 @@ from zktui.core.zookeeper.separate_data import describe_separate_data
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.util.text import format_count, format_time, join_names
 
-"""Told last: they do it because of what is told before."""
 
-
-class Help(enum.Enum):
-    """A key of the main screen, and what it opens."""
+class KeySuggestion(enum.Enum):
+    """A key of the main screen to suggest to the user, with the name of what it opens."""
 
     MAINTENANCE = ("m", "maintenance")
     UNFINISHED = ("u", "unfinished run")
@@ -32,147 +30,160 @@ class Help(enum.Enum):
     LOGS = ("2", "logs")
 
 
-class Missing(Struct, frozen=True):
-    """A member that does not serve. `one` and `many` say why, of it alone and of several."""
+class MemberProblem(Struct, frozen=True):
+    """A member that is not serving. `singular` and `plural` give the reason, worded for one member and for several."""
 
     name: str
-    one: str
-    many: str
-    help: Help = Help.LOGS
+    singular: str
+    plural: str
+    suggestion: KeySuggestion = KeySuggestion.LOGS
     node: str = ""
-    """The node of which that is said, where the member itself is not to blame."""
-    looks: bool = False
-    """It looks for a leader: named after those that may be why."""
+    """The node that the reason refers to, if the fault is the node's rather than the member's."""
+    looking: bool = False
+    """Whether the member is looking for a leader. Such members are listed after those that may be the cause."""
 
 
-def missing(
-    ensemble: EnsembleView, view: ClusterView, taken: Collection[str] = (), left: Collection[str] = ()
-) -> tuple[Missing, ...]:
-    """Members that are out, and voters without a pod.
+def find_member_problems(
+    ensemble: EnsembleView,
+    view: ClusterView,
+    in_maintenance: Collection[str] = (),
+    in_unfinished_run: Collection[str] = (),
+) -> tuple[MemberProblem, ...]:
+    """Return a problem for each member that is not serving and each voter that has no pod.
 
-    `taken` are the names of those that the run under way has out; `left`, of those that an unfinished run has moved.
+    `in_maintenance` names the members that the current run has taken down, and `in_unfinished_run` those that an
+    unfinished run has moved.
     """
-    found: list[Missing] = []
-    for name, member in seats(ensemble):
+    problems: list[MemberProblem] = []
+    for name, member in iter_member_slots(ensemble):
         if member is not None and member.report.mode.is_serving:
             continue
-        if name in taken:
-            found.append(Missing(name, "is out for maintenance", "are out for maintenance", Help.MAINTENANCE))
-        elif name in left:
-            words = "out by an unfinished run"
-            found.append(Missing(name, f"is {words}", f"are {words}", Help.UNFINISHED))
+        if name in in_maintenance:
+            problems.append(
+                MemberProblem(name, "is out for maintenance", "are out for maintenance", KeySuggestion.MAINTENANCE)
+            )
+        elif name in in_unfinished_run:
+            reason = "out by an unfinished run"
+            problems.append(MemberProblem(name, f"is {reason}", f"are {reason}", KeySuggestion.UNFINISHED))
         else:
-            found.append(_why(name, member, view))
-    return tuple(found)
+            problems.append(_diagnose_member(name, member, view))
+    return tuple(problems)
 
 
-def seats(ensemble: EnsembleView) -> Iterator[tuple[str, Member | None]]:
-    """Every member by its pod's name, the newest of one name; then the voters that have no pod anywhere."""
+def iter_member_slots(ensemble: EnsembleView) -> Iterator[tuple[str, Member | None]]:
+    """Yield the newest member for each pod name, and then each voter that has no pod anywhere, with None."""
     members = {member.pod.name: member for member in ensemble.members}
     yield from members.items()
-    elsewhere = {each.server.myid for each in ensemble.remote_voters}
+    remote_ids = {voter.server.myid for voter in ensemble.remote_voters}
     for server in find_voters_without_pod(ensemble.members, ensemble.config):
-        if server.myid in elsewhere:
+        if server.myid in remote_ids:
             continue
         yield server.host.partition(".")[0], None
 
 
-def _why(name: str, member: Member | None, view: ClusterView) -> Missing:
+def _diagnose_member(name: str, member: Member | None, view: ClusterView) -> MemberProblem:
     if member is None:
-        return Missing(name, "has no pod", "have no pods", Help.NODES)
+        return MemberProblem(name, "has no pod", "have no pods", KeySuggestion.NODES)
     pod = member.pod
     if not pod.node:
-        return Missing(name, "waits for a node", "wait for a node", Help.NODES)
+        return MemberProblem(name, "waits for a node", "wait for a node", KeySuggestion.NODES)
     node = view.get_node(pod.node)
     if node is not None and not node.ready:
-        return Missing(name, "is not ready", "are not ready", Help.NODES, node.name)
-    if not _runs(pod):
-        return Missing(name, f"does not run: {pod.status}", f"do not run: {pod.status}")
+        return MemberProblem(name, "is not ready", "are not ready", KeySuggestion.NODES, node.name)
+    if not _is_running(pod):
+        return MemberProblem(name, f"does not run: {pod.status}", f"do not run: {pod.status}")
     match member.role:
         case ServerMode.LOOKING:
-            return Missing(name, "is looking for a leader", "are looking for a leader", looks=True)
+            return MemberProblem(name, "is looking for a leader", "are looking for a leader", looking=True)
         case ServerMode.READ_ONLY:
-            return Missing(name, "is read-only", "are read-only")
+            return MemberProblem(name, "is read-only", "are read-only")
         case ServerMode.UNKNOWN:
-            return Missing(name, "can't be asked", "can't be asked")
+            return MemberProblem(name, "can't be asked", "can't be asked")
         case _:
-            return Missing(name, "is silent", "are silent")
+            return MemberProblem(name, "is silent", "are silent")
 
 
-def _runs(pod: Pod) -> bool:
+def _is_running(pod: Pod) -> bool:
     return pod.status == "Running"
 
 
-def told(out: Sequence[Missing], members: int) -> str:
-    """Who is out and why, in one phrase: `zk-0 and zk-2 are silent, zk-1 waits for a node`."""
-    if members > 1 and len(out) == members and len({each.many for each in out}) == 1 and not out[0].node:
-        return f"all {format_count(members, 'member')} {out[0].many}"
+def describe_problems(problems: Sequence[MemberProblem], member_count: int) -> str:
+    """Describe the problems in one phrase, such as `zk-0 and zk-2 are silent, zk-1 waits for a node`."""
+    if (
+        member_count > 1
+        and len(problems) == member_count
+        and len({problem.plural for problem in problems}) == 1
+        and not problems[0].node
+    ):
+        return f"all {format_count(member_count, 'member')} {problems[0].plural}"
     phrases: list[str] = []
-    ordered = sorted(out, key=lambda each: (each.looks, each.many))
-    for _, group in groupby(ordered, key=lambda each: each.many):
-        alike = {each.node or each.name: each for each in group}
-        first = next(iter(alike.values()))
-        phrases.append(f"{join_names(alike)} {first.one if len(alike) == 1 else first.many}")
+    ordered = sorted(problems, key=lambda problem: (problem.looking, problem.plural))
+    for _, group in groupby(ordered, key=lambda problem: problem.plural):
+        by_subject = {problem.node or problem.name: problem for problem in group}
+        first = next(iter(by_subject.values()))
+        phrases.append(f"{join_names(by_subject)} {first.singular if len(by_subject) == 1 else first.plural}")
     return ", ".join(phrases)
 
 
-LONG = 20 * 3600.0
-"""Seconds after which a time of day alone would be taken for today's."""
-COUNTS = ("counts",)
-"""With an ensemble's key: its members count different voters."""
+SHOW_DATE_AFTER = 20 * 3600.0
+"""The age in seconds after which a time without a date would be mistaken for today's."""
+VOTER_MISMATCH = ("counts",)
+"""With an ensemble's key, the subject for members that have different voter lists."""
 SEPARATE_DATA = "separate data"
 """With an ensemble's key, the subject for standalone members that hold separate data."""
 
 
 class Onset(Struct, frozen=True):
-    """When a subject was last well, or was first seen."""
+    """The time at which a subject's problem began, or was first observed."""
 
     at: float
     """Monotonic seconds."""
-    wall: float
+    timestamp: float
     exact: bool
-    """False when it was wrong already when it was first looked at."""
+    """False if the problem already existed when the subject was first observed."""
 
-    def told(self, now: float) -> str:
-        """`14:03:12`, with the date once that is a day ago. `now` is wall time."""
-        old = now - self.wall > LONG
-        when = time.strftime("%d %b %H:%M", time.localtime(self.wall)) if old else format_time(self.wall)
-        return when if self.exact else f"before {when}"
+    def format(self, now: float) -> str:
+        """Format the onset as `14:03:12`, or with its date once it is 20 hours old. `now` is wall-clock time."""
+        needs_date = now - self.timestamp > SHOW_DATE_AFTER
+        text = (
+            time.strftime("%d %b %H:%M", time.localtime(self.timestamp)) if needs_date else format_time(self.timestamp)
+        )
+        return text if self.exact else f"before {text}"
 
 
-class Onsets:
-    """The onset of whatever is not well in the newest view.
+class OnsetTracker:
+    """Tracks when each problem in the newest view began.
 
-    Subjects are ensembles by their key, members by that and their pod's name, and sources by their kind.
+    A subject is an ensemble's key, that key paired with a member's pod name, or the kind of a source.
     """
 
     def __init__(self) -> None:
-        self._known: dict[Hashable, Onset | None] = {}
+        self._onsets: dict[Hashable, Onset | None] = {}
 
-    def see(self, view: ClusterView) -> None:
-        """Look at a view. What is in it no more is forgotten."""
-        before, self._known = self._known, {}
+    def update(self, view: ClusterView) -> None:
+        """Record the problems in a view, and forget the subjects that it no longer contains."""
+        previous, self._onsets = self._onsets, {}
 
-        def note(subject: Hashable, well: bool, last_word: float | None = None) -> None:
-            onset = before.get(subject)
-            if not well and onset is None:
-                at = view.at if last_word is None else last_word
-                onset = Onset(at, view.timestamp - (view.at - at), subject in before or last_word is not None)
-            self._known[subject] = None if well else onset
+        def record(subject: Hashable, healthy: bool, last_seen: float | None = None) -> None:
+            onset = previous.get(subject)
+            if not healthy and onset is None:
+                at = view.at if last_seen is None else last_seen
+                onset = Onset(at, view.timestamp - (view.at - at), subject in previous or last_seen is not None)
+            self._onsets[subject] = None if healthy else onset
 
-        for kind, fresh in view.sources.items():
-            note(
+        for kind, freshness in view.sources.items():
+            record(
                 kind,
-                fresh.state is SourceState.LIVE,
-                fresh.last_seen_at if fresh.last_seen_at > float("-inf") else None,
+                freshness.state is SourceState.LIVE,
+                freshness.last_seen_at if freshness.last_seen_at > float("-inf") else None,
             )
         for ensemble in view.ensembles:
-            note(ensemble.key, ensemble.quorum.health is QuorumHealth.QUORUM)
-            note((ensemble.key, COUNTS), not ensemble.voter_conflicts)
-            note((ensemble.key, SEPARATE_DATA), not describe_separate_data(ensemble.members))
-            for name, member in seats(ensemble):
-                note((ensemble.key, name), member is not None and member.report.mode.is_serving)
+            record(ensemble.key, ensemble.quorum.health is QuorumHealth.QUORUM)
+            record((ensemble.key, VOTER_MISMATCH), not ensemble.voter_conflicts)
+            record((ensemble.key, SEPARATE_DATA), not describe_separate_data(ensemble.members))
+            for name, member in iter_member_slots(ensemble):
+                record((ensemble.key, name), member is not None and member.report.mode.is_serving)
 
-    def of(self, subject: Hashable) -> Onset | None:
-        """Since when it is not well; None while it is."""
-        return self._known.get(subject)
+    def get(self, subject: Hashable) -> Onset | None:
+        """Return the onset of the subject's problem, or None if it has no problem."""
+        return self._onsets.get(subject)

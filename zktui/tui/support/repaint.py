@@ -1,4 +1,4 @@
-"""When to paint: at once for the first change, then at most about ten times a second, and never per event."""
+"""Repaint throttling: the first change is painted at once, and later ones at most about ten times a second."""
 
 from __future__ import annotations
 
@@ -9,67 +9,67 @@ from contextlib import AbstractContextManager, nullcontext
 from zktui.core.cache.store import Store
 from zktui.core.cache.view import ClusterView
 
-EVERY = 0.1
-"""Seconds between two paints while changes keep coming."""
-REJUDGE = 1.0
-"""Seconds after which the same facts are judged again: evidence grows old by itself."""
+PAINT_INTERVAL = 0.1
+"""The time in seconds between two paints while changes keep arriving."""
+REEVALUATE_INTERVAL = 1.0
+"""The time in seconds after which unchanged data is evaluated again, because observations become stale."""
 
 
 class Painter:
-    """Hands the store's newest view to its watchers; what came in between is never seen.
+    """Passes the store's newest view to its subscribers, and skips the views in between.
 
-    A change after a quiet time is painted at once; those that follow within `EVERY` are painted together.
+    A change after a quiet period is painted at once. Changes that follow within `PAINT_INTERVAL` are painted together.
     """
 
-    def __init__(self, store: Store, within: Callable[[], AbstractContextManager[None]] = nullcontext) -> None:
-        """Each painting is done `within` that, which may take what fails: the next one is then tried all the same."""
+    def __init__(self, store: Store, error_boundary: Callable[[], AbstractContextManager[None]] = nullcontext) -> None:
+        """Each paint runs inside `error_boundary()`. If that suppresses an error, painting continues."""
         self._store = store
-        self._within = within
-        self._watchers: list[Callable[[ClusterView], None]] = []
+        self._error_boundary = error_boundary
+        self._subscribers: list[Callable[[ClusterView], None]] = []
         self._painted = asyncio.Event()
         self.view = store.get_view()
-        """What was painted last."""
+        """The view that was painted last."""
         self.revision = -1
-        """The store's revision that was painted last; -1 before the first paint."""
+        """The store revision that was painted last, or -1 before the first paint."""
 
-    def watch(self, paint: Callable[[ClusterView], None]) -> Callable[[], None]:
-        """Call `paint` with each view, beginning with the one that stands now. Returns the way to stop it."""
-        self._watchers.append(paint)
+    def subscribe(self, paint: Callable[[ClusterView], None]) -> Callable[[], None]:
+        """Call `paint` with the current view and with each later one. Return a function that unsubscribes."""
+        self._subscribers.append(paint)
         paint(self.view)
 
-        def leave() -> None:
-            self._watchers.remove(paint)
+        def unsubscribe() -> None:
+            self._subscribers.remove(paint)
 
-        return leave
+        return unsubscribe
 
     async def run(self) -> None:
-        """Paint until cancelled. An error that nobody takes ends it, so that it is seen."""
+        """Paint until cancelled. An error that the boundary does not suppress propagates, so that it is noticed."""
         async with self._store.subscribe() as changed:
-            self._paint(self._store.get_view)
+            self._paint_guarded(self._store.get_view)
             while True:
                 try:
-                    async with asyncio.timeout(REJUDGE):
+                    async with asyncio.timeout(REEVALUATE_INTERVAL):
                         await changed.wait()
                 except TimeoutError:
-                    self._paint(self._store.rebuild_view)
+                    self._paint_guarded(self._store.rebuild_view)
                     continue
                 changed.clear()
-                self._paint(self._store.get_view)
-                await asyncio.sleep(EVERY)
+                self._paint_guarded(self._store.get_view)
+                await asyncio.sleep(PAINT_INTERVAL)
 
-    def _paint(self, judge: Callable[[], ClusterView]) -> None:
-        with self._within():
-            self.paint(judge())
+    def _paint_guarded(self, get_view: Callable[[], ClusterView]) -> None:
+        with self._error_boundary():
+            self.paint(get_view())
 
     def paint(self, view: ClusterView) -> None:
         self.view = view
-        for watcher in tuple(self._watchers):
-            watcher(view)
+        for subscriber in tuple(self._subscribers):
+            subscriber(view)
         self.revision = view.revision
         self._painted.set()
         self._painted = asyncio.Event()
 
-    async def reached(self, revision: int) -> None:
-        """Return once that revision, or a later one, has been painted."""
+    async def wait_for_revision(self, revision: int) -> None:
+        """Wait until this revision or a later one has been painted."""
         while self.revision < revision:
             await self._painted.wait()

@@ -14,7 +14,7 @@ from textual.strip import Strip
 from zktui.tui.support.textual_internals import PlacedStrip
 
 
-class Terminal:
+class TerminalDiffFilter:
     """An OutputFilter that remembers the last strips written to each line."""
 
     def __init__(self) -> None:

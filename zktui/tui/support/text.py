@@ -1,7 +1,7 @@
-"""Text from outside, made fit for a terminal: names, log lines and znode data are painted only through here.
+"""Converts untrusted text, such as names, log lines and znode data, into text that is safe to display.
 
-Nothing that comes from a cluster is ever read as markup or as an escape sequence: every piece goes through
-`util.text.printable`.
+All such text is painted through this module. Every span passes through `util.text`, which makes it printable, so
+nothing from a cluster is interpreted as markup or as an escape sequence.
 """
 
 from __future__ import annotations
@@ -20,72 +20,72 @@ from zktui.util.text import sanitize
 Align = Literal["left", "right"]
 
 
-class Piece(NamedTuple):
-    """A run of text of one meaning. `text` may be raw: whatever paints a piece makes it printable."""
+class Span(NamedTuple):
+    """A run of text with one tone. `text` may be raw: the code that paints a span makes it printable."""
 
     text: str
     tone: Tone = Tone.PLAIN
 
 
-def width(text: str) -> int:
-    """Cells that printable text takes in a terminal: wide characters count 2."""
+def measure_width(text: str) -> int:
+    """Return the width of printable text in terminal cells. A wide character takes two."""
     return len(text) if text.isascii() else cell_len(text)
 
 
-def fit(text: str, cells: int, align: Align = "left") -> str:
-    """Printable text in exactly so many cells: padded, or cut with an ellipsis at the end."""
-    length = width(text)
-    if length > cells:
-        return set_cell_size(text, cells - 1) + "…" if cells > 0 else ""
-    pad = " " * (cells - length)
+def fit_to_width(text: str, width: int, align: Align = "left") -> str:
+    """Pad printable text to exactly `width` cells, or truncate it with a trailing ellipsis."""
+    length = measure_width(text)
+    if length > width:
+        return set_cell_size(text, width - 1) + "…" if width > 0 else ""
+    pad = " " * (width - length)
     return pad + text if align == "right" else text + pad
 
 
-def middle(text: str, cells: int) -> str:
-    """Printable text in at most so many cells. Where it is cut in its middle, most of its end stays."""
-    if width(text) <= cells:
+def elide_middle(text: str, width: int) -> str:
+    """Shorten printable text to at most `width` cells with an ellipsis in the middle, favoring its end."""
+    if measure_width(text) <= width:
         return text
-    end = text[len(text) - max(min(cells - 2, 11), cells * 2 // 3) :]
-    while width(end) > cells - 1:
-        end = end[1:]
-    return set_cell_size(text, cells - 1 - width(end)) + "…" + end
+    tail = text[len(text) - max(min(width - 2, 11), width * 2 // 3) :]
+    while measure_width(tail) > width - 1:
+        tail = tail[1:]
+    return set_cell_size(text, width - 1 - measure_width(tail)) + "…" + tail
 
 
-def content(*pieces: Piece | str) -> Content:
-    """Pieces as Content for a Static or a border title: no markup is read in them."""
+def to_content(*spans: Span | str) -> Content:
+    """Convert spans to `Content` for a `Static` or a border title, without interpreting markup."""
     parts: list[tuple[str, str] | str] = []
-    for piece in pieces:
-        text, tone = (piece, Tone.PLAIN) if isinstance(piece, str) else piece
-        shown = sanitize(text)
-        parts.append((shown, tone.value) if tone is not Tone.PLAIN else shown)
+    for span in spans:
+        text, tone = (span, Tone.PLAIN) if isinstance(span, str) else span
+        safe_text = sanitize(text)
+        parts.append((safe_text, tone.value) if tone is not Tone.PLAIN else safe_text)
     return Content.assemble(*parts, end="") if parts else Content("")
 
 
-def plain(pieces: Iterable[Piece]) -> str:
-    """The words of the pieces, printable, without their tones."""
-    return "".join(sanitize(piece.text) for piece in pieces)
+def to_plain_text(spans: Iterable[Span]) -> str:
+    """Return the printable text of the spans, without their tones."""
+    return "".join(sanitize(span.text) for span in spans)
 
 
-def segments(
-    pieces: Sequence[Piece], cells: int, styles: Mapping[Tone, RichStyle], align: Align = "left"
+def to_segments(
+    spans: Sequence[Span], width: int, styles: Mapping[Tone, RichStyle], align: Align = "left"
 ) -> list[Segment]:
-    """Pieces painted in exactly so many cells, for the line API."""
-    shown = [(sanitize(piece.text), styles[piece.tone]) for piece in pieces]
-    total = sum(width(text) for text, _ in shown)
+    """Convert spans to segments of exactly `width` cells in total, for Textual's line API."""
+    styled = [(sanitize(span.text), styles[span.tone]) for span in spans]
+    total = sum(measure_width(text) for text, _ in styled)
     base = styles[Tone.PLAIN]
-    if total <= cells:
-        painted = [Segment(text, style) for text, style in shown if text]
-        if total < cells:
-            pad = Segment(" " * (cells - total), base)
-            painted = [pad, *painted] if align == "right" else [*painted, pad]
-        return painted
-    painted = list[Segment]()
-    left = cells
-    for text, style in shown:
-        if left <= 0:
+    if total <= width:
+        segments = [Segment(text, style) for text, style in styled if text]
+        if total < width:
+            pad = Segment(" " * (width - total), base)
+            segments = [pad, *segments] if align == "right" else [*segments, pad]
+        return segments
+    segments = list[Segment]()
+    remaining = width
+    for text, style in styled:
+        if remaining <= 0:
             break
-        # All of it does not fit: a piece that reaches the edge, even exactly, must say that more follows.
-        taken = text if width(text) < left else set_cell_size(text, left - 1) + "…"
-        painted.append(Segment(taken, style))
-        left -= width(taken)
-    return painted
+        # The spans do not all fit, so a span that reaches the edge, even exactly, ends in an ellipsis.
+        visible = text if measure_width(text) < remaining else set_cell_size(text, remaining - 1) + "…"
+        segments.append(Segment(visible, style))
+        remaining -= measure_width(visible)
+    return segments

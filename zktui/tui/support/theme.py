@@ -1,6 +1,6 @@
-"""Colours by meaning. A tone is never the only sign: a word or a mark says the same beside it.
+"""Themes, and the tones that map meanings to colors. Color is never the only cue: a word or mark accompanies it.
 
-Makes any theme readable: each colour of text is lightened or darkened until it stands out from every background.
+Any theme is made readable by lightening or darkening each text color until it contrasts with every background.
 """
 
 from __future__ import annotations
@@ -14,23 +14,23 @@ from textual.widget import Widget
 
 
 class Tone(enum.StrEnum):
-    """What a piece of text means; its value is the style that paints it, in Textual's style language."""
+    """The meaning of a span of text. The value is its style, in Textual's style syntax."""
 
     PLAIN = ""
     STRONG = "bold"
     DIM = "$foreground-muted"
-    """Of lesser weight: headings, units, what has not changed."""
+    """Secondary text, such as headings, units and unchanged values."""
     SAFE = "$text-success"
     WAITING = "$text-warning"
     BLOCKED = "bold $text-error"
     STALE = "italic $foreground-muted"
-    """Known once, not known to hold now."""
+    """A value that was observed earlier and may no longer be true."""
     LEADER = "bold $text-accent"
     KEY = "bold $text-primary"
     """A key to press."""
 
 
-DARK = Theme(
+DARK_THEME = Theme(
     name="zktui-dark",
     primary="#6CA8FF",
     secondary="#3F5F8F",
@@ -62,7 +62,7 @@ DARK = Theme(
     },
 )
 
-LIGHT = Theme(
+LIGHT_THEME = Theme(
     name="zktui-light",
     primary="#1F5FBF",
     secondary="#6B87B5",
@@ -94,8 +94,8 @@ LIGHT = Theme(
     },
 )
 
-# Safe is blue here: that tells it from red and yellow for every common kind of colour blindness.
-CONTRAST = Theme(
+# Safe is blue here, which is distinct from red and yellow under every common kind of color blindness.
+CONTRAST_THEME = Theme(
     name="zktui-contrast",
     primary="#FFFFFF",
     secondary="#C0C0C0",
@@ -117,51 +117,64 @@ CONTRAST = Theme(
     },
 )
 
-# The text colours are chosen so that a 16-colour terminal, too, shows them as green, yellow, red, magenta and blue.
-THEMES = (DARK, LIGHT, CONTRAST)
-SIXTEEN = {"foreground-muted": "ansi_default", "border-blurred": "ansi_bright_black", "text-accent": "ansi_magenta"}
-"""What the palette needs of a theme that uses the terminal's own colours."""
+# The text colors are chosen so that a 16-color terminal also shows them as green, yellow, red, magenta and blue.
+THEMES = (DARK_THEME, LIGHT_THEME, CONTRAST_THEME)
+ANSI_VARIABLES = {
+    "foreground-muted": "ansi_default",
+    "border-blurred": "ansi_bright_black",
+    "text-accent": "ansi_magenta",
+}
+"""The variables that the tones need in a theme that uses the terminal's own colors."""
 
 
-def flag(widget: Widget, colour: str) -> None:
-    """A context's own colour, as a block at both ends of a banner: its text keeps the colours that mean something."""
-    if colour:
-        widget.styles.border_left = widget.styles.border_right = ("thick", colour)
-        widget.styles.background_tint = f"{colour} 15%"
+def apply_context_color(widget: Widget, color: str) -> None:
+    """Mark both ends of a banner with the context's color. The text keeps its own colors, which carry meaning."""
+    if color:
+        widget.styles.border_left = widget.styles.border_right = ("thick", color)
+        widget.styles.background_tint = f"{color} 15%"
 
 
-LEAST = 4.5
-"""WCAG 2's ratio for text."""
-GROUNDS = ("background", "surface", "panel")
-INKS = (
+MIN_CONTRAST_RATIO = 4.5
+"""The minimum contrast ratio for text in WCAG 2."""
+BACKGROUND_VARIABLES = ("background", "surface", "panel")
+TEXT_VARIABLES = (
     *("foreground", "foreground-muted", "text-success", "text-warning", "text-error", "text-accent", "text-primary"),
-    *("success", "warning", "error", "secondary"),  # the wizard's band writes on these in the background's colour
+    *("success", "warning", "error", "secondary"),  # backgrounds of the wizard's status banner
 )
-MUTED, CURSOR = 0.62, 0.2
-"""How much of the foreground is in lesser text, and of the primary colour in the cursor's line."""
+MUTED_BLEND, CURSOR_BLEND = 0.62, 0.2
+"""The share of the foreground color in muted text, and of the primary color in the cursor line."""
 
 
-def ratio(one: Color, other: Color) -> float:
-    darker, lighter = sorted((_luminance(one), _luminance(other)))
+def compute_contrast_ratio(first: Color, second: Color) -> float:
+    darker, lighter = sorted((_compute_luminance(first), _compute_luminance(second)))
     return (lighter + 0.05) / (darker + 0.05)
 
 
-def _luminance(colour: Color) -> float:
-    red, green, blue = (c / 12.92 if c <= 0.04045 else ((c + 0.055) / 1.055) ** 2.4 for c in colour.normalized)
+def _compute_luminance(color: Color) -> float:
+    red, green, blue = (c / 12.92 if c <= 0.04045 else ((c + 0.055) / 1.055) ** 2.4 for c in color.normalized)
     return 0.2126 * red + 0.7152 * green + 0.0722 * blue
 
 
-def readable(variables: Mapping[str, str], *, dark: bool) -> dict[str, str]:
-    """Textual's variables of a theme that has colours of its own."""
-    colours = {name: Color.parse(variables[name]) for name in (*GROUNDS, *INKS, "primary")}
-    base = colours["background"]
-    grounds = [*(base + colours[name] for name in GROUNDS), base.blend(colours["primary"], CURSOR)]
-    colours["foreground-muted"] = base.blend(colours["foreground"], MUTED)
-    inks = {name: _lifted(base + colours[name], grounds, WHITE if dark else BLACK).hex for name in INKS}
-    hints = dict.fromkeys(("text-muted", "text-disabled"), inks["foreground-muted"])
-    return {**variables, **inks, **hints, "footer-background": variables["surface"]}
+def ensure_contrast(variables: Mapping[str, str], *, dark: bool) -> dict[str, str]:
+    """Return a theme's variables with the text colors adjusted to be readable. Not for ANSI themes."""
+    colors = {name: Color.parse(variables[name]) for name in (*BACKGROUND_VARIABLES, *TEXT_VARIABLES, "primary")}
+    base = colors["background"]
+    backgrounds = [*(base + colors[name] for name in BACKGROUND_VARIABLES), base.blend(colors["primary"], CURSOR_BLEND)]
+    colors["foreground-muted"] = base.blend(colors["foreground"], MUTED_BLEND)
+    text_colors = {
+        name: _raise_contrast(base + colors[name], backgrounds, WHITE if dark else BLACK).hex for name in TEXT_VARIABLES
+    }
+    muted_colors = dict.fromkeys(("text-muted", "text-disabled"), text_colors["foreground-muted"])
+    return {**variables, **text_colors, **muted_colors, "footer-background": variables["surface"]}
 
 
-def _lifted(ink: Color, grounds: Sequence[Color], towards: Color) -> Color:
-    tried = (ink.blend(towards, step / 20) for step in range(20))
-    return next((one for one in tried if all(ratio(one, ground) >= LEAST for ground in grounds)), towards)
+def _raise_contrast(color: Color, backgrounds: Sequence[Color], target: Color) -> Color:
+    candidates = (color.blend(target, step / 20) for step in range(20))
+    return next(
+        (
+            color
+            for color in candidates
+            if all(compute_contrast_ratio(color, background) >= MIN_CONTRAST_RATIO for background in backgrounds)
+        ),
+        target,
+    )

@@ -1,4 +1,4 @@
-"""The one clock of the screen: the time zone of this process, which every time that is shown or typed is in."""
+"""The time zone of the process, which applies to every time that the UI displays or the user enters."""
 
 from __future__ import annotations
 
@@ -6,18 +6,18 @@ import os
 import time
 
 UTC = "UTC"
-_OWN = os.environ.get("TZ")
+_ORIGINAL_TZ = os.environ.get("TZ")
 
 
-def use(zone: str) -> None:
-    """A name of the zone database; empty for this machine's own."""
-    if (wanted := zone or _OWN) is None:
+def set_zone(zone: str) -> None:
+    """Set the process's time zone to a name from the tz database, or restore the original zone if it is empty."""
+    if (name := zone or _ORIGINAL_TZ) is None:
         os.environ.pop("TZ", None)
     else:
-        os.environ["TZ"] = wanted
+        os.environ["TZ"] = name
     time.tzset()
 
 
-def label(wall: float) -> str:
-    """Such as UTC or CEST."""
-    return time.localtime(wall).tm_zone
+def get_zone_abbreviation(timestamp: float) -> str:
+    """Return the abbreviation of the time zone at that time, such as UTC or CEST."""
+    return time.localtime(timestamp).tm_zone

@@ -1,4 +1,4 @@
-"""The lesson below the panes: why, what to press, kubectl's own command, and whether it has happened."""
+"""The lesson panel below the panes: the explanation, the keys to press, the kubectl equivalent, and the progress."""
 
 from __future__ import annotations
 
@@ -17,134 +17,151 @@ from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import RunStatus
 from zktui.operations.checks.model import Chapter
 from zktui.session import Session
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece, content
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.tour.lessons import LESSONS, Cause, Seen, Step, whole
+from zktui.tui.tour.lessons import LESSONS, LessonAction, LessonState, LessonStep, is_healthy
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.errors import ZktuiError
 
-FILE = "lesson"
-"""In the state folder: where the learner stopped."""
+PROGRESS_FILE = "lesson"
+"""The file in the state directory that stores the current lesson."""
 
 
-class LessonPanel(Fed, Pane):
-    """It needs a `breaker`, which a rehearsal cluster alone has."""
+class LessonPanel(CancelOnRemoveMixin, Pane):
+    """Shows the current lesson. It needs a `FaultInjector`, which only the demo cluster has."""
 
-    SUBJECT = "The lesson"
+    ERROR_SUBJECT = "The lesson"
     DEFAULT_CSS = """
     LessonPanel { height: auto; min-height: 6; padding: 0 1; background: $surface; border-top: solid $primary; }
     LessonPanel > Static { height: auto; }
     """
 
-    def __init__(self, session: Session, breaker: FaultInjector) -> None:
-        self._words = Static()
-        super().__init__(self._words)
-        self._session, self._breaker = session, breaker
-        self._number = self._step = 0
-        self._caused = False
-        self._began = session.clock.now()
-        self._before: EnsembleView | None = None
-        self._now: EnsembleView | None = None
+    def __init__(self, session: Session, injector: FaultInjector) -> None:
+        self._body = Static()
+        super().__init__(self._body)
+        self._session, self._injector = session, injector
+        self._lesson_index = self._step_index = 0
+        self._triggered = False
+        self._started_at = session.clock.now()
+        self._initial: EnsembleView | None = None
+        self._current: EnsembleView | None = None
         with suppress(OSError, ValueError):
-            self._number = int((session.settings.state_dir / FILE).read_text("ascii")) % len(LESSONS)
+            self._lesson_index = int((session.settings.state_dir / PROGRESS_FILE).read_text("ascii")) % len(LESSONS)
 
     def on_mount(self) -> None:
-        self._show()
+        self._paint()
 
     @property
-    def step(self) -> Step | None:
-        """None once the lesson is done."""
-        return next(iter(LESSONS[self._number].steps[self._step :]), None)
+    def step(self) -> LessonStep | None:
+        """The current step, or None once the lesson is complete."""
+        return next(iter(LESSONS[self._lesson_index].steps[self._step_index :]), None)
 
-    def see(
+    def update_progress(
         self,
         view: ClusterView,
         ensemble: EnsembleView,
-        place: str,
+        screen_name: str,
         checked: Mapping[Chapter, float],
-        value: tuple[str, bytes | None],
+        znode: tuple[str, bytes | None],
     ) -> None:
-        """`checked`: when each chapter's checks ran last. The rest as in Seen."""
-        self._now, self._before = ensemble, self._before or ensemble
-        step, engine = self.step, self._session.engine
-        if step is None or (step.cause and not self._caused):
-            return
-        done = engine is not None and engine.run.status is RunStatus.DONE and (engine.run.ended_at or 0) >= self._began
-        since = [chapter for chapter, at in checked.items() if at >= self._began]
-        cordoned = any(node.unschedulable for node in view.nodes)
-        if step.done(Seen(ensemble, self._before, place, since, value, cordoned, done)):
-            self._step, self._caused = self._step + 1, False
-            self._show()
+        """Advance if the current step is complete.
 
-    def obey(self, key: str) -> None:
-        match key:
+        `checked` has the time at which each chapter's checks last ran. See `LessonState` for the other arguments.
+        """
+        self._current, self._initial = ensemble, self._initial or ensemble
+        step, engine = self.step, self._session.engine
+        if step is None or (step.action and not self._triggered):
+            return
+        maintained = (
+            engine is not None
+            and engine.run.status is RunStatus.DONE
+            and (engine.run.ended_at or 0) >= self._started_at
+        )
+        checked_chapters = [chapter for chapter, at in checked.items() if at >= self._started_at]
+        cordoned = any(node.unschedulable for node in view.nodes)
+        if step.is_done(
+            LessonState(ensemble, self._initial, screen_name, checked_chapters, znode, cordoned, maintained)
+        ):
+            self._step_index, self._triggered = self._step_index + 1, False
+            self._paint()
+
+    def run_command(self, command: str) -> None:
+        match command:
             case "next" | "back":
-                self._turn(1 if key == "next" else -1)
+                self._change_lesson(1 if command == "next" else -1)
             case "hide":
                 self.display = not self.display
             case "copy":
-                app_of(self).copy_to_clipboard(self._kubectl)
+                get_app(self).copy_to_clipboard(self._kubectl_command)
                 self.notify("Copied kubectl's command.")
             case _:
-                self._begin()
+                self._trigger_action()
 
-    def _turn(self, by: int) -> None:
-        self._number, self._step, self._caused = (self._number + by) % len(LESSONS), 0, False
-        self._before, self._began, self.display = self._now, self._session.clock.now(), True
-        self._show()
-        self.run_worker(partial(asyncio.to_thread, self._remember), name="remember the lesson")
+    def _change_lesson(self, offset: int) -> None:
+        self._lesson_index, self._step_index, self._triggered = (self._lesson_index + offset) % len(LESSONS), 0, False
+        self._initial, self._started_at, self.display = self._current, self._session.clock.now(), True
+        self._paint()
+        self.run_worker(partial(asyncio.to_thread, self._save_progress), name="remember the lesson")
 
-    def _remember(self) -> None:
+    def _save_progress(self) -> None:
         with suppress(OSError):
             self._session.settings.state_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
-            (self._session.settings.state_dir / FILE).write_text(str(self._number), "ascii")
+            (self._session.settings.state_dir / PROGRESS_FILE).write_text(str(self._lesson_index), "ascii")
 
     @property
-    def _kubectl(self) -> str:
-        """It leads to the rehearsal cluster, whatever the learner's current context is."""
-        return command_hints.format_kubectl(*(self.step or LESSONS[self._number].steps[-1]).kubectl.split())
+    def _kubectl_command(self) -> str:
+        """The step's kubectl command. It targets the demo cluster, regardless of the user's current context."""
+        return command_hints.format_kubectl(*(self.step or LESSONS[self._lesson_index].steps[-1]).kubectl.split())
 
-    def _begin(self) -> None:
-        step, now = self.step, self._now
-        if step is None or step.cause is None or now is None or self._caused or not self.display:
+    def _trigger_action(self) -> None:
+        step, current = self.step, self._current
+        if step is None or step.action is None or current is None or self._triggered or not self.display:
             return
-        if step.cause != "repair" and not (whole(now) and now.quorum.failure_tolerance):
+        if step.action != "repair" and not (is_healthy(current) and current.quorum.failure_tolerance):
             self.notify("Wait until all members serve. b, then enter, repairs what is broken.", severity="warning")
             return
-        self._caused, self._before = True, now
-        self.run_worker(partial(self._cause, step.cause, now), name="cause it")
+        self._triggered, self._initial = True, current
+        self.run_worker(partial(self._apply_action, step.action, current), name="cause it")
 
-    async def _cause(self, cause: Cause, now: EnsembleView) -> None:
-        followers = [member.pod for member in now.members if member.role is ServerMode.FOLLOWER]
+    async def _apply_action(self, action: LessonAction, current: EnsembleView) -> None:
+        followers = [member.pod for member in current.members if member.role is ServerMode.FOLLOWER]
         faults = {
             "kill": [("kill-member", pod.name) for pod in followers[:1]],
             "stop-node": [("stop-node", pod.node) for pod in followers[:1]],
-            "freeze-leader": [("freeze-member", now.quorum.leader)],
-            "freeze-majority": [("freeze-member", pod.name) for pod in followers[: now.quorum.majority]],
+            "freeze-leader": [("freeze-member", current.quorum.leader)],
+            "freeze-majority": [("freeze-member", pod.name) for pod in followers[: current.quorum.majority]],
             "repair": [("nothing", "")],
         }
         try:
-            for name, target in faults.get(cause, ()):
-                self.notify(await self._breaker.apply(FaultChoice(name, target, "")), markup=False, timeout=3)
-            if cause == "drain":
+            for name, target in faults.get(action, ()):
+                self.notify(await self._injector.apply(FaultChoice(name, target, "")), markup=False, timeout=3)
+            if action == "drain":
                 cluster, pod = self._session.cluster, followers[0]
                 node = await cluster.get_node(pod.node)
-                closed = isinstance(node, Success) and isinstance(await cluster.cordon(node.value, True), Success)
-                if not closed or not isinstance(await cluster.evict(pod.key), Success):
+                cordoned = isinstance(node, Success) and isinstance(await cluster.cordon(node.value, True), Success)
+                if not cordoned or not isinstance(await cluster.evict(pod.key), Success):
                     raise ZktuiError(f"The API server refused to drain {pod.node}.")
         except ZktuiError as error:
-            self._caused = False
+            self._triggered = False
             self.notify(f"{error} Press ! again.", severity="warning", markup=False)
 
-    def _show(self) -> None:
-        lesson, step, last = LESSONS[self._number], self.step, self._number == len(LESSONS) - 1
-        self.titled(Piece(f"Lesson {self._number + 1} of {len(LESSONS)}: {lesson.title}", Tone.KEY))
-        onward = (
+    def _paint(self) -> None:
+        lesson, step, last = LESSONS[self._lesson_index], self.step, self._lesson_index == len(LESSONS) - 1
+        self.set_title_spans(Span(f"Lesson {self._lesson_index + 1} of {len(LESSONS)}: {lesson.title}", Tone.KEY))
+        next_hint = (
             "That was the last lesson. `b` breaks more; `q` ends it all." if last else "Press `>` for the next one."
         )
-        mark = Piece(f"▸ {self._step + 1}/{len(lesson.steps)} ", Tone.WAITING) if step else Piece("✓ Done. ", Tone.SAFE)
-        parts = enumerate((step.do if step else onward).split("`"))
-        do = content(mark, *(Piece(text, Tone.KEY if n % 2 else Tone.STRONG) for n, text in parts))
-        self._words.update(Content("\n").join([content(lesson.why), do, content(Piece(self._kubectl, Tone.DIM))]))
+        mark = (
+            Span(f"▸ {self._step_index + 1}/{len(lesson.steps)} ", Tone.WAITING)
+            if step
+            else Span("✓ Done. ", Tone.SAFE)
+        )
+        parts = enumerate((step.instruction if step else next_hint).split("`"))
+        instruction = to_content(mark, *(Span(text, Tone.KEY if n % 2 else Tone.STRONG) for n, text in parts))
+        self._body.update(
+            Content("\n").join(
+                [to_content(lesson.explanation), instruction, to_content(Span(self._kubectl_command, Tone.DIM))]
+            )
+        )

@@ -1,1 +1,1 @@
-"""Widgets and helpers that every pane and screen is built of."""
+"""Widgets and helpers that the panes and screens share."""

@@ -1,4 +1,4 @@
-"""The editor within the screen, for a user who has none of their own."""
+"""The built-in text editor, used when no external editor is available."""
 
 from __future__ import annotations
 
@@ -9,21 +9,21 @@ from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
 from textual.widgets import TextArea
 
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import Pane
 
 
-class TextBox(Contained, ModalScreen[str]):
-    """Ends with the text as it was left, or as it was given."""
+class EditorScreen(ErrorBoundaryMixin, ModalScreen[str]):
+    """A text editor that returns the edited text, or the original text if the user discards the edit."""
 
-    SUBJECT = "This editor"
-    REMEDY = "esc leaves it; nothing has been written."
+    ERROR_SUBJECT = "This editor"
+    ERROR_HINT = "esc leaves it; nothing has been written."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("ctrl+s", "done", "Review the change"),
         Binding("escape", "discard", "Discard"),
     ]
-    DEFAULT_CSS = "TextBox { background: $background; }"
+    DEFAULT_CSS = "EditorScreen { background: $background; }"
 
     def __init__(self, text: str, name: str) -> None:
         super().__init__()
@@ -31,7 +31,7 @@ class TextBox(Contained, ModalScreen[str]):
 
     def compose(self) -> ComposeResult:
         pane = Pane(TextArea(self._text, compact=True))
-        pane.titled(f"Edit {self._subject}")
+        pane.set_title_spans(f"Edit {self._subject}")
         yield pane
         yield KeyBar()
 

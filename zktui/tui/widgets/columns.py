@@ -1,4 +1,4 @@
-"""Columns of a table: what they are, and which of them fit into so many cells."""
+"""Column definitions for tables, and the layout that fits them into a given width."""
 
 from __future__ import annotations
 
@@ -10,49 +10,54 @@ from zktui.tui.support.text import Align
 
 
 class Column(Struct, frozen=True):
-    """One column. It is `least` cells wide and grows with what it shows, up to `most`."""
+    """A table column, which is at least `min_width` cells wide and grows with its content up to `max_width`."""
 
     title: str
-    least: int
-    most: int = 0
-    """0: fixed at `least`."""
+    min_width: int
+    max_width: int = 0
+    """0 fixes the width at `min_width`."""
     align: Align = "left"
-    priority: int = 0
-    """Columns of the highest number go first when there is no room; 0 stays, and is cut if it must be."""
+    drop_priority: int = 0
+    """When space is short, the highest number is dropped first. A column with 0 is only ever truncated."""
 
 
-class Placed(Struct, frozen=True):
-    """A column in view: its index among all columns, and its width in cells."""
+class PlacedColumn(Struct, frozen=True):
+    """A visible column, with its index among all columns and its width in cells."""
 
     index: int
     width: int
 
 
-def place(columns: Sequence[Column], seen: Sequence[int], room: int) -> tuple[tuple[Placed, ...], int]:
-    """Which columns fit into `room` cells, with their widths, and the gap between them (2 cells, 1 when narrow).
+def layout_columns(
+    columns: Sequence[Column], content_widths: Sequence[int], available: int
+) -> tuple[tuple[PlacedColumn, ...], int]:
+    """Return the columns that fit into `available` cells, and the gap between them: 2 cells, or 1 if narrow.
 
-    `seen` is the widest content of each column so far, in cells. Columns are dropped by priority, the later ones of
-    one priority first; what is left of a shortage is taken from the widest column that stays.
+    `content_widths` holds the widest content of each column so far, in cells. Columns are dropped by `drop_priority`,
+    from the right among equals. Any remaining excess is taken from the widest visible column.
     """
-    wanted = [max(c.least, min(w, c.most) if c.most else 0) for c, w in zip(columns, seen, strict=True)]
-    kept = list(range(len(columns)))
+    widths = [
+        max(c.min_width, min(w, c.max_width) if c.max_width else 0)
+        for c, w in zip(columns, content_widths, strict=True)
+    ]
+    visible = list(range(len(columns)))
     while True:
         for gap in (2, 1):
-            if _total(kept, wanted, gap) <= room:
-                return tuple(Placed(i, wanted[i]) for i in kept), gap
-        droppable = [i for i in kept if columns[i].priority > 0]
+            if _sum_widths(visible, widths, gap) <= available:
+                return tuple(PlacedColumn(i, widths[i]) for i in visible), gap
+        droppable = [i for i in visible if columns[i].drop_priority > 0]
         if not droppable:
             break
-        kept.remove(max(droppable, key=lambda i: (columns[i].priority, i)))
-    short = _total(kept, wanted, 1) - room
-    while short > 0 and kept:
-        widest = max(kept, key=lambda i: wanted[i])
-        if wanted[widest] <= 1:
+        visible.remove(max(droppable, key=lambda i: (columns[i].drop_priority, i)))
+    excess = _sum_widths(visible, widths, 1) - available
+    while excess > 0 and visible:
+        widest = max(visible, key=lambda i: widths[i])
+        if widths[widest] <= 1:
             break
-        wanted[widest] -= 1
-        short -= 1
-    return tuple(Placed(i, wanted[i]) for i in kept), 1
+        widths[widest] -= 1
+        excess -= 1
+    return tuple(PlacedColumn(i, widths[i]) for i in visible), 1
 
 
-def _total(kept: Sequence[int], wanted: Sequence[int], gap: int) -> int:
-    return sum(wanted[i] for i in kept) + gap * max(0, len(kept) - 1)
+def _sum_widths(visible: Sequence[int], widths: Sequence[int], gap: int) -> int:
+    return sum(widths[i] for i in visible) + gap * max(0, len(visible) - 1)

@@ -1,4 +1,4 @@
-"""Questions before something is done: a key for what can be undone, a typed word for what can't."""
+"""The confirmation dialog. A key confirms a reversible action, and a typed word confirms an irreversible one."""
 
 from __future__ import annotations
 
@@ -11,94 +11,97 @@ from textual.containers import Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Input, Static
 
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece, content
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.error_boundary import Contained
-from zktui.tui.widgets.page import Row
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
+from zktui.tui.widgets.page import PageRow
 
 
 @runtime_checkable
-class Guarded(Protocol):
-    """An app in which a question that one key would answer may take a typed word: the name of a production context."""
+class GuardedApp(Protocol):
+    """An app that can require a typed word, the name of a production context, in place of a one-key confirmation."""
 
-    guard_word: str
+    guard_confirmation: str
 
 
-class Confirm(Contained, ModalScreen[bool]):
-    """Answers True for yes. With `word` yes is that word typed in full, and Enter."""
+class ConfirmScreen(ErrorBoundaryMixin, ModalScreen[bool]):
+    """A dialog that returns True if the user confirms.
 
-    SUBJECT = "This question"
-    REMEDY = "esc leaves it; nothing has been done."
+    If `confirmation` is set, the user must type it in full and press Enter.
+    """
+
+    ERROR_SUBJECT = "This question"
+    ERROR_HINT = "esc leaves it; nothing has been done."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("y", "yes", "yes", show=False),
         Binding("n,escape", "no", "no", show=False),
     ]
     DEFAULT_CSS = """
-    Confirm { align: center middle; background: $background 60%; }
-    Confirm > Vertical {
+    ConfirmScreen { align: center middle; background: $background 60%; }
+    ConfirmScreen > Vertical {
         width: 74; max-width: 95%; height: auto; max-height: 100%; overflow-y: auto;
         background: $surface; border: round $primary; border-title-style: bold; padding: 1 2;
     }
-    Confirm.danger > Vertical { border: round $error; }
-    Confirm .line { height: auto; }
-    Confirm Input { margin: 1 0 0 0; padding: 0 1; background: $panel; }
-    Confirm #keys { margin: 1 0 0 0; }
+    ConfirmScreen.danger > Vertical { border: round $error; }
+    ConfirmScreen .line { height: auto; }
+    ConfirmScreen Input { margin: 1 0 0 0; padding: 0 1; background: $panel; }
+    ConfirmScreen #keys { margin: 1 0 0 0; }
     """
 
     def __init__(
         self,
         title: str,
-        lines: Sequence[Row],
-        yes: str,
-        no: str = "go back",
+        lines: Sequence[PageRow],
+        yes_label: str,
+        no_label: str = "go back",
         *,
-        word: str = "",
+        confirmation: str = "",
         danger: bool = False,
-        stops: bool = False,
+        unguarded: bool = False,
     ) -> None:
-        """`stops`: yes only ends or skips something, which no guard may slow down."""
+        """Pass `unguarded` if confirming only stops or skips something, which the app's guard must not slow down."""
         super().__init__(classes="danger" if danger else None)
         self._title = title
         self._lines = lines
-        self._yes = yes
-        self._no = no
-        self.word = word
-        self._stops = stops
+        self._yes_label = yes_label
+        self._no_label = no_label
+        self.confirmation = confirmation
+        self._unguarded = unguarded
 
     def compose(self) -> ComposeResult:
-        if not self.word and not self._stops and isinstance(app := app_of(self), Guarded):
-            self.word = app.guard_word
+        if not self.confirmation and not self._unguarded and isinstance(app := get_app(self), GuardedApp):
+            self.confirmation = app.guard_confirmation
         with Vertical() as box:
-            box.border_title = content(self._title)
+            box.border_title = to_content(self._title)
             for line in self._lines:
                 yield Static(line.head + line.body, classes="line")
-            if self.word:
-                yield Input(placeholder=self.word, compact=True)
+            if self.confirmation:
+                yield Input(placeholder=self.confirmation, compact=True)
             yield Static(id="keys")
 
     def on_mount(self) -> None:
-        self._keys("")
+        self._update_hints("")
 
-    def _keys(self, typed: str) -> None:
-        no = [Piece("esc ", Tone.KEY), Piece(self._no)]
-        if not self.word:
-            told = [Piece("y ", Tone.KEY), Piece(f"{self._yes}   "), Piece("n ", Tone.KEY), Piece(self._no)]
-        elif typed == self.word:
-            told = [Piece("enter ", Tone.KEY), Piece(f"{self._yes}   "), *no]
+    def _update_hints(self, entered: str) -> None:
+        cancel_hint = [Span("esc ", Tone.KEY), Span(self._no_label)]
+        if not self.confirmation:
+            hints = [Span("y ", Tone.KEY), Span(f"{self._yes_label}   "), Span("n ", Tone.KEY), Span(self._no_label)]
+        elif entered == self.confirmation:
+            hints = [Span("enter ", Tone.KEY), Span(f"{self._yes_label}   "), *cancel_hint]
         else:
-            told = [Piece(f"type {self.word} to {self._yes}   "), *no]
-        self.query_one("#keys", Static).update(content(*told))
+            hints = [Span(f"type {self.confirmation} to {self._yes_label}   "), *cancel_hint]
+        self.query_one("#keys", Static).update(to_content(*hints))
 
     def on_input_changed(self, event: Input.Changed) -> None:
-        self._keys(event.value.strip())
+        self._update_hints(event.value.strip())
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
-        if event.value.strip() == self.word:
+        if event.value.strip() == self.confirmation:
             self.dismiss(True)
 
     def action_yes(self) -> None:
-        if not self.word:
+        if not self.confirmation:
             self.dismiss(True)
 
     def action_no(self) -> None:

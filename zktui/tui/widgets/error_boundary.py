@@ -1,4 +1,4 @@
-"""An unexpected error stays in the pane that it came up in: it is told there, and everything else goes on."""
+"""Confines an unexpected error to the pane in which it occurred, which reports it while the rest keeps running."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from textual.widget import Widget
 from textual.widgets import Static
 from textual.worker import Worker, WorkerState
 
-from zktui.tui.support.text import Piece, content
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.textual_internals import HookedMessagePump
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.footer import KeyBar
@@ -22,130 +22,134 @@ P = ParamSpec("P")
 
 
 @runtime_checkable
-class Keeper(Protocol):
-    """The app of a program that writes faults down."""
+class CrashReportingApp(Protocol):
+    """An app that writes crash reports."""
 
-    def keep(self, error: Exception) -> str:
-        """Returns the sentence that says where its details are. Raises the error where nobody would write it down."""
+    def report_error(self, error: Exception) -> str:
+        """Write a crash report and return a sentence with its location. Re-raise the error if there is no reporter."""
         ...
 
 
-class FaultNote(Static):
-    """What failed, below the rows of its pane until it works again."""
+class ErrorNotice(Static):
+    """The error message that is shown at the bottom of a pane until the failed operation succeeds."""
 
     DEFAULT_CSS = """
-    FaultNote { height: auto; max-height: 4; padding: 0 1; background: $panel; }
+    ErrorNotice { height: auto; max-height: 4; padding: 0 1; background: $panel; }
     """
 
 
-class Contained(HookedMessagePump):
-    """Mixed into a pane or a screen, before Textual's own class.
+class ErrorBoundaryMixin(HookedMessagePump):
+    """A mixin that catches the errors of a pane or screen. List it before Textual's class in the bases.
 
-    Errors of its handlers and workers stay in it by themselves. What else works for it runs within `containing`:
-    timers, callbacks after a refresh, tasks, and whatever paints into it. A fault is told by the nearest pane around it
-    that has a SUBJECT, for as long as the same thing goes on failing.
+    Errors in handlers and workers are caught automatically. Other code must run inside `catch_errors`: timers,
+    callbacks after a refresh, tasks, and anything else that paints into the widget. The nearest enclosing pane with an
+    `ERROR_SUBJECT` shows the error for as long as the same operation keeps failing.
 
-    Textual's compositor is left alone: a screen that can't be drawn can tell of nothing, so that ends the program.
+    Errors in Textual's compositor are not caught. A screen that cannot be drawn cannot show an error, so the program
+    exits.
     """
 
-    SUBJECT: ClassVar[str] = ""
-    """What a fault leaves as it was; empty where the pane around it says so."""
-    REMEDY: ClassVar[str] = "It tries again."
-    """What there is to do, in a sentence."""
-    _faulty = frozenset[str]()
-    """What of its own work failed the last time."""
-    _faults: tuple[tuple[str, str], ...] = ()
-    """What failed in this pane, each with what is said of it."""
+    ERROR_SUBJECT: ClassVar[str] = ""
+    """The name that the error notice uses for the stale content. If empty, the enclosing pane shows the notice."""
+    ERROR_HINT: ClassVar[str] = "It tries again."
+    """A sentence that tells the user what to do after an error."""
+    _failed_operations = frozenset[str]()
+    """The operations of this widget whose last attempt failed."""
+    _error_messages: tuple[tuple[str, str], ...] = ()
+    """The key and message of each operation that is failing in this pane."""
 
     @contextmanager
-    def containing(self, what: str) -> Generator[None]:
-        """An error in here is told in the pane, until the same `what` succeeds."""
+    def catch_errors(self, operation: str) -> Generator[None]:
+        """Catch any error in the block, and show it in the pane until the same `operation` succeeds."""
         try:
             yield
-        except Exception as error:  # noqa: BLE001  # whatever it is
-            self.failed(what, error)
+        except Exception as error:  # noqa: BLE001  # this is the error boundary
+            self.record_failure(operation, error)
         else:
-            self.succeeded(what)
+            self.record_success(operation)
 
-    def guarded(self, call: Callable[P, object]) -> Callable[P, None]:
-        """The call as timers, refreshes and the painter are to have it: what fails in them would end the program."""
+    def guard_callback(self, callback: Callable[P, object]) -> Callable[P, None]:
+        """Wrap a callback for a timer, a refresh or the painter, where an uncaught error would end the program."""
 
-        def guarded(*args: P.args, **options: P.kwargs) -> None:
-            with self.containing(call.__name__):
-                call(*args, **options)
+        def guarded(*args: P.args, **kwargs: P.kwargs) -> None:
+            with self.catch_errors(callback.__name__):
+                callback(*args, **kwargs)
 
         return guarded
 
-    def keep(self, error: Exception) -> str:
-        """Write down an error that is told elsewhere. Returns the sentence that says where its details are."""
+    def report_error(self, error: Exception) -> str:
+        """Write a crash report for an error that is shown elsewhere, and return a sentence with its location."""
         app = self.app  # pyright: ignore[reportUnknownMemberType, reportUnknownVariableType]  # App[Unknown]
-        if not isinstance(app, Keeper):
+        if not isinstance(app, CrashReportingApp):
             raise error
-        return app.keep(error)
+        return app.report_error(error)
 
-    def failed(self, what: str, error: Exception) -> None:
-        """Tell of an error. Raises it where nobody would write it down or show it."""
-        pane = self._fault_pane
+    def record_failure(self, operation: str, error: Exception) -> None:
+        """Report an error and show it in the pane. Re-raise it if it cannot be reported or shown."""
+        pane = self._error_pane
         if pane is None:
             raise error
-        kept = self.keep(error)
-        self._faulty |= {what}
-        # The error's own words may quote data or credentials: they stand in the file alone.
-        fault = f"{pane.SUBJECT} may be old: zktui failed ({type(error).__name__})."
-        pane._tell_fault(self._fault_of(what), f"{fault} {pane.REMEDY} {kept}")
+        report_location = self.report_error(error)
+        self._failed_operations |= {operation}
+        # The error's text may quote data or credentials, so it appears only in the crash report.
+        summary = f"{pane.ERROR_SUBJECT} may be old: zktui failed ({type(error).__name__})."
+        pane._set_error_message(self._build_error_key(operation), f"{summary} {pane.ERROR_HINT} {report_location}")
 
-    def succeeded(self, what: str) -> None:
-        """Take back what was told of it. Costs nothing while nothing fails."""
-        if what in self._faulty:
-            self._faulty -= {what}
-            if (pane := self._fault_pane) is not None:
-                pane._tell_fault(self._fault_of(what), "")
+    def record_success(self, operation: str) -> None:
+        """Clear the operation's error notice. This is cheap while nothing is failing."""
+        if operation in self._failed_operations:
+            self._failed_operations -= {operation}
+            if (pane := self._error_pane) is not None:
+                pane._set_error_message(self._build_error_key(operation), "")
 
     def on_worker_state_changed(self, event: Worker.StateChanged) -> None:
         if event.state is WorkerState.SUCCESS:
-            worker = cast("Worker[object]", event.worker)  # pyright: ignore[reportUnknownMemberType]  # left open
-            self.succeeded(worker.name)
+            worker = cast("Worker[object]", event.worker)  # pyright: ignore[reportUnknownMemberType]  # untyped
+            self.record_success(worker.name)
 
     @property
-    def faulty(self) -> bool:
-        """There is a note on a fault."""
-        return bool(self._faults)
+    def has_errors(self) -> bool:
+        """Whether the pane has an error notice."""
+        return bool(self._error_messages)
 
     def dispatch_context(self, message: Message) -> AbstractContextManager[None]:
         if isinstance(self, Screen) and isinstance(message, events.Callback):
             return nullcontext()  # these include the compositor's callbacks
-        return self.containing(type(message).__name__)
+        return self.catch_errors(type(message).__name__)
 
     @property
-    def _fault_pane(self) -> Contained | None:
+    def _error_pane(self) -> ErrorBoundaryMixin | None:
         assert isinstance(self, Widget)
-        return next((one for one in self.ancestors_with_self if isinstance(one, Contained) and one.SUBJECT), None)
+        return next(
+            (node for node in self.ancestors_with_self if isinstance(node, ErrorBoundaryMixin) and node.ERROR_SUBJECT),
+            None,
+        )
 
-    def _fault_of(self, what: str) -> str:
-        return f"{id(self)} {what}"
+    def _build_error_key(self, operation: str) -> str:
+        return f"{id(self)} {operation}"
 
-    def _tell_fault(self, name: str, said: str) -> None:
-        """Say this of that work; nothing when `said` is empty."""
-        others = tuple(one for one in self._faults if one[0] != name)
-        told = (*others, (name, said)) if said else others
-        if told != self._faults:
-            self._faults = told
-            self.call_later(self._show_faults)
+    def _set_error_message(self, key: str, message: str) -> None:
+        """Set the message for an operation, or clear it if `message` is empty."""
+        others = tuple(entry for entry in self._error_messages if entry[0] != key)
+        messages = (*others, (key, message)) if message else others
+        if messages != self._error_messages:
+            self._error_messages = messages
+            self.call_later(self._update_error_notice)
 
-    async def _show_faults(self) -> None:
+    async def _update_error_notice(self) -> None:
         assert isinstance(self, Widget)
-        notes = [child for child in self.children if isinstance(child, FaultNote)]
-        if not self._faults:
-            for note in notes:
-                await note.remove()
+        notices = [child for child in self.children if isinstance(child, ErrorNotice)]
+        if not self._error_messages:
+            for notice in notices:
+                await notice.remove()
             return
-        said = content(Piece(f"⚠ {self._faults[-1][1]}", Tone.BLOCKED))
-        if notes:
-            notes[0].update(said)
+        text = to_content(Span(f"⚠ {self._error_messages[-1][1]}", Tone.BLOCKED))
+        if notices:
+            notices[0].update(text)
             return
-        note = FaultNote(said)
-        if isinstance(self, Screen):  # where the keys are docked already
-            await self.mount(note, before=next((child for child in self.children if isinstance(child, KeyBar)), None))
+        notice = ErrorNotice(text)
+        if isinstance(self, Screen):  # the key bar is already docked at the bottom
+            await self.mount(notice, before=next((child for child in self.children if isinstance(child, KeyBar)), None))
         else:
-            note.styles.dock = "bottom"
-            await self.mount(note)
+            notice.styles.dock = "bottom"
+            await self.mount(notice)

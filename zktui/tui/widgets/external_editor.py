@@ -1,4 +1,4 @@
-"""Text in the user's own editor, while everything behind the screen goes on."""
+"""Editing text in the user's own editor while the app keeps running in the background."""
 
 from __future__ import annotations
 
@@ -18,33 +18,33 @@ from zktui.config.settings import is_served
 from zktui.tui.support.textual_internals import discard_output
 
 
-def command() -> list[str]:
-    """$VISUAL or $EDITOR; empty where neither names a program that exists, and in a browser."""
+def get_editor_command() -> list[str]:
+    """Return the argv of $VISUAL or $EDITOR, or [] if that program does not exist or the app runs in a browser."""
     if is_served():
         return []
     try:
-        words = shlex.split(os.environ.get("VISUAL") or os.environ.get("EDITOR") or "")
+        argv = shlex.split(os.environ.get("VISUAL") or os.environ.get("EDITOR") or "")
     except ValueError:
         return []
-    return words if words and shutil.which(words[0]) else []
+    return argv if argv and shutil.which(argv[0]) else []
 
 
-def keeps(text: str) -> bool:
-    """The editor gives this text back as it is. The one within the screen can't show control characters."""
-    return "\0" not in text if command() else text.replace("\n", "").replace("\t", "").isprintable()
+def can_edit(text: str) -> bool:
+    """Return whether the editor preserves this text. The built-in editor cannot show control characters."""
+    return "\0" not in text if get_editor_command() else text.replace("\n", "").replace("\t", "").isprintable()
 
 
-async def in_editor(app: App[object], text: str, name: str) -> str:
-    """The text as it was left in the editor; as it was given where that failed. For a worker."""
-    if not command():
-        from zktui.tui.widgets.builtin_editor import TextBox  # noqa: PLC0415  # for those alone who need it
+async def edit_text(app: App[object], text: str, name: str) -> str:
+    """Open the text in an editor and return the result, or the original text on failure. Call this from a worker."""
+    if not get_editor_command():
+        from zktui.tui.widgets.builtin_editor import EditorScreen  # noqa: PLC0415  # rarely needed
 
-        return await app.push_screen_wait(TextBox(text, name))
+        return await app.push_screen_wait(EditorScreen(text, name))
     with tempfile.TemporaryDirectory(prefix="zktui-") as folder:
         file = Path(folder) / (name.lstrip(".")[-100:] or "value")
         await asyncio.to_thread(file.write_text, text, "utf-8", "surrogateescape", newline="")
         with _release_terminal(app):
-            process = await asyncio.create_subprocess_exec(*command(), str(file))
+            process = await asyncio.create_subprocess_exec(*get_editor_command(), str(file))
             await process.wait()
         data = await asyncio.to_thread(file.read_bytes)
     return text if process.returncode else data.decode("utf-8", "surrogateescape")

@@ -1,4 +1,4 @@
-"""The footer: the keys that work where the focus is, in one line, and one click away."""
+"""The footer, a single line of clickable hints for the keys that work at the current focus."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from textual.screen import Screen
 from textual.signal import Signal
 from textual.widget import Widget
 
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece, content, width
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.text import Span, measure_width, to_content
 from zktui.tui.support.theme import Tone
 
-NAMES = {
+KEY_LABELS = {
     "slash": "/",
     "colon": ":",
     "question_mark": "?",
@@ -40,66 +40,68 @@ NAMES = {
 }
 
 
-SPARED = ("Sort",)
-"""Keys that give way before any other: a click on a heading sorts too."""
+DROPPED_FIRST = ("Sort",)
+"""The descriptions of the hints that are dropped first when space is short. Clicking a header also sorts."""
 
 
-class Key(Struct, frozen=True):
-    """One action with the keys that start it."""
+class KeyHint(Struct, frozen=True):
+    """An action and the keys that trigger it."""
 
     keys: str
-    """As shown, such as `/` or `space`."""
-    words: str
-    press: str
+    """The keys as displayed, such as `/` or `space`."""
+    description: str
+    click_key: str
     """The key to simulate for a click."""
     enabled: bool
     owner: str
-    """Name of the widget or screen that binds it."""
+    """The class name of the widget or screen that has the binding."""
     show: bool
     group: str = ""
-    """Keys of one group become one entry of this name where room is short."""
+    """When space is short, the hints of a group are merged into one entry with this name."""
 
 
-def shown_key(key: str) -> str:
+def format_key(key: str) -> str:
     if "+" in key and key != "+":
         *modifiers, last = key.split("+")
-        return "+".join([*modifiers, shown_key(last)]).replace("ctrl+", "^")
-    return NAMES.get(key, key)
+        return "+".join([*modifiers, format_key(last)]).replace("ctrl+", "^")
+    return KEY_LABELS.get(key, key)
 
 
-def keys_of(bindings: Iterable[ActiveBinding]) -> tuple[Key, ...]:
-    """Bindings in their order, the focused widget's first; keys of one action are joined."""
-    found: dict[tuple[str, str], list[ActiveBinding]] = {}
+def build_key_hints(bindings: Iterable[ActiveBinding]) -> tuple[KeyHint, ...]:
+    """Build one hint for each action, in the order of the bindings: the focused widget's come first."""
+    by_action: dict[tuple[str, str], list[ActiveBinding]] = {}
     for active in bindings:
         if active.binding.description and not active.binding.system:
-            found.setdefault((type(active.node).__name__, active.binding.action), []).append(active)
-    made: list[Key] = []
-    for (owner, _), group in found.items():
-        # The app's own ctrl+q hides itself; the key that asks to be shown speaks for the action.
-        first = next((one.binding for one in group if one.binding.show), group[0].binding)
+            by_action.setdefault((type(active.node).__name__, active.binding.action), []).append(active)
+    hints: list[KeyHint] = []
+    for (owner, _), group in by_action.items():
+        # The app's ctrl+q binding is hidden, so prefer a binding with `show` to represent the action.
+        first = next((active.binding for active in group if active.binding.show), group[0].binding)
         names = first.key_display or " ".join(
-            dict.fromkeys(shown_key(one.binding.key) for one in group if one.binding.show == first.show)
+            dict.fromkeys(format_key(active.binding.key) for active in group if active.binding.show == first.show)
         )
-        family = first.group.description if first.group is not None else ""
-        made.append(Key(names, first.description, first.key, group[0].enabled, owner, first.show, family))
-    return tuple(made)
+        group_name = first.group.description if first.group is not None else ""
+        hints.append(KeyHint(names, first.description, first.key, group[0].enabled, owner, first.show, group_name))
+    return tuple(hints)
 
 
-def gathered(keys: Sequence[Key]) -> tuple[Key, ...]:
-    """Each group as one entry, where its first key stands."""
-    made: dict[str, Key] = {}
-    for key in keys:
-        name = f"group {key.group}" if key.group else f"{key.owner} {key.words}"
-        known = made.get(name)
-        if known is None:
-            made[name] = replace(key, words=key.group or key.words)
+def merge_groups(hints: Sequence[KeyHint]) -> tuple[KeyHint, ...]:
+    """Merge each group into one hint, at the position of its first member."""
+    merged: dict[str, KeyHint] = {}
+    for hint in hints:
+        name = f"group {hint.group}" if hint.group else f"{hint.owner} {hint.description}"
+        existing = merged.get(name)
+        if existing is None:
+            merged[name] = replace(hint, description=hint.group or hint.description)
         else:
-            made[name] = replace(known, keys=f"{known.keys} {key.keys}")
-    return tuple(replace(key, keys=shortened(key.keys)) if key.group else key for key in made.values())
+            merged[name] = replace(existing, keys=f"{existing.keys} {hint.keys}")
+    return tuple(
+        replace(hint, keys=collapse_digit_ranges(hint.keys)) if hint.group else hint for hint in merged.values()
+    )
 
 
-def shortened(keys: str) -> str:
-    """`1 2 3 n` as `1-3 n`: digits that follow each other, three or more."""
+def collapse_digit_ranges(keys: str) -> str:
+    """Collapse three or more consecutive digits into a range, so that `1 2 3 n` becomes `1-3 n`."""
     runs: list[list[str]] = []
     for key in keys.split():
         last = runs[-1][-1] if runs else ""
@@ -111,7 +113,7 @@ def shortened(keys: str) -> str:
 
 
 class KeyBar(Widget):
-    """Docked at the bottom of every screen. What does not fit is in the help."""
+    """The footer of every screen. Hints that do not fit are listed on the help screen."""
 
     DEFAULT_CSS = """
     KeyBar { dock: bottom; height: 1; width: 1fr; background: $footer-background; padding: 0 1; text-wrap: nowrap; }
@@ -119,61 +121,63 @@ class KeyBar(Widget):
 
     def __init__(self) -> None:
         super().__init__()
-        self._keys: tuple[Key, ...] = ()
+        self._hints: tuple[KeyHint, ...] = ()
 
     def on_mount(self) -> None:
-        self._updates().subscribe(self, self._changed)
-        self._changed(self.screen)
+        self._get_bindings_signal().subscribe(self, self._update_hints)
+        self._update_hints(self.screen)
 
     def on_unmount(self) -> None:
-        self._updates().unsubscribe(self)
+        self._get_bindings_signal().unsubscribe(self)
 
-    def _updates(self) -> Signal[Screen[object]]:
-        # Textual leaves the screen's type open.
+    def _get_bindings_signal(self) -> Signal[Screen[object]]:
+        # Textual does not specify the screen's type parameter.
         return cast("Signal[Screen[object]]", self.screen.bindings_updated_signal)  # pyright: ignore[reportUnknownMemberType]
 
     @property
-    def keys(self) -> Sequence[Key]:
-        """What is shown, from the left, as far as there is room."""
-        return self._fitting(self.content_size.width)
+    def hints(self) -> Sequence[KeyHint]:
+        """The hints that fit and are displayed, from left to right."""
+        return self._fit_hints(self.content_size.width)
 
-    def _changed(self, screen: Screen[object]) -> None:
-        keys = tuple(key for key in keys_of(screen.active_bindings.values()) if key.show)
-        if keys != self._keys:
-            self._keys = keys
+    def _update_hints(self, screen: Screen[object]) -> None:
+        hints = tuple(hint for hint in build_key_hints(screen.active_bindings.values()) if hint.show)
+        if hints != self._hints:
+            self._hints = hints
             self.refresh()
 
-    def _fitting(self, room: int) -> tuple[Key, ...]:
-        """All, or without those that are spared, or with groups as one, or without the last ones; help, which names
-        them all, is always shown.
+    def _fit_hints(self, width: int) -> tuple[KeyHint, ...]:
+        """Return the hints that fit into `width` cells.
+
+        If not all fit, try without `DROPPED_FIRST`, then merge the groups and drop hints from the end. Quit and Help,
+        which lists every key, are always shown.
         """
-        for keys in (self._keys, tuple(key for key in self._keys if key.words not in SPARED)):
-            if _cells(keys) <= room:
-                return keys
-        tail = tuple(key for key in self._keys if key.words in ("Help", "Quit"))
-        keys = list(gathered([key for key in self._keys if key not in tail]))
-        while keys and _cells((*keys, *tail)) > room:
-            keys.pop()
-        return (*keys, *tail)
+        for hints in (self._hints, tuple(hint for hint in self._hints if hint.description not in DROPPED_FIRST)):
+            if _measure_hints(hints) <= width:
+                return hints
+        pinned = tuple(hint for hint in self._hints if hint.description in ("Help", "Quit"))
+        hints = list(merge_groups([hint for hint in self._hints if hint not in pinned]))
+        while hints and _measure_hints((*hints, *pinned)) > width:
+            hints.pop()
+        return (*hints, *pinned)
 
     def render(self) -> Content:
-        pieces: list[Piece] = []
-        for key in self.keys:
-            if pieces:
-                pieces.append(Piece("  "))
-            pieces.append(Piece(key.keys, Tone.KEY if key.enabled else Tone.STALE))
-            pieces.append(Piece(f" {key.words.lower()}", Tone.PLAIN if key.enabled else Tone.STALE))
-        return content(*pieces)
+        spans: list[Span] = []
+        for hint in self.hints:
+            if spans:
+                spans.append(Span("  "))
+            spans.append(Span(hint.keys, Tone.KEY if hint.enabled else Tone.STALE))
+            spans.append(Span(f" {hint.description.lower()}", Tone.PLAIN if hint.enabled else Tone.STALE))
+        return to_content(*spans)
 
     def on_click(self, event: events.Click) -> None:
         left = self.styles.padding.left
-        for key in self.keys:
-            right = left + _cells((key,))
+        for hint in self.hints:
+            right = left + _measure_hints((hint,))
             if left <= event.x < right:
-                app_of(self).simulate_key(key.press)
+                get_app(self).simulate_key(hint.click_key)
                 return
             left = right + 2
 
 
-def _cells(keys: Sequence[Key]) -> int:
-    return sum(width(f"{key.keys} {key.words}") for key in keys) + 2 * max(0, len(keys) - 1)
+def _measure_hints(hints: Sequence[KeyHint]) -> int:
+    return sum(measure_width(f"{hint.keys} {hint.description}") for hint in hints) + 2 * max(0, len(hints) - 1)

@@ -1,4 +1,4 @@
-"""A few labelled lines to fill in, checked before the form closes."""
+"""A form of labeled text fields, which is validated before it closes."""
 
 from __future__ import annotations
 
@@ -11,79 +11,90 @@ from textual.containers import Horizontal, Vertical
 from textual.screen import ModalScreen
 from textual.widgets import Input, Static
 
-from zktui.tui.support.text import Piece, content
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 
 T = TypeVar("T")
-Given = Mapping[str, str]
-"""What was typed, by the name of each entry."""
+FormValues = Mapping[str, str]
+"""The entered text, by field name."""
 
 
-class Entry(NamedTuple):
+class FormField(NamedTuple):
     name: str
     label: str
-    hint: str = ""
-    """Shown in grey while the line is empty."""
+    placeholder: str = ""
     value: str = ""
     secret: bool = False
-    exact: bool = False
-    """Blanks around it count, as they do for a secret."""
+    keep_whitespace: bool = False
+    """Whether surrounding whitespace is preserved. It always is for a secret."""
 
 
-class Form(Contained, ModalScreen[T | None], Generic[T]):
-    """Ends with what `read` makes of the lines, or None. A sentence from `read` is shown, and the form stays."""
+class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
+    """A form that returns the result of `parse`, or None if cancelled.
 
-    SUBJECT = "This form"
-    REMEDY = "esc leaves it; nothing has been done."
+    If `parse` returns a string, the form shows it as an error and stays open.
+    """
+
+    ERROR_SUBJECT = "This form"
+    ERROR_HINT = "esc leaves it; nothing has been done."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "dismiss(None)", "Back"),
         Binding("down", "app.focus_next", "Next line"),
         Binding("up", "app.focus_previous", "Previous line"),
     ]
     DEFAULT_CSS = """
-    Form { align: center middle; background: $background 60%; }
-    Form > Vertical {
+    FormScreen { align: center middle; background: $background 60%; }
+    FormScreen > Vertical {
         width: 76; max-width: 98%; height: auto; background: $surface; border: round $primary;
         border-title-style: bold; padding: 1 2;
     }
-    Form Horizontal { height: 1; }
-    Form Horizontal > Static { width: auto; }
-    Form Input { width: 1fr; padding: 0 1; background: $panel; }
-    Form #told { height: auto; margin-top: 1; }
+    FormScreen Horizontal { height: 1; }
+    FormScreen Horizontal > Static { width: auto; }
+    FormScreen Input { width: 1fr; padding: 0 1; background: $panel; }
+    FormScreen #told { height: auto; margin-top: 1; }
     """
 
-    def __init__(self, title: str, entries: Sequence[Entry], verb: str, read: Callable[[Given], T | str]) -> None:
+    def __init__(
+        self, title: str, fields: Sequence[FormField], submit_label: str, parse: Callable[[FormValues], T | str]
+    ) -> None:
         super().__init__()
-        self._title, self._entries, self._verb, self._read = title, entries, verb, read
+        self._title, self._fields, self._submit_label, self._parse = title, fields, submit_label, parse
 
     def compose(self) -> ComposeResult:
-        widest = max(len(entry.label) for entry in self._entries) + 2
+        label_width = max(len(field.label) for field in self._fields) + 2
         with Vertical() as box:
-            box.border_title = content(self._title)
-            for one in self._entries:
+            box.border_title = to_content(self._title)
+            for field in self._fields:
                 with Horizontal():
-                    yield Static(content(Piece(one.label.ljust(widest), Tone.STRONG)))
+                    yield Static(to_content(Span(field.label.ljust(label_width), Tone.STRONG)))
                     yield Input(
-                        one.value, one.hint, password=one.secret, compact=True, select_on_focus=False, id=one.name
+                        field.value,
+                        field.placeholder,
+                        password=field.secret,
+                        compact=True,
+                        select_on_focus=False,
+                        id=field.name,
                     )
             yield Static(id="told")
 
     def on_mount(self) -> None:
-        self._say("")
+        self._update_status("")
 
-    def _say(self, problem: str) -> None:
-        keys = (Piece("enter ", Tone.KEY), f"{self._verb}   ", Piece("tab ", Tone.KEY), "next line   ")
-        said = (Piece(f"✗ {problem}", Tone.BLOCKED),) if problem else (*keys, Piece("esc ", Tone.KEY), "back")
-        self.query_one("#told", Static).update(content(*said))
+    def _update_status(self, error: str) -> None:
+        hints = (Span("enter ", Tone.KEY), f"{self._submit_label}   ", Span("tab ", Tone.KEY), "next line   ")
+        spans = (Span(f"✗ {error}", Tone.BLOCKED),) if error else (*hints, Span("esc ", Tone.KEY), "back")
+        self.query_one("#told", Static).update(to_content(*spans))
 
     def on_input_changed(self) -> None:
-        self._say("")
+        self._update_status("")
 
     def on_input_submitted(self) -> None:
-        typed = ((entry, self.query_one(f"#{entry.name}", Input).value) for entry in self._entries)
-        made = self._read({one.name: text if one.secret or one.exact else text.strip() for one, text in typed})
-        if isinstance(made, str):
-            self._say(made)
+        entered = ((field, self.query_one(f"#{field.name}", Input).value) for field in self._fields)
+        result = self._parse(
+            {field.name: text if field.secret or field.keep_whitespace else text.strip() for field, text in entered}
+        )
+        if isinstance(result, str):
+            self._update_status(result)
         elif self.is_active:
-            self.dismiss(made)
+            self.dismiss(result)

@@ -1,6 +1,7 @@
-"""A LineView for content of any length: sized without a new layout of the screen, scrolled sideways, painted once.
+"""Base classes for widgets that use Textual's line API.
 
-The ground that the long widgets stand on: lines painted one by one, backgrounds filled, tones resolved.
+`LineView` paints line by line, fills the background and resolves tones. `VirtualLineView` adds content of any length,
+with horizontal scrolling, cached rows, and resizing without a new layout of the screen.
 """
 
 from __future__ import annotations
@@ -19,15 +20,14 @@ from textual.style import Style
 from textual.widget import Widget
 
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 
 
-class LineView(Contained, ScrollView, can_focus=True):
-    """A ScrollView on the line API. Subclasses set `virtual_size` and override `paint_line`.
+class LineView(ErrorBoundaryMixin, ScrollView, can_focus=True):
+    """A ScrollView that uses the line API. Subclasses set `virtual_size` and override `paint_line`.
 
-    `tones(cursor)` maps every Tone to a Rich style over this widget's background (or over the cursor's), resolved
-    from the theme once and kept until the theme or the focus changes. With the class `-old` all of it
-    looks like what was known once.
+    `get_tone_styles` maps every Tone to a Rich style on the background of the widget or the cursor. The styles are
+    cached until the theme or the focus changes. The CSS class `-old` makes all content look stale.
     """
 
     COMPONENT_CLASSES: ClassVar[set[str]] = {"line--cursor", "line--cursor-blurred"}
@@ -45,137 +45,139 @@ class LineView(Contained, ScrollView, can_focus=True):
     }
     """
 
-    ALLOW_SELECT = False  # Textual would select text that it can't copy, and empty the clipboard
+    ALLOW_SELECT = False  # Textual would select text that it cannot copy, and empty the clipboard
 
     def __init__(self, *, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002  Textual's own name
         super().__init__(id=id, classes=classes)
-        self._tones: dict[bool, Mapping[Tone, RichStyle]] = {}
+        self._tone_styles: dict[bool, Mapping[Tone, RichStyle]] = {}
 
     def notify_style_update(self) -> None:
         super().notify_style_update()
-        self._tones.clear()
-        self.styles_changed()
+        self._tone_styles.clear()
+        self.clear_style_caches()
 
-    def styles_changed(self) -> None:
-        """The theme or a pseudo class changed: drop whatever was painted and kept."""
+    def clear_style_caches(self) -> None:
+        """Drop any cached rendering. Called when the theme or a pseudo class changes."""
 
-    def tones(self, cursor: bool = False) -> Mapping[Tone, RichStyle]:
-        if cursor not in self._tones:
+    def get_tone_styles(self, cursor: bool = False) -> Mapping[Tone, RichStyle]:
+        if cursor not in self._tone_styles:
             base = self.visual_style
             if cursor:
                 base += self.get_visual_style(
                     "line--cursor" if self.has_focus else "line--cursor-blurred", partial=True
                 )
                 if self.has_focus and (self.has_pseudo_class("ansi") or self.has_pseudo_class("nocolor")):
-                    base += Style(reverse=True)  # there is no tint to be had
-            self._tones[cursor] = {tone: _over(base, tone) for tone in Tone}
-        return self._tones[cursor]
+                    base += Style(reverse=True)  # no tint is available
+            self._tone_styles[cursor] = {tone: _resolve_tone(base, tone) for tone in Tone}
+        return self._tone_styles[cursor]
 
     def paint_line(self, y: int) -> Strip:
-        """What stands in this line of the view."""
+        """Render line `y` of the viewport."""
         raise NotImplementedError
 
     def render_line(self, y: int) -> Strip:
-        """A line that can't be painted says so, between those that can."""
+        """Render a line, or a placeholder if that fails. The other lines are not affected."""
         try:
             strip = self.paint_line(y)
-        except Exception as error:  # noqa: BLE001  # whatever was to be shown there
-            self.failed(f"line {y}", error)
-            return self.filled([Segment(" ⚠ This line can't be shown.", self.tones()[Tone.BLOCKED])])
-        if self._faulty:
-            self.succeeded(f"line {y}")
+        except Exception as error:  # noqa: BLE001  # one bad line must not end the app
+            self.record_failure(f"line {y}", error)
+            return self.build_strip([Segment(" ⚠ This line can't be shown.", self.get_tone_styles()[Tone.BLOCKED])])
+        if self._failed_operations:
+            self.record_success(f"line {y}")
         return strip
 
-    def filled(self, segments: list[Segment], cursor: bool = False) -> Strip:
-        """A line of exactly this widget's width on its background (the line API fills none by itself)."""
-        return Strip(segments).adjust_cell_length(self.scrollable_content_region.width, self.tones(cursor)[Tone.PLAIN])
+    def build_strip(self, segments: list[Segment], cursor: bool = False) -> Strip:
+        """Crop or pad the segments to the widget's width. The line API does not fill the background itself."""
+        return Strip(segments).adjust_cell_length(
+            self.scrollable_content_region.width, self.get_tone_styles(cursor)[Tone.PLAIN]
+        )
 
 
-def _over(base: Style, tone: Tone) -> RichStyle:
-    # Style.parse resolves theme variables by the running app.
+def _resolve_tone(base: Style, tone: Tone) -> RichStyle:
+    # Style.parse resolves theme variables through the running app.
     return (base + Style.parse(tone.value) if tone.value else base).rich_style
 
 
-PAINTED = 512
-"""Strips kept: a few screens of them."""
+STRIP_CACHE_SIZE = 512
+"""The number of cached strips, which is enough for a few screens."""
 
 
-class LongLines(LineView):
-    """Rows of which only those in view are ever painted. Subclasses say what a row is, and paint it uncropped."""
+class VirtualLineView(LineView):
+    """A view that paints only its visible rows. Subclasses identify each row and paint it uncropped."""
 
     DEFAULT_CSS = """
-    LongLines { overflow-x: auto; overflow-y: auto; scrollbar-size-horizontal: 0; scrollbar-gutter: stable; }
+    VirtualLineView { overflow-x: auto; overflow-y: auto; scrollbar-size-horizontal: 0; scrollbar-gutter: stable; }
     """
 
     def __init__(self, *, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002  # Textual's name
         super().__init__(id=id, classes=classes)
-        self._strips: LRUCache[Hashable, Strip] = LRUCache(PAINTED)
+        self._strips: LRUCache[Hashable, Strip] = LRUCache(STRIP_CACHE_SIZE)
         self.jumping = False
-        """The scroll offset is being set by the program, not by the reader."""
+        """Whether the scroll offset is being set by the program rather than by the user."""
 
-    def row_key(self, row: int) -> Hashable | None:
-        """What stands in this row, as long as it looks the same; None below the last row."""
+    def get_row_key(self, row: int) -> Hashable | None:
+        """Return a cache key that changes whenever the row's appearance does, or None past the last row."""
         raise NotImplementedError
 
     def paint_row(self, row: int) -> Iterable[Segment]:
-        """The whole row, from its first cell on."""
+        """Render the whole row, starting at its first cell."""
         raise NotImplementedError
 
-    def is_cursor(self, row: int) -> bool:  # noqa: ARG002  # for subclasses that have a cursor
+    def is_cursor_row(self, row: int) -> bool:  # noqa: ARG002  # for subclasses that have a cursor
         return False
 
-    def set_extent(self, width: int, rows: int) -> None:
-        """There are so many rows, the longest of `width` cells.
+    def set_content_size(self, width: int, row_count: int) -> None:
+        """Set the number of rows and the width of the longest, in cells.
 
-        A reactive `virtual_size` lays the whole screen out again each time; a stream grows ten times a second. The
-        layout depends on the size only where a scroll bar comes or goes.
+        Setting the reactive `virtual_size` lays out the whole screen again, and a stream grows ten times a second. The
+        layout depends on the size only when a scrollbar appears or disappears.
         """
-        new = Size(width, rows)
-        if new == self.virtual_size:
+        size = Size(width, row_count)
+        if size == self.virtual_size:
             return
-        view = self.scrollable_content_region.size
-        before = (self.virtual_size.width > view.width, self.virtual_size.height > view.height)
-        if before != (width > view.width, rows > view.height):
-            self.virtual_size = new
+        viewport = self.scrollable_content_region.size
+        overflowed = (self.virtual_size.width > viewport.width, self.virtual_size.height > viewport.height)
+        if overflowed != (width > viewport.width, row_count > viewport.height):
+            self.virtual_size = size
             return
-        self.set_reactive(cast("Reactive[Size]", Widget.virtual_size), new)
+        self.set_reactive(cast("Reactive[Size]", Widget.virtual_size), size)
         if self.show_vertical_scrollbar:
-            self.vertical_scrollbar.window_virtual_size = rows
-        self.jump(self.scroll_offset.y)
+            self.vertical_scrollbar.window_virtual_size = row_count
+        self.jump_to_row(self.scroll_offset.y)
 
     def widen(self, width: int) -> None:
-        """A row turned out to be longer than thought."""
+        """Increase the content width for a row that is longer than expected."""
         if width > self.virtual_size.width:
-            self.set_extent(width, self.virtual_size.height)
+            self.set_content_size(width, self.virtual_size.height)
 
-    def jump(self, row: int) -> None:
-        """Scroll so that this row is the first in view, as far as there are rows."""
+    def jump_to_row(self, row: int) -> None:
+        """Scroll this row to the top of the viewport, or as near to it as the content allows."""
         self.jumping = True
         self.scroll_to(y=max(0, min(row, self.max_scroll_y)), animate=False, force=True)
         self.jumping = False
 
     def reveal(self, row: int) -> None:
-        """Scroll no further than it takes to have this row in view."""
+        """Scroll by the smallest distance that makes this row visible."""
         top, height = self.scroll_offset.y, max(1, self.scrollable_content_region.height)
         if row < top:
-            self.jump(row)
+            self.jump_to_row(row)
         elif row >= top + height:
-            self.jump(row - height + 1)
+            self.jump_to_row(row - height + 1)
 
     def repaint(self) -> None:
-        """Forget what was painted, and paint what is in view."""
+        """Clear the strip cache and repaint the visible rows."""
         self._strips.clear()
         self.refresh()
 
-    def styles_changed(self) -> None:
+    def clear_style_caches(self) -> None:
         self._strips.clear()
 
-    def strip_of(self, row: int) -> Strip | None:
-        """The row uncropped; None below the last one."""
-        key = self.row_key(row)
+    def get_row_strip(self, row: int) -> Strip | None:
+        """Return the uncropped row, or None past the last row."""
+        key = self.get_row_key(row)
         if key is None:
             return None
-        if self.is_cursor(row):
+        if self.is_cursor_row(row):
             return Strip(self.paint_row(row))
         strip = self._strips.get(key)
         if strip is None:
@@ -186,8 +188,8 @@ class LongLines(LineView):
         left, top = self.scroll_offset
         width = self.scrollable_content_region.width
         row = top + y
-        strip = self.strip_of(row)
-        base = self.tones(self.is_cursor(row))[Tone.PLAIN]
+        strip = self.get_row_strip(row)
+        base = self.get_tone_styles(self.is_cursor_row(row))[Tone.PLAIN]
         if strip is None:
             return Strip.blank(width, base)
         if strip.cell_length > self.virtual_size.width:

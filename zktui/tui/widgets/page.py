@@ -1,4 +1,4 @@
-"""A page of wrapped rows on Textual's line API: draws only what is in view, and is changed, never cleared."""
+"""A page of wrapped rows that uses Textual's line API. It draws only visible lines and is updated in place."""
 
 from __future__ import annotations
 
@@ -10,58 +10,58 @@ from textual.geometry import Size
 from textual.strip import Strip
 from textual.visual import Visual
 
-from zktui.tui.support.text import Piece, content
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import LineView
 
-EMPTY = Content("")
-Text = str | Piece | Sequence[str | Piece]
+EMPTY_CONTENT = Content("")
+RowText = str | Span | Sequence[str | Span]
 
 
-class Row(Struct, frozen=True):
-    """One row: `head` keeps its width, `body` wraps beside it. `focus` asks to be kept in view."""
+class PageRow(Struct, frozen=True):
+    """A row whose `body` wraps beside its fixed-width `head`. The page keeps a row with `focus` in view."""
 
     head: Content
-    body: Content = EMPTY
+    body: Content = EMPTY_CONTENT
     focus: bool = False
 
-    def same(self, other: Row) -> bool:
+    def is_same(self, other: PageRow) -> bool:
         return self.focus == other.focus and self.head.is_same(other.head) and self.body.is_same(other.body)
 
 
-def row(head: Text = "", body: Text = "", *, focus: bool = False) -> Row:
-    """A row from text or pieces, made printable."""
-    return Row(_content(head), _content(body), focus)
+def build_row(head: RowText = "", body: RowText = "", *, focus: bool = False) -> PageRow:
+    """Build a row from text or spans, which are made printable."""
+    return PageRow(_to_content(head), _to_content(body), focus)
 
 
-def build_heading(title: str) -> Row:
+def build_heading(title: str) -> PageRow:
     """Build the heading of a section."""
-    return row([Piece(f" {title}", Tone.STRONG)])
+    return build_row([Span(f" {title}", Tone.STRONG)])
 
 
-def build_indented_row(message: str, tone: Tone = Tone.PLAIN) -> Row:
+def build_indented_row(message: str, tone: Tone = Tone.PLAIN) -> PageRow:
     """Build a row that is indented below a heading."""
-    return row("   ", [Piece(message, tone)])
+    return build_row("   ", [Span(message, tone)])
 
 
-def _content(text: Text) -> Content:
-    return content(text) if isinstance(text, (str, Piece)) else content(*text)
+def _to_content(text: RowText) -> Content:
+    return to_content(text) if isinstance(text, (str, Span)) else to_content(*text)
 
 
-def wrapped(item: Row, width: int) -> list[Content]:
-    """The lines of a row at a width in cells; at least one."""
-    head, body = item.head, item.body
+def wrap_row(row: PageRow, width: int) -> list[Content]:
+    """Wrap a row to `width` cells, and return at least one line."""
+    head, body = row.head, row.body
     indent = head.cell_length
     if not body or indent >= width:
-        whole = head + body if body else head
-        return whole.wrap(max(1, width)) or [EMPTY]
+        joined = head + body if body else head
+        return joined.wrap(max(1, width)) or [EMPTY_CONTENT]
     lines = body.wrap(max(8, width - indent))
     pad = Content(" " * indent)
     return [(head if number == 0 else pad) + line for number, line in enumerate(lines)]
 
 
 class Page(LineView):
-    """Rows that wrap to the widget's width. With `follow` it stays at the end while the reader is at the end."""
+    """Shows rows wrapped to the widget's width. With `follow`, it stays at the end until the user scrolls up."""
 
     DEFAULT_CSS = """
     Page { height: 1fr; overflow-x: hidden; scrollbar-size-vertical: 1; scrollbar-gutter: stable; }
@@ -71,76 +71,76 @@ class Page(LineView):
         super().__init__(id=id, classes=classes)
         self._follow = follow
         self._at_end = True
-        self._rows: list[Row] = []
+        self._rows: list[PageRow] = []
         self._lines: list[Content] = []
-        self._starts: list[int] = []
+        self._row_starts: list[int] = []
         self._width = 0
-        self._entitled = ""
+        self._raw_title = ""
 
     @property
-    def rows(self) -> Sequence[Row]:
+    def rows(self) -> Sequence[PageRow]:
         return self._rows
 
     @property
     def text(self) -> str:
-        """What the page says, unwrapped; a row on each line."""
-        return "\n".join(item.head.plain + item.body.plain for item in self._rows)
+        """The page's unwrapped text, with one row per line."""
+        return "\n".join(row.head.plain + row.body.plain for row in self._rows)
 
-    def entitle(self, title: str) -> None:
-        """Raw text for the border. Textual draws the whole widget again for each title that it is given."""
-        if title != self._entitled:
-            self._entitled = title
-            self.border_title = content(title)
+    def set_title(self, title: str) -> None:
+        """Set the border title from raw text if it has changed. Textual repaints the whole widget for each title."""
+        if title != self._raw_title:
+            self._raw_title = title
+            self.border_title = to_content(title)
 
-    def show(self, rows: Iterable[Row]) -> None:
-        """Show these rows instead. Nothing is drawn when they say the same as before."""
-        new = list(rows)
-        kept = next(
-            (i for i, (a, b) in enumerate(zip(self._rows, new, strict=False)) if not a.same(b)),
-            min(len(self._rows), len(new)),
+    def show(self, rows: Iterable[PageRow]) -> None:
+        """Replace the rows. Nothing is repainted if they are unchanged."""
+        new_rows = list(rows)
+        unchanged = next(
+            (i for i, (a, b) in enumerate(zip(self._rows, new_rows, strict=False)) if not a.is_same(b)),
+            min(len(self._rows), len(new_rows)),
         )
-        if kept == len(new) == len(self._rows):
+        if unchanged == len(new_rows) == len(self._rows):
             return
-        self._rows = new
-        self._lay_out(kept)
+        self._rows = new_rows
+        self._lay_out(unchanged)
         self._keep_in_view()
 
-    def extend(self, rows: Iterable[Row]) -> None:
+    def extend(self, rows: Iterable[PageRow]) -> None:
         """Add rows at the end."""
-        kept = len(self._rows)
+        unchanged = len(self._rows)
         self._rows += rows
-        self._lay_out(kept)
+        self._lay_out(unchanged)
         self._keep_in_view()
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         super().watch_scroll_y(old_value, new_value)
-        # Only a scroll tells whether the reader is at the end: rows and sizes change without one.
+        # Only a scroll shows whether the user is at the end, because rows and sizes change without one.
         self._at_end = new_value >= self.max_scroll_y - 1
 
-    def _lay_out(self, kept: int) -> None:
-        """Wrap again from row number `kept` on."""
+    def _lay_out(self, unchanged: int) -> None:
+        """Wrap the rows again, except for the first `unchanged` rows."""
         width = self.scrollable_content_region.width
         if width <= 0:
             return
         if width != self._width:
-            kept, self._width = 0, width
-        kept = min(kept, len(self._starts))
-        first = self._starts[kept] if kept < len(self._starts) else len(self._lines)
-        before = self._lines[first:]
+            unchanged, self._width = 0, width
+        unchanged = min(unchanged, len(self._row_starts))
+        first = self._row_starts[unchanged] if unchanged < len(self._row_starts) else len(self._lines)
+        old_lines = self._lines[first:]
         del self._lines[first:]
-        del self._starts[kept:]
-        for item in self._rows[kept:]:
-            self._starts.append(len(self._lines))
-            self._lines += wrapped(item, width)
+        del self._row_starts[unchanged:]
+        for row in self._rows[unchanged:]:
+            self._row_starts.append(len(self._lines))
+            self._lines += wrap_row(row, width)
         self.virtual_size = Size(width, len(self._lines))
-        self._redraw(first, before)
+        self._refresh_changed_lines(first, old_lines)
 
-    def _redraw(self, first: int, before: Sequence[Content]) -> None:
-        """Those in view of the lines from number `first` on that are not as they were `before`."""
-        now, top = self._lines[first:], self.scroll_offset.y
+    def _refresh_changed_lines(self, first: int, old_lines: Sequence[Content]) -> None:
+        """Refresh the visible lines, from line `first` on, that differ from `old_lines`."""
+        new_lines, top = self._lines[first:], self.scroll_offset.y
         for number in range(max(first, top), top + self.size.height):
-            at = number - first
-            old, new = (lines[at] if at < len(lines) else EMPTY for lines in (before, now))
+            offset = number - first
+            old, new = (lines[offset] if offset < len(lines) else EMPTY_CONTENT for lines in (old_lines, new_lines))
             if not old.is_same(new):
                 self.refresh_line(number)
 
@@ -149,10 +149,10 @@ class Page(LineView):
             if self._at_end:
                 self.scroll_end(animate=False, force=True, immediate=True)
             return
-        focus = next((start for start, item in zip(self._starts, self._rows, strict=False) if item.focus), None)
+        focus_line = next((start for start, row in zip(self._row_starts, self._rows, strict=False) if row.focus), None)
         height = self.scrollable_content_region.height
-        if focus is not None and height and not self.scroll_offset.y <= focus < self.scroll_offset.y + height:
-            self.scroll_to(y=max(0, focus - height // 3), animate=False, force=True)
+        if focus_line is not None and height and not self.scroll_offset.y <= focus_line < self.scroll_offset.y + height:
+            self.scroll_to(y=max(0, focus_line - height // 3), animate=False, force=True)
 
     def on_resize(self) -> None:
         if self.scrollable_content_region.width != self._width:
@@ -162,6 +162,6 @@ class Page(LineView):
     def paint_line(self, y: int) -> Strip:
         width = self.scrollable_content_region.width
         number = y + self.scroll_offset.y
-        line = self._lines[number] if number < len(self._lines) else EMPTY
+        line = self._lines[number] if number < len(self._lines) else EMPTY_CONTENT
         strips = Visual.to_strips(self, line, width, 1, self.visual_style, pad=True)
         return strips[0] if strips else Strip.blank(width, self.rich_style)

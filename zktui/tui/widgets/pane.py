@@ -1,4 +1,4 @@
-"""The thin frame around a pane, and the pane that is one table with a filter."""
+"""The frame around a pane, and a pane that consists of one table with a filter."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from textual.content import Content
 from textual.geometry import Region
 from textual.widgets import Input
 
-from zktui.tui.support.text import Piece, content
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.textual_internals import get_border_title, set_border_title_without_refresh
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.table import Grid
 
 
-class Pane(Contained, Vertical):
-    """A rule with a title above, and nothing else; the rule is lit while the focus is inside."""
+class Pane(ErrorBoundaryMixin, Vertical):
+    """A container with a titled top border, which is highlighted while the focus is inside."""
 
     DEFAULT_CSS = """
     Pane {
@@ -32,28 +32,28 @@ class Pane(Contained, Vertical):
     }
     """
 
-    _title_pieces: tuple[Piece | str, ...] = ()
+    _title_spans: tuple[Span | str, ...] = ()
 
-    def titled(self, *pieces: Piece | str) -> None:
-        """The title in the rule; the texts may be raw."""
-        if pieces != self._title_pieces:
-            self._title_pieces = pieces
-            self.set_title(content(*pieces))
+    def set_title_spans(self, *spans: Span | str) -> None:
+        """Set the title from spans, whose text may be raw."""
+        if spans != self._title_spans:
+            self._title_spans = spans
+            self.set_title(to_content(*spans))
 
     def set_title(self, title: Content) -> None:
-        """Only the rule is painted again, and only for a title that looks different.
+        """Set the title if it has changed, and repaint only the top border.
 
-        Setting Textual's `border_title` paints the whole widget, and with it all that stands in it.
+        Setting Textual's `border_title` would repaint the whole widget and its children.
         """
         if title.is_same(get_border_title(self) or Content()):
             return
         set_border_title_without_refresh(self, title)
-        edge = self.content_offset
-        self.refresh(Region(-edge.x, -edge.y, self.outer_size.width, 1))
+        offset = self.content_offset
+        self.refresh(Region(-offset.x, -offset.y, self.outer_size.width, 1))
 
 
 class FilterBar(Input):
-    """One line to type a filter into; there only while it is used."""
+    """A one-line filter input, which is mounted only while it is in use."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("escape", "clear_filter", "Clear filter"),
@@ -67,7 +67,7 @@ class FilterBar(Input):
         super().__init__(value, placeholder="filter: type words, Enter keeps, Esc clears", select_on_focus=False)
 
     async def action_submit(self) -> None:
-        # At once: what is typed behind it is meant for the table.
+        # Move the focus at once, because the keys that follow are meant for the table.
         if isinstance(self.parent, GridPane):
             self.screen.set_focus(self.parent.grid)
         await super().action_submit()
@@ -78,7 +78,7 @@ class FilterBar(Input):
 
 
 class GridPane(Pane):
-    """A pane around one Grid; `/` filters it. Subclasses compose more below the grid by `below`."""
+    """A pane with one Grid, which `/` filters. Subclasses add widgets under the grid in `compose_below`."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("slash", "filter", "Filter")]
 
@@ -88,9 +88,9 @@ class GridPane(Pane):
 
     def compose(self) -> ComposeResult:
         yield self.grid
-        yield from self.below()
+        yield from self.compose_below()
 
-    def below(self) -> ComposeResult:
+    def compose_below(self) -> ComposeResult:
         yield from ()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
@@ -99,17 +99,17 @@ class GridPane(Pane):
     async def action_filter(self) -> None:
         bars = self.query(FilterBar)
         if not bars:
-            await self.mount(FilterBar(self.grid.needle), after=self.grid)
-        # Widget.focus waits for its turn, and what is typed fast would be taken for keys of the table.
+            await self.mount(FilterBar(self.grid.filter_text), after=self.grid)
+        # Widget.focus is deferred, so fast typing would trigger the table's bindings.
         self.screen.set_focus(self.query_one(FilterBar))
 
     @on(Input.Changed)
-    def _typed(self, event: Input.Changed) -> None:
+    def _apply_filter(self, event: Input.Changed) -> None:
         event.stop()
         self.grid.filter(event.value)
 
     @on(Input.Submitted)
-    async def _kept(self, event: Input.Submitted) -> None:
+    async def _submit_filter(self, event: Input.Submitted) -> None:
         event.stop()
         if not event.value:
             self.grid.filter("")

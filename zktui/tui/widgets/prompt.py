@@ -1,4 +1,4 @@
-"""A one-line question at the foot of a pane: a filter, or a path to go to."""
+"""A one-line prompt at the bottom of a pane, for example for a filter or a path."""
 
 from __future__ import annotations
 
@@ -15,32 +15,32 @@ from textual.message import Message
 from textual.widget import Widget
 from textual.widgets import Input, Label
 
-from zktui.tui.support.app_access import app_of
+from zktui.tui.support.app_access import get_app
 
 Completer = Callable[[str], Awaitable[Sequence[str]]]
-"""Given what was typed, all that it can go on to."""
+"""A function that returns all completions of the entered text."""
 
 
-class Field(Input):
-    """The line that is typed into. With `rooted` it holds a path, and what begins with a slash begins it anew."""
+class PromptInput(Input):
+    """The prompt's input line. With `is_path` it holds a path, which starts over when an absolute path is appended."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "submit", "Done")]  # Textual hides it from the footer
-    rooted = False
+    is_path = False
 
     def validate_value(self, value: str) -> str:
-        return value[value.rindex("//") + 1 :] if self.rooted and "//" in value else value
+        return value[value.rindex("//") + 1 :] if self.is_path and "//" in value else value
 
     async def action_submit(self) -> None:
-        """At once, so that what is typed behind it is a key again."""
+        """Submit at once, so that the keys that follow trigger bindings again."""
         prompt = self.parent
         assert isinstance(prompt, Prompt)
-        prompt.enter()
+        prompt.submit()
 
 
 class Prompt(Horizontal):
-    """Hidden until `ask`. Says what is typed as it is typed, and what ended it.
+    """An input line that is hidden until `ask` is called. It posts a message for each edit and when it closes.
 
-    Enter and escape give the focus back to what had it.
+    Enter and Escape return the focus to the widget that had it.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -59,139 +59,143 @@ class Prompt(Horizontal):
     }
     """
 
-    class Typed(Message):
-        """The text is another one."""
+    class Changed(Message):
+        """Posted when the text changes."""
 
         def __init__(self, prompt: Prompt, text: str) -> None:
             super().__init__()
             self.prompt = prompt
-            self.asked = prompt.asked
-            """What was asked; `prompt` may ask something else by now."""
+            self.purpose = prompt.purpose
+            """The prompt's purpose when the message was created. The prompt may have been reused since."""
             self.text = text
 
         @property
         def control(self) -> Prompt:
             return self.prompt
 
-    class Entered(Typed):
-        """Enter: this is the answer."""
+    class Submitted(Changed):
+        """Posted when the user presses Enter."""
 
-    class Cancelled(Typed):
-        """Escape: there is none."""
+    class Cancelled(Changed):
+        """Posted when the user presses Escape."""
 
-    class Left(Typed):
-        """The focus went elsewhere, by Tab or the mouse: there is no answer, and nothing is taken back."""
+    class Blurred(Changed):
+        """Posted when Tab or the mouse moves the focus away. Nothing is submitted, and nothing is reverted."""
 
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
         super().__init__(id=id)
-        self.asked = ""
-        """What is asked, by the name that `ask` was given."""
-        self._offers: Sequence[str] = ()
-        self._offered = 0
+        self.purpose = ""
+        """The name that was passed to `ask`, which identifies the question."""
+        self._suggestions: Sequence[str] = ()
+        self._suggestion_index = 0
         self._completer: Completer | None = None
-        self._choices: Sequence[str] = ()
-        """What Tab turns through."""
-        self._before: Widget | None = None
-        """What had the focus."""
+        self._completions: Sequence[str] = ()
+        """The completions that Tab cycles through."""
+        self._previous_focus: Widget | None = None
 
     def compose(self) -> ComposeResult:
         yield Label("/", markup=False)
-        yield Field(compact=True, select_on_focus=False)
+        yield PromptInput(compact=True, select_on_focus=False)
 
     @property
     def is_open(self) -> bool:
-        """It takes what is typed."""
-        return self.has_class("-open") and self.screen.focused in (None, self.query_one(Field))
+        """Whether the prompt is visible and receives the keys."""
+        return self.has_class("-open") and self.screen.focused in (None, self.query_one(PromptInput))
 
     def ask(
         self,
-        asked: str,
+        purpose: str,
         label: str,
-        hint: str,
+        placeholder: str,
         text: str = "",
         *,
-        rooted: bool = False,
-        offers: Sequence[str] = (),
+        is_path: bool = False,
+        suggestions: Sequence[str] = (),
         completer: Completer | None = None,
     ) -> None:
-        """Show up, take the keys, and begin with `text`; see Field for `rooted`.
+        """Open the prompt with `text` and focus it. See `PromptInput` for `is_path`.
 
-        The arrows turn through `offers`; Tab completes by what `completer` says of the text.
+        The arrow keys cycle through `suggestions`, and Tab completes the text with `completer`.
         """
-        self.asked = asked
-        self._offers, self._offered, self._completer, self._choices = (text, *offers), 0, completer, ()
+        self.purpose = purpose
+        self._suggestions, self._suggestion_index, self._completer, self._completions = (
+            (text, *suggestions),
+            0,
+            completer,
+            (),
+        )
         self.query_one(Label).update(label)
-        field = self.query_one(Field)
-        field.placeholder, field.rooted = hint, rooted
+        field = self.query_one(PromptInput)
+        field.placeholder, field.is_path = placeholder, is_path
         with field.prevent(Input.Changed):
             field.value = text
         field.cursor_position = len(text)
         self.add_class("-open")
         if self.screen.focused is not field:
-            self._before = self.screen.focused
-        # Widget.focus waits for its turn, and what is typed fast would go to where the focus was.
+            self._previous_focus = self.screen.focused
+        # Widget.focus is deferred, so fast typing would go to the previously focused widget.
         self.screen.set_focus(field)
 
-    def label(self, label: str) -> None:
-        """Another question, with the same answer so far."""
-        self.query_one(Label).update(label)
+    def set_label(self, text: str) -> None:
+        """Change the label and keep the text."""
+        self.query_one(Label).update(text)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  # overrides
         match action:
             case "complete":
                 return self._completer is not None
             case "offer":
-                return len(self._offers) > 1
+                return len(self._suggestions) > 1
             case _:
                 return True
 
-    def action_offer(self, by: int) -> None:
-        self._offered = (self._offered + by) % len(self._offers)
-        self._write(self._offers[self._offered])
+    def action_offer(self, step: int) -> None:
+        self._suggestion_index = (self._suggestion_index + step) % len(self._suggestions)
+        self._set_text(self._suggestions[self._suggestion_index])
 
-    def action_complete(self, by: int) -> None:
-        """What all choices begin with; once that stands there, one choice after the other."""
-        text = self.query_one(Field).value
-        if text in self._choices and len(self._choices) > 1:
-            self._write(self._choices[(self._choices.index(text) + by) % len(self._choices)])
+    def action_complete(self, step: int) -> None:
+        """Complete to the common prefix of the completions. After that, cycle through them."""
+        text = self.query_one(PromptInput).value
+        if text in self._completions and len(self._completions) > 1:
+            self._set_text(self._completions[(self._completions.index(text) + step) % len(self._completions)])
         elif self._completer is not None:
             self.run_worker(partial(self._complete, self._completer, text), name="complete", exclusive=True)
 
     async def _complete(self, completer: Completer, text: str) -> None:
-        choices = await completer(text)
-        if not choices or not self.is_open or self.query_one(Field).value != text:
-            return  # more was typed in the meantime
-        shared = os.path.commonprefix(list(choices))  # noqa: RUF071  # of texts, not of paths
-        self._choices = choices
-        self._write(shared if len(shared) > len(text) else choices[0])
+        completions = await completer(text)
+        if not completions or not self.is_open or self.query_one(PromptInput).value != text:
+            return  # the user has typed more in the meantime
+        prefix = os.path.commonprefix(list(completions))  # noqa: RUF071  # these are strings, not paths
+        self._completions = completions
+        self._set_text(prefix if len(prefix) > len(text) else completions[0])
 
-    def _write(self, text: str) -> None:
-        field = self.query_one(Field)
+    def _set_text(self, text: str) -> None:
+        field = self.query_one(PromptInput)
         field.value = text
         field.cursor_position = len(text)
 
-    def enter(self) -> None:
-        """What stands there is the answer."""
-        self._end(self.Entered)
+    def submit(self) -> None:
+        """Close the prompt and submit its text."""
+        self._close_prompt(self.Submitted)
 
     def action_cancel(self) -> None:
-        self._end(self.Cancelled)
+        self._close_prompt(self.Cancelled)
 
-    def _end(self, how: type[Typed]) -> None:
-        text = self.query_one(Field).value
+    def _close_prompt(self, message_type: type[Changed]) -> None:
+        text = self.query_one(PromptInput).value
         self.remove_class("-open")
-        if self._before is not None and self._before.is_attached:
-            self.screen.set_focus(self._before)
-        self.post_message(how(self, text))
+        if self._previous_focus is not None and self._previous_focus.is_attached:
+            self.screen.set_focus(self._previous_focus)
+        self.post_message(message_type(self, text))
 
     def on_descendant_blur(self, event: events.DescendantBlur) -> None:
         event.stop()
-        # Where the terminal itself lost the focus, it comes back.
-        if self.has_class("-open") and not self.is_open and app_of(self).app_focus:
+        # If the terminal itself lost the focus, the prompt gets it back later.
+        if self.has_class("-open") and not self.is_open and get_app(self).app_focus:
             self.remove_class("-open")
-            self.post_message(self.Left(self, self.query_one(Field).value))
+            self.post_message(self.Blurred(self, self.query_one(PromptInput).value))
 
     def on_input_changed(self, event: Input.Changed) -> None:
         event.stop()
         if self.has_class("-open"):
-            self.post_message(self.Typed(self, event.value))
+            self.post_message(self.Changed(self, event.value))

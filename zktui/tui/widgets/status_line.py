@@ -1,4 +1,4 @@
-"""A widget of a few lines of pieces, each laid out to its width: left part, right part, no markup, no wrapping."""
+"""Status lines with a left and a right side, fitted to the widget's width without markup or wrapping."""
 
 from __future__ import annotations
 
@@ -9,102 +9,103 @@ from msgspec.structs import replace
 from textual.content import Content
 from textual.widget import Widget
 
-from zktui.tui.support.text import Piece, content, fit, sanitize, width
+from zktui.tui.support.text import Span, fit_to_width, measure_width, sanitize, to_content
 
 
-class Part(Struct, frozen=True):
-    """Pieces that are shown together or not at all. Parts of the highest priority go first when there is no room.
+class StatusPart(Struct, frozen=True):
+    """A group of spans that is shown or dropped as a whole.
 
-    One that may be `cut` loses the end of its longest piece before anything is painted beyond the edge.
+    When space is short, the parts with the highest `drop_priority` are dropped first. If the line is still too long, a
+    `truncatable` part loses the end of its longest span.
     """
 
-    pieces: tuple[Piece, ...]
-    priority: int = 0
-    cut: bool = False
+    spans: tuple[Span, ...]
+    drop_priority: int = 0
+    truncatable: bool = False
 
     @property
-    def cells(self) -> int:
-        return sum(width(sanitize(piece.text)) for piece in self.pieces)
+    def width(self) -> int:
+        return sum(measure_width(sanitize(span.text)) for span in self.spans)
 
-    def shorter(self, by: int) -> Part:
-        at = max(range(len(self.pieces)), key=lambda n: width(sanitize(self.pieces[n].text)))
-        text, tone = sanitize(self.pieces[at].text), self.pieces[at].tone
-        shortened = Piece(fit(text, max(1, width(text) - by)), tone)
-        return replace(self, pieces=(*self.pieces[:at], shortened, *self.pieces[at + 1 :]))
-
-
-class Line(Struct, frozen=True):
-    """One line: parts from the left edge, and parts that end at the right one."""
-
-    left: tuple[Part, ...] = ()
-    right: tuple[Part, ...] = ()
-
-    def within(self, room: int) -> Content:
-        """What is painted in so many cells."""
-        return laid_out(self, room)
+    def truncate(self, excess: int) -> StatusPart:
+        longest = max(range(len(self.spans)), key=lambda i: measure_width(sanitize(self.spans[i].text)))
+        text, tone = sanitize(self.spans[longest].text), self.spans[longest].tone
+        shortened = Span(fit_to_width(text, max(1, measure_width(text) - excess)), tone)
+        return replace(self, spans=(*self.spans[:longest], shortened, *self.spans[longest + 1 :]))
 
 
-GAP = 2
+class StatusLine(Struct, frozen=True):
+    """A line of left-aligned and right-aligned parts."""
+
+    left: tuple[StatusPart, ...] = ()
+    right: tuple[StatusPart, ...] = ()
+
+    def render(self, width: int) -> Content:
+        """Render the line in `width` cells."""
+        return layout_line(self, width)
 
 
-def laid_out(line: Line, room: int) -> Content:
-    """The line in at most `room` cells: parts are dropped by priority, later ones of one priority first."""
+PART_GAP = 2
+
+
+def layout_line(line: StatusLine, width: int) -> Content:
+    """Fit the line into `width` cells. Parts are dropped by `drop_priority`, from the right among equals."""
     left, right = list(line.left), list(line.right)
-    while _needed(left, right) > room:
-        droppable = [part for part in (*left, *right) if part.priority > 0]
+    while _measure_parts(left, right) > width:
+        droppable = [part for part in (*left, *right) if part.drop_priority > 0]
         if not droppable:
             break
-        most = max(part.priority for part in droppable)
-        victims = right if any(part.priority == most for part in right) else left
-        last = max(i for i, part in enumerate(victims) if part.priority == most)
-        del victims[last]
-    if (over := _needed(left, right) - room) > 0:
-        left = [part.shorter(over) if part.cut else part for part in left]
-    pieces = [*_joined(left)]
-    spare = room - _needed(left, right)
+        highest = max(part.drop_priority for part in droppable)
+        side = right if any(part.drop_priority == highest for part in right) else left
+        last = max(i for i, part in enumerate(side) if part.drop_priority == highest)
+        del side[last]
+    if (excess := _measure_parts(left, right) - width) > 0:
+        left = [part.truncate(excess) if part.truncatable else part for part in left]
+    spans = [*_join_parts(left)]
+    spare = width - _measure_parts(left, right)
     if right:
-        pieces.append(Piece(" " * (max(0, spare) + (GAP if left else 0))))
-        pieces += _joined(right)
-    return content(*pieces)
+        spans.append(Span(" " * (max(0, spare) + (PART_GAP if left else 0))))
+        spans += _join_parts(right)
+    return to_content(*spans)
 
 
-def _joined(parts: Sequence[Part]) -> list[Piece]:
-    pieces: list[Piece] = []
+def _join_parts(parts: Sequence[StatusPart]) -> list[Span]:
+    spans: list[Span] = []
     for part in parts:
-        if pieces:
-            pieces.append(Piece(" " * GAP))
-        pieces += part.pieces
-    return pieces
+        if spans:
+            spans.append(Span(" " * PART_GAP))
+        spans += part.spans
+    return spans
 
 
-def _needed(left: Sequence[Part], right: Sequence[Part]) -> int:
+def _measure_parts(left: Sequence[StatusPart], right: Sequence[StatusPart]) -> int:
     parts = (*left, *right)
-    return sum(part.cells for part in parts) + GAP * max(0, len(parts) - 1)
+    return sum(part.width for part in parts) + PART_GAP * max(0, len(parts) - 1)
 
 
-class Lines(Widget):
-    """Paints a few `Line`s; `show` repaints only when they changed. Cut at the edge, never wrapped."""
+class StatusBar(Widget):
+    """Shows a few status lines, truncated rather than wrapped. `show` repaints only if they have changed."""
 
     DEFAULT_CSS = """
-    Lines { height: 1; width: 1fr; text-wrap: nowrap; text-overflow: ellipsis; padding: 0 1; }
+    StatusBar { height: 1; width: 1fr; text-wrap: nowrap; text-overflow: ellipsis; padding: 0 1; }
     """
 
     def __init__(self, *, id: str | None = None, classes: str | None = None) -> None:  # noqa: A002  Textual's own name
         super().__init__(id=id, classes=classes)
-        self._lines: tuple[Line, ...] = ()
+        self._lines: tuple[StatusLine, ...] = ()
 
     @property
-    def lines(self) -> tuple[Line, ...]:
+    def lines(self) -> tuple[StatusLine, ...]:
         return self._lines
 
-    def show(self, *lines: Line) -> None:
+    def show(self, *lines: StatusLine) -> None:
         if lines != self._lines:
-            taller = len(lines) != len(self._lines)
+            height_changed = len(lines) != len(self._lines)
             self._lines = lines
-            if taller:
+            if height_changed:
                 self.styles.height = len(lines)
-            self.refresh(layout=taller)
+            self.refresh(layout=height_changed)
 
     def render(self) -> Content:
-        room = self.content_size.width
-        return Content("\n").join([line.within(room) for line in self._lines])
+        width = self.content_size.width
+        return Content("\n").join([line.render(width) for line in self._lines])

@@ -1,4 +1,4 @@
-"""What is fed from outside stops being fed before it is taken down."""
+"""A mixin that cancels a widget's workers and subscriptions before Textual removes its children."""
 
 from __future__ import annotations
 
@@ -8,33 +8,38 @@ from textual import on
 from textual.dom import DOMNode
 from textual.messages import Prune
 
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 
 
-class Fed(Contained):
-    """Mixed into a widget or screen that something else than its own message loop paints into.
+class CancelOnRemoveMixin(ErrorBoundaryMixin):
+    """A mixin for a widget or screen that is updated from outside its message loop: by a worker, stream or painter.
 
-    That is a worker, a stream, or the painter. Textual takes a widget down in this order: a Prune message; the end of
-    its message loop; the same for each of its children, which leave the DOM; Unmount, and only with that the cancelling
-    of its workers. Whatever still painted in between would find a widget without children, and its error would end the
-    whole program. So all of it ends here with Prune. Its own handlers and timers need no such care: they end with the
-    message loop. What fails in the meantime stays in it, see Contained.
+    Textual removes a widget in this order: it sends Prune, ends the message loop, does the same for each child (which
+    leaves the DOM), sends Unmount, and only then cancels the workers. An update in between would find the widget
+    without children, and the resulting error would end the program. This mixin therefore stops all such updates on
+    Prune.
+
+    The widget's own handlers and timers end with its message loop and need no such care. Errors in the meantime are
+    caught by `ErrorBoundaryMixin`.
     """
 
-    leaving = False
-    """It is being taken down. Only what `call_after_refresh` calls needs to ask: Textual hands that to the screen that
-    is on top by then, whose message loop goes on."""
-    _ends: tuple[Callable[[], object], ...] = ()
+    is_being_removed = False
+    """Whether removal has begun.
 
-    def until_removed(self, end: Callable[[], object]) -> None:
-        """Call `end` when the widget begins to be taken down, while it still has its children."""
-        self._ends = (*self._ends, end)
+    Only `call_after_refresh` callbacks need to check this. Textual passes them to the screen that is on top by then,
+    whose message loop keeps running.
+    """
+    _cleanups: tuple[Callable[[], object], ...] = ()
+
+    def add_cleanup(self, cleanup: Callable[[], object]) -> None:
+        """Call `cleanup` when removal begins, while the widget still has its children."""
+        self._cleanups = (*self._cleanups, cleanup)
 
     @on(Prune)
     def _stop_updates(self) -> None:
         assert isinstance(self, DOMNode)
-        self.leaving = True
-        self.workers.cancel_node(self)  # pyright: ignore[reportUnknownMemberType]  # Worker's result is left open
-        ends, self._ends = self._ends, ()
-        for end in ends:
-            end()
+        self.is_being_removed = True
+        self.workers.cancel_node(self)  # pyright: ignore[reportUnknownMemberType]  # Worker[Unknown]
+        cleanups, self._cleanups = self._cleanups, ()
+        for cleanup in cleanups:
+            cleanup()

@@ -1,4 +1,4 @@
-"""A table that draws only what is in view, keeps its cursor by UID, and is diffed instead of refilled."""
+"""A table that draws only its visible rows, tracks the cursor by UID, and repaints only the rows that change."""
 
 from __future__ import annotations
 
@@ -15,55 +15,55 @@ from textual.geometry import Region, Size
 from textual.message import Message
 from textual.strip import Strip
 
-from zktui.tui.support.text import Piece, Tone, fit, plain, sanitize, segments, width
-from zktui.tui.widgets.columns import Column, Placed, place
+from zktui.tui.support.text import Span, Tone, fit_to_width, measure_width, sanitize, to_plain_text, to_segments
+from zktui.tui.widgets.columns import Column, PlacedColumn, layout_columns
 from zktui.tui.widgets.line_view import LineView
 
 Inputs = TypeVarTuple("Inputs")
 SortKey = tuple[int, float, str]
-GUTTER = 2
-"""Cells before the first column: the cursor's mark, or the tick of a marked row, and a blank."""
-SETTLE = 10.0
-"""Seconds, at least, for which a column stays wider than its content needs."""
-MARGIN = 1
-"""Cells after the last column, so that right-aligned figures do not touch the pane beside."""
+GUTTER_WIDTH = 2
+"""The cells before the first column, which hold the cursor and the tick of a marked row."""
+SHRINK_DELAY = 10.0
+"""The minimum time in seconds for which a column stays wider than its content."""
+RIGHT_MARGIN = 1
+"""The cells after the last column, so that right-aligned numbers do not touch the next pane."""
 
 
 @dataclass(frozen=True, slots=True)
-class Cell:
-    """What one column shows of one row; the texts may be raw. Equal cells look the same.
+class TableCell:
+    """The content of one column in one row. Its text may be raw, and equal cells look the same.
 
-    `rank` sorts numbers as numbers, with all the digits that are not shown.
+    `sort_value` sorts numbers numerically, including the digits that are not displayed.
     """
 
-    pieces: tuple[Piece, ...] = ()
-    rank: float | None = field(default=None, compare=False)
+    spans: tuple[Span, ...] = ()
+    sort_value: float | None = field(default=None, compare=False)
 
     @property
     def text(self) -> str:
-        return plain(self.pieces)
+        return to_plain_text(self.spans)
 
 
-def cell(text: str, tone: Tone = Tone.PLAIN, rank: float | None = None) -> Cell:
-    return Cell((Piece(text, tone),), rank)
+def build_cell(text: str, tone: Tone = Tone.PLAIN, sort_value: float | None = None) -> TableCell:
+    return TableCell((Span(text, tone),), sort_value)
 
 
-class Row(Struct, frozen=True):
-    """One row, known by UID; a cell for each column."""
+class TableRow(Struct, frozen=True):
+    """A row, identified by its UID, with one cell for each column."""
 
     uid: str
-    cells: tuple[Cell, ...]
+    cells: tuple[TableCell, ...]
 
-    def matches(self, needle: str) -> bool:
-        """Case-insensitive; every word of the needle is found in some cell."""
-        hay = " ".join(c.text for c in self.cells).casefold()
-        return all(word in hay for word in needle.casefold().split())
+    def matches(self, query: str) -> bool:
+        """Return whether every word of the query occurs in some cell, ignoring case."""
+        text = " ".join(c.text for c in self.cells).casefold()
+        return all(word in text for word in query.casefold().split())
 
 
 class TableLayout(Generic[*Inputs]):
     """The columns of a table, each paired with the function that builds its cell from a row's inputs."""
 
-    def __init__(self, *entries: tuple[Column, Callable[[*Inputs], Cell]]) -> None:
+    def __init__(self, *entries: tuple[Column, Callable[[*Inputs], TableCell]]) -> None:
         self._entries = entries
         self.columns = tuple(column for column, _ in entries)
 
@@ -72,16 +72,16 @@ class TableLayout(Generic[*Inputs]):
         by_title = {entry[0].title.lower(): entry for entry in self._entries}
         return TableLayout(*(by_title[title.lower()] for title in titles if title.lower() in by_title))
 
-    def build_row(self, uid: str, *inputs: *Inputs) -> Row:
-        return Row(uid, tuple([build_cell(*inputs) for _, build_cell in self._entries]))
+    def build_row(self, uid: str, *inputs: *Inputs) -> TableRow:
+        return TableRow(uid, tuple([cell_builder(*inputs) for _, cell_builder in self._entries]))
 
 
 class Grid(LineView, inherit_bindings=False):
-    """A table of rows.
+    """A table of rows that can be sorted, filtered and marked.
 
-    `set_rows` takes the whole list and repaints only the lines that differ. The cursor stays on its UID; when that row
-    is gone it stays on the same line. Columns that do not fit are dropped by priority. With `marking` on, space marks
-    rows and they show a tick. `action_choose` is bound to no key here: what a choice means, its owner says.
+    `set_rows` takes the whole list and repaints only the lines that differ. The cursor follows its row's UID, and stays
+    on the same line if that row is removed. Columns that do not fit are dropped by priority. With `markable`, Space
+    marks a row with a tick. `action_choose` has no key here: the owner binds it and decides what it means.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -99,8 +99,8 @@ class Grid(LineView, inherit_bindings=False):
     Grid { overflow-x: hidden; overflow-y: auto; }
     """
 
-    class Moved(Message):
-        """The cursor is on another row; `uid` is empty when there is none."""
+    class CursorMoved(Message):
+        """Posted when the cursor moves to another row. `uid` is empty if there are no rows."""
 
         def __init__(self, grid: Grid, uid: str) -> None:
             super().__init__()
@@ -111,11 +111,11 @@ class Grid(LineView, inherit_bindings=False):
         def control(self) -> Grid:
             return self.grid
 
-    class Chosen(Moved):
-        """A row was chosen: by a double click, or by a key that the owner bound to `choose`."""
+    class RowChosen(CursorMoved):
+        """Posted when a row is double-clicked, or chosen with a key that the owner bound to `choose`."""
 
-    class Marked(Message):
-        """The set of marked rows changed."""
+    class MarksChanged(Message):
+        """Posted when the set of marked rows changes."""
 
         def __init__(self, grid: Grid, uids: frozenset[str]) -> None:
             super().__init__()
@@ -130,38 +130,38 @@ class Grid(LineView, inherit_bindings=False):
         self,
         columns: Sequence[Column],
         *,
-        empty: str = "",
-        marking: bool = False,
+        empty_message: str = "",
+        markable: bool = False,
         id: str | None = None,  # noqa: A002  Textual's own name
         classes: str | None = None,
     ) -> None:
-        """`empty` is the sentence shown while there is no row at all."""
+        """`empty_message` is shown while the table has no rows."""
         super().__init__(id=id, classes=classes)
         self.columns = tuple(columns)
-        self.empty = empty
-        self.marking = marking
-        self.needle = ""
+        self.empty_message = empty_message
+        self.markable = markable
+        self.filter_text = ""
         self.sorted_by: int | None = None
         self.reverse = False
-        self._all: tuple[Row, ...] = ()
-        self._rows: list[Row] = []
-        self._at: dict[str, int] = {}
+        self._all_rows: tuple[TableRow, ...] = ()
+        self._rows: list[TableRow] = []
+        self._line_by_uid: dict[str, int] = {}
         self._cursor = 0
         self._marks: frozenset[str] = frozenset()
-        self._seen = [width(c.title) for c in self.columns]
-        self._recent = list(self._seen)
-        """The widest content since `_measured`."""
-        self._measured = time.monotonic()
-        self._placed: tuple[Placed, ...] = ()
+        self._content_widths = [measure_width(c.title) for c in self.columns]
+        self._recent_widths = list(self._content_widths)
+        """The widest content of each column since `_measured_at`."""
+        self._measured_at = time.monotonic()
+        self._placed_columns: tuple[PlacedColumn, ...] = ()
         self._gap = 2
-        self._room = 0
-        self._painted: dict[str, tuple[Row, Strip]] = {}
+        self._layout_width = 0
+        self._strip_cache: dict[str, tuple[TableRow, Strip]] = {}
 
-    # -- what it holds
+    # -- content
 
     @property
-    def rows(self) -> Sequence[Row]:
-        """The rows in view of the filter, in the order shown."""
+    def rows(self) -> Sequence[TableRow]:
+        """The rows that match the filter, in display order."""
         return self._rows
 
     @property
@@ -176,129 +176,141 @@ class Grid(LineView, inherit_bindings=False):
     def marks(self) -> frozenset[str]:
         return self._marks
 
-    def set_rows(self, rows: Sequence[Row]) -> None:
-        """Show these rows. Those that look the same are not painted again."""
-        new = tuple(rows)
-        self._narrow()
-        if new == self._all:
-            self._all = new
+    def set_rows(self, rows: Sequence[TableRow]) -> None:
+        """Replace the rows. Unchanged rows are not repainted."""
+        new_rows = tuple(rows)
+        self._shrink_columns()
+        if new_rows == self._all_rows:
+            self._all_rows = new_rows
             if self.sorted_by is not None:
-                self._arrange()
+                self._arrange_rows()
             return
-        old = {row.uid: row for row in self._all}
-        self._all = new
-        self._measure(new, old)
-        present = {row.uid for row in new}
+        old_rows = {row.uid: row for row in self._all_rows}
+        self._all_rows = new_rows
+        self._measure_rows(new_rows, old_rows)
+        present = {row.uid for row in new_rows}
         if not self._marks <= present:
             self._set_marks(self._marks & present)
-        self._arrange()
+        self._arrange_rows()
 
-    def set_empty(self, sentence: str) -> None:
-        if sentence != self.empty:
-            self.empty = sentence
+    def set_empty_message(self, message: str) -> None:
+        if message != self.empty_message:
+            self.empty_message = message
             if not self._rows:
                 self.refresh()
 
-    def filter(self, needle: str) -> None:
-        """Show only rows that match; an empty needle shows all."""
-        if needle != self.needle:
-            self.needle = needle
-            self._arrange()
+    def filter(self, query: str) -> None:
+        """Show only the rows that match the query. An empty query shows all rows."""
+        if query != self.filter_text:
+            self.filter_text = query
+            self._arrange_rows()
 
     def sort(self, column: int | None, reverse: bool = False) -> None:
-        """Sort by a column's rank, or by its text; None is the order given."""
+        """Sort by a column's sort values, or else by its text. None restores the original order."""
         self.sorted_by, self.reverse = column, reverse
-        self._arrange()
+        self._arrange_rows()
         self.refresh()
 
     def move_to(self, uid: str) -> bool:
-        """Put the cursor on that row, if it is shown."""
-        line = self._at.get(uid)
+        """Move the cursor to the row with this UID, and return whether that row is shown."""
+        line = self._line_by_uid.get(uid)
         if line is None:
             return False
-        self._move(line)
+        self._move_cursor(line)
         return True
 
     def set_marks(self, uids: frozenset[str]) -> None:
-        self._set_marks(uids & {row.uid for row in self._all})
+        self._set_marks(uids & {row.uid for row in self._all_rows})
 
-    # -- arranging
+    # -- layout
 
-    def _narrow(self) -> None:
-        """A column that grew for one long word goes back; not at once, or it would jump with each change."""
+    def _shrink_columns(self) -> None:
+        """Shrink columns that are wider than their recent content. The delay keeps them from jumping with each
+        change.
+        """
         now = time.monotonic()
-        if now - self._measured >= SETTLE:
-            self._measured, self._seen, self._recent = now, self._recent, [width(c.title) for c in self.columns]
-            self._measure(self._all, {})
-            self._layout()
+        if now - self._measured_at >= SHRINK_DELAY:
+            self._measured_at, self._content_widths, self._recent_widths = (
+                now,
+                self._recent_widths,
+                [measure_width(c.title) for c in self.columns],
+            )
+            self._measure_rows(self._all_rows, {})
+            self._layout_columns()
 
-    def _measure(self, rows: Iterable[Row], measured: Mapping[str, Row]) -> None:
-        new = set[tuple[int, tuple[Piece, ...]]]()
+    def _measure_rows(self, rows: Iterable[TableRow], measured: Mapping[str, TableRow]) -> None:
+        changed = set[tuple[int, tuple[Span, ...]]]()
         for row in rows:
             if (old := measured.get(row.uid)) is not row:
-                for index, one in enumerate(row.cells):
-                    if old is None or one is not old.cells[index]:
-                        new.add((index, one.pieces))
+                for index, cell in enumerate(row.cells):
+                    if old is None or cell is not old.cells[index]:
+                        changed.add((index, cell.spans))
         grew = False
-        for index, pieces in new:
-            needed = sum(width(sanitize(piece.text)) for piece in pieces)
-            self._recent[index] = max(needed, self._recent[index])
-            if needed > self._seen[index]:
-                self._seen[index] = needed
+        for index, spans in changed:
+            needed = sum(measure_width(sanitize(span.text)) for span in spans)
+            self._recent_widths[index] = max(needed, self._recent_widths[index])
+            if needed > self._content_widths[index]:
+                self._content_widths[index] = needed
                 grew = True
         if grew:
-            self._layout()
+            self._layout_columns()
 
-    def _arrange(self) -> None:
-        before, uid = self._rows, self.cursor_uid
-        rows = [row for row in self._all if row.matches(self.needle)] if self.needle else list(self._all)
+    def _arrange_rows(self) -> None:
+        old_rows, uid = self._rows, self.cursor_uid
+        rows = (
+            [row for row in self._all_rows if row.matches(self.filter_text)]
+            if self.filter_text
+            else list(self._all_rows)
+        )
         if self.sorted_by is not None:
-            rows.sort(key=self._rank, reverse=self.reverse)
+            rows.sort(key=self._get_sort_key, reverse=self.reverse)
         self._rows = rows
-        self._at = {row.uid: line for line, row in enumerate(rows)}
-        line = self._at.get(uid)
+        self._line_by_uid = {row.uid: line for line, row in enumerate(rows)}
+        line = self._line_by_uid.get(uid)
         self._cursor = min(self._cursor, max(0, len(rows) - 1)) if line is None else line
-        self._resize()
-        if [row.uid for row in before] == [row.uid for row in rows] and rows:
-            # The others are painted when they are scrolled to.
-            first, shown = self.scroll_offset.y, self.size.height
-            for line in range(first, min(first + shown, len(rows))):
-                if before[line] != rows[line]:
+        self._update_virtual_size()
+        if [row.uid for row in old_rows] == [row.uid for row in rows] and rows:
+            # Rows outside the viewport are painted when they are scrolled into view.
+            first, height = self.scroll_offset.y, self.size.height
+            for line in range(first, min(first + height, len(rows))):
+                if old_rows[line] != rows[line]:
                     self._refresh_row(line)
         else:
             self.refresh()
         if self.cursor_uid != uid:
-            self.post_message(self.Moved(self, self.cursor_uid))
+            self.post_message(self.CursorMoved(self, self.cursor_uid))
 
-    def _rank(self, row: Row) -> SortKey:
+    def _get_sort_key(self, row: TableRow) -> SortKey:
         assert self.sorted_by is not None
-        one = row.cells[self.sorted_by]
-        return (0, one.rank, "") if one.rank is not None else (1, 0.0, one.text.casefold())
+        cell = row.cells[self.sorted_by]
+        return (0, cell.sort_value, "") if cell.sort_value is not None else (1, 0.0, cell.text.casefold())
 
-    def _layout(self) -> None:
-        self._room = self.scrollable_content_region.width
-        placed, gap = place(self.columns, self._seen, max(1, self._room - GUTTER - MARGIN))
-        if (placed, gap) != (self._placed, self._gap):
-            self._placed, self._gap = placed, gap
-            self._painted.clear()
+    def _layout_columns(self) -> None:
+        self._layout_width = self.scrollable_content_region.width
+        placed, gap = layout_columns(
+            self.columns, self._content_widths, max(1, self._layout_width - GUTTER_WIDTH - RIGHT_MARGIN)
+        )
+        if (placed, gap) != (self._placed_columns, self._gap):
+            self._placed_columns, self._gap = placed, gap
+            self._strip_cache.clear()
             self.refresh()
 
-    def _resize(self) -> None:
-        # The heading takes the first line of the widget and never scrolls, so the last row scrolls up one more.
+    def _update_virtual_size(self) -> None:
+        # The header is fixed on the first line, so the virtual height needs one extra line.
         self.virtual_size = Size(self.scrollable_content_region.width, len(self._rows) + 1)
 
-    def styles_changed(self) -> None:
-        self._painted.clear()
+    def clear_style_caches(self) -> None:
+        self._strip_cache.clear()
 
     def on_resize(self, _: events.Resize) -> None:
-        self._layout()
-        self._resize()
+        self._layout_columns()
+        self._update_virtual_size()
 
     # -- painting
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        if self._room != self.scrollable_content_region.width:  # Textual paints first and reports the size after
-            self._layout()
+        if self._layout_width != self.scrollable_content_region.width:  # Textual paints before it reports a new size
+            self._layout_columns()
         return super().render_lines(crop)
 
     def _refresh_row(self, line: int) -> None:
@@ -306,55 +318,57 @@ class Grid(LineView, inherit_bindings=False):
 
     def paint_line(self, y: int) -> Strip:
         if y == 0:
-            return self._heading()
+            return self._paint_header()
         line = self.scroll_offset.y + y - 1
         if line >= len(self._rows):
-            return self._blank(y)
+            return self._paint_blank_line(y)
         row = self._rows[line]
         if line == self._cursor:
-            return self._paint(row, cursor=True)
-        known = self._painted.get(row.uid)
-        if known is not None and known[0] == row:
-            return known[1]
-        if len(self._painted) > max(1000, 4 * self.size.height):
-            self._painted.clear()
-        strip = self._paint(row)
-        self._painted[row.uid] = (row, strip)
+            return self._paint_row(row, cursor=True)
+        cached = self._strip_cache.get(row.uid)
+        if cached is not None and cached[0] == row:
+            return cached[1]
+        if len(self._strip_cache) > max(1000, 4 * self.size.height):
+            self._strip_cache.clear()
+        strip = self._paint_row(row)
+        self._strip_cache[row.uid] = (row, strip)
         return strip
 
-    def _blank(self, y: int) -> Strip:
+    def _paint_blank_line(self, y: int) -> Strip:
         text = ""
         if not self._rows and y == 1:
-            text = f"Nothing matches “{self.needle}”." if self._all else self.empty
-        return self.filled(segments([Piece("  "), Piece(text, Tone.DIM)], self.size.width, self.tones()))
+            text = f"Nothing matches “{self.filter_text}”." if self._all_rows else self.empty_message
+        return self.build_strip(
+            to_segments([Span("  "), Span(text, Tone.DIM)], self.size.width, self.get_tone_styles())
+        )
 
-    def _heading(self) -> Strip:
-        style = self.tones()[Tone.DIM]
-        parts = [Segment(" " * GUTTER, style)]
-        for position, placed in enumerate(self._placed):
+    def _paint_header(self) -> Strip:
+        style = self.get_tone_styles()[Tone.DIM]
+        parts = [Segment(" " * GUTTER_WIDTH, style)]
+        for position, placed in enumerate(self._placed_columns):
             column = self.columns[placed.index]
             title = column.title
             if placed.index == self.sorted_by:
                 title = title[: placed.width - 1] + ("↓" if self.reverse else "↑")
             gap = " " * self._gap if position else ""
-            parts.append(Segment(gap + fit(title, placed.width, column.align), style))
-        return self.filled(parts)
+            parts.append(Segment(gap + fit_to_width(title, placed.width, column.align), style))
+        return self.build_strip(parts)
 
-    def _paint(self, row: Row, cursor: bool = False) -> Strip:
-        tones = self.tones(cursor)
+    def _paint_row(self, row: TableRow, cursor: bool = False) -> Strip:
+        tones = self.get_tone_styles(cursor)
         base = tones[Tone.PLAIN]
         tick = "✓" if row.uid in self._marks else " "
-        pointed = cursor and self.has_focus
-        parts = [Segment("▸" if pointed else tick, base), Segment(tick if pointed else " ", base)]
-        for position, placed in enumerate(self._placed):
+        show_pointer = cursor and self.has_focus
+        parts = [Segment("▸" if show_pointer else tick, base), Segment(tick if show_pointer else " ", base)]
+        for position, placed in enumerate(self._placed_columns):
             if position:
                 parts.append(Segment(" " * self._gap, base))
-            parts += segments(row.cells[placed.index].pieces, placed.width, tones, self.columns[placed.index].align)
-        return self.filled(parts, cursor)
+            parts += to_segments(row.cells[placed.index].spans, placed.width, tones, self.columns[placed.index].align)
+        return self.build_strip(parts, cursor)
 
     # -- keys and mouse
 
-    def _move(self, line: int) -> None:
+    def _move_cursor(self, line: int) -> None:
         line = max(0, min(line, len(self._rows) - 1))
         if not self._rows:
             return
@@ -362,33 +376,33 @@ class Grid(LineView, inherit_bindings=False):
             self._refresh_row(self._cursor)
             self._cursor = line
             self._refresh_row(line)
-            self.post_message(self.Moved(self, self.cursor_uid))
-        body = max(1, self.size.height - 1)
+            self.post_message(self.CursorMoved(self, self.cursor_uid))
+        body_height = max(1, self.size.height - 1)
         top = self.scroll_offset.y
         # Without force, Textual ignores a scroll until the next frame has added the scrollbar.
         if line < top:
             self.scroll_to(y=line, animate=False, force=True)
-        elif line >= top + body:
-            self.scroll_to(y=line - body + 1, animate=False, force=True)
+        elif line >= top + body_height:
+            self.scroll_to(y=line - body_height + 1, animate=False, force=True)
 
-    def action_move(self, by: int) -> None:
-        self._move(self._cursor + by)
+    def action_move(self, step: int) -> None:
+        self._move_cursor(self._cursor + step)
 
-    def action_page(self, by: int) -> None:
-        self._move(self._cursor + by * max(1, self.size.height - 2))
+    def action_page(self, step: int) -> None:
+        self._move_cursor(self._cursor + step * max(1, self.size.height - 2))
 
     def action_edge(self, last: bool) -> None:
-        self._move(len(self._rows) - 1 if last else 0)
+        self._move_cursor(len(self._rows) - 1 if last else 0)
 
     def action_choose(self) -> None:
         if self._rows:
-            self.post_message(self.Chosen(self, self.cursor_uid))
+            self.post_message(self.RowChosen(self, self.cursor_uid))
 
-    def action_sort(self, by: int) -> None:
-        """Sort by the next column in view; after the last one, the order given."""
-        shown = [None, *(placed.index for placed in self._placed)]
-        at = shown.index(self.sorted_by) if self.sorted_by in shown else 0
-        self.sort(shown[(at + by) % len(shown)])
+    def action_sort(self, step: int) -> None:
+        """Sort by the next visible column. After the last one, restore the original order."""
+        choices = [None, *(placed.index for placed in self._placed_columns)]
+        current = choices.index(self.sorted_by) if self.sorted_by in choices else 0
+        self.sort(choices[(current + step) % len(choices)])
 
     def action_turn(self) -> None:
         if self.sorted_by is not None:
@@ -396,7 +410,7 @@ class Grid(LineView, inherit_bindings=False):
 
     def action_mark(self) -> None:
         uid = self.cursor_uid
-        if self.marking and uid:
+        if self.markable and uid:
             self._set_marks(self._marks ^ {uid})
 
     def _set_marks(self, marks: frozenset[str]) -> None:
@@ -405,27 +419,27 @@ class Grid(LineView, inherit_bindings=False):
             return
         self._marks = marks
         for uid in changed:
-            self._painted.pop(uid, None)
-            if uid in self._at:
-                self._refresh_row(self._at[uid])
-        self.post_message(self.Marked(self, marks))
+            self._strip_cache.pop(uid, None)
+            if uid in self._line_by_uid:
+                self._refresh_row(self._line_by_uid[uid])
+        self.post_message(self.MarksChanged(self, marks))
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
-        return self.marking if action == "mark" else True
+        return self.markable if action == "mark" else True
 
     def on_click(self, event: events.Click) -> None:
         if event.y == 0:
-            self._sort_at(event.x)
+            self._sort_by_column_at(event.x)
             return
         line = self.scroll_offset.y + event.y - 1
         if line < len(self._rows):
-            self._move(line)
+            self._move_cursor(line)
             if event.chain > 1:
                 self.action_choose()
 
-    def _sort_at(self, x: int) -> None:
-        left = GUTTER
-        for placed in self._placed:
+    def _sort_by_column_at(self, x: int) -> None:
+        left = GUTTER_WIDTH
+        for placed in self._placed_columns:
             if left <= x < left + placed.width:
                 self.sort(placed.index, self.sorted_by == placed.index and not self.reverse)
                 return

@@ -1,4 +1,4 @@
-"""Where in the tree one has been, and bookmarks, which stay from one start of the program to the next."""
+"""The znode browser's navigation history, and its bookmarks, which persist across restarts."""
 
 from __future__ import annotations
 
@@ -10,59 +10,59 @@ from pathlib import Path
 
 from zktui.core.kube.unstructured import Document, get_strings, parse_object
 
-FILE = "bookmarks.json"
-WAY = 100
-"""Places remembered on the way back."""
+BOOKMARKS_FILE = "bookmarks.json"
+MAX_HISTORY = 100
+"""The maximum number of paths in the history."""
 
 
-class Places:
-    """Of one ensemble at a time. A file that can't be read or written costs bookmarks, and nothing else."""
+class NavigationHistory:
+    """The history and bookmarks of one ensemble at a time. If the file is inaccessible, only bookmarks are lost."""
 
     def __init__(self, folder: Path, cluster: str) -> None:
-        self._file = folder / FILE
+        self._file = folder / BOOKMARKS_FILE
         self._cluster = cluster
         self._ensemble = ""
-        self._way: list[str] = []
-        self._marks: list[str] | None = None
+        self._history: list[str] = []
+        self._cached_bookmarks: list[str] | None = None
 
-    def aim(self, ensemble: str) -> None:
-        self._ensemble, self._marks = ensemble, None
-        self._way.clear()
-
-    @property
-    def way_back(self) -> bool:
-        return bool(self._way)
+    def set_ensemble(self, ensemble: str) -> None:
+        self._ensemble, self._cached_bookmarks = ensemble, None
+        self._history.clear()
 
     @property
-    def offers(self) -> Sequence[str]:
-        """Bookmarks, then places left, the last one first."""
-        return tuple(dict.fromkeys((*self._bookmarks, *reversed(self._way))))
+    def can_go_back(self) -> bool:
+        return bool(self._history)
 
-    def leave(self, path: str) -> None:
-        """One goes elsewhere from here."""
-        if self._way[-1:] != [path]:
-            self._way = [*self._way[1 - WAY :], path]
+    @property
+    def suggestions(self) -> Sequence[str]:
+        """The bookmarks, followed by the visited paths with the most recent first."""
+        return tuple(dict.fromkeys((*self._bookmarks, *reversed(self._history))))
 
-    def back(self) -> str | None:
-        return self._way.pop() if self._way else None
+    def push(self, path: str) -> None:
+        """Record the path that the user is leaving."""
+        if self._history[-1:] != [path]:
+            self._history = [*self._history[1 - MAX_HISTORY :], path]
 
-    def mark(self, path: str) -> bool:
-        """Bookmark it, or take its bookmark back; returns whether it has one now."""
-        marks = self._bookmarks
-        if path in marks:
-            marks.remove(path)
+    def pop(self) -> str | None:
+        return self._history.pop() if self._history else None
+
+    def toggle_bookmark(self, path: str) -> bool:
+        """Add or remove the path's bookmark, and return whether the path is now bookmarked."""
+        bookmarks = self._bookmarks
+        if path in bookmarks:
+            bookmarks.remove(path)
         else:
-            marks.append(path)
+            bookmarks.append(path)
         with contextlib.suppress(OSError):
-            self._write({**self._read(), f"{self._cluster} {self._ensemble}": marks})
-        return path in marks
+            self._write({**self._read(), f"{self._cluster} {self._ensemble}": bookmarks})
+        return path in bookmarks
 
     @property
     def _bookmarks(self) -> list[str]:
-        if self._marks is None:
+        if self._cached_bookmarks is None:
             paths = get_strings(self._read(), f"{self._cluster} {self._ensemble}")
-            self._marks = [path for path in paths if path.startswith("/")]
-        return self._marks
+            self._cached_bookmarks = [path for path in paths if path.startswith("/")]
+        return self._cached_bookmarks
 
     def _read(self) -> Document:
         try:
@@ -70,9 +70,9 @@ class Places:
         except (OSError, ValueError):
             return {}
 
-    def _write(self, marks: dict[str, object]) -> None:
-        """Whole or not at all: another zktui may read it at the same time."""
+    def _write(self, bookmarks: dict[str, object]) -> None:
+        """Replace the file atomically, because another zktui process may be reading it."""
         self._file.parent.mkdir(parents=True, exist_ok=True)
-        new = self._file.with_suffix(f".{os.getpid()}")
-        new.write_text(json.dumps(marks, indent=2), "utf-8")
-        new.replace(self._file)
+        temp_file = self._file.with_suffix(f".{os.getpid()}")
+        temp_file.write_text(json.dumps(bookmarks, indent=2), "utf-8")
+        temp_file.replace(self._file)

@@ -1,39 +1,39 @@
-"""The browser's side of `execute`: it shows the plan in a dialog and asks there."""
+"""The browser's side of `execute_edit`: it shows the plan in a dialog and asks for confirmation there."""
 
 from __future__ import annotations
 
 from collections.abc import Collection
 from typing import NamedTuple
 
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.confirm import Confirm
-from zktui.tui.widgets.page import row
-from zktui.tui.znodes.progress import Task
+from zktui.tui.widgets.confirm import ConfirmScreen
+from zktui.tui.widgets.page import build_row
+from zktui.tui.znodes.progress import ProgressTask
 from zktui.znodes.edit.describe import describe_plan
 from zktui.znodes.edit.plan import EditPlan
 from zktui.znodes.progress import DEFAULT_RATE, Progress
 
-_SHOWN = 2
-"""Entries of each list, so that the dialog fits into 23 rows."""
+_MAX_SHOWN = 2
+"""The maximum number of entries of each list, so that the dialog fits into 23 rows."""
 
 
-class Question(NamedTuple):
+class EditQuestion(NamedTuple):
     title: str
     verb: str
-    """What the dialog's key does, such as "delete it"."""
+    """The action of the dialog's confirmation key, for example "delete it"."""
     path: str = ""
     """The znode that the change is about. Typing it in the dialog is the only way to lift its protection."""
-    typed: bool = False
+    must_type_path: bool = False
     """The path must always be typed."""
     optional: bool = False
     """The user has already agreed on another screen. Ask again only about protection or a warning."""
 
 
 class PlanDialog:
-    """Implements `Frontend`. Its methods run in the task's thread."""
+    """The `EditFrontend` for the znode browser. Its methods run in the task's thread."""
 
-    def __init__(self, task: Task, question: Question) -> None:
+    def __init__(self, task: ProgressTask, question: EditQuestion) -> None:
         self._task = task
         self._question = question
 
@@ -44,26 +44,28 @@ class PlanDialog:
         return self._task.start_phase("Changing", rate, total)
 
     def show_plan(self, plan: EditPlan) -> None:
-        """The plan appears in the dialog of `confirm`."""
+        """Do nothing, because `confirm` shows the plan in its dialog."""
 
     def get_unprotected_paths(self, plan: EditPlan) -> Collection[str]:
-        return (self._path_to_type(plan),)
+        return (self._get_confirmation_path(plan),)
 
     def confirm(self, plan: EditPlan) -> bool:
-        question, path = self._question, self._path_to_type(plan)
-        lines = list(describe_plan(plan, _SHOWN))
+        question, path = self._question, self._get_confirmation_path(plan)
+        lines = list(describe_plan(plan, _MAX_SHOWN))
         protection = plan.protected.get(path)
         if question.optional and not protection and not plan.has_warnings:
             return True
-        rows = [row("", Piece(plan.edit.description, Tone.STRONG))]
-        rows += [row("", Piece(line.text, Tone.WAITING if line.is_warning else Tone.PLAIN)) for line in lines]
+        rows = [build_row("", Span(plan.edit.description, Tone.STRONG))]
+        rows += [build_row("", Span(line.text, Tone.WAITING if line.is_warning else Tone.PLAIN)) for line in lines]
         if protection:
-            rows.append(row("", Piece(f"⚠ {path} is protected ({protection}).", Tone.BLOCKED)))
-        rows.append(row("", Piece(f"On {plan.ensemble_id}. A backup is kept.", Tone.DIM)))
-        word = path if question.typed or protection else ""
+            rows.append(build_row("", Span(f"⚠ {path} is protected ({protection}).", Tone.BLOCKED)))
+        rows.append(build_row("", Span(f"On {plan.ensemble_id}. A backup is kept.", Tone.DIM)))
+        confirmation = path if question.must_type_path or protection else ""
         return self._task.ask(
-            lambda: Confirm(question.title, rows, question.verb, "cancel", word=word, danger=bool(word))
+            lambda: ConfirmScreen(
+                question.title, rows, question.verb, "cancel", confirmation=confirmation, danger=bool(confirmation)
+            )
         )
 
-    def _path_to_type(self, plan: EditPlan) -> str:
+    def _get_confirmation_path(self, plan: EditPlan) -> str:
         return self._question.path or next(iter(plan.protected), "")

@@ -1,4 +1,4 @@
-"""The keys that change znodes: create, edit, ACL, delete and undo."""
+"""The browser's actions that change znodes: create, edit, set the ACL, delete and undo."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from typing import TypeVar
 from textual.app import App
 
 from zktui.core.interfaces.znodes import ZnodeClient
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.external_editor import in_editor, keeps
-from zktui.tui.znodes.confirm import PlanDialog, Question
-from zktui.tui.znodes.forms import acl_form, create_form
-from zktui.tui.znodes.progress import DifferenceScreen, Doing, Task, merged, unresolved
+from zktui.tui.widgets.external_editor import can_edit, edit_text
+from zktui.tui.znodes.confirm import EditQuestion, PlanDialog
+from zktui.tui.znodes.forms import build_acl_form, build_create_form
+from zktui.tui.znodes.progress import DiffScreen, ProgressScreen, ProgressTask, has_conflict_markers, merge_with_markers
 from zktui.util.text import format_count, format_time, sanitize
 from zktui.znodes.edit import basic
 from zktui.znodes.edit.backup import find_last_change
@@ -33,27 +33,27 @@ from zktui.znodes.progress import DEFAULT_RATE, Progress
 from zktui.znodes.tree_model import get_basename
 
 T = TypeVar("T")
-HEX = "# Not plain text: its bytes, in hex."
+HEX_HEADER = "# Not plain text: its bytes, in hex."
 
 
-class Changes:
+class ZnodeEditor:
     """Changes the znodes of one ensemble. The methods wait for the user, so they must run in workers."""
 
-    def __init__(self, app: App[object], open_link: Callable[[], ZnodeClient], access: WriteAccess | None) -> None:
-        """`open_link` opens a read-only session and may block. `access` is None if zktui is read-only."""
+    def __init__(self, app: App[object], open_client: Callable[[], ZnodeClient], access: WriteAccess | None) -> None:
+        """`open_client` opens a read-only session and may block. `access` is None if zktui is read-only."""
         self._app = app
-        self._open = open_link
+        self._open_client = open_client
         self._access = access
 
-    async def reachable(self) -> bool:
-        return await self._read("Connecting", lambda link, _: link.member_name) is not None
+    async def is_reachable(self) -> bool:
+        return await self._read("Connecting", lambda client, _: client.member_name) is not None
 
     async def create(self, parent: str, held: list[ZnodeClient]) -> str:
         """Return the new znode's path, or "". The session of an ephemeral znode is added to `held`."""
-        znode = await self._app.push_screen_wait(create_form(parent))
+        znode = await self._app.push_screen_wait(build_create_form(parent))
         if znode is None:
             return ""
-        question = Question(f"Create {znode.path}?", "create it", optional=True)
+        question = EditQuestion(f"Create {znode.path}?", "create it", optional=True)
         execution = await self._execute(
             basic.build_create_edit(znode), question, held if znode.mode.is_ephemeral else None
         )
@@ -64,69 +64,74 @@ class Changes:
         return path
 
     async def set_acl(self, path: str) -> bool:
-        znode = await self._read("Reading", lambda link, _: fetch_znode(link, path, value=False))
-        if znode is None or (answer := await self._app.push_screen_wait(acl_form(path, znode.acl or ()))) is None:
+        znode = await self._read("Reading", lambda client, _: fetch_znode(client, path, value=False))
+        if znode is None or (answer := await self._app.push_screen_wait(build_acl_form(path, znode.acl or ()))) is None:
             return False
         acl, recursive = answer
         edit = basic.build_acl_edit(path, acl, recursive=recursive, expected_stat=znode.stat)
-        execution = await self._execute(edit, Question(f"Change the ACL of {path}?", "change it", path, typed=True))
+        execution = await self._execute(
+            edit, EditQuestion(f"Change the ACL of {path}?", "change it", path, must_type_path=True)
+        )
         return self._report(execution, lambda outcome: f"Changed the ACL of {format_count(outcome.applied, 'znode')}")
 
     async def edit(self, path: str) -> bool:
-        """Its text in the person's editor; then the difference, and a write over the very version that was read."""
-        was = await self._read("Reading", lambda link, _: fetch_znode(link, path))
-        if was is None:
+        """Open the value in the user's editor, show the diff, and write it if the znode's version is unchanged."""
+        original = await self._read("Reading", lambda client, _: fetch_znode(client, path))
+        if original is None:
             return False
-        as_hex = _text(was.data, as_hex=False) is None
-        text = _text(was.data, as_hex=as_hex) or ""
-        new, warning, open_it = text, "", True
+        as_hex = _to_editor_text(original.data, as_hex=False) is None
+        text = _to_editor_text(original.data, as_hex=as_hex) or ""
+        edited, warning, open_editor = text, "", True
         while True:
-            if open_it:
-                new = await in_editor(self._app, new, re.sub(r"[^\w.-]+", "_", get_basename(path)))
-                if not text.endswith("\n") and new.endswith("\n"):
-                    new = new[:-1]  # editors end the last line, and nobody asked for that
-            if new == text:
-                self._say(f"{path} stays as it is: its value was not changed.", "information")
+            if open_editor:
+                edited = await edit_text(self._app, edited, re.sub(r"[^\w.-]+", "_", get_basename(path)))
+                if not text.endswith("\n") and edited.endswith("\n"):
+                    edited = edited[:-1]  # editors add a final newline that the user did not intend
+            if edited == text:
+                self._notify(f"{path} stays as it is: its value was not changed.", "information")
                 return False
-            data = _bytes(new, as_hex=as_hex)
+            data = _from_editor_text(edited, as_hex=as_hex)
             if data is None:
                 warning = "These are not pairs of hex digits: e edits it again."
-            title = (Piece("Change ", Tone.STRONG), f"{path} · v{was.stat.version} · {format_size(len(data or b''))}")
-            answer = await self._app.push_screen_wait(DifferenceScreen(title, text, new, warning))
+            title = (
+                Span("Change ", Tone.STRONG),
+                f"{path} · v{original.stat.version} · {format_size(len(data or b''))}",
+            )
+            answer = await self._app.push_screen_wait(DiffScreen(title, text, edited, warning))
             if answer is None:
                 return False
-            open_it, warning = answer == "edit", ""
-            if open_it or data is None:
+            open_editor, warning = answer == "edit", ""
+            if open_editor or data is None:
                 continue
-            if unresolved(new) and not unresolved(text):
+            if has_conflict_markers(edited) and not has_conflict_markers(text):
                 warning = "It still has marks of a conflict: e edits it again."
                 continue
-            question = Question(f"Change {path}?", "write it", path, optional=True)
-            execution = await self._execute(basic.build_set_edit(path, data, expected_stat=was.stat), question)
+            question = EditQuestion(f"Change {path}?", "write it", path, optional=True)
+            execution = await self._execute(basic.build_set_edit(path, data, expected_stat=original.stat), question)
             outcome = execution and execution.outcome
             if outcome is not None and outcome.error is None:
                 return self._report(execution, lambda _: f"Wrote {path}")
-            # Whatever became of it: what is there now decides.
-            now = await self._read("Reading", lambda link, _: fetch_znode(link, path))
-            theirs = _text(now.data, as_hex=as_hex) if now is not None else None
-            if now is None or theirs is None:
-                self._say(f"{path} was not written. {self._keep_text(path, new)}")
+            # Whatever the outcome was, the znode's current value determines the next step.
+            current = await self._read("Reading", lambda client, _: fetch_znode(client, path))
+            theirs = _to_editor_text(current.data, as_hex=as_hex) if current is not None else None
+            if current is None or theirs is None:
+                self._notify(f"{path} was not written. {self._save_unwritten(path, edited)}")
                 return False
-            if now.data == data:
-                self._say(f"Wrote {path}. U undoes it.", "information")
+            if current.data == data:
+                self._notify(f"Wrote {path}. U undoes it.", "information")
                 return True
             if theirs == text:
                 warning = f"It was not written: {outcome.error}." if outcome is not None else "It was not written."
             else:
                 warning = "Another client changed it meanwhile: this is over what is there now."
-                new, open_it = merged(new, theirs), True
-            was, text = now, theirs
+                edited, open_editor = merge_with_markers(edited, theirs), True
+            original, text = current, theirs
 
     async def delete(self, path: str) -> bool:
         if path == "/":
-            self._say("/ cannot be deleted from the browser.")
+            self._notify("/ cannot be deleted from the browser.")
             return False
-        question = Question(f"Delete {path}?", "delete it", path, typed=True)
+        question = EditQuestion(f"Delete {path}?", "delete it", path, must_type_path=True)
         execution = await self._execute(build_delete_edit(path, recursive=True), question)
         return self._report(execution, lambda outcome: f"Deleted {format_count(outcome.applied, 'znode')}")
 
@@ -134,13 +139,15 @@ class Changes:
         """Undo the last change of this ensemble that is not undone."""
         if (access := self._access) is None:
             return False
-        backups = await self._read("Reading", lambda link, _: [find_last_change(access.state_dir, link.ensemble_id)])
+        backups = await self._read(
+            "Reading", lambda client, _: [find_last_change(access.state_dir, client.ensemble_id)]
+        )
         if backups is None:
             return False
         if (backup := backups[0]) is None:
-            self._say("There is no change of this ensemble to undo.", "information")
+            self._notify("There is no change of this ensemble to undo.", "information")
             return False
-        question = Question(f"Undo the last change? ({format_time(backup.created_at)})", "undo it")
+        question = EditQuestion(f"Undo the last change? ({format_time(backup.created_at)})", "undo it")
         return self._report(
             await self._execute(build_undo_edit(backup), question), lambda _: f"Undone: {backup.description}"
         )
@@ -148,21 +155,21 @@ class Changes:
     async def _read(self, label: str, work: Callable[[ZnodeClient, Progress], T]) -> T | None:
         """Return the result of `work` on a read-only session, or None after showing its error."""
 
-        def run(task: Task) -> T:
-            with closing(self._open()) as link:
-                return work(link, task.start_phase(label, DEFAULT_RATE))
+        def run(task: ProgressTask) -> T:
+            with closing(self._open_client()) as client:
+                return work(client, task.start_phase(label, DEFAULT_RATE))
 
         return await self._run(label, run)
 
     async def _execute(
-        self, edit: Edit, question: Question, held: list[ZnodeClient] | None = None
+        self, edit: Edit, question: EditQuestion, held: list[ZnodeClient] | None = None
     ) -> EditResult | None:
-        """Return what became of the edit, or None after showing why it was refused."""
+        """Execute the edit and return its result, or None after showing why it was rejected."""
         access = self._access and self._access._replace(keep_session=None if held is None else held.append)
 
-        def run(task: Task) -> EditResult:
+        def run(task: ProgressTask) -> EditResult:
             try:
-                return execute_edit(edit, self._open(), PlanDialog(task, question), access)
+                return execute_edit(edit, self._open_client(), PlanDialog(task, question), access)
             except ProtectedZnodesError as error:
                 flag = shlex.join(["--unprotect", next(iter(error.reasons))])
                 raise ChangeRefusedError(str(error), f"To go ahead, use zktui znode with {flag}") from None
@@ -173,10 +180,10 @@ class Changes:
 
         return await self._run("Planning", run)
 
-    async def _run(self, label: str, work: Callable[[Task], T]) -> T | None:
-        result = await self._app.push_screen_wait(Doing(label, lambda task: (work(task),)))
+    async def _run(self, label: str, work: Callable[[ProgressTask], T]) -> T | None:
+        result = await self._app.push_screen_wait(ProgressScreen(label, lambda task: (work(task),)))
         if isinstance(result, str):
-            self._say(result)
+            self._notify(result)
             return None
         return result[0]
 
@@ -189,15 +196,15 @@ class Changes:
         undo_hint = " U undoes it." if outcome.backup_id and not is_undo else ""
         problems = list(describe_leftovers(outcome, 2))
         if outcome.error is not None:
-            self._say("\n".join([describe_failure(outcome, plan.total) + undo_hint, *problems]))
+            self._notify("\n".join([describe_failure(outcome, plan.total) + undo_hint, *problems]))
         elif is_undo and (missed := plan.skipped.count + outcome.skipped.count):
-            self._say("\n".join([f"{summarize(outcome)}, except for {format_count(missed, 'znode')}.", *problems]))
+            self._notify("\n".join([f"{summarize(outcome)}, except for {format_count(missed, 'znode')}.", *problems]))
         else:
             message = summarize(outcome) if plan.total or is_undo else "There was nothing to change"
-            self._say(f"{message}.{undo_hint}", "information")
+            self._notify(f"{message}.{undo_hint}", "information")
         return bool(outcome.backup_id)
 
-    def _keep_text(self, path: str, text: str) -> str:
+    def _save_unwritten(self, path: str, text: str) -> str:
         """Save an edit that could not be written, and return a sentence that says where."""
         assert self._access is not None
         file = (
@@ -211,27 +218,27 @@ class Changes:
             return f"Your text could not be saved to {file}: {error.strerror}."
         return f"Your text is saved in {file}."
 
-    def _say(self, words: str, severity: str = "warning") -> None:
+    def _notify(self, message: str, severity: str = "warning") -> None:
         timeout = 4 if severity == "information" else 12
-        words = "\n".join(map(sanitize, words.split("\n")))  # an ACL may contain control characters
-        self._app.notify(words, severity="information" if timeout == 4 else "warning", markup=False, timeout=timeout)
+        message = "\n".join(map(sanitize, message.split("\n")))  # an ACL may contain control characters
+        self._app.notify(message, severity="information" if timeout == 4 else "warning", markup=False, timeout=timeout)
 
 
-def _text(data: bytes | None, *, as_hex: bool) -> str | None:
-    """For the editor; None where it would not come back exactly."""
+def _to_editor_text(data: bytes | None, *, as_hex: bool) -> str | None:
+    """Return the value as text for the editor, or None if it would not round-trip exactly."""
     data = data or b""
     if as_hex:
-        return "\n".join([HEX, *(data[at : at + 16].hex(" ") for at in range(0, len(data), 16))])
+        return "\n".join([HEX_HEADER, *(data[offset : offset + 16].hex(" ") for offset in range(0, len(data), 16))])
     try:
         text = data.decode()
     except UnicodeDecodeError:
         return None
-    return text if keeps(text) else None
+    return text if can_edit(text) else None
 
 
-def _bytes(text: str, *, as_hex: bool) -> bytes | None:
-    """None for what is not hex. An editor may have left what is no UTF-8."""
+def _from_editor_text(text: str, *, as_hex: bool) -> bytes | None:
+    """Return the bytes of the edited text, or None for invalid hex. Bytes that are not UTF-8 are preserved."""
     try:
-        return bytes.fromhex(text.removeprefix(HEX)) if as_hex else text.encode("utf-8", "surrogateescape")
+        return bytes.fromhex(text.removeprefix(HEX_HEADER)) if as_hex else text.encode("utf-8", "surrogateescape")
     except ValueError:
         return None

@@ -1,4 +1,4 @@
-"""The znode browser: a lazy tree, and the data and stat of the chosen znode."""
+"""The znode browser's pane: a lazily loaded tree, and the data and stat of the selected znode."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import BrowserError, Znode
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.session import Session
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece, middle, sanitize, width
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.text import Span, elide_middle, measure_width, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.prompt import Prompt
-from zktui.tui.widgets.subscriptions import Fed
-from zktui.tui.znodes.bookmarks import Places
-from zktui.tui.znodes.controller import Browser
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
+from zktui.tui.znodes.bookmarks import NavigationHistory
+from zktui.tui.znodes.controller import BrowserController
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.value import ValuePane
 from zktui.znodes.connection import SessionRoute, SessionRouter
@@ -31,29 +31,29 @@ from zktui.znodes.reader import ZnodeReader
 from zktui.znodes.tree_model import Branch, get_parent_path
 
 if TYPE_CHECKING:
-    from zktui.tui.znodes.actions import Tools
+    from zktui.tui.znodes.actions import ZnodeTools
 
-RECHECK = 3.0
-"""Seconds between two looks at the stats of what is in view."""
-DWELL = 0.08
-"""Seconds that the cursor stays on a znode before its data is read."""
-LATE = 0.2
-"""Seconds after which an answer is waited for: until then what was read last stays, so that nothing flickers."""
-CHANGING = ("edit", "create", "delete", "undo", "import", "acl", "copy", "move")
-LOCAL = ("save", "pipe", "export", "import", "compare", "connect")
-"""Tools that reach this machine's files, programs or network: not for a browser."""
-OF_VALUES = ("save", "pipe")
+RECHECK_INTERVAL = 3.0
+"""Seconds between polls of the visible znodes' stats."""
+SELECT_DEBOUNCE = 0.08
+"""Seconds that the cursor must rest on a znode before its data is read."""
+LOADING_DELAY = 0.2
+"""Seconds before a loading notice appears. Until then the previous value remains, to avoid flicker."""
+WRITE_TOOLS = ("edit", "create", "delete", "undo", "import", "acl", "copy", "move")
+LOCAL_TOOLS = ("save", "pipe", "export", "import", "compare", "connect")
+"""Tools that access this machine's files, programs or network. They are disabled under `zktui serve`."""
+VALUE_TOOLS = ("save", "pipe")
 """Tools that need no session of their own."""
-READ = "read znodes"
-"""What a fault in a read is told and taken back under."""
-_WAITING = "Waiting for a member that serves."
+READ_ERROR_KEY = "read znodes"
+"""The key under which an internal error in a read is reported and cleared."""
+_WAITING_MESSAGE = "Waiting for a member that serves."
 
 
-class ZnodePane(Fed, Horizontal):
-    """Browses the data tree of the ensemble that is shown. `focus()` gives the keys to the tree."""
+class ZnodePane(CancelOnRemoveMixin, Horizontal):
+    """Browses the znodes of the current ensemble. `focus()` focuses the tree."""
 
-    SUBJECT = "What is shown of znodes"
-    REMEDY = "r reads again."
+    ERROR_SUBJECT = "What is shown of znodes"
+    ERROR_HINT = "r reads again."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("slash", "filter", "Filter siblings", key_display="/"),
         Binding("escape", "unfilter", "No filter"),
@@ -96,44 +96,46 @@ class ZnodePane(Fed, Horizontal):
         self._view: EnsembleView | None = None
         self._tree = ZnodeTree()
         self._prompt = Prompt()
-        self._left = Pane(id="znode-tree")
-        self._value = ValuePane(session.clock.timestamp, id="znode-data")
+        self._tree_pane = Pane(id="znode-tree")
+        self._value_pane = ValuePane(session.clock.timestamp, id="znode-data")
         self._router = SessionRouter(session.browser_connector, lambda: session.znode_connector)
-        self._browser = Browser(
-            ZnodeReader(self._router, self._misread),
+        self._controller = BrowserController(
+            ZnodeReader(self._router, self._report_read_error),
             self._tree,
-            self._read,
-            self._misread,
+            self._show_result,
+            self._report_read_error,
             OwnerResolver(session.members, session.cluster),
-            self._value.explain,
+            self._value_pane.show_details,
             self._router,
         )
-        self._places = Places(session.settings.state_dir, f"{session.context.context} {session.context.server}")
+        self._history = NavigationHistory(
+            session.settings.state_dir, f"{session.context.context} {session.context.server}"
+        )
         self._key: EnsembleKey | None = None
-        self._served = False
-        """As far as is known some member answers."""
-        self._filtered: Branch | None = None
-        self._before = ""
-        """Where the cursor was when the filter was asked for."""
-        self._old = ""
-        self._told = False
-        """Something of this ensemble's tree has been read."""
-        self._dwell: Timer | None = None
-        self._late: Timer | None = None
+        self._serving = False
+        """Whether any member is known to be serving."""
+        self._filtered_branch: Branch | None = None
+        self._cursor_before_filter = ""
+        """The cursor's path when the filter prompt was opened."""
+        self._stale_since = ""
+        self._has_data = False
+        """Whether any znode of this ensemble has been read."""
+        self._debounce_timer: Timer | None = None
+        self._loading_timer: Timer | None = None
 
     def compose(self) -> ComposeResult:
-        with self._left:
+        with self._tree_pane:
             yield self._tree
             yield self._prompt
-        yield self._value
+        yield self._value_pane
 
     def on_mount(self) -> None:
-        self.until_removed(self._browser.stop)
-        self.set_interval(RECHECK, self.guarded(self.recheck))
-        self._retitle()
+        self.add_cleanup(self._controller.stop)
+        self.set_interval(RECHECK_INTERVAL, self.guard_callback(self.recheck))
+        self._update_title()
 
     async def on_unmount(self) -> None:
-        await self._browser.close()
+        await self._controller.close()
         if "_tools" in vars(self):
             await self._tools.close()
 
@@ -142,118 +144,118 @@ class ZnodePane(Fed, Horizontal):
         return self
 
     def on_resize(self) -> None:
-        self._retitle()
+        self._update_title()
 
     @property
     def value(self) -> tuple[str, bytes | None]:
-        """Path and data of the znode on show."""
-        return self._value.path, self._value.value
+        """The path and data of the znode that is shown."""
+        return self._value_pane.path, self._value_pane.value
 
     @property
-    def busy(self) -> bool:
-        """What is shown is about to be read, or is being read."""
-        return self._dwell is not None or self._browser.busy or self._value.preparing
+    def is_busy(self) -> bool:
+        """Whether a read of the displayed data is pending or in progress."""
+        return self._debounce_timer is not None or self._controller.is_busy or self._value_pane.preparing
 
-    def show(self, view: EnsembleView | None, old: str = "") -> None:
-        """Browse this ensemble from now on; None when there is none. Cheap when nothing changed.
+    def show(self, view: EnsembleView | None, stale_since: str = "") -> None:
+        """Browse this ensemble, or none if `view` is None. This is cheap if nothing has changed.
 
-        `old` says since when nothing can be read anew; empty while it can.
+        `stale_since` describes since when reads have been impossible. It is empty while they are possible.
         """
         key = view.key if view else None
-        other = key != self._key
+        switched = key != self._key
         self._key, self._view = key, view
-        if other:
-            self._filtered, self._told = None, False
+        if switched:
+            self._filtered_branch, self._has_data = None, False
             self._router.route = SessionRoute()
-            self._places.aim(f"{key.namespace}/{key.name}" if key else "")
-            self._value.say(_WAITING if view else "There is no ensemble to browse.")
-        self._browser.aim(view, other=other)
-        served = view is not None and any(member.role.is_serving for member in view.members)
-        if served != self._served:
-            self._served = served
-            self._say_late()
-        if other or old != self._old:
-            self._old = old
-            self._tree.set_class(bool(old), "-old")
-            self._value.data.set_class(bool(old), "-old")
-            self._retitle()
+            self._history.set_ensemble(f"{key.namespace}/{key.name}" if key else "")
+            self._value_pane.show_message(_WAITING_MESSAGE if view else "There is no ensemble to browse.")
+        self._controller.set_ensemble(view, reset=switched)
+        serving = view is not None and any(member.role.is_serving for member in view.members)
+        if serving != self._serving:
+            self._serving = serving
+            self._update_loading_notice()
+        if switched or stale_since != self._stale_since:
+            self._stale_since = stale_since
+            self._tree.set_class(bool(stale_since), "-old")
+            self._value_pane.data_view.set_class(bool(stale_since), "-old")
+            self._update_title()
 
     def recheck(self) -> None:
-        """Look at the stats of what is in view; what has changed is read anew."""
-        self._say_late()
+        """Poll the stats of the visible znodes, and reload whatever has changed."""
+        self._update_loading_notice()
         if self._key is not None and self.is_on_screen:
-            self._browser.recheck()
+            self._controller.recheck()
 
-    # -- what comes in
+    # -- read results
 
-    def _misread(self, error: Exception) -> None:
-        self.failed(READ, error)
+    def _report_read_error(self, error: Exception) -> None:
+        self.record_failure(READ_ERROR_KEY, error)
 
-    def _read(self, path: str, answer: Znode | BrowserError) -> None:
+    def _show_result(self, path: str, result: Znode | BrowserError) -> None:
         if path != self._tree.cursor:
-            return  # the cursor has gone on, and that znode is asked for
-        self._arrived()
-        if isinstance(answer, Znode):
-            self.succeeded(READ)
-            self._told = True
-        self._value.show(path, answer, self._browser.last(path))
-        self._retitle()
+            return  # the cursor has moved, and its new znode is requested separately
+        self._cancel_loading_timer()
+        if isinstance(result, Znode):
+            self.record_success(READ_ERROR_KEY)
+            self._has_data = True
+        self._value_pane.show(path, result, self._controller.get_cached(path))
+        self._update_title()
 
-    def _arrived(self) -> None:
-        if self._late is not None:
-            self._late.stop()
-            self._late = None
+    def _cancel_loading_timer(self) -> None:
+        if self._loading_timer is not None:
+            self._loading_timer.stop()
+            self._loading_timer = None
 
-    def _await(self) -> None:
-        self._late = None
-        self._value.wait(self._tree.cursor, self._served)
+    def _show_loading(self) -> None:
+        self._loading_timer = None
+        self._value_pane.show_loading(self._tree.cursor, self._serving)
 
-    def _say_late(self) -> None:
-        """How long it takes, or that nobody can answer."""
-        if self._value.awaited:
-            self._value.wait(self._value.awaited, self._served)
+    def _update_loading_notice(self) -> None:
+        """Update the loading notice with the time waited, or with the fact that no member is serving."""
+        if self._value_pane.loading_path:
+            self._value_pane.show_loading(self._value_pane.loading_path, self._serving)
 
-    def _retitle(self) -> None:
+    def _update_title(self) -> None:
         if not self.is_mounted:
             return
-        route, through = self._router.route, self._browser.through
-        told: list[Piece] = []
-        if self._old and self._told:
-            told.append(Piece(f" · ⚠ old: as read before {self._old.removeprefix('before ')}", Tone.BLOCKED))
+        route, member = self._router.route, self._controller.connected_member
+        spans: list[Span] = []
+        if self._stale_since and self._has_data:
+            spans.append(Span(f" · ⚠ old: as read before {self._stale_since.removeprefix('before ')}", Tone.BLOCKED))
         if route == SessionRoute():
-            told.append(Piece(f" · by {through}" if through and not self._old else "", Tone.DIM))
+            spans.append(Span(f" · by {member}" if member and not self._stale_since else "", Tone.DIM))
         else:
             user = f" as {route.credentials.login.user}" if route.credentials.login else ""
-            told.insert(0, Piece(f" · by {through or route.address or route.member or 'any'}{user}", Tone.WAITING))
-        room = self._left.size.width - 12 - sum(width(piece.text) for piece in told)
-        cursor = middle(sanitize(self._tree.cursor), max(20, room))
-        self._left.titled(Piece("Znodes", Tone.STRONG), Piece(f"  {cursor}"), *told)
+            spans.insert(0, Span(f" · by {member or route.address or route.member or 'any'}{user}", Tone.WAITING))
+        available = self._tree_pane.size.width - 12 - sum(measure_width(span.text) for span in spans)
+        cursor = elide_middle(sanitize(self._tree.cursor), max(20, available))
+        self._tree_pane.set_title_spans(Span("Znodes", Tone.STRONG), Span(f"  {cursor}"), *spans)
         self.refresh_bindings()
 
-    # -- the tree's wishes
+    # -- messages from the tree
 
     def on_znode_tree_moved(self, event: ZnodeTree.Moved) -> None:
         event.stop()
-        self._retitle()
-        if self._dwell is not None:
-            self._dwell.stop()
-        self._dwell = self.set_timer(DWELL, self.guarded(self._dwelt))
+        self._update_title()
+        if self._debounce_timer is not None:
+            self._debounce_timer.stop()
+        self._debounce_timer = self.set_timer(SELECT_DEBOUNCE, self.guard_callback(self._select_cursor))
 
-    def _dwelt(self) -> None:
-        self._dwell = None
-        self._browser.read(self._tree.cursor)
-        if self._value.awaited:
-            self._await()
-        elif self._late is None:
-            self._late = self.set_timer(LATE, self.guarded(self._await))
+    def _select_cursor(self) -> None:
+        self._debounce_timer = None
+        self._controller.select(self._tree.cursor)
+        if self._value_pane.loading_path:
+            self._show_loading()
+        elif self._loading_timer is None:
+            self._loading_timer = self.set_timer(LOADING_DELAY, self.guard_callback(self._show_loading))
 
-    def on_znode_tree_unfolded(self, event: ZnodeTree.Unfolded) -> None:
+    def on_znode_tree_expanded(self, event: ZnodeTree.Expanded) -> None:
         event.stop()
-        self._browser.list(event.path, every=event.every)
+        self._controller.list_children(event.path, unlimited=event.unlimited)
 
-    def on_znode_tree_unknown(self, event: ZnodeTree.Unknown) -> None:
+    def on_znode_tree_stats_needed(self, event: ZnodeTree.StatsNeeded) -> None:
         event.stop()
-        self._browser.look(event.paths)
+        self._controller.check_stats(event.paths)
 
     # -- keys
 
@@ -261,39 +263,39 @@ class ZnodePane(Fed, Horizontal):
         if self._prompt.is_open:
             return False
         match action:
-            case "tool" if self._session.settings.served and parameters[0] in LOCAL:
+            case "tool" if self._session.settings.served and parameters[0] in LOCAL_TOOLS:
                 return False
             case "tool":
-                able = self._view is not None and (
-                    self._session.make_znode_connector is not None or parameters[0] in OF_VALUES
+                available = self._view is not None and (
+                    self._session.make_znode_connector is not None or parameters[0] in VALUE_TOOLS
                 )
-                return able and not (self._session.settings.read_only and parameters[0] in CHANGING)
+                return available and not (self._session.settings.read_only and parameters[0] in WRITE_TOOLS)
             case "back":
-                return self._places.way_back
+                return self._history.can_go_back
             case "unfilter":
-                return any(branch.filter for branch in self._tree.shape.iter_branches())
+                return any(branch.filter for branch in self._tree.model.iter_branches())
             case "stat":
-                return not self._value.stat
+                return not self._value_pane.showing_stat
             case "data":
-                return self._value.stat
+                return self._value_pane.showing_stat
             case "form":
-                return not self._value.stat
+                return not self._value_pane.showing_stat
             case _:
                 return True
 
     def action_filter(self) -> None:
-        spot = self._tree.shape.get_row(self._tree.cursor_row)
-        path = spot.path if spot.is_note or spot.path == "/" else get_parent_path(spot.path)
-        self._filtered = self._tree.shape.find_branch(path)
-        if self._filtered is not None:
-            self._before = self._tree.cursor
-            self._prompt.ask("filter", "/", f"part of a name below {path}", self._filtered.filter)
+        row = self._tree.model.get_row(self._tree.cursor_row)
+        path = row.path if row.is_note or row.path == "/" else get_parent_path(row.path)
+        self._filtered_branch = self._tree.model.find_branch(path)
+        if self._filtered_branch is not None:
+            self._cursor_before_filter = self._tree.cursor
+            self._prompt.ask("filter", "/", f"part of a name below {path}", self._filtered_branch.filter)
 
     def action_unfilter(self) -> None:
-        for branch in list(self._tree.shape.iter_branches()):
+        for branch in list(self._tree.model.iter_branches()):
             branch.set_filter("")
-        self._tree.changed()
-        self._retitle()
+        self._tree.sync_with_model()
+        self._update_title()
 
     def action_go(self) -> None:
         start = self._tree.cursor.rstrip("/") + "/"
@@ -302,96 +304,98 @@ class ZnodePane(Fed, Horizontal):
             "go to",
             "/path/of/a/znode",
             start,
-            rooted=True,
-            offers=self._places.offers,
-            completer=self._browser.completed,
+            is_path=True,
+            suggestions=self._history.suggestions,
+            completer=self._controller.complete_path,
         )
 
     def go_to(self, path: str) -> None:
-        """Put the cursor there; `back` returns to where it is now."""
-        self._places.leave(self._tree.cursor)
-        self._browser.go_to(path, lambda why: self.notify(why, severity="warning", markup=False))
-        self._retitle()
+        """Move the cursor to the path, and record the current position in the history."""
+        self._history.push(self._tree.cursor)
+        self._controller.go_to(path, lambda reason: self.notify(reason, severity="warning", markup=False))
+        self._update_title()
 
     def action_back(self) -> None:
-        if (path := self._places.back()) is not None:
-            self._browser.go_to(path, lambda why: self.notify(why, severity="warning", markup=False))
-        self._retitle()
+        if (path := self._history.pop()) is not None:
+            self._controller.go_to(path, lambda reason: self.notify(reason, severity="warning", markup=False))
+        self._update_title()
 
     def action_bookmark(self) -> None:
         path = self._tree.cursor
-        kept = self._places.mark(path)
-        self.notify(f"{'Bookmarked' if kept else 'No longer bookmarked:'} {path!a}. g and ↑ go there.", markup=False)
+        bookmarked = self._history.toggle_bookmark(path)
+        self.notify(
+            f"{'Bookmarked' if bookmarked else 'No longer bookmarked:'} {path!a}. g and ↑ go there.", markup=False
+        )
 
     def action_form(self) -> None:
-        self._value.next_form()
+        self._value_pane.cycle_format()
 
     def action_stat(self) -> None:
-        self._value.turn()
-        self._retitle()
+        self._value_pane.toggle_stat()
+        self._update_title()
 
     def action_data(self) -> None:
         self.action_stat()
 
     def action_refresh(self) -> None:
-        self.succeeded(READ)  # until it fails again
-        self._browser.refresh()
+        self.record_success(READ_ERROR_KEY)  # until it fails again
+        self._controller.refresh()
 
     def action_copy(self) -> None:
-        app_of(self).copy_to_clipboard(self._tree.cursor)
+        get_app(self).copy_to_clipboard(self._tree.cursor)
         self.notify(f"Copied {self._tree.cursor!a}", markup=False, timeout=2)
 
     def action_copy_value(self) -> None:
-        self._value.action_copy_value()
+        self._value_pane.action_copy_value()
 
     def action_tool(self, name: str) -> None:
         if self._view is not None:
-            self._tools.begin(name, self._view, self._tree.cursor)
+            self._tools.start(name, self._view, self._tree.cursor)
 
     @cached_property
-    def _tools(self) -> Tools:
-        from zktui.tui.znodes.actions import Tools  # noqa: PLC0415  # the first paint does not pay for them
+    def _tools(self) -> ZnodeTools:
+        from zktui.tui.znodes.actions import ZnodeTools  # noqa: PLC0415  # keeps the first paint fast
 
-        return Tools(self._session, self._router, self._prompt, self._value, self._worked)
+        return ZnodeTools(self._session, self._router, self._prompt, self._value_pane, self._show_tool_result)
 
-    def _worked(self, path: str, rerouted: bool) -> None:
-        """A tool has changed or found something: show what is there now."""
+    def _show_tool_result(self, path: str, rerouted: bool) -> None:
+        """Reload the tree and go to `path` after a tool has changed or found something."""
         if rerouted:
-            self._value.say("Reading…")
-            self._browser.aim(self._view, other=True)
+            self._value_pane.show_message("Reading…")
+            self._controller.set_ensemble(self._view, reset=True)
         else:
-            self._browser.refresh()
+            self._controller.refresh()
         if path != self._tree.cursor:
             self.go_to(path)
 
-    def _filter(self, text: str) -> None:
-        if self._filtered is not None and text != self._filtered.filter:
-            self._filtered.set_filter(text)
-            self._tree.changed()
-            self._tree.show_matches(self._filtered)
+    def _apply_filter(self, text: str) -> None:
+        if self._filtered_branch is not None and text != self._filtered_branch.filter:
+            self._filtered_branch.set_filter(text)
+            self._tree.sync_with_model()
+            self._tree.show_matches(self._filtered_branch)
 
-    def on_prompt_typed(self, event: Prompt.Typed) -> None:
+    def on_prompt_changed(self, event: Prompt.Changed) -> None:
         event.stop()
-        if event.asked == "filter":
-            self._filter(event.text)
+        if event.purpose == "filter":
+            self._apply_filter(event.text)
 
-    def on_prompt_entered(self, event: Prompt.Entered) -> None:
+    def on_prompt_submitted(self, event: Prompt.Submitted) -> None:
         event.stop()
-        if event.asked == "filter":
-            self._filter(event.text)
-        elif event.asked == "go":
+        if event.purpose == "filter":
+            self._apply_filter(event.text)
+        elif event.purpose == "go":
             self.go_to(normalize_path(event.text))
         elif event.text.strip():
-            self._tools.answered(event.text)
-        self._retitle()
+            self._tools.on_answer(event.text)
+        self._update_title()
 
     def on_prompt_cancelled(self, event: Prompt.Cancelled) -> None:
         event.stop()
-        if event.asked == "filter":
-            self._filter("")
-            self._tree.go_to(self._before)
-        self._retitle()
+        if event.purpose == "filter":
+            self._apply_filter("")
+            self._tree.go_to(self._cursor_before_filter)
+        self._update_title()
 
-    def on_prompt_left(self, event: Prompt.Left) -> None:
+    def on_prompt_blurred(self, event: Prompt.Blurred) -> None:
         event.stop()
-        self._retitle()
+        self._update_title()

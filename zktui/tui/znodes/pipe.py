@@ -1,4 +1,4 @@
-"""A value through a command of the user's: it is that command's standard input, and never part of its line."""
+"""Pipes a znode's value through a shell command. The value is standard input, never part of the command line."""
 
 from __future__ import annotations
 
@@ -13,21 +13,24 @@ from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.znodes.value import DataView
 from zktui.znodes.formats.render import DisplayFormat, format_size, render_value
 
-MOST = 4 << 20
-"""Bytes of output after which the command is ended."""
+MAX_OUTPUT_BYTES = 4 << 20
+"""The amount of output after which the command is killed."""
 
 
-async def piped(command: str, data: bytes) -> tuple[bytes, int | None]:
-    """What it printed, and its exit code: None where it printed too much. Cancelling ends all that it started."""
+async def run_pipe(command: str, data: bytes) -> tuple[bytes, int | None]:
+    """Run the command and return its output and exit code. The code is None if it printed too much.
+
+    Cancellation kills the command and every process that it started.
+    """
     process = await asyncio.create_subprocess_shell(
         command, stdin=PIPE, stdout=PIPE, stderr=STDOUT, start_new_session=True
     )
@@ -36,9 +39,9 @@ async def piped(command: str, data: bytes) -> tuple[bytes, int | None]:
         process.stdin.write(data)
         process.stdin.close()
         try:
-            return await process.stdout.readexactly(MOST), None
-        except asyncio.IncompleteReadError as ended:
-            return ended.partial, await process.wait()
+            return await process.stdout.readexactly(MAX_OUTPUT_BYTES), None
+        except asyncio.IncompleteReadError as eof:
+            return eof.partial, await process.wait()
     finally:
         if process.returncode is None or not process.stdout.at_eof():
             with suppress(ProcessLookupError, PermissionError):
@@ -47,14 +50,14 @@ async def piped(command: str, data: bytes) -> tuple[bytes, int | None]:
                 await asyncio.wait_for(process.communicate(), 2.0)
 
 
-class PipeScreen(Fed, Screen[None]):
-    SUBJECT = "The command's output"
-    REMEDY = "esc leaves it."
+class PipeScreen(CancelOnRemoveMixin, Screen[None]):
+    ERROR_SUBJECT = "The command's output"
+    ERROR_HINT = "esc leaves it."
     BINDINGS: ClassVar[list[BindingType]] = [Binding("y", "copy", "Copy"), Binding("escape", "dismiss", "Back")]
 
     def __init__(self, path: str, command: str, data: bytes) -> None:
         super().__init__()
-        self._line, self._command, self._data = f"{path} | {command}", command, data
+        self._heading, self._command, self._data = f"{path} | {command}", command, data
         self._output = b""
         self._view = DataView()
         self._pane = Pane(self._view)
@@ -64,18 +67,18 @@ class PipeScreen(Fed, Screen[None]):
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self._pane.titled(self._line)
+        self._pane.set_title_spans(self._heading)
         self._view.show_notice("Running… esc ends it.", Tone.WAITING)
         self._view.focus()
         self.run_worker(self._run, name="pipe")
 
     async def _run(self) -> None:
-        self._output, code = await piped(self._command, self._data)
-        made = await asyncio.to_thread(render_value, self._output, DisplayFormat.TEXT, 16)
-        self._view.show_rows(made.rows, made.display_format)
-        ending = f"ended after {format_size(MOST)}" if code is None else f"exit code {code}"
-        self._pane.titled(self._line, Piece(f" · {ending}", Tone.DIM if code == 0 else Tone.BLOCKED))
+        self._output, code = await run_pipe(self._command, self._data)
+        rendered = await asyncio.to_thread(render_value, self._output, DisplayFormat.TEXT, 16)
+        self._view.show_rows(rendered.rows, rendered.display_format)
+        ending = f"ended after {format_size(MAX_OUTPUT_BYTES)}" if code is None else f"exit code {code}"
+        self._pane.set_title_spans(self._heading, Span(f" · {ending}", Tone.DIM if code == 0 else Tone.BLOCKED))
 
     def action_copy(self) -> None:
-        app_of(self).copy_to_clipboard(self._output.decode("utf-8", "replace"))
+        get_app(self).copy_to_clipboard(self._output.decode("utf-8", "replace"))
         self.notify("Copied the output.")

@@ -1,4 +1,4 @@
-"""Screens of a change: how far it is, and the difference that it makes."""
+"""The screens that show a change's progress and its diff."""
 
 from __future__ import annotations
 
@@ -16,34 +16,33 @@ from textual.screen import ModalScreen, Screen
 from textual.widgets import Static
 
 from zktui.core.interfaces import BrowserError
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece, content
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.page import Page, row
+from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import Fed
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.znodes.errors import ChangeRefusedError, InvalidExportError, StorageError
 from zktui.znodes.progress import Progress, StoppedError
 
 T = TypeVar("T")
-SHOW = 0.3
-"""Seconds after which it is said what is being done."""
-MOST = 5_000
-"""Lines of a difference that are shown."""
+PROGRESS_INTERVAL = 0.3
+"""Seconds before the progress first appears, and between its updates."""
+MAX_DIFF_LINES = 5_000
 
 
-class Task(Protocol):
-    """What work in a thread can ask of the screen that shows its progress."""
+class ProgressTask(Protocol):
+    """The interface through which a worker thread uses the screen that shows its progress."""
 
     def start_phase(self, label: str, rate: float, total: int = 0) -> Progress:
         """Show progress under this label from now on, and return its counter."""
         ...
 
     def ask(self, build_dialog: Callable[[], ModalScreen[bool]]) -> bool:
-        """Show a dialog and wait for the answer. Raises Stopped if the screen is closed first."""
+        """Show a dialog and wait for the answer. Raises StoppedError if the screen is closed first."""
         ...
 
 
@@ -54,25 +53,25 @@ class DialogRequested(Message):
         self.answer = queue.SimpleQueue[bool]()
 
 
-class Doing(Fed, ModalScreen[T | str], Generic[T]):
-    """Does one thing in a thread. Its result is what that returned, or a sentence on why there is none."""
+class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
+    """Runs one function in a thread. The result is its return value, or a message that explains its failure."""
 
-    SUBJECT = "This work"
-    REMEDY = "x stops it."
+    ERROR_SUBJECT = "This work"
+    ERROR_HINT = "x stops it."
     BINDINGS: ClassVar[list[BindingType]] = [Binding("x,escape", "stop", "Stop", key_display="x")]
     DEFAULT_CSS = """
-    Doing { align: center middle; background: transparent; }
-    Doing > Vertical {
+    ProgressScreen { align: center middle; background: transparent; }
+    ProgressScreen > Vertical {
         width: 74; max-width: 95%; height: auto; background: $surface; border: round $primary; padding: 0 2;
     }
-    Doing > Vertical.-early { display: none; }
+    ProgressScreen > Vertical.-early { display: none; }
     """
 
-    def __init__(self, what: str, work: Callable[[Task], T]) -> None:
-        """`what` labels the progress until the work starts a phase."""
+    def __init__(self, label: str, work: Callable[[ProgressTask], T]) -> None:
+        """`label` is shown with the progress until the work starts a phase."""
         super().__init__()
-        self._what, self._work, self._total = what, work, 0
-        self._pace = Progress()
+        self._label, self._work, self._total = label, work, 0
+        self._progress = Progress()
         self._threads = DaemonThreadPool("znode-change", 1)
 
     def compose(self) -> ComposeResult:
@@ -81,21 +80,21 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self.until_removed(self._pace.stop.set)
-        self.set_interval(SHOW, self.guarded(self._tell))
-        self.run_worker(self._run, name=self._what)
+        self.add_cleanup(self._progress.stop.set)
+        self.set_interval(PROGRESS_INTERVAL, self.guard_callback(self._update_progress))
+        self.run_worker(self._run, name=self._label)
 
     def start_phase(self, label: str, rate: float, total: int = 0) -> Progress:
-        self._what, self._total, self._pace = label, total, Progress(rate, self._pace.stop)
-        return self._pace
+        self._label, self._total, self._progress = label, total, Progress(rate, self._progress.stop)
+        return self._progress
 
     def ask(self, build_dialog: Callable[[], ModalScreen[bool]]) -> bool:
         request = DialogRequested(build_dialog)
         self.post_message(request)
         while True:
             with suppress(queue.Empty):
-                return request.answer.get(timeout=SHOW)
-            if self.leaving:
+                return request.answer.get(timeout=PROGRESS_INTERVAL)
+            if self.is_being_removed:
                 raise StoppedError
 
     def on_dialog_requested(self, request: DialogRequested) -> None:
@@ -107,7 +106,7 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
             self.query_one(KeyBar).display = True
             request.answer.put(bool(answer))
 
-        app_of(self).push_screen(request.build_dialog(), resume)
+        get_app(self).push_screen(request.build_dialog(), resume)
 
     async def _run(self) -> None:
         try:
@@ -122,36 +121,38 @@ class Doing(Fed, ModalScreen[T | str], Generic[T]):
             self.dismiss(f"{error.filename or 'A file'}: {error.strerror or error}.")
         except BrowserError as error:
             self.dismiss(f"{error.reason}.")
-        except Exception as error:  # noqa: BLE001  # whatever it is, nobody may be left in front of a work that is over
-            self.dismiss(f"zktui failed ({type(error).__name__}). {self.keep(error)}")
+        except Exception as error:  # noqa: BLE001  # the screen must close after any error
+            self.dismiss(f"zktui failed ({type(error).__name__}). {self.report_error(error)}")
         finally:
             self._threads.close()
 
-    def _tell(self) -> None:
+    def _update_progress(self) -> None:
         self.query_one(Vertical).set_class(not self.is_active, "-early")
-        of = f" of {self._total:,}" if self._total else ""
-        stopping = " · stopping" if self._pace.stop.is_set() else ""
-        self.query_one("#far", Static).update(content(f"{self._what}: {self._pace.znode_count:,}{of} znodes{stopping}"))
+        of_total = f" of {self._total:,}" if self._total else ""
+        stopping = " · stopping" if self._progress.stop.is_set() else ""
+        self.query_one("#far", Static).update(
+            to_content(f"{self._label}: {self._progress.znode_count:,}{of_total} znodes{stopping}")
+        )
 
     def action_stop(self) -> None:
-        self._pace.stop.set()
+        self._progress.stop.set()
 
 
-Answer = Literal["write", "edit"]
+DiffAnswer = Literal["write", "edit"]
 
 
-class DifferenceScreen(Contained, Screen[Answer | None]):
-    """Shows what a change would do to a value, and asks whether it is to be done."""
+class DiffScreen(ErrorBoundaryMixin, Screen[DiffAnswer | None]):
+    """Shows the diff of a change to a value, and asks whether to write it."""
 
-    SUBJECT = "This difference"
-    REMEDY = "esc leaves it; nothing has been written."
+    ERROR_SUBJECT = "This difference"
+    ERROR_HINT = "esc leaves it; nothing has been written."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("y", "answer('write')", "Write"),
         Binding("e,E", "answer('edit')", "Edit again", key_display="e"),
         Binding("escape", "dismiss(None)", "Leave it as it is"),
     ]
 
-    def __init__(self, title: Sequence[Piece | str], old: str, new: str, warning: str = "") -> None:
+    def __init__(self, title: Sequence[Span | str], old: str, new: str, warning: str = "") -> None:
         super().__init__()
         self._title, self._old, self._new, self._warning = tuple(title), old, new, warning
         self._page = Page()
@@ -162,39 +163,45 @@ class DifferenceScreen(Contained, Screen[Answer | None]):
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self._pane.titled(*self._title)
-        rows = [row("", Piece(self._warning, Tone.BLOCKED)), row()] if self._warning else []
-        self._page.show([*rows, *(row("", Piece(line, tone)) for line, tone in difference(self._old, self._new))])
+        self._pane.set_title_spans(*self._title)
+        rows = [build_row("", Span(self._warning, Tone.BLOCKED)), build_row()] if self._warning else []
+        self._page.show(
+            [*rows, *(build_row("", Span(line, tone)) for line, tone in build_diff_lines(self._old, self._new))]
+        )
         self._page.focus()
 
-    def action_answer(self, answer: Answer) -> None:
+    def action_answer(self, answer: DiffAnswer) -> None:
         self.dismiss(answer)
 
 
-def difference(old: str, new: str) -> Iterator[tuple[str, Tone]]:
-    """Lines of a unified difference, each with its tone."""
+def build_diff_lines(old: str, new: str) -> Iterator[tuple[str, Tone]]:
+    """Yield the lines of a unified diff, each with its tone."""
     tones = {"+": Tone.SAFE, "-": Tone.BLOCKED, "@": Tone.DIM}
     lines = difflib.unified_diff(old.split("\n"), new.split("\n"), lineterm="", n=3)
     for number, line in enumerate(lines):
-        if number > MOST:
+        if number > MAX_DIFF_LINES:
             yield "… and more", Tone.DIM
             return
-        if number > 1:  # two lines name files, of which there are none
+        if number > 1:  # the first two lines are file headers
             yield line, tones.get(line[:1], Tone.PLAIN)
 
 
-OURS, BETWEEN, THEIRS = "<<<<<<< yours", "=======", ">>>>>>> theirs"
+OURS_MARKER, SEPARATOR_MARKER, THEIRS_MARKER = "<<<<<<< yours", "=======", ">>>>>>> theirs"
 
 
-def merged(ours: str, theirs: str) -> str:
-    """Both, with marks where they differ, for a person to choose."""
-    mine, other = ours.split("\n"), theirs.split("\n")
-    made: list[str] = []
-    for same, a, b, c, d in difflib.SequenceMatcher(None, mine, other, autojunk=False).get_opcodes():
-        made += mine[a:b] if same == "equal" else [OURS, *mine[a:b], BETWEEN, *other[c:d], THEIRS]
-    return "\n".join(made)
+def merge_with_markers(ours: str, theirs: str) -> str:
+    """Merge two texts, with conflict markers for the user to resolve wherever they differ."""
+    our_lines, their_lines = ours.split("\n"), theirs.split("\n")
+    merged: list[str] = []
+    for tag, i1, i2, j1, j2 in difflib.SequenceMatcher(None, our_lines, their_lines, autojunk=False).get_opcodes():
+        merged += (
+            our_lines[i1:i2]
+            if tag == "equal"
+            else [OURS_MARKER, *our_lines[i1:i2], SEPARATOR_MARKER, *their_lines[j1:j2], THEIRS_MARKER]
+        )
+    return "\n".join(merged)
 
 
-def unresolved(text: str) -> bool:
+def has_conflict_markers(text: str) -> bool:
     lines = set(text.split("\n"))
-    return OURS in lines or THEIRS in lines
+    return OURS_MARKER in lines or THEIRS_MARKER in lines

@@ -1,4 +1,4 @@
-"""What stands in a subtree: znodes by name or value as they are found, and where its weight is."""
+"""The screen that walks a subtree, to search its names and values or to total its sizes."""
 
 from __future__ import annotations
 
@@ -14,13 +14,13 @@ from textual.screen import Screen
 
 from zktui.core.interfaces import BrowserError
 from zktui.core.interfaces.znodes import ZnodeClient
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import GridPane
-from zktui.tui.widgets.subscriptions import Fed
-from zktui.tui.widgets.table import Cell, Grid, Row, TableLayout, cell
+from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
+from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.text import format_count
 from zktui.znodes.fetch import ZnodeState
@@ -30,78 +30,83 @@ from zktui.znodes.search import SubtreeUsage, compute_usage
 from zktui.znodes.tree_model import get_basename
 from zktui.znodes.walk import walk
 
-MOST = 2_000
-"""Rows after which a search ends: a narrower one tells more."""
-AROUND = 40
-"""Bytes shown on both sides of what was found in a value."""
-TELL = 0.25
-"""Seconds between two words on how far it is."""
+MAX_ROWS = 2_000
+"""The number of rows after which a search stops, since a narrower search is more useful."""
+CONTEXT_BYTES = 40
+"""The number of bytes shown on each side of a match in a value."""
+PROGRESS_INTERVAL = 0.25
+"""Seconds between progress updates."""
 
-Rows = Callable[[Iterable[ZnodeState]], Iterator[Row]]
+RowBuilder = Callable[[Iterable[ZnodeState]], Iterator[TableRow]]
 
 
-def _build_subtree_cell(subtree: SubtreeUsage, root: str) -> Cell:
+def _build_subtree_cell(subtree: SubtreeUsage, root: str) -> TableCell:
     denied = f", {subtree.denied} not readable" if subtree.denied else ""
-    return cell(f"{subtree.path}{denied}", Tone.STRONG if subtree.path == root else Tone.PLAIN)
+    return build_cell(f"{subtree.path}{denied}", Tone.STRONG if subtree.path == root else Tone.PLAIN)
 
 
-def _build_count_cell(number: int, tone: Tone = Tone.PLAIN) -> Cell:
-    return cell(f"{number:,}", tone, number)
+def _build_count_cell(number: int, tone: Tone = Tone.PLAIN) -> TableCell:
+    return build_cell(f"{number:,}", tone, number)
 
 
-def _build_size_cell(byte_count: int, tone: Tone = Tone.PLAIN) -> Cell:
-    return cell(format_size(byte_count), tone, byte_count)
+def _build_size_cell(byte_count: int, tone: Tone = Tone.PLAIN) -> TableCell:
+    return build_cell(format_size(byte_count), tone, byte_count)
 
 
-HITS = TableLayout[ZnodeState, Cell](
-    (Column("ZNODE", 30, 120), lambda znode, _: cell(znode.path)),
+MATCH_TABLE = TableLayout[ZnodeState, TableCell](
+    (Column("ZNODE", 30, 120), lambda znode, _: build_cell(znode.path)),
     (Column("WHERE", 20, 90), lambda _, match: match),
-    (Column("SIZE", 8, 12, "right", priority=1), lambda znode, _: _build_size_cell(znode.stat.data_length, Tone.DIM)),
+    (
+        Column("SIZE", 8, 12, "right", drop_priority=1),
+        lambda znode, _: _build_size_cell(znode.stat.data_length, Tone.DIM),
+    ),
 )
-USAGES = TableLayout[SubtreeUsage, str](
+USAGE_TABLE = TableLayout[SubtreeUsage, str](
     (Column("ZNODE", 30, 120), _build_subtree_cell),
     (Column("SIZE", 9, 12, "right"), lambda subtree, _: _build_size_cell(subtree.size)),
     (Column("ZNODES", 7, 12, "right"), lambda subtree, _: _build_count_cell(subtree.znodes)),
     (
-        Column("EPHEMERAL", 9, 12, "right", priority=1),
+        Column("EPHEMERAL", 9, 12, "right", drop_priority=1),
         lambda subtree, _: _build_count_cell(subtree.ephemerals, Tone.DIM),
     ),
 )
 
 
-def hits(text: str) -> Rows:
-    """Znodes with the text in their name or value. Capitals count when there is one in it."""
-    exact = text != text.lower()
+def make_match_builder(text: str) -> RowBuilder:
+    """Return a row builder for znodes with `text` in their name or value. Case matters only if `text` has a capital."""
+    case_sensitive = text != text.lower()
     needle = text.encode()
 
-    def found(walked: Iterable[ZnodeState]) -> Iterator[Row]:
-        for one in walked:
-            name, data = get_basename(one.path), one.data or b""
-            named = text in (name if exact else name.lower())
-            at = (data if exact else data.lower()).find(needle)
-            if named or at >= 0:
-                near = data[max(0, at - AROUND) : at + len(needle) + AROUND].decode("utf-8", "replace")
-                where = cell(f"…{near}…") if at >= 0 else cell("its name", Tone.DIM)
-                yield HITS.build_row(one.path, one, where)
+    def build_rows(znodes: Iterable[ZnodeState]) -> Iterator[TableRow]:
+        for znode in znodes:
+            name, data = get_basename(znode.path), znode.data or b""
+            name_matches = text in (name if case_sensitive else name.lower())
+            offset = (data if case_sensitive else data.lower()).find(needle)
+            if name_matches or offset >= 0:
+                excerpt = data[max(0, offset - CONTEXT_BYTES) : offset + len(needle) + CONTEXT_BYTES].decode(
+                    "utf-8", "replace"
+                )
+                match_cell = build_cell(f"…{excerpt}…") if offset >= 0 else build_cell("its name", Tone.DIM)
+                yield MATCH_TABLE.build_row(znode.path, znode, match_cell)
 
-    return found
-
-
-def weights(top: str) -> Rows:
-    """What each child of `top` comes to, with all that is below it; the last row is `top` itself."""
-
-    def found(walked: Iterable[ZnodeState]) -> Iterator[Row]:
-        for subtree in compute_usage(walked, top):
-            yield USAGES.build_row(subtree.path, subtree, top)
-
-    return found
+    return build_rows
 
 
-class WalkScreen(Fed, Screen[str]):
-    """Rows of a subtree while it is read. Enter goes to the znode under the cursor; the answer is its path."""
+def make_usage_builder(root: str) -> RowBuilder:
+    """Return a row builder for the total size of each child subtree of `root`. The last row is `root` itself."""
 
-    SUBJECT = "What was found"
-    REMEDY = "esc leaves it."
+    def build_rows(znodes: Iterable[ZnodeState]) -> Iterator[TableRow]:
+        for subtree in compute_usage(znodes, root):
+            yield USAGE_TABLE.build_row(subtree.path, subtree, root)
+
+    return build_rows
+
+
+class WalkScreen(CancelOnRemoveMixin, Screen[str]):
+    """Shows rows for a subtree while it is read. Enter closes the screen with the path under the cursor."""
+
+    ERROR_SUBJECT = "What was found"
+    ERROR_HINT = "esc leaves it."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "go", "Go to"),
         Binding("x", "stop", "Stop"),
@@ -109,88 +114,99 @@ class WalkScreen(Fed, Screen[str]):
     ]
 
     def __init__(
-        self, what: str, columns: Sequence[Column], rows: Rows, top: str, through: Callable[[], ZnodeClient]
+        self,
+        heading: str,
+        columns: Sequence[Column],
+        build_rows: RowBuilder,
+        root: str,
+        open_client: Callable[[], ZnodeClient],
     ) -> None:
-        """`what` is looked for below `top`; `through` opens the session, and may block."""
+        """`heading` names the search below `root`. `open_client` opens the session and may block."""
         super().__init__()
-        self._what, self._top = what, top
-        self._make = rows
-        self._open = through
-        self._grid = Grid(columns, empty="Reading …")
+        self._heading, self._root = heading, root
+        self._build_rows = build_rows
+        self._open_client = open_client
+        self._grid = Grid(columns, empty_message="Reading …")
         self._pane = GridPane(self._grid, id="found")
-        self._rows: list[Row] = []
-        self._pace = Progress()
+        self._rows: list[TableRow] = []
+        self._progress = Progress()
         self._threads = DaemonThreadPool("znode-walk", 1)
-        self._begun = time.monotonic()
-        self._ended = ""
+        self._started_at = time.monotonic()
+        self._end_message = ""
 
     def compose(self) -> ComposeResult:
         yield self._pane
         yield KeyBar()
 
     def on_mount(self) -> None:
-        if self._grid.columns == USAGES.columns:
+        if self._grid.columns == USAGE_TABLE.columns:
             self._grid.sort(1, reverse=True)
         self._grid.focus()
-        self.until_removed(self._pace.stop.set)
+        self.add_cleanup(self._progress.stop.set)
         self.run_worker(self._run, name="walk")
-        self.set_interval(TELL, self.guarded(self._tell))
-        self._tell()
+        self.set_interval(PROGRESS_INTERVAL, self.guard_callback(self._update_title))
+        self._update_title()
 
     async def _run(self) -> None:
-        link: ZnodeClient | None = None
+        client: ZnodeClient | None = None
         try:
-            link = await self._threads.run(self._opened)
-            begin = partial(self._begin, link)
-            async for found in stream_batches(self._threads, self._pace, begin):
-                self._rows += found[: MOST - len(self._rows)]
+            client = await self._threads.run(self._connect)
+            start_walk = partial(self._start_walk, client)
+            async for batch in stream_batches(self._threads, self._progress, start_walk):
+                self._rows += batch[: MAX_ROWS - len(self._rows)]
                 self._grid.set_rows(self._rows)
-                if len(self._rows) == MOST:
-                    self._ended = f"ended after {MOST:,}: a narrower search tells more"
+                if len(self._rows) == MAX_ROWS:
+                    self._end_message = f"ended after {MAX_ROWS:,}: a narrower search tells more"
                     break
-            self._ended = self._ended or "all read"
+            self._end_message = self._end_message or "all read"
         except StoppedError:
-            self._ended = "stopped"
+            self._end_message = "stopped"
         except BrowserError as error:
-            self._ended = f"⚠ {error.reason}"
+            self._end_message = f"⚠ {error.reason}"
         finally:
-            if link is not None:
+            if client is not None:
                 with suppress(RuntimeError):
-                    self._threads.submit(link.close)
+                    self._threads.submit(client.close)
             self._threads.close()
-        self._grid.set_empty("Nothing was found." if self._ended == "all read" else "")
-        self._tell()
+        self._grid.set_empty_message("Nothing was found." if self._end_message == "all read" else "")
+        self._update_title()
         self.refresh_bindings()
 
-    def _opened(self) -> ZnodeClient:
-        """In a thread. Nobody waits for a session that stands only after the screen was left."""
-        link = self._open()
-        if self._pace.stop.is_set():
-            link.close()
+    def _connect(self) -> ZnodeClient:
+        """Open the session, in a worker thread. Close it again if the screen was left in the meantime."""
+        client = self._open_client()
+        if self._progress.stop.is_set():
+            client.close()
             raise StoppedError
-        return link
+        return client
 
-    def _begin(self, link: ZnodeClient) -> Iterator[Row]:
-        return self._make(walk(link, self._top, self._pace, values=self._grid.columns == HITS.columns))
+    def _start_walk(self, client: ZnodeClient) -> Iterator[TableRow]:
+        return self._build_rows(
+            walk(client, self._root, self._progress, values=self._grid.columns == MATCH_TABLE.columns)
+        )
 
-    def _tell(self) -> None:
-        took = max(0.1, time.monotonic() - self._begun)
-        state = self._ended or f"{self._pace.znode_count / took:,.0f} a second"
-        if self._ended and not self._pace.stop.is_set():
-            self._pace.stop.set()
-        denied = f" · {format_count(self._pace.denied_count, 'znode')} not readable" if self._pace.denied_count else ""
-        tone = Tone.BLOCKED if state.startswith("⚠") else Tone.DIM if self._ended else Tone.WAITING
-        self._pane.titled(
-            Piece(self._what, Tone.STRONG),
-            f" below {self._top} · {len(self._rows):,} found in {self._pace.znode_count:,} reads{denied} · ",
-            Piece(state, tone),
+    def _update_title(self) -> None:
+        elapsed = max(0.1, time.monotonic() - self._started_at)
+        state = self._end_message or f"{self._progress.znode_count / elapsed:,.0f} a second"
+        if self._end_message and not self._progress.stop.is_set():
+            self._progress.stop.set()
+        denied = (
+            f" · {format_count(self._progress.denied_count, 'znode')} not readable"
+            if self._progress.denied_count
+            else ""
+        )
+        tone = Tone.BLOCKED if state.startswith("⚠") else Tone.DIM if self._end_message else Tone.WAITING
+        self._pane.set_title_spans(
+            Span(self._heading, Tone.STRONG),
+            f" below {self._root} · {len(self._rows):,} found in {self._progress.znode_count:,} reads{denied} · ",
+            Span(state, tone),
         )
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  # overrides
-        return not (action == "stop" and self._ended)
+        return not (action == "stop" and self._end_message)
 
     def action_stop(self) -> None:
-        self._pace.stop.set()
+        self._progress.stop.set()
 
     def action_leave(self) -> None:
         self.dismiss()
@@ -199,6 +215,6 @@ class WalkScreen(Fed, Screen[str]):
         if self._grid.cursor_uid:
             self.dismiss(self._grid.cursor_uid)
 
-    def on_grid_chosen(self, event: Grid.Chosen) -> None:
+    def on_grid_row_chosen(self, event: Grid.RowChosen) -> None:
         event.stop()
         self.action_go()

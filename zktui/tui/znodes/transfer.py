@@ -1,4 +1,4 @@
-"""Subtrees by keys: copied, moved, exported, and compared with another subtree, member, ensemble or export."""
+"""The browser's subtree actions: copy, move, export, and compare with a subtree, member, ensemble or export."""
 
 from __future__ import annotations
 
@@ -12,17 +12,17 @@ from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from zktui.core.interfaces.znodes import ZnodeClient
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column
-from zktui.tui.widgets.error_boundary import Contained
+from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.page import Page, row
+from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
-from zktui.tui.widgets.table import Cell, Grid, TableLayout, cell
-from zktui.tui.znodes.confirm import Question
-from zktui.tui.znodes.edit import Changes
-from zktui.tui.znodes.progress import difference
+from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
+from zktui.tui.znodes.confirm import EditQuestion
+from zktui.tui.znodes.edit import ZnodeEditor
+from zktui.tui.znodes.progress import build_diff_lines
 from zktui.util.text import format_count
 from zktui.znodes.acl import format_entry
 from zktui.znodes.edit.actions import ChangeKind
@@ -42,27 +42,27 @@ from zktui.znodes.transfer.diff import Difference, parse_side
 from zktui.znodes.transfer.export_file import ExportStream, load_export, save_export
 from zktui.znodes.transfer.export_format import ZnodeRecord, read_subtree
 
-SHOWN = 20_000
-"""Bytes of each value whose difference is shown."""
+MAX_DIFF_BYTES = 20_000
+"""The number of bytes of each value that a diff covers."""
 CREATES, OVERWRITES, DELETES = "creates", "overwrites", "deletes"
 
 
-class Carrying(Changes):
-    """Changes of whole subtrees."""
+class SubtreeEditor(ZnodeEditor):
+    """Adds operations on whole subtrees to `ZnodeEditor`."""
 
     async def copy(self, source: str, target: str, *, move: bool) -> bool:
         """Copy or move a subtree to a new path. Writing over existing znodes is left to the comparison."""
         verb = "move" if move else "copy"
-        question = Question(f"{verb.capitalize()} {source}?", f"{verb} it", source, typed=move)
+        question = EditQuestion(f"{verb.capitalize()} {source}?", f"{verb} it", source, must_type_path=move)
         execution = await self._execute(build_copy_edit(source, target, move=move), question)
         copied = format_count(execution.plan.counts[ChangeKind.CREATE] if execution is not None else 0, "znode")
         return self._report(execution, lambda _: f"{'Moved' if move else 'Copied'} {copied} to {target}")
 
     async def export(self, path: str, name: str) -> bool:
-        def write(link: ZnodeClient, pace: Progress) -> ExportStream:
-            if (file := _file(name)).exists():
+        def write(client: ZnodeClient, progress: Progress) -> ExportStream:
+            if (file := _expand_path(name)).exists():
                 raise ChangeRefusedError(f"{name} already exists.", "Choose another name.")
-            lines = ExportStream(link, path, pace)
+            lines = ExportStream(client, path, progress)
             save_export(file, lines)
             return lines
 
@@ -70,133 +70,150 @@ class Carrying(Changes):
             return False
         message = f"Exported {format_count(lines.count, 'znode')} to {name}."
         if lines.is_complete:
-            self._say(message, "information")
+            self._notify(message, "information")
         else:
             gaps = f"{lines.unreadable:,} unreadable, {lines.masked:,} with a masked ACL"
-            self._say(f"{message} It is incomplete: {gaps}. Press L to log in.")
+            self._notify(f"{message} It is incomplete: {gaps}. Press L to log in.")
         return False
 
-    async def compare(self, path: str, other: str, reach: Callable[[str], ZnodeClient], *, read_only: bool) -> bool:
-        """`reach` opens a session through the member or the ensemble of a name."""
+    async def compare(
+        self, path: str, other: str, open_other: Callable[[str], ZnodeClient], *, read_only: bool
+    ) -> bool:
+        """Compare the subtree with `other`, and apply the differences that the user selects.
 
-        def look(link: ZnodeClient, pace: Progress) -> Comparison:
+        `open_other` opens a session to the member or ensemble with a given name.
+        """
+
+        def read_comparison(client: ZnodeClient, progress: Progress) -> Comparison:
             with ExitStack() as stack:
                 theirs: Iterable[ZnodeRecord]
                 if (side := parse_side(other)) is None:
-                    theirs = stack.enter_context(load_export(str(_file(other.removeprefix("file:")).absolute())))
+                    theirs = stack.enter_context(load_export(str(_expand_path(other.removeprefix("file:")).absolute())))
                 else:
-                    there = stack.enter_context(closing(reach(side[0]))) if side[0] else link
-                    theirs = read_subtree(_synced(there), side[1], pace)
-                return gather_differences(path, link.chroot, read_subtree(_synced(link), path, pace), theirs)
+                    other_client = stack.enter_context(closing(open_other(side[0]))) if side[0] else client
+                    theirs = read_subtree(_sync_client(other_client), side[1], progress)
+                return gather_differences(
+                    path, client.chroot, read_subtree(_sync_client(client), path, progress), theirs
+                )
 
-        found = await self._read("Comparing", look)
-        chosen = found and await self._app.push_screen_wait(ComparisonScreen(found, other, read_only=read_only))
-        if not chosen:
+        comparison = await self._read("Comparing", read_comparison)
+        selected = comparison and await self._app.push_screen_wait(
+            ComparisonScreen(comparison, other, read_only=read_only)
+        )
+        if not selected:
             return False
-        replaces = any(difference.left is not None for difference in chosen)
+        replaces = any(difference.left is not None for difference in selected)
         execution = await self._execute(
-            build_diff_edit(path, chosen), Question(f"Change {path}?", "apply it", path, replaces)
+            build_diff_edit(path, selected), EditQuestion(f"Change {path}?", "apply it", path, replaces)
         )
         return self._report(execution, lambda outcome: f"Made {format_count(outcome.applied, 'change')}")
 
 
-class ComparisonScreen(Contained, Screen[list[Difference] | None]):
-    """A line for each znode that differs. Ends with those that are to be applied here."""
+class ComparisonScreen(ErrorBoundaryMixin, Screen[list[Difference] | None]):
+    """Shows a row for each znode that differs. The result is the differences that the user chose to apply here."""
 
-    SUBJECT = "This comparison"
-    REMEDY = "esc leaves it; nothing has been written."
+    ERROR_SUBJECT = "This comparison"
+    ERROR_HINT = "esc leaves it; nothing has been written."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("a", "all", "Choose all but deletions"),
         Binding("enter", "apply", "Apply the chosen"),
         Binding("escape", "dismiss(None)", "Back"),
     ]
 
-    def __init__(self, found: Comparison, other: str, *, read_only: bool) -> None:
+    def __init__(self, comparison: Comparison, other: str, *, read_only: bool) -> None:
         super().__init__()
-        self._found, self._other = found, other.removeprefix("file:")
-        self._known = {each.path: each for each in found.differences}
-        self._obstacles = find_obstacles(found)
-        self._grid = Grid(TABLE.columns, empty="Both are the same.", marking=not read_only)
+        self._comparison, self._other = comparison, other.removeprefix("file:")
+        self._by_path = {difference.path: difference for difference in comparison.differences}
+        self._obstacles = find_obstacles(comparison)
+        self._grid = Grid(COMPARISON_TABLE.columns, empty_message="Both are the same.", markable=not read_only)
         self._page = Page()
 
     def compose(self) -> ComposeResult:
-        found, above, below = self._found, GridPane(self._grid), Pane(self._page)
-        figures = f"{len(found.differences):,} differ" + (
-            f", {found.same_count:,} same" if found.is_complete else ", and more"
+        comparison, list_pane, diff_pane = self._comparison, GridPane(self._grid), Pane(self._page)
+        summary = f"{len(comparison.differences):,} differ" + (
+            f", {comparison.same_count:,} same" if comparison.is_complete else ", and more"
         )
-        above.titled(Piece(figures, Tone.STRONG), f" · {found.root} and {self._other}")
-        below.titled("- here  + there", " · space chooses a line" if self._grid.marking else "")
-        yield from (above, below, KeyBar())
+        list_pane.set_title_spans(Span(summary, Tone.STRONG), f" · {comparison.root} and {self._other}")
+        diff_pane.set_title_spans("- here  + there", " · space chooses a line" if self._grid.markable else "")
+        yield from (list_pane, diff_pane, KeyBar())
 
     def on_mount(self) -> None:
         self._grid.set_rows(
             [
-                TABLE.build_row(difference.path, difference, self._found.root, self._obstacles.get(difference.path))
-                for difference in self._found.differences
+                COMPARISON_TABLE.build_row(
+                    difference.path, difference, self._comparison.root, self._obstacles.get(difference.path)
+                )
+                for difference in self._comparison.differences
             ]
         )
         self._grid.focus()
 
-    def on_grid_moved(self, event: Grid.Moved) -> None:
-        each = self._known.get(event.uid)
-        lines = difference(_text(each.left), _text(each.right)) if each is not None else ()
-        self._page.show(row("", Piece(line, tone)) for line, tone in lines)
+    def on_grid_cursor_moved(self, event: Grid.CursorMoved) -> None:
+        difference = self._by_path.get(event.uid)
+        lines = (
+            build_diff_lines(_format_record(difference.left), _format_record(difference.right))
+            if difference is not None
+            else ()
+        )
+        self._page.show(build_row("", Span(line, tone)) for line, tone in lines)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  # overrides
-        return self._grid.marking or action not in ("all", "apply")
+        return self._grid.markable or action not in ("all", "apply")
 
     def action_all(self) -> None:
-        shown = (one.uid for one in self._grid.rows if self._known[one.uid].right is not None)
+        shown = (grid_row.uid for grid_row in self._grid.rows if self._by_path[grid_row.uid].right is not None)
         self._grid.set_marks(frozenset(shown).difference(self._obstacles))
 
     def action_apply(self) -> None:
         marks = self._grid.marks
-        if why := find_selection_error(self._found, marks) if marks else "Choose lines first, by space or a.":
-            self.notify(why, severity="warning", markup=False)
+        if problem := find_selection_error(self._comparison, marks) if marks else "Choose lines first, by space or a.":
+            self.notify(problem, severity="warning", markup=False)
         else:
-            self.dismiss([each for each in self._found.differences if each.path in marks])
+            self.dismiss([difference for difference in self._comparison.differences if difference.path in marks])
 
 
-def _effect(each: Difference) -> str:
-    return CREATES if each.left is None else DELETES if each.right is None else OVERWRITES
+def _get_effect(difference: Difference) -> str:
+    return CREATES if difference.left is None else DELETES if difference.right is None else OVERWRITES
 
 
-def _text(record: ZnodeRecord | None) -> str:
+def _format_record(record: ZnodeRecord | None) -> str:
     if record is None:
         return "(no such znode)"
     data = record.data or b""
-    about = f"({'null' if record.data is None else format_size(len(data))}; {' '.join(map(format_entry, record.acl or ()))})"
-    rest = f"\n(the first {format_size(SHOWN)} are shown)" if len(data) > SHOWN else ""
-    return record.read_error or f"{about}\n{data[:SHOWN].decode('utf-8', 'backslashreplace')}{rest}"
+    header = f"({'null' if record.data is None else format_size(len(data))}; {' '.join(map(format_entry, record.acl or ()))})"
+    truncation_note = f"\n(the first {format_size(MAX_DIFF_BYTES)} are shown)" if len(data) > MAX_DIFF_BYTES else ""
+    return (
+        record.read_error or f"{header}\n{data[:MAX_DIFF_BYTES].decode('utf-8', 'backslashreplace')}{truncation_note}"
+    )
 
 
-def _synced(link: ZnodeClient) -> ZnodeClient:
-    if not link.is_read_only:
-        link.sync()
-    return link
+def _sync_client(client: ZnodeClient) -> ZnodeClient:
+    if not client.is_read_only:
+        client.sync()
+    return client
 
 
-def _file(name: str) -> Path:
+def _expand_path(name: str) -> Path:
     try:
         return Path(name).expanduser()
     except RuntimeError:
         raise ChangeRefusedError(f"{name}: there is no such home directory.") from None
 
 
-def _build_difference_cell(difference: Difference) -> Cell:
+def _build_difference_cell(difference: Difference) -> TableCell:
     one_sided = {CREATES: "only there", DELETES: "only here"}
-    return cell(one_sided.get(_effect(difference), f"conflict: {', '.join(difference.kinds)}"))
+    return build_cell(one_sided.get(_get_effect(difference), f"conflict: {', '.join(difference.kinds)}"))
 
 
-def _build_effect_cell(difference: Difference, obstacle: str | None) -> Cell:
+def _build_effect_cell(difference: Difference, obstacle: str | None) -> TableCell:
     if obstacle:
-        return cell(f"left out: {obstacle}", Tone.DIM)
-    effect = _effect(difference)
-    return cell(effect, {CREATES: Tone.SAFE, OVERWRITES: Tone.WAITING, DELETES: Tone.BLOCKED}[effect])
+        return build_cell(f"left out: {obstacle}", Tone.DIM)
+    effect = _get_effect(difference)
+    return build_cell(effect, {CREATES: Tone.SAFE, OVERWRITES: Tone.WAITING, DELETES: Tone.BLOCKED}[effect])
 
 
-TABLE = TableLayout[Difference, str, str | None](
-    (Column("ZNODE", 24, 100), lambda difference, root, _: cell(to_absolute(difference.path, root))),
+COMPARISON_TABLE = TableLayout[Difference, str, str | None](
+    (Column("ZNODE", 24, 100), lambda difference, root, _: build_cell(to_absolute(difference.path, root))),
     (Column("DIFFERENCE", 10, 30), lambda difference, _, __: _build_difference_cell(difference)),
     (Column("APPLYING IT", 11, 30), lambda difference, _, obstacle: _build_effect_cell(difference, obstacle)),
 )

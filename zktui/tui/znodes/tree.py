@@ -1,4 +1,4 @@
-"""The tree of znodes on the line API: it has a shape and a cursor, asks for what it lacks, and reads nothing."""
+"""The znode tree widget, built on Textual's line API. It reads nothing, and posts messages for missing data."""
 
 from __future__ import annotations
 
@@ -13,25 +13,25 @@ from textual.binding import Binding, BindingType
 from textual.message import Message
 
 from zktui.core.zookeeper.types import Stat
-from zktui.tui.support.text import middle, sanitize, width
+from zktui.tui.support.text import elide_middle, measure_width, sanitize
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.line_view import LongLines
-from zktui.tui.znodes.value import CHANGED
+from zktui.tui.widgets.line_view import VirtualLineView
+from zktui.tui.znodes.value import CHANGE_MARK
 from zktui.znodes.formats.render import format_owner, format_size
 from zktui.znodes.tree_model import Branch, BranchState, TreeModel, TreeRow, get_basename, get_parent_path
 
-STATS = 20_000
-"""Stats remembered, of the znodes seen last."""
-FRESH = 30.0
+MAX_CACHED_STATS = 20_000
+"""The number of stats that are cached, for the most recently seen znodes."""
+CHANGE_MARK_SECONDS = 30.0
 """Seconds for which a changed znode is marked."""
 INDENT = 2
-LEAST = 24
-"""Cells of a name for which what stands behind it gives way: the number that ZooKeeper appends takes 10."""
-STRUCK = Style(strike=True)
+MIN_NAME_WIDTH = 24
+"""The cells of a name that take priority over the details after it. A sequence number alone takes 10."""
+DELETED_STYLE = Style(strike=True)
 
 
-class ZnodeTree(LongLines):
-    """Rows of a Shape. The cursor stays on its znode, whatever comes and goes around it."""
+class ZnodeTree(VirtualLineView):
+    """Displays the rows of a tree model. The cursor remains on its znode when other rows appear or disappear."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("up,k", "move(-1)", "Up", show=False),
@@ -46,23 +46,23 @@ class ZnodeTree(LongLines):
     ]
 
     class Moved(Message):
-        """The cursor is on another znode (or, with `note`, on what is said about its children)."""
+        """The cursor moved to another znode or, with `note`, to the status row for its children."""
 
         def __init__(self, path: str, note: bool) -> None:
             super().__init__()
             self.path = path
             self.note = note
 
-    class Unfolded(Message):
-        """A znode was opened: its children are wanted. `all`: however many they are."""
+    class Expanded(Message):
+        """A znode was expanded, and its children are needed. With `unlimited`, list them however many there are."""
 
-        def __init__(self, path: str, every: bool = False) -> None:
+        def __init__(self, path: str, unlimited: bool = False) -> None:
             super().__init__()
             self.path = path
-            self.every = every
+            self.unlimited = unlimited
 
-    class Unknown(Message):
-        """Znodes came into view whose stats are not known."""
+    class StatsNeeded(Message):
+        """Znodes whose stats are unknown have become visible."""
 
         def __init__(self, paths: Sequence[str]) -> None:
             super().__init__()
@@ -70,21 +70,21 @@ class ZnodeTree(LongLines):
 
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
         super().__init__(id=id)
-        self.shape = TreeModel()
+        self.model = TreeModel()
         self._stats: dict[str, Stat] = {}
-        self._asked: set[str] = set()
+        self._requested: set[str] = set()
         self._path = "/"
-        self._note = False
+        self._is_note = False
         self._row = 0
         self._generation = 0
-        self._fresh: dict[str, float] = {}
-        """Znodes marked as changed, each with until when."""
+        self._marked_until: dict[str, float] = {}
+        """The znodes marked as changed, with the time at which each mark expires."""
 
-    # -- what it holds
+    # -- contents
 
     @property
     def cursor(self) -> str:
-        """Path of the znode that the cursor is on, or whose children the note under it is about."""
+        """The path of the znode under the cursor. On a status row, it is the znode whose children the row describes."""
         return self._path
 
     @property
@@ -92,166 +92,165 @@ class ZnodeTree(LongLines):
         return self._row
 
     def clear(self) -> None:
-        """An empty tree, of another ensemble."""
-        self.shape = TreeModel()
+        """Empty the tree, for another ensemble."""
+        self.model = TreeModel()
         self._stats.clear()
-        self._fresh.clear()
-        self._asked.clear()
-        self._path, self._note, self._row = "/", False, 0
-        self.changed()
+        self._marked_until.clear()
+        self._requested.clear()
+        self._path, self._is_note, self._row = "/", False, 0
+        self.sync_with_model()
 
     def stat(self, path: str) -> Stat | None:
         return self._stats.get(path)
 
-    def learn(self, path: str, stat: Stat) -> None:
-        """A znode's stat. Nothing is painted for one that is known."""
-        known = self._stats.pop(path, None)
+    def set_stat(self, path: str, stat: Stat) -> None:
+        """Cache a znode's stat, and repaint only if it has changed."""
+        previous = self._stats.pop(path, None)
         self._stats[path] = stat
-        if stat == known:
+        if stat == previous:
             return
-        if len(self._stats) > STATS:
+        if len(self._stats) > MAX_CACHED_STATS:
             oldest = next(iter(self._stats))
             del self._stats[oldest]
-            self._asked.discard(oldest)
-        if known is not None:
-            self.mark((path,))
+            self._requested.discard(oldest)
+        if previous is not None:
+            self.mark_changed((path,))
         self._generation += 1
         self.refresh()
 
-    def mark(self, paths: Iterable[str]) -> None:
-        """These znodes have changed, or are new."""
-        self._fresh |= dict.fromkeys(paths, time.monotonic() + FRESH)
+    def mark_changed(self, paths: Iterable[str]) -> None:
+        """Mark these znodes as changed or new."""
+        self._marked_until |= dict.fromkeys(paths, time.monotonic() + CHANGE_MARK_SECONDS)
 
-    def fade(self) -> None:
-        """Take back marks that are old."""
+    def expire_marks(self) -> None:
+        """Remove the change marks that have expired."""
         now = time.monotonic()
-        if any(until <= now for until in self._fresh.values()):
-            self._fresh = {path: until for path, until in self._fresh.items() if until > now}
+        if any(until <= now for until in self._marked_until.values()):
+            self._marked_until = {path: until for path, until in self._marked_until.items() if until > now}
             self._generation += 1
             self.refresh()
 
-    def forget(self, paths: Iterable[str]) -> None:
-        """Ask anew for these stats when they are in view."""
-        self._asked.difference_update(paths)
+    def invalidate_stats(self, paths: Iterable[str]) -> None:
+        """Request the stats of these paths again when they are visible."""
+        self._requested.difference_update(paths)
 
-    def changed(self) -> None:
-        """The shape is another one: find the cursor's row again."""
-        row = self.shape.find_row_index(self._path, note=self._note)
+    def sync_with_model(self) -> None:
+        """Update the size and the cursor's row after the model has changed."""
+        row = self.model.find_row_index(self._path, note=self._is_note)
         self._generation += 1
-        self.set_extent(self.virtual_size.width, len(self.shape))
-        self._go(min(self._row, len(self.shape) - 1) if row is None else row)
+        self.set_content_size(self.virtual_size.width, len(self.model))
+        self._move_cursor(min(self._row, len(self.model) - 1) if row is None else row)
         self.refresh()
 
     def go_to(self, path: str) -> bool:
-        """Put the cursor on a znode, if it is in the shape."""
-        row = self.shape.find_row_index(path)
+        """Move the cursor to a znode, and return whether the znode is in the model."""
+        row = self.model.find_row_index(path)
         if row is not None:
-            self._go(row)
+            self._move_cursor(row)
         return row is not None
 
     def show_matches(self, branch: Branch) -> None:
-        """Its filter is another one: the cursor stays on its znode, or goes to the first that matches."""
-        row = self.shape.find_row_index(branch.path)
+        """Scroll to a branch whose filter changed. The cursor remains on its znode, or moves to the first match."""
+        row = self.model.find_row_index(branch.path)
         if row is None:
             return
-        if get_parent_path(self._path) != branch.path or self._note or self.shape.find_row_index(self._path) is None:
-            self._go(row + 1 if len(branch) else row)
-        self.jump(row)
+        if get_parent_path(self._path) != branch.path or self._is_note or self.model.find_row_index(self._path) is None:
+            self._move_cursor(row + 1 if len(branch) else row)
+        self.jump_to_row(row)
         self.reveal(self._row)
 
-    def in_view(self) -> list[TreeRow]:
-        """What stands in the rows in view."""
+    def get_visible_rows(self) -> list[TreeRow]:
         top = self.scroll_offset.y
-        bottom = min(len(self.shape), top + self.scrollable_content_region.height)
-        return [self.shape.get_row(row) for row in range(top, bottom)]
+        bottom = min(len(self.model), top + self.scrollable_content_region.height)
+        return [self.model.get_row(row) for row in range(top, bottom)]
 
     # -- cursor
 
-    def _go(self, row: int) -> None:
-        spot = self.shape.get_row(max(0, min(row, len(self.shape) - 1)))
-        moved = (spot.path, spot.is_note) != (self._path, self._note)
-        self._path, self._note = spot.path, spot.is_note
-        self._row = max(0, min(row, len(self.shape) - 1))
+    def _move_cursor(self, row: int) -> None:
+        tree_row = self.model.get_row(max(0, min(row, len(self.model) - 1)))
+        moved = (tree_row.path, tree_row.is_note) != (self._path, self._is_note)
+        self._path, self._is_note = tree_row.path, tree_row.is_note
+        self._row = max(0, min(row, len(self.model) - 1))
         self.reveal(self._row)
         self.refresh()
         if moved:
-            self.post_message(self.Moved(self._path, self._note))
-        self.call_after_refresh(self.guarded(self._ask))
+            self.post_message(self.Moved(self._path, self._is_note))
+        self.call_after_refresh(self.guard_callback(self._request_stats))
 
-    def _ask(self) -> None:
+    def _request_stats(self) -> None:
         if not self.is_mounted:
             return
-        wanted = [s.path for s in self.in_view() if not s.is_note and s.path not in self._asked]
-        if wanted:
-            self._asked.update(wanted)
-            self.post_message(self.Unknown(wanted))
+        missing = [row.path for row in self.get_visible_rows() if not row.is_note and row.path not in self._requested]
+        if missing:
+            self._requested.update(missing)
+            self.post_message(self.StatsNeeded(missing))
 
     def watch_scroll_y(self, old_value: float, new_value: float) -> None:
         super().watch_scroll_y(old_value, new_value)
-        self.call_after_refresh(self.guarded(self._ask))
+        self.call_after_refresh(self.guard_callback(self._request_stats))
 
     def on_resize(self) -> None:
-        self._generation += 1  # names are cut to the width
+        self._generation += 1  # names are truncated to the width
         self.reveal(self._row)
-        self.call_after_refresh(self.guarded(self._ask))
+        self.call_after_refresh(self.guard_callback(self._request_stats))
 
     # -- painting
 
-    def is_cursor(self, row: int) -> bool:
+    def is_cursor_row(self, row: int) -> bool:
         return row == self._row
 
-    def row_key(self, row: int) -> Hashable | None:
-        return (self._generation, row) if row < len(self.shape) else None
+    def get_row_key(self, row: int) -> Hashable | None:
+        return (self._generation, row) if row < len(self.model) else None
 
     def paint_row(self, row: int) -> Iterable[Segment]:
-        spot = self.shape.get_row(row)
-        tones = self.tones(self.is_cursor(row))
-        indent = " " * (1 + INDENT * spot.depth)
-        if spot.is_note and spot.branch is not None:
-            words, tone = self._said(spot.branch)
-            return [Segment(f"{indent}{words}", tones[tone])]
-        stat = self._stats.get(spot.path)
-        mark = "▾" if spot.branch is not None else "·" if stat is None else "▸" if stat.num_children else " "
-        said = self._facts(spot, stat)
-        fresh = spot.path in self._fresh and not spot.deleted
-        head = f"{indent[1:]}{' ' if spot.deleted else mark} "
-        name = sanitize(get_basename(spot.path))
-        space = self.scrollable_content_region.width - 1 - width(head)
-        while len(said) > 1 and space - _cells(said) < min(LEAST, width(name)):
-            said.pop()
-        name = middle(name, max(LEAST // 2, space - _cells(said)))
-        style = tones[Tone.DIM] + STRUCK if spot.deleted else tones[Tone.PLAIN]
+        tree_row = self.model.get_row(row)
+        tones = self.get_tone_styles(self.is_cursor_row(row))
+        indent = " " * (1 + INDENT * tree_row.depth)
+        if tree_row.is_note and tree_row.branch is not None:
+            text, tone = self._describe_branch(tree_row.branch)
+            return [Segment(f"{indent}{text}", tones[tone])]
+        stat = self._stats.get(tree_row.path)
+        mark = "▾" if tree_row.branch is not None else "·" if stat is None else "▸" if stat.num_children else " "
+        details = self._build_details(tree_row, stat)
+        changed = tree_row.path in self._marked_until and not tree_row.deleted
+        prefix = f"{indent[1:]}{' ' if tree_row.deleted else mark} "
+        name = sanitize(get_basename(tree_row.path))
+        space = self.scrollable_content_region.width - 1 - measure_width(prefix)
+        while len(details) > 1 and space - _measure_width(details) < min(MIN_NAME_WIDTH, measure_width(name)):
+            details.pop()
+        name = elide_middle(name, max(MIN_NAME_WIDTH // 2, space - _measure_width(details)))
+        style = tones[Tone.DIM] + DELETED_STYLE if tree_row.deleted else tones[Tone.PLAIN]
         return [
-            Segment(CHANGED if fresh else " ", tones[Tone.WAITING]),
-            Segment(head, tones[Tone.DIM]),
+            Segment(CHANGE_MARK if changed else " ", tones[Tone.WAITING]),
+            Segment(prefix, tones[Tone.DIM]),
             Segment(name, style),
-            *(Segment(words, tones[tone]) for words, tone in said),
+            *(Segment(text, tones[tone]) for text, tone in details),
         ]
 
     @staticmethod
-    def _facts(spot: TreeRow, stat: Stat | None) -> list[tuple[str, Tone]]:
-        """What stands behind a name."""
-        if spot.deleted:
+    def _build_details(tree_row: TreeRow, stat: Stat | None) -> list[tuple[str, Tone]]:
+        """Return the spans that follow a znode's name."""
+        if tree_row.deleted:
             return [("  deleted", Tone.WAITING)]
         if stat is None:
             return []
-        said: list[tuple[str, Tone]] = []
+        details: list[tuple[str, Tone]] = []
         if stat.num_children:
-            branch = spot.branch
+            branch = tree_row.branch
             listed = (
                 len(branch.names) - len(branch.deleted)
                 if branch and branch.state is BranchState.LISTED
                 else stat.num_children
             )
-            old = f", {listed:,} listed" if listed != stat.num_children else ""
-            said.append((f" ({stat.num_children:,}{old})", Tone.DIM))
+            listed_note = f", {listed:,} listed" if listed != stat.num_children else ""
+            details.append((f" ({stat.num_children:,}{listed_note})", Tone.DIM))
         if stat.ephemeral_owner:
-            said.append((f"  {format_owner(stat).partition(' 0x')[0]}", Tone.WAITING))
+            details.append((f"  {format_owner(stat).partition(' 0x')[0]}", Tone.WAITING))
         if stat.data_length:
-            said.append((f"  {format_size(stat.data_length)}", Tone.DIM))
-        return said
+            details.append((f"  {format_size(stat.data_length)}", Tone.DIM))
+        return details
 
-    def _said(self, branch: Branch) -> tuple[str, Tone]:
+    def _describe_branch(self, branch: Branch) -> tuple[str, Tone]:
         count = f"{branch.stat.num_children:,}" if branch.stat is not None else "many"
         match branch.state:
             case BranchState.NOT_LOADED | BranchState.LOADING:
@@ -267,67 +266,67 @@ class ZnodeTree(LongLines):
 
     # -- keys and mouse
 
-    def action_move(self, by: int) -> None:
-        self._go(self._row + by)
+    def action_move(self, delta: int) -> None:
+        self._move_cursor(self._row + delta)
 
-    def action_page(self, by: int) -> None:
-        self._go(self._row + by * max(1, self.scrollable_content_region.height - 1))
+    def action_page(self, delta: int) -> None:
+        self._move_cursor(self._row + delta * max(1, self.scrollable_content_region.height - 1))
 
     def action_edge(self, last: bool) -> None:
-        self._go(len(self.shape) - 1 if last else 0)
+        self._move_cursor(len(self.model) - 1 if last else 0)
 
     def action_toggle_branch(self) -> None:
-        """Open or close; on a note, do what it offers."""
-        spot = self.shape.get_row(self._row)
-        if spot.is_note:
-            if spot.branch is not None and spot.branch.state in (BranchState.TOO_MANY, BranchState.FAILED):
-                self.post_message(self.Unfolded(spot.path, every=spot.branch.state is BranchState.TOO_MANY))
-        elif spot.branch is not None and spot.path != "/":
-            self._fold(spot.path)
+        """Expand or collapse the znode. On a status row, retry the listing or list all children."""
+        tree_row = self.model.get_row(self._row)
+        if tree_row.is_note:
+            if tree_row.branch is not None and tree_row.branch.state in (BranchState.TOO_MANY, BranchState.FAILED):
+                self.post_message(self.Expanded(tree_row.path, unlimited=tree_row.branch.state is BranchState.TOO_MANY))
+        elif tree_row.branch is not None and tree_row.path != "/":
+            self._collapse(tree_row.path)
         else:
-            self._unfold(spot.path)
+            self._expand(tree_row.path)
 
     def action_inward(self) -> None:
-        spot = self.shape.get_row(self._row)
-        if spot.branch is not None and not spot.is_note:
-            self._go(self._row + 1)
-        elif not spot.is_note:
-            self._unfold(spot.path)
+        tree_row = self.model.get_row(self._row)
+        if tree_row.branch is not None and not tree_row.is_note:
+            self._move_cursor(self._row + 1)
+        elif not tree_row.is_note:
+            self._expand(tree_row.path)
 
     def action_outward(self) -> None:
-        spot = self.shape.get_row(self._row)
-        if spot.branch is not None and not spot.is_note and spot.path != "/":
-            self._fold(spot.path)
-        elif spot.path != "/" or spot.is_note:
-            self.go_to(spot.path if spot.is_note else get_parent_path(spot.path))
+        tree_row = self.model.get_row(self._row)
+        if tree_row.branch is not None and not tree_row.is_note and tree_row.path != "/":
+            self._collapse(tree_row.path)
+        elif tree_row.path != "/" or tree_row.is_note:
+            self.go_to(tree_row.path if tree_row.is_note else get_parent_path(tree_row.path))
 
-    def _unfold(self, path: str) -> None:
+    def _expand(self, path: str) -> None:
         stat = self._stats.get(path)
         if stat is not None and not stat.num_children and path != "/":
-            self.post_message(self.Unknown([path]))
+            self.post_message(self.StatsNeeded([path]))
             return
-        above = self.shape.find_branch(get_parent_path(path))
-        if path != "/" and above is not None:
-            above.expand(get_basename(path))
-            self.changed()
-        self.post_message(self.Unfolded(path))
+        parent = self.model.find_branch(get_parent_path(path))
+        if path != "/" and parent is not None:
+            parent.expand(get_basename(path))
+            self.sync_with_model()
+        self.post_message(self.Expanded(path))
 
-    def _fold(self, path: str) -> None:
-        above = self.shape.find_branch(get_parent_path(path))
-        if above is not None:
-            above.collapse(get_basename(path))
-            self.changed()
+    def _collapse(self, path: str) -> None:
+        parent = self.model.find_branch(get_parent_path(path))
+        if parent is not None:
+            parent.collapse(get_basename(path))
+            self.sync_with_model()
 
     def on_click(self, event: events.Click) -> None:
         row = self.scroll_offset.y + event.y
-        if row >= len(self.shape):
+        if row >= len(self.model):
             return
-        again = row == self._row
-        self._go(row)
-        depth = self.shape.get_row(row).depth
-        if event.chain > 1 or (again and event.x <= 2 + INDENT * depth):
+        same_row = row == self._row
+        self._move_cursor(row)
+        depth = self.model.get_row(row).depth
+        if event.chain > 1 or (same_row and event.x <= 2 + INDENT * depth):
             self.action_toggle_branch()
 
 
-def _cells(said: Sequence[tuple[str, Tone]]) -> int:
-    return sum(width(words) for words, _ in said)
+def _measure_width(details: Sequence[tuple[str, Tone]]) -> int:
+    return sum(measure_width(text) for text, _ in details)

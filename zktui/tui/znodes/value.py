@@ -1,6 +1,6 @@
-"""The right side of the browser: the data or the stat of the chosen znode, or why there is none.
+"""The right side of the znode browser, which shows the selected znode's data or stat, or why there is none.
 
-Rows of a document on the line API: data as text, JSON or hex, or a stat.
+`DataView` renders the rows (text, JSON, hex or a stat) with Textual's line API.
 """
 
 from __future__ import annotations
@@ -20,10 +20,10 @@ from textual.content import Content
 from textual.widgets import Static
 
 from zktui.core.interfaces import BrowserError, Znode
-from zktui.tui.support.app_access import app_of
-from zktui.tui.support.text import Piece, content, fit, middle, sanitize, width
+from zktui.tui.support.app_access import get_app
+from zktui.tui.support.text import Span, elide_middle, fit_to_width, measure_width, sanitize, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.line_view import LongLines
+from zktui.tui.widgets.line_view import VirtualLineView
 from zktui.tui.widgets.pane import Pane
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.znodes.formats.render import (
@@ -37,19 +37,19 @@ from zktui.znodes.formats.render import (
     summarize_znode,
 )
 
-_KEY = re.compile(r'(\s*)("(?:[^"\\]|\\.)*")(: ?)(.*)', re.DOTALL)
-LABEL = 16
-"""Cells of a stat row's name."""
-CHANGED = "▎"
-"""Stands before a line that has changed."""
-MARKED = 20_000
-"""Rows beyond which changed ones are not looked for."""
-SAMPLE = 1_000
-"""Rows measured for the width of a document; a longer one below shows when it comes into view."""
+_JSON_KEY_PATTERN = re.compile(r'(\s*)("(?:[^"\\]|\\.)*")(: ?)(.*)', re.DOTALL)
+STAT_LABEL_WIDTH = 16
+"""The width of a stat row's name, in cells."""
+CHANGE_MARK = "▎"
+"""The mark in front of a line that has changed."""
+MAX_MARKED_ROWS = 20_000
+"""The number of rows above which changed rows are not marked."""
+WIDTH_SAMPLE_ROWS = 1_000
+"""The number of rows measured for a document's width. A longer row further down shows once it is scrolled to."""
 
 
-class DataView(LongLines):
-    """Shows one document at a time, from its top."""
+class DataView(VirtualLineView):
+    """Shows one document at a time, starting at its top."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("up,k", "rows(-1)", "Up", show=False),
@@ -65,102 +65,108 @@ class DataView(LongLines):
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
         super().__init__(id=id)
         self._rows: Sequence[str | tuple[str, str]] = ()
-        self._form = DisplayFormat.TEXT
+        self._format = DisplayFormat.TEXT
         self._notice: tuple[str, Tone] | None = None
         self._marked: frozenset[int] = frozenset()
-        """Rows that the document did not have before it changed."""
+        """The indexes of the rows that are new since the document's previous version."""
 
     @property
     def rows(self) -> Sequence[str | tuple[str, str]]:
         return self._rows
 
     @property
-    def form(self) -> DisplayFormat:
-        """What the data shown turned out to be."""
-        return self._form
+    def format(self) -> DisplayFormat:
+        """The detected format of the data that is shown."""
+        return self._format
 
     @property
     def notice(self) -> str:
-        """The sentence that stands in place of a document; empty when there is one."""
+        """The message shown in place of a document, or "" if a document is shown."""
         return self._notice[0] if self._notice else ""
 
-    def show_rows(self, rows: Sequence[str | tuple[str, str]], form: DisplayFormat, *, again: bool = False) -> None:
-        """Lines of data, or (name, value) pairs. `again`: the same document anew, so stay where the reader is."""
-        if not again:
+    def show_rows(
+        self, rows: Sequence[str | tuple[str, str]], value_format: DisplayFormat, *, is_update: bool = False
+    ) -> None:
+        """Show lines of data, or (name, value) pairs. `is_update` keeps the scroll position and marks changed rows."""
+        if not is_update:
             self._marked = frozenset()
-        elif rows != self._rows and len(rows) <= MARKED and not isinstance(rows, HexRows):
-            known = set(self._rows)
-            self._marked = frozenset(number for number, row in enumerate(rows) if row not in known)
-        self._rows, self._form, self._notice = rows, form, None
-        self._changed(again)
+        elif rows != self._rows and len(rows) <= MAX_MARKED_ROWS and not isinstance(rows, HexRows):
+            previous = set(self._rows)
+            self._marked = frozenset(number for number, row in enumerate(rows) if row not in previous)
+        self._rows, self._format, self._notice = rows, value_format, None
+        self._update_layout(is_update)
 
-    def show_notice(self, words: str, tone: Tone = Tone.DIM) -> None:
-        """A sentence in place of a document; the words may be raw."""
-        self._rows, self._notice, self._marked = (), (words, tone), frozenset()
-        self._changed(again=False)
+    def show_notice(self, message: str, tone: Tone = Tone.DIM) -> None:
+        """Show a message in place of a document. The message may contain control characters."""
+        self._rows, self._notice, self._marked = (), (message, tone), frozenset()
+        self._update_layout(is_update=False)
 
-    def _changed(self, again: bool) -> None:
-        sample = (self._rows[row] for row in range(min(len(self._rows), SAMPLE)))
-        cells = max((len(r) if isinstance(r, str) else LABEL + len(r[1]) for r in sample), default=0)
-        self.set_extent(cells + 2, len(self._rows) or 1)
-        if not again:
+    def _update_layout(self, is_update: bool) -> None:
+        sample = (self._rows[row] for row in range(min(len(self._rows), WIDTH_SAMPLE_ROWS)))
+        cells = max((len(r) if isinstance(r, str) else STAT_LABEL_WIDTH + len(r[1]) for r in sample), default=0)
+        self.set_content_size(cells + 2, len(self._rows) or 1)
+        if not is_update:
             self.scroll_to(0, 0, animate=False)
         self.repaint()
 
-    def row_key(self, row: int) -> Hashable | None:
+    def get_row_key(self, row: int) -> Hashable | None:
         return row if row < max(1, len(self._rows)) else None
 
     def paint_row(self, row: int) -> Iterable[Segment]:
-        tones = self.tones()
-        edge = Segment(" ", tones[Tone.PLAIN])
+        tones = self.get_tone_styles()
+        gutter = Segment(" ", tones[Tone.PLAIN])
         if self._notice is not None:
-            return [edge, Segment(sanitize(self._notice[0]), tones[self._notice[1]])]
+            return [gutter, Segment(sanitize(self._notice[0]), tones[self._notice[1]])]
         if not self._rows:
             return []
-        item = self._rows[row]
+        line = self._rows[row]
         if row in self._marked:
-            edge = Segment(CHANGED, tones[Tone.WAITING])
-        if not isinstance(item, str):
-            name, value = item
-            return [edge, Segment(fit(name, LABEL), tones[Tone.DIM]), Segment(sanitize(value), tones[Tone.PLAIN])]
-        match = _KEY.match(item) if self._form is DisplayFormat.JSON else None
+            gutter = Segment(CHANGE_MARK, tones[Tone.WAITING])
+        if not isinstance(line, str):
+            name, value = line
+            return [
+                gutter,
+                Segment(fit_to_width(name, STAT_LABEL_WIDTH), tones[Tone.DIM]),
+                Segment(sanitize(value), tones[Tone.PLAIN]),
+            ]
+        match = _JSON_KEY_PATTERN.match(line) if self._format is DisplayFormat.JSON else None
         if match is not None:
             styles = (tones[Tone.PLAIN], tones[Tone.DIM], tones[Tone.DIM], tones[Tone.PLAIN])
             return [
-                edge,
+                gutter,
                 *(Segment(sanitize(part), style) for part, style in zip(match.groups(), styles, strict=True)),
             ]
-        if self._form is DisplayFormat.HEX:
-            offset, rest = item[:6], item[6:]
-            return [edge, Segment(offset, tones[Tone.DIM]), Segment(rest, tones[Tone.PLAIN])]
-        return [edge, Segment(sanitize(item, 8), tones[Tone.PLAIN])]
+        if self._format is DisplayFormat.HEX:
+            offset, rest = line[:6], line[6:]
+            return [gutter, Segment(offset, tones[Tone.DIM]), Segment(rest, tones[Tone.PLAIN])]
+        return [gutter, Segment(sanitize(line, 8), tones[Tone.PLAIN])]
 
-    def action_rows(self, by: int) -> None:
-        self.jump(self.scroll_offset.y + by)
+    def action_rows(self, delta: int) -> None:
+        self.jump_to_row(self.scroll_offset.y + delta)
 
-    def action_pages(self, by: int) -> None:
-        self.action_rows(by * max(1, self.scrollable_content_region.height - 1))
+    def action_pages(self, delta: int) -> None:
+        self.action_rows(delta * max(1, self.scrollable_content_region.height - 1))
 
     def action_edge(self, last: bool) -> None:
-        self.jump(len(self._rows) if last else 0)
+        self.jump_to_row(len(self._rows) if last else 0)
 
-    def action_sideways(self, by: int) -> None:
-        self.scroll_to(x=self.scroll_offset.x + by, animate=False)
+    def action_sideways(self, delta: int) -> None:
+        self.scroll_to(x=self.scroll_offset.x + delta, animate=False)
 
 
-AT_ONCE = 32_768
-"""Bytes of a value that are laid out without a thread."""
-PREPARE = "lay out the value"
+MAX_INLINE_BYTES = 32_768
+"""The size of the largest value that is laid out without a thread."""
+LAYOUT_WORKER = "lay out the value"
 HEX_WIDTH = 62
-"""Cells that a hex dump of 16 bytes in a row takes."""
-PATIENCE = 5.0
-"""Seconds after which it is said that there is no answer yet."""
-CLIPBOARD = 74_994
-"""Bytes of base64 that any terminal takes into the clipboard: xterm takes no more."""
+"""The width in cells of a hex dump with 16 bytes in each row."""
+SLOW_READ_SECONDS = 5.0
+"""Seconds after which the pane reports that there is no response yet."""
+MAX_CLIPBOARD_BYTES = 74_994
+"""The most base64 bytes that every terminal accepts for the clipboard. This is xterm's limit."""
 
 
 class ValuePane(Pane):
-    """Shows what it is told to show. `y` copies the value while it has the focus."""
+    """Displays the znode that it is given, and reads nothing itself. `y` copies the value while it has the focus."""
 
     BINDINGS: ClassVar[list[BindingType]] = [Binding("y", "copy_value", "Copy value")]
     DEFAULT_CSS = """
@@ -169,195 +175,202 @@ class ValuePane(Pane):
     ValuePane > #known.-told { display: block; }
     """
 
-    def __init__(self, wall: Callable[[], float], *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
+    def __init__(self, get_timestamp: Callable[[], float], *, id: str | None = None) -> None:  # noqa: A002
         super().__init__(id=id)
-        self._wall = wall
-        self.data = DataView()
-        self._known = Static(id="known", markup=False)
+        self._get_timestamp = get_timestamp
+        self.data_view = DataView()
+        self._details = Static(id="known", markup=False)
         self.path = ""
-        """What is on show, or awaited."""
+        """The path of the znode that is shown or being read."""
         self._znode: Znode | None = None
-        self._gone = False
-        self._since = 0.0
-        """When the wait for the znode began; 0 when there is none."""
-        self._form = DisplayFormat.AUTO
-        self._said = ""
-        """What the data turned out to be."""
+        self._deleted = False
+        self._loading_since = 0.0
+        """The time at which the wait for the znode began, or 0 if there is no wait."""
+        self._format = DisplayFormat.AUTO
+        self._format_label = ""
+        """The description of the data's detected format."""
         self._threads = DaemonThreadPool("znode-value", 1)
         self.preparing = False
-        """A long value is about to be shown."""
-        self.stat = False
-        """The stat is shown in place of the data."""
+        """Whether a large value is being laid out."""
+        self.showing_stat = False
+        """Whether the stat is shown in place of the data."""
 
     def compose(self) -> ComposeResult:
-        yield self._known
-        yield self.data
+        yield self._details
+        yield self.data_view
 
     def on_unmount(self) -> None:
         self._threads.close()
 
     def on_resize(self) -> None:
-        if self.data.form is DisplayFormat.HEX:  # the only form whose rows depend on the width
-            self.call_after_refresh(self.guarded(self._paint), again=True)
-        self._retitle()
+        if self.data_view.format is DisplayFormat.HEX:  # the only format whose rows depend on the width
+            self.call_after_refresh(self.guard_callback(self._paint), again=True)
+        self._update_title()
 
-    # -- what it is told
+    # -- updates
 
-    def say(self, words: str, tone: Tone = Tone.DIM) -> None:
-        """There is no znode to show."""
-        self.path, self._znode, self._since, self._gone = "", None, 0.0, False
-        self.data.show_notice(words, tone)
-        self._retitle()
+    def show_message(self, message: str, tone: Tone = Tone.DIM) -> None:
+        """Show a message in place of a znode."""
+        self.path, self._znode, self._loading_since, self._deleted = "", None, 0.0, False
+        self.data_view.show_notice(message, tone)
+        self._update_title()
 
-    def wait(self, path: str, served: bool) -> None:
-        """That znode is being read and has not come yet. What another one held is no longer shown beside its name.
+    def show_loading(self, path: str, serving: bool) -> None:
+        """Show that the znode is being read, so that another znode's value does not appear under its name.
 
-        `served`: as far as is known there is a member that can answer.
+        `serving` is whether any member is known to be serving.
         """
-        if path != self.path or not self._since:
-            self.path, self._znode, self._gone = path, None, False
-            self._since = time.monotonic()
-        waited = time.monotonic() - self._since
-        if not served:
-            self.data.show_notice("⚠ No member serves. This znode is read once one does.", Tone.BLOCKED)
-        elif waited < PATIENCE:
-            self.data.show_notice("Reading…", Tone.WAITING)
+        if path != self.path or not self._loading_since:
+            self.path, self._znode, self._deleted = path, None, False
+            self._loading_since = time.monotonic()
+        waited = time.monotonic() - self._loading_since
+        if not serving:
+            self.data_view.show_notice("⚠ No member serves. This znode is read once one does.", Tone.BLOCKED)
+        elif waited < SLOW_READ_SECONDS:
+            self.data_view.show_notice("Reading…", Tone.WAITING)
         else:
-            self.data.show_notice(f"⚠ No answer for {waited:.0f} s; still trying.", Tone.BLOCKED)
-        self._retitle()
+            self.data_view.show_notice(f"⚠ No answer for {waited:.0f} s; still trying.", Tone.BLOCKED)
+        self._update_title()
 
-    def show(self, path: str, answer: Znode | BrowserError, last: Znode | None = None) -> None:
-        """The znode, or why it can't be read. Of one that was deleted its `last` value is shown."""
-        again = self.path == path and self._znode is not None
-        if not again or (isinstance(answer, BrowserError) and answer.not_found):
-            self.explain(self.path, ())
-        self.path, self._since = path, 0.0
-        self._gone = isinstance(answer, BrowserError) and answer.not_found
-        self._znode = last if self._gone else answer if isinstance(answer, Znode) else None
+    def show(self, path: str, result: Znode | BrowserError, last: Znode | None = None) -> None:
+        """Show the znode, or the reason why it cannot be read. For a deleted znode, show its `last` value."""
+        is_update = self.path == path and self._znode is not None
+        if not is_update or (isinstance(result, BrowserError) and result.not_found):
+            self.show_details(self.path, ())
+        self.path, self._loading_since = path, 0.0
+        self._deleted = isinstance(result, BrowserError) and result.not_found
+        self._znode = last if self._deleted else result if isinstance(result, Znode) else None
         if self._znode is not None:
-            self._paint(again=again)
-        elif isinstance(answer, BrowserError):
-            more = " Its value was not read before." if self._gone else ""
-            self.data.show_notice(f"⚠ {answer.reason}{'.' if more else ''}{more}", Tone.BLOCKED)
-            if answer.denied:
-                self.explain(path, (f"{UNREADABLE_NOT_WATCHED_MESSAGE} Press L to log in.",))
-        self._retitle()
+            self._paint(again=is_update)
+        elif isinstance(result, BrowserError):
+            suffix = " Its value was not read before." if self._deleted else ""
+            self.data_view.show_notice(f"⚠ {result.reason}{'.' if suffix else ''}{suffix}", Tone.BLOCKED)
+            if result.denied:
+                self.show_details(path, (f"{UNREADABLE_NOT_WATCHED_MESSAGE} Press L to log in.",))
+        self._update_title()
 
-    def explain(self, path: str, lines: Sequence[str]) -> None:
-        """What is known of the znode on show, beyond what it holds."""
+    def show_details(self, path: str, lines: Sequence[str]) -> None:
+        """Show additional information about the znode, if it is still the one that is shown."""
         if path == self.path:
-            self._known.set_class(bool(lines), "-told")
-            self._known.update(Content("\n").join(content(Piece(line, Tone.KEY)) for line in lines))
+            self._details.set_class(bool(lines), "-told")
+            self._details.update(Content("\n").join(to_content(Span(line, Tone.KEY)) for line in lines))
 
     @property
     def value(self) -> bytes | None:
-        return self._znode.data if self._znode is not None and not self._gone else None
+        return self._znode.data if self._znode is not None and not self._deleted else None
 
     @property
-    def awaited(self) -> str:
-        """Path of the znode that is being waited for."""
-        return self.path if self._since else ""
+    def loading_path(self) -> str:
+        """The path of the znode that is being waited for, or ""."""
+        return self.path if self._loading_since else ""
 
     # -- painting
 
     def _paint(self, *, again: bool = False) -> None:
         if self._znode is None or not self.is_attached:
             return
-        if self.stat:
-            self.data.show_rows(build_stat_rows(self._znode, self._wall()), DisplayFormat.TEXT, again=again)
+        if self.showing_stat:
+            self.data_view.show_rows(
+                build_stat_rows(self._znode, self._get_timestamp()), DisplayFormat.TEXT, is_update=again
+            )
         elif self._znode.data is None:
-            self.data.show_notice("No data (null).")
+            self.data_view.show_notice("No data (null).")
         elif not self._znode.data:
-            self.data.show_notice("No data: 0 bytes.")
+            self.data_view.show_notice("No data: 0 bytes.")
         else:
-            columns = 16 if self.data.scrollable_content_region.width >= HEX_WIDTH else 8
-            make = partial(render_value, self._znode.data, self._form, columns)
-            if len(self._znode.data) <= AT_ONCE:
-                self._put(make(), again=again)
+            columns = 16 if self.data_view.scrollable_content_region.width >= HEX_WIDTH else 8
+            render = partial(render_value, self._znode.data, self._format, columns)
+            if len(self._znode.data) <= MAX_INLINE_BYTES:
+                self._show_document(render(), is_update=again)
             else:
-                self.run_worker(partial(self._prepare, make, again=again), name=PREPARE, group=PREPARE, exclusive=True)
+                self.run_worker(
+                    partial(self._lay_out_in_thread, render, is_update=again),
+                    name=LAYOUT_WORKER,
+                    group=LAYOUT_WORKER,
+                    exclusive=True,
+                )
 
-    async def _prepare(self, make: Callable[[], RenderedValue], *, again: bool) -> None:
-        """A long value is unpacked and laid out beside the screen, which goes on."""
+    async def _lay_out_in_thread(self, render: Callable[[], RenderedValue], *, is_update: bool) -> None:
+        """Decode and lay out a large value in a thread, so that the UI remains responsive."""
         znode, self.preparing = self._znode, True
         try:
-            made = await self._threads.run(make)
+            rendered = await self._threads.run(render)
         finally:
             self.preparing = False
-        if self._znode is znode and not self.stat:
-            self._put(made, again=again)
-            self._retitle()
+        if self._znode is znode and not self.showing_stat:
+            self._show_document(rendered, is_update=is_update)
+            self._update_title()
 
-    def _put(self, made: RenderedValue, *, again: bool) -> None:
-        self._said = made.label
-        self.data.show_rows(made.rows, made.display_format, again=again)
+    def _show_document(self, rendered: RenderedValue, *, is_update: bool) -> None:
+        self._format_label = rendered.label
+        self.data_view.show_rows(rendered.rows, rendered.display_format, is_update=is_update)
 
-    def _retitle(self) -> None:
-        words: list[str] = []
+    def _update_title(self) -> None:
+        labels: list[str] = []
         if self._znode is not None:
-            words = ["stat"] if self.stat else summarize_znode(self._znode, self._said)
-        pieces = [Piece(f" · {word}") for word in words]
-        if self._gone:
-            pieces.insert(0, Piece(" · deleted; its last value", Tone.BLOCKED) if self._znode else Piece(" · deleted"))
-        room = self.size.width - 4 - sum(width(sanitize(piece.text)) for piece in pieces)
-        self.titled(Piece(middle(sanitize(self.path), max(20, room))), *pieces)
+            labels = ["stat"] if self.showing_stat else summarize_znode(self._znode, self._format_label)
+        spans = [Span(f" · {label}") for label in labels]
+        if self._deleted:
+            spans.insert(0, Span(" · deleted; its last value", Tone.BLOCKED) if self._znode else Span(" · deleted"))
+        available = self.size.width - 4 - sum(measure_width(sanitize(span.text)) for span in spans)
+        self.set_title_spans(Span(elide_middle(sanitize(self.path), max(20, available))), *spans)
 
-    # -- what the keys do
+    # -- actions
 
-    def next_form(self) -> None:
-        self._form = self._form.next
+    def cycle_format(self) -> None:
+        self._format = self._format.next
         self._paint()
-        self._retitle()
+        self._update_title()
 
-    def turn(self) -> None:
-        """From the data to the stat, and back."""
-        self.stat = not self.stat
+    def toggle_stat(self) -> None:
+        """Switch between the data and the stat."""
+        self.showing_stat = not self.showing_stat
         self._paint()
-        self._retitle()
+        self._update_title()
 
-    def held(self, wanted: str) -> bytes | None:
-        """The value on show, whole; None, and said so, where there is none to be `wanted`."""
+    def require_value(self, verb: str) -> bytes | None:
+        """Return the complete value that is shown. Otherwise notify the user, naming `verb`, and return None."""
         znode = self._znode
         if znode is None or not znode.data:
-            self.notify(f"There is no value to {wanted}.", severity="warning", markup=False)
+            self.notify(f"There is no value to {verb}.", severity="warning", markup=False)
             return None
         if znode.truncated:
-            told = f"It has {format_size(znode.stat.data_length)}, of which {format_size(len(znode.data))} were read: too much to"
-            self.notify(f"{told} {wanted}.", severity="warning", markup=False)
+            message = f"It has {format_size(znode.stat.data_length)}, of which {format_size(len(znode.data))} were read: too much to"
+            self.notify(f"{message} {verb}.", severity="warning", markup=False)
             return None
         return znode.data
 
     async def save(self, name: str) -> None:
-        """Write the value's bytes to a new file. One that exists stays as it is."""
-        data = self.held("save")
+        """Write the value's bytes to a new file. An existing file is never overwritten."""
+        data = self.require_value("save")
         if data is None:
             return
         try:
-            await self._threads.run(partial(_written, name, data))
-        except (OSError, RuntimeError) as error:  # the latter for the home of a user who does not exist
-            why = getattr(error, "strerror", None) or str(error)
-            self.notify(f"Nothing was saved to {name}: {why}.", severity="warning", markup=False)
+            await self._threads.run(partial(_write_private_file, name, data))
+        except (OSError, RuntimeError) as error:  # RuntimeError is for the home of an unknown user
+            reason = getattr(error, "strerror", None) or str(error)
+            self.notify(f"Nothing was saved to {name}: {reason}.", severity="warning", markup=False)
         else:
             self.notify(f"Saved {format_size(len(data))} to {name}", markup=False, timeout=4)
 
     def action_copy_value(self) -> None:
-        """The value as text, exactly; one that is no text as hex."""
-        data = self.held("copy")
+        """Copy the value exactly if it is text, and as hex otherwise."""
+        data = self.require_value("copy")
         if data is None:
             return
         try:
-            text, what = data.decode(), ""
+            text, suffix = data.decode(), ""
         except UnicodeDecodeError:
-            text, what = data.hex(), " as hex, since it is no text"
-        app_of(self).copy_to_clipboard(text)
-        told = f"Copied the value of {self.path!a}: {format_size(len(data))}{what}"
-        if len(text.encode()) * 4 // 3 > CLIPBOARD:
-            self.notify(f"{told}. Some terminals take no more than 56 KB.", severity="warning", markup=False)
+            text, suffix = data.hex(), " as hex, since it is no text"
+        get_app(self).copy_to_clipboard(text)
+        message = f"Copied the value of {self.path!a}: {format_size(len(data))}{suffix}"
+        if len(text.encode()) * 4 // 3 > MAX_CLIPBOARD_BYTES:
+            self.notify(f"{message}. Some terminals take no more than 56 KB.", severity="warning", markup=False)
         else:
-            self.notify(told, markup=False, timeout=2)
+            self.notify(message, markup=False, timeout=2)
 
 
-def _written(name: str, data: bytes) -> None:
-    """Only its owner may read it: znodes hold passwords, too."""
+def _write_private_file(name: str, data: bytes) -> None:
+    """Write a new file that only its owner can read, because znodes may hold passwords."""
     with os.fdopen(os.open(Path(name).expanduser(), os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "wb") as file:
         file.write(data)

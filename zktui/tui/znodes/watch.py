@@ -1,4 +1,4 @@
-"""Hears from the server what changes below the branches that are open, so that nobody has to ask again and again."""
+"""Watches the open branches of the znode tree for changes, so that they need not be polled."""
 
 from __future__ import annotations
 
@@ -16,151 +16,153 @@ from zktui.znodes.connection import SessionRouter
 from zktui.znodes.reader import rank_pods
 from zktui.znodes.tree_model import get_parent_path
 
-GATHER = 0.1
-"""Seconds for which changes are gathered before the screen hears of them."""
-BUSY = 300
-"""Changes a second beyond which a branch is asked every few seconds instead: it would cost more to listen."""
-AGAIN = 30.0
-"""Seconds until a session is tried again after one was lost or refused."""
+BATCH_DELAY = 0.1
+"""Seconds for which changes are batched before they are delivered to the UI."""
+MAX_EVENTS_PER_SECOND = 300
+"""The event rate above which a branch is polled every few seconds instead, because watching would cost more."""
+RETRY_DELAY = 30.0
+"""Seconds before a lost or rejected session is tried again."""
 
 
-class Watching:
-    """One session with a persistent, recursive watch on each top-level branch that is open (ZooKeeper 3.6 and later).
+class BranchWatcher:
+    """Holds one session with a persistent recursive watch on each open top-level branch (ZooKeeper 3.6 and later).
 
-    `on_change` is called on the event loop with paths that were changed, made or deleted. Where there is no such watch
-    `hears` says no, and whoever shows the znode has to ask.
+    `on_change` is called on the event loop with the paths that were changed, created or deleted. Where no watch is set,
+    `is_watched` returns False and the caller must poll.
     """
 
     def __init__(
         self,
         router: SessionRouter,
         on_change: Callable[[set[str]], None],
-        on_fault: Callable[[Exception], object],
+        on_error: Callable[[Exception], object],
     ) -> None:
         self._router = router
         self._on_change = on_change
-        self._on_fault = on_fault
+        self._on_error = on_error
         self._threads = DaemonThreadPool("znode-watch", 1)
         self._view: EnsembleView | None = None
-        self._link: ZnodeClient | None = None
-        self._tops: set[str] = set()
-        """Branches that are listened to."""
-        self._deaf: set[str] = set()
-        """Branches that can't be, or in which too much happens."""
+        self._client: ZnodeClient | None = None
+        self._watched: set[str] = set()
+        """The top-level branches that are watched."""
+        self._unwatchable: set[str] = set()
+        """The top-level branches that cannot be watched, or that change too often."""
         self._changed: set[str] = set()
-        self._heard = 0
-        self._since = 0.0
-        self._again = 0.0
-        self._work: asyncio.Task[None] | None = None
+        self._event_count = 0
+        self._window_start = 0.0
+        self._retry_at = 0.0
+        self._task: asyncio.Task[None] | None = None
         self._loop: asyncio.AbstractEventLoop | None = None
-        self._gathering = False
+        self._flush_scheduled = False
         self._closed = False
 
-    def aim(self, view: EnsembleView | None) -> None:
+    def set_ensemble(self, view: EnsembleView | None) -> None:
         if view is None or (self._view is not None and view.key != self._view.key):
-            self._drop()
+            self._disconnect()
         self._view = view
 
-    def hears(self, path: str) -> bool:
-        """Whatever happens to this znode is told."""
-        return self._link is not None and self._link.is_alive and _top(path) in self._tops
+    def is_watched(self, path: str) -> bool:
+        """Return whether every change to this znode is reported."""
+        return self._client is not None and self._client.is_alive and _get_top_branch(path) in self._watched
 
-    def cover(self, paths: Collection[str]) -> None:
-        """Listen to the top-level branches that these are in, from soon on."""
-        if self._link is not None and not self._link.is_alive:
-            self._drop()
-        wanted = {top for path in paths if (top := _top(path)) != "/"} - self._tops - self._deaf
-        idle = self._work is None or self._work.done()
-        if wanted and idle and self._view is not None and time.monotonic() >= self._again:
-            self._work = spawn_task(self._listen(wanted), "watch znodes", self._on_fault)
+    def ensure_watched(self, paths: Collection[str]) -> None:
+        """Start watching, in the background, the top-level branches that contain these paths."""
+        if self._client is not None and not self._client.is_alive:
+            self._disconnect()
+        missing = (
+            {branch for path in paths if (branch := _get_top_branch(path)) != "/"} - self._watched - self._unwatchable
+        )
+        idle = self._task is None or self._task.done()
+        if missing and idle and self._view is not None and time.monotonic() >= self._retry_at:
+            self._task = spawn_task(self._add_watches(missing), "watch znodes", self._on_error)
 
     async def close(self) -> None:
         self._closed = True
-        if self._work is not None:
-            self._work.cancel()
+        if self._task is not None:
+            self._task.cancel()
             with suppress(asyncio.CancelledError):
-                await asyncio.wait({self._work})
-        self._drop()
+                await asyncio.wait({self._task})
+        self._disconnect()
         self._threads.close()
 
-    def _drop(self) -> None:
-        link, self._link = self._link, None
-        self._tops, self._deaf = set(), set()
-        if link is not None:
-            with suppress(RuntimeError):  # the threads are closed, and the session with them
-                self._threads.submit(link.close)
+    def _disconnect(self) -> None:
+        client, self._client = self._client, None
+        self._watched, self._unwatchable = set(), set()
+        if client is not None:
+            with suppress(RuntimeError):  # the thread pool is closed, and the session with it
+                self._threads.submit(client.close)
 
-    async def _listen(self, tops: set[str]) -> None:
+    async def _add_watches(self, branches: set[str]) -> None:
         self._loop = asyncio.get_running_loop()
         view, route = self._view, self._router.route
         if view is None:
             return
         try:
-            if self._link is None:
+            if self._client is None:
                 opener = self._router.make_opener(view.ensemble, rank_pods(view))
-                link = await self._threads.run(partial(self._opened, opener))
+                client = await self._threads.run(partial(self._connect, opener))
                 if self._view is None or self._view.key != view.key or route != self._router.route:
-                    self._threads.submit(link.close)
+                    self._threads.submit(client.close)
                     return
-                self._link = link
-            link = self._link
-            for top in sorted(tops):
-                await self._threads.run(partial(link.watch, top, partial(self._happened, link)))
-                if self._link is not link:
-                    return  # it was lost meanwhile, and what it listened to with it
-                self._tops.add(top)
-                # What happened before the watch stood is looked at once more.
-                self._on_change({top})
+                self._client = client
+            client = self._client
+            for branch in sorted(branches):
+                await self._threads.run(partial(client.watch, branch, partial(self._on_event, client)))
+                if self._client is not client:
+                    return  # the session was lost in the meantime, and its watches with it
+                self._watched.add(branch)
+                # Check the branch once more, for changes made before the watch was set.
+                self._on_change({branch})
         except BrowserError:
-            # An older server knows no such watch; the ACL of a branch keeps others from it.
-            self._deaf |= tops - self._tops
-            self._again = time.monotonic() + AGAIN
-            if self._link is not None and not self._link.is_alive:
-                self._drop()
+            # Older servers do not support this watch, and a branch's ACL may forbid it.
+            self._unwatchable |= branches - self._watched
+            self._retry_at = time.monotonic() + RETRY_DELAY
+            if self._client is not None and not self._client.is_alive:
+                self._disconnect()
 
-    def _opened(self, opener: Callable[[], ZnodeClient]) -> ZnodeClient:
-        """In a thread. Nobody waits for a session that stands only after `close`."""
-        link = opener()
+    def _connect(self, opener: Callable[[], ZnodeClient]) -> ZnodeClient:
+        """Open the session, in a worker thread. Close it again if `close` was called in the meantime."""
+        client = opener()
         if self._closed:
-            link.close()
-        return link
+            client.close()
+        return client
 
-    def _happened(self, link: ZnodeClient, what: WatchEventType, path: str) -> None:
-        """In a thread of the session's."""
+    def _on_event(self, client: ZnodeClient, event_type: WatchEventType, path: str) -> None:
+        """Pass a watch event from the session's thread to the event loop."""
         if self._loop is not None:
-            with suppress(RuntimeError):  # the loop is closed: the program ends
-                self._loop.call_soon_threadsafe(self._gather, link, what, path)
+            with suppress(RuntimeError):  # the loop is closed because the program is exiting
+                self._loop.call_soon_threadsafe(self._record_event, client, event_type, path)
 
-    def _gather(self, link: ZnodeClient, what: WatchEventType, path: str) -> None:
-        if link is not self._link:
+    def _record_event(self, client: ZnodeClient, event_type: WatchEventType, path: str) -> None:
+        if client is not self._client:
             return
-        if what is WatchEventType.SESSION_LOST:
-            self._again = time.monotonic() + AGAIN / 10
-            self._drop()
+        if event_type is WatchEventType.SESSION_LOST:
+            self._retry_at = time.monotonic() + RETRY_DELAY / 10
+            self._disconnect()
             return
         now = time.monotonic()
-        if now - self._since > 1.0:
-            self._since, self._heard = now, 0
-        self._heard += 1
-        if self._heard > BUSY:  # there is no way to end one watch alone
-            busy = _top(path)
-            self._drop()
-            self._deaf.add(busy)
-            self._again = now + AGAIN
+        if now - self._window_start > 1.0:
+            self._window_start, self._event_count = now, 0
+        self._event_count += 1
+        if self._event_count > MAX_EVENTS_PER_SECOND:  # a single watch cannot be removed
+            busy_branch = _get_top_branch(path)
+            self._disconnect()
+            self._unwatchable.add(busy_branch)
+            self._retry_at = now + RETRY_DELAY
             return
         self._changed.add(path)
-        if what in (WatchEventType.CREATED, WatchEventType.DELETED):
+        if event_type in (WatchEventType.CREATED, WatchEventType.DELETED):
             self._changed.add(get_parent_path(path))
-        if not self._gathering:
-            self._gathering = True
-            asyncio.get_running_loop().call_later(GATHER, self._tell)
+        if not self._flush_scheduled:
+            self._flush_scheduled = True
+            asyncio.get_running_loop().call_later(BATCH_DELAY, self._flush)
 
-    def _tell(self) -> None:
-        self._gathering = False
+    def _flush(self) -> None:
+        self._flush_scheduled = False
         changed, self._changed = self._changed, set()
         self._on_change(changed)
 
 
-def _top(path: str) -> str:
-    """The root is not listened to: all that happens anywhere would be told."""
+def _get_top_branch(path: str) -> str:
+    """Return the top-level branch of the path. The root is never watched, because it would report every change."""
     return "/" + path.split("/", 2)[1]

@@ -20,7 +20,7 @@ from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.journal import FileJournal, get_journal_path
-from zktui.tui.logs.markers import Happenings
+from zktui.tui.logs.markers import MarkerTracker
 
 CONTAINER = "kubernetes-zookeeper"
 
@@ -114,13 +114,13 @@ async def test_the_plain_screen_prints_no_count_for_an_unknown_quorum(world: Wor
 
 async def test_the_log_pane_does_not_mark_a_late_answer_as_a_lost_quorum(world: World, tmp_path: Path) -> None:
     markers: list[LogLine] = []
-    happenings = Happenings(world.session(tmp_path), markers.append)
+    happenings = MarkerTracker(world.session(tmp_path), markers.append)
     (view,) = world.store.get_view().ensembles
-    happenings.see(view)
+    happenings.update(view)
     for took in (1.5, 1.6, 0.01):
         leader = MemberReport(view.members[1].pod.key, world.clock.now(), ServerMode.UNREACHABLE, duration=took)
         world.store.apply((PollResult(view.key, (leader,), world.clock.now()),))
-        happenings.see(world.store.get_view().ensembles[0])
+        happenings.update(world.store.get_view().ensembles[0])
     assert [marker.text for marker in markers] == [
         "quorum is not confirmed: no answer in time from zk-1",
         "quorum was lost",

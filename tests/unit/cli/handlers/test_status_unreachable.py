@@ -13,17 +13,17 @@ from tests.unit.cli.handlers.test_status import told
 from zktui.cli.handlers.status import TLS_ATTEMPTS, status
 from zktui.core.deltas import ConfigUpdate, PollResult
 from zktui.core.zookeeper.types import MemberReport, ServerMode
-from zktui.tui.ensemble.alerts import Helpers, worst
-from zktui.tui.support.member_problems import Onsets
+from zktui.tui.ensemble.alerts import RunActivity, find_worst_alert
+from zktui.tui.support.member_problems import OnsetTracker
 
 Capture = pytest.CaptureFixture[str]
 
 
 def read_alarm(world: World) -> str:
-    view, onsets = world.store.get_view(), Onsets()
-    onsets.see(view)
-    alarm = worst(view, view.ensembles[0], Helpers(), onsets)
-    return alarm[0].what if alarm is not None else ""
+    view, onsets = world.store.get_view(), OnsetTracker()
+    onsets.update(view)
+    alarm = find_worst_alert(view, view.ensembles[0], RunActivity(), onsets)
+    return alarm[0].message if alarm is not None else ""
 
 
 async def test_split_brain_is_a_warning(tmp_path: Path, capsys: Capture) -> None:

@@ -60,12 +60,12 @@ async def test_the_timeout_ends_the_wait_with_the_node_cordoned(tmp_path):
 async def test_only_the_typed_name_overrides_it(tmp_path):
     table, engine = await switch_off_during_hold(tmp_path)
     await pass_time(table)
-    engine.command(RunCommand(CommandKind.UNCORDON))
+    engine.send_command(RunCommand(CommandKind.UNCORDON))
     await pass_time(table, 5)
     assert is_waiting(table)
     prompt = find_prompt(engine.run)
     assert prompt.answer == "node-4"
-    engine.command(prompt.command)
+    engine.send_command(prompt.command)
     assert (await ended(table)).status is RunStatus.DONE
     assert [event.kind for event in engine.journal.events].count("override") == 1
 
@@ -73,7 +73,7 @@ async def test_only_the_typed_name_overrides_it(tmp_path):
 @pytest.mark.parametrize("command", [CommandKind.UNCORDON, CommandKind.SKIP])
 async def test_a_hold_that_the_operator_ends_is_checked_too(tmp_path, command):
     table, engine = await switch_off_during_hold(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
-    engine.command(RunCommand(command))
+    engine.send_command(RunCommand(command))
     await pass_time(table)
     assert is_waiting(table)
 

@@ -179,7 +179,7 @@ async def test_a_run_that_fails_or_is_aborted_is_reported_with_what_stays_cordon
     table = laid(tmp_path)
     engine = await begun(table, ("node-4",), replace(QUICK, hold=Hold()))
     await table.clock.until(lambda: engine.run.cordoned == ("node-4",))
-    engine.command(RunCommand(CommandKind.ABORT))
+    engine.send_command(RunCommand(CommandKind.ABORT))
     await ended(table)
     (past,) = list_runs(tmp_path)
     assert past.report is not None
@@ -220,7 +220,7 @@ async def test_a_run_that_was_killed_names_what_it_had_cordoned_and_was_about_to
             killed = build_report(engine.journal.events[:lines])
             assert killed.status == STATUS_UNATTENDED
             assert not really or killed.cordoned == ("node-4",)
-    engine.command(RunCommand(CommandKind.ABORT))
+    engine.send_command(RunCommand(CommandKind.ABORT))
     await ended(table)
 
 

@@ -111,14 +111,14 @@ async def test_pause_is_acknowledged_at_once_and_what_is_in_flight_is_told(tmp_p
     table.cluster.evict_delay = 3.0
     engine = await begun(table, ("node-1",))
     await table.clock.until(lambda: engine.run.in_flight.startswith("evict zk-0"))
-    engine.command(RunCommand(CommandKind.PAUSE))
+    engine.send_command(RunCommand(CommandKind.PAUSE))
     assert engine.run.pausing and "evict zk-0" in engine.run.message
     await table.clock.until(lambda: engine.run.status is RunStatus.PAUSED)
     assert any(e.kind == "reply" and "evict zk-0: 201" in e.text for e in engine.journal.events)
     calls = list(table.cluster.calls)
     await table.clock.until(lambda: table.clock.now() > 60)
     assert table.cluster.calls == calls, "nothing is changed while paused"
-    engine.command(RunCommand(CommandKind.RESUME))
+    engine.send_command(RunCommand(CommandKind.RESUME))
     assert engine.run.status is RunStatus.RUNNING
     assert (await ended(table)).status is RunStatus.DONE
 
@@ -128,7 +128,7 @@ async def test_abort_waits_for_what_is_in_flight_and_names_what_is_cordoned(tmp_
     table.cluster.evict_delay = 3.0
     engine = await begun(table, ("node-1",))
     await table.clock.until(lambda: engine.run.in_flight.startswith("evict zk-0"))
-    engine.command(RunCommand(CommandKind.ABORT))
+    engine.send_command(RunCommand(CommandKind.ABORT))
     assert engine.run.aborting
     run = await ended(table)
     assert run.status is RunStatus.ABORTED
@@ -148,7 +148,7 @@ async def test_hold_waits_for_the_operator(tmp_path: Path) -> None:
     assert engine.run.nodes[0].step is NodeStep.HOLD
     assert table.world.leases[NAMESPACE].renewed_at is not None
     assert not table.world.leases[NAMESPACE].is_expired(table.clock.timestamp()), "the lease is kept while holding"
-    engine.command(RunCommand(CommandKind.UNCORDON))
+    engine.send_command(RunCommand(CommandKind.UNCORDON))
     assert (await ended(table)).status is RunStatus.DONE
 
 
@@ -188,9 +188,9 @@ async def test_a_blocked_gate_offers_the_uncordon_that_opens_it(tmp_path: Path) 
     assert gate.action is not None and gate.action.target == "node-2"
     assert "so that zk-1 can schedule" in gate.action.text
     assert not any(c.startswith("cordon") for c in table.cluster.calls), "no cordon before the first gate has passed"
-    engine.command(RunCommand(CommandKind.UNCORDON, node="node-2"))
+    engine.send_command(RunCommand(CommandKind.UNCORDON, node="node-2"))
     assert "type its name" in engine.run.message, "someone else's cordon is not undone by a key alone"
-    engine.command(RunCommand(CommandKind.UNCORDON, node="node-2", confirmation="node-2"))
+    engine.send_command(RunCommand(CommandKind.UNCORDON, node="node-2", confirmation="node-2"))
     run = await ended(table)
     assert run.status is RunStatus.DONE
     assert any(e.kind == "uncordon" and "operator typed node-2" in e.text for e in engine.journal.events)
@@ -348,7 +348,7 @@ async def test_one_run_at_a_time(tmp_path: Path) -> None:
     engine = await begun(table, ("node-1",))
     with pytest.raises(RunInProgressError):
         table.desk.start(engine.run.plan)
-    engine.command(RunCommand(CommandKind.ABORT))
+    engine.send_command(RunCommand(CommandKind.ABORT))
     await ended(table)
 
 
@@ -362,7 +362,7 @@ async def test_missing_permission_is_found_in_review(tmp_path: Path) -> None:
 async def test_readers_are_woken_and_may_leave(tmp_path: Path) -> None:
     table = bench(tmp_path)
     engine = await begun(table, ("node-1",))
-    async with engine.changes() as event:
+    async with engine.subscribe() as event:
         await table.clock.until(event.is_set)
     assert (await ended(table)).status is RunStatus.DONE, "a run does not depend on its readers"
 

@@ -88,7 +88,7 @@ async def test_without_a_quorum_the_operators_key_gives_a_node_back(tmp_path: Pa
     table, engine = await held(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
     cut(table)
     await table.clock.until(lambda: engine.run.spare is None or engine.run.spare < 0)
-    engine.command(RunCommand(CommandKind.UNCORDON))
+    engine.send_command(RunCommand(CommandKind.UNCORDON))
     await uncordoned(table)
 
 
@@ -114,7 +114,7 @@ async def test_without_a_quorum_a_lease_whose_renewal_was_lost_is_ours_again(tmp
 async def test_without_a_quorum_a_skipped_node_is_given_back(tmp_path: Path) -> None:
     table, engine = await held(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
     cut(table)
-    engine.command(RunCommand(CommandKind.SKIP))
+    engine.send_command(RunCommand(CommandKind.SKIP))
     await uncordoned(table)
 
 
@@ -123,7 +123,7 @@ async def test_without_a_quorum_another_node_that_the_operator_names_is_uncordon
     table.world.nodes["node-3"].unschedulable = True
     cut(table)
     await table.clock.until(lambda: engine.run.spare is None or engine.run.spare < 0)
-    engine.command(RunCommand(CommandKind.UNCORDON, node="node-3", confirmation="node-3"))
+    engine.send_command(RunCommand(CommandKind.UNCORDON, node="node-3", confirmation="node-3"))
     await uncordoned(table, "node-3", 2 * SOON)
     assert table.world.nodes["node-2"].unschedulable, "that one is held"
 
@@ -134,7 +134,7 @@ async def test_without_a_quorum_a_dead_node_is_taken_out_of_service_by_the_run(t
     cut(table)
     await table.clock.until(lambda: engine.run.spare is None or engine.run.spare < 0)
     table.world.nodes["node-3"].ready = False
-    engine.command(
+    engine.send_command(
         RunCommand(
             CommandKind.REMEDIATE, action=build_out_of_service_action("node-3"), confirmation=POWERED_OFF_CONFIRMATION
         )

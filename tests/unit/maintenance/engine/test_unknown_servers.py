@@ -175,11 +175,11 @@ async def test_after_a_bare_one_no_other_goes_but_by_its_typed_name(tmp_path: Pa
     (gate,) = engine.run.blocked_gates
     assert (gate.name, gate.status) == (GateName.SETTLED, GateStatus.BLOCKED)
     assert "one had no controller" in gate.evidence
-    engine.command(RunCommand(CommandKind.OVERRIDE, GateName.SETTLED, "one"))
+    engine.send_command(RunCommand(CommandKind.OVERRIDE, GateName.SETTLED, "one"))
     begun_at = table.clock.now()
     await table.clock.until(lambda: table.clock.now() > begun_at + 30)
     assert fleet.evicted == ["one"], "another pod's name opens nothing"
-    engine.command(RunCommand(CommandKind.OVERRIDE, GateName.SETTLED, "two"))
+    engine.send_command(RunCommand(CommandKind.OVERRIDE, GateName.SETTLED, "two"))
     run = await ended(table)
     assert run.status is RunStatus.DONE and fleet.evicted == ["one", "two"]
 

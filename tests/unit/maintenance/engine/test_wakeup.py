@@ -104,7 +104,7 @@ async def test_a_run_that_waits_reads_at_once_when_something_changes(tmp_path: P
     changed = [call for call in table.cluster.calls if call.startswith(("evict", "cordon", "uncordon"))]
     await table.clock.until(lambda: not _reads(engine))
     assert [c for c in table.cluster.calls if c.startswith(("evict", "cordon", "uncordon"))] == changed, "it only reads"
-    engine.command(RunCommand(CommandKind.UNCORDON))
+    engine.send_command(RunCommand(CommandKind.UNCORDON))
     assert table.desk.task is not None
     assert (await table.finish(table.desk.task)).status is RunStatus.DONE
 
@@ -121,6 +121,6 @@ async def test_a_change_during_a_reading_brings_the_next_one_soon(tmp_path: Path
     before = table.clock.now()
     await table.clock.until(lambda: _reads(engine))
     assert table.clock.now() - before < 0.2, "in Hold it would be 2 s"
-    engine.command(RunCommand(CommandKind.ABORT))
+    engine.send_command(RunCommand(CommandKind.ABORT))
     assert table.desk.task is not None
     await table.finish(table.desk.task)

@@ -32,7 +32,7 @@ from zktui.maintenance.report.as_json import to_document
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import RunReport, build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN
-from zktui.tui.reports.screen import row_of
+from zktui.tui.reports.screen import build_run_row
 
 HEALTHY = seen(1, 3, "zk-0", (0.0, 0.1), None)
 LOST = seen(2, 1, "", (5.0, 5.1), (4.5, 4.6))
@@ -43,7 +43,7 @@ def with_data(event: JournalEvent, **data: JsonValue) -> JournalEvent:
 
 
 def format_list_row(result: RunReport) -> str:
-    return repr(row_of(PastRun("run", (), result.status, result)))
+    return repr(build_run_row(PastRun("run", (), result.status, result)))
 
 
 async def start_hold(table: Bench) -> Engine:
@@ -71,7 +71,7 @@ async def test_a_steady_outage_counts_to_the_last_poll(tmp_path: Path, ending: s
     if ending == "quit":
         task.cancel()
     else:
-        engine.command(RunCommand(CommandKind.ABORT))
+        engine.send_command(RunCommand(CommandKind.ABORT))
     await table.finish(asyncio.wait({task}))
     result = build_report(at_kill if ending == "kill" else engine.journal.events)
     (outage,) = result.list_outages(BELOW_MAJORITY)
@@ -93,7 +93,7 @@ async def test_unknown_counts_to_the_last_poll_and_is_not_zero_of_three(
 
     monkeypatch.setattr(table.cluster, "list_pods", fail_to_list)
     await advance(table, 40.0)
-    engine.command(RunCommand(CommandKind.ABORT))
+    engine.send_command(RunCommand(CommandKind.ABORT))
     assert table.desk.task is not None
     await table.finish(table.desk.task)
     result = build_report(engine.journal.events)
@@ -118,7 +118,7 @@ async def test_a_leader_that_answers_late_is_not_an_outage(tmp_path: Path, monke
 
     monkeypatch.setattr(table.members, "poll", poll_late)
     await advance(table, 15.0)
-    engine.command(RunCommand(CommandKind.ABORT))
+    engine.send_command(RunCommand(CommandKind.ABORT))
     assert table.desk.task is not None
     await table.finish(table.desk.task)
     assert [outage.kind for outage in build_report(engine.journal.events).outages] == [QUORUM_UNKNOWN]

@@ -210,7 +210,7 @@ async def test_a_living_run_is_not_free_however_long_it_is_watched(tmp_path: Pat
         await table.finish(here.resume(found))
     for _ in range(6):
         assert not (await watched(table, there, 15.0)).free
-    engine.command(RunCommand(CommandKind.ABORT))
+    engine.send_command(RunCommand(CommandKind.ABORT))
     assert table.desk.task is not None
     await table.finish(table.desk.task)
     # It ended and left its node cordoned: that is unfinished, and anybody's.

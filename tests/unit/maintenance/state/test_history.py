@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.unit.maintenance.sim.fakes import Bench, bench
 from zktui.maintenance.model.run import Hold, HoldKind, NodeStep, Options, PodRun, Run, RunStatus
-from zktui.tui.maintenance.panels.summary import rows
+from zktui.tui.maintenance.panels.summary import build_rows
 
 OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 5.0))
 
@@ -38,7 +38,7 @@ def evicted(run: Run) -> dict[str, PodRun]:
 
 
 def text(run: Run) -> str:
-    return "\n".join(item.head.plain + item.body.plain for item in rows(run))
+    return "\n".join(item.head.plain + item.body.plain for item in build_rows(run))
 
 
 async def test_the_end_counts_what_was_evicted_before_it_was_resumed(tmp_path: Path) -> None:

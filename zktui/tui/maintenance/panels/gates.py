@@ -1,305 +1,338 @@
-"""The middle pane while a run goes: why we wait, on what evidence, and the one key that would change it."""
+"""The run screen's middle pane, which shows what the run waits for, the evidence, and the key that would help."""
 
 from __future__ import annotations
 
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.run import Action, ActionKind, Gate, GateStatus, NodeStep, PodRun, PodStep, Run, RunStatus
-from zktui.tui.support.format import OK, STOP, WAIT, bar, format_duration, key
-from zktui.tui.support.text import Piece
+from zktui.tui.support.format import (
+    OK_MARK,
+    STOP_MARK,
+    WAIT_MARK,
+    format_duration,
+    format_key_hint,
+    format_progress_bar,
+)
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.page import Row, row
+from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.text import format_count, join_names
 
-UNCORDON = "u"
-KEYS = {ActionKind.UNCORDON: UNCORDON, ActionKind.OVERRIDE: "o", ActionKind.ABORT: "a"}
-"""What zktui does itself, by one more key, is `f`."""
-ACT = "f"
-BLANK = row()
-UNDATED = "at a time not known"
-INDENT = 12
-"""Cells before a gate's evidence."""
+UNCORDON_KEY = "u"
+ACTION_KEYS = {ActionKind.UNCORDON: UNCORDON_KEY, ActionKind.OVERRIDE: "o", ActionKind.ABORT: "a"}
+"""The actions that have a key of their own. All others use `REMEDIATE_KEY`."""
+REMEDIATE_KEY = "f"
+BLANK_ROW = build_row()
+UNKNOWN_TIME_TEXT = "at a time not known"
+EVIDENCE_INDENT = 12
 
 
-def gated(run: Run) -> PodRun | None:
-    """The pod whose gates `run.gates` are."""
+def find_gated_pod(run: Run) -> PodRun | None:
+    """Return the pod that `run.gates` applies to, if any."""
     pods = run.node.pods if run.node else ()
     return next((pod for pod in pods if pod.step in (PodStep.GATE, PodStep.TERMINATING) and pod.gates), None)
 
 
-def overridable(run: Run) -> Gate | None:
-    """The closed gate that `o` is about: one that offers it, else a blocked or a waiting one, never a final one."""
+def find_overridable_gate(run: Run) -> Gate | None:
+    """Return the closed gate that `o` would override, which is never a final one.
+
+    A gate that offers an override comes first, then a blocked gate, then a waiting one.
+    """
     closed = [gate for gate in run.gates if not gate.is_open and not gate.final]
     offered = [gate for gate in closed if gate.action is not None and gate.action.kind is ActionKind.OVERRIDE]
     blocked = [gate for gate in closed if gate.status is GateStatus.BLOCKED]
     return next(iter((*offered, *blocked, *closed)), None)
 
 
-def uncordon_offered(run: Run) -> Action | None:
-    """What a blocked gate offers on `u`: another node whose uncordon would open it."""
-    offers = [gate.action for gate in run.blocked_gates if gate.action is not None]
-    return next((action for action in offers if action.kind is ActionKind.UNCORDON), None)
+def find_uncordon_action(run: Run) -> Action | None:
+    """Return a blocked gate's offer to uncordon another node, which the user accepts with `u`."""
+    actions = [gate.action for gate in run.blocked_gates if gate.action is not None]
+    return next((action for action in actions if action.kind is ActionKind.UNCORDON), None)
 
 
-def offered(run: Run) -> Action | None:
-    """What a blocked gate offers that zktui can do itself, on `f`."""
-    offers = [gate.action for gate in run.blocked_gates if gate.action is not None]
-    return next((action for action in offers if action.kind not in KEYS), None)
+def find_remediation(run: Run) -> Action | None:
+    """Return an action that a blocked gate offers and zktui can take, which the user accepts with `f`."""
+    actions = [gate.action for gate in run.blocked_gates if gate.action is not None]
+    return next((action for action in actions if action.kind not in ACTION_KEYS), None)
 
 
-def title(run: Run, now: float) -> str:
-    pod = gated(run)
+def format_title(run: Run, now: float) -> str:
+    pod = find_gated_pod(run)
     if pod is None:
         return "Now"
     if pod.step is PodStep.TERMINATING:
         return f"{pod.pod.name} does not leave"
     age = max((now - gate.at for gate in run.gates), default=0.0)
-    told = f"Why {pod.pod.name} may not go" if run.blocked_gates else f"Before {pod.pod.name} may go"
-    return f"{told} · evidence {_age(age)} old"
+    subject = f"Why {pod.pod.name} may not go" if run.blocked_gates else f"Before {pod.pod.name} may go"
+    return f"{subject} · evidence {_format_age(age)} old"
 
 
-def rows(run: Run, now: float) -> list[Row]:
-    """The gates of the pod that goes next: what is blocked first and large, then the others."""
-    lines: list[Row] = []
+def build_gate_rows(run: Run, now: float) -> list[PageRow]:
+    """Build the rows for the next pod's gates: the blocked ones first and in detail, then the others."""
+    rows: list[PageRow] = []
     for gate in run.blocked_gates:
-        lines += _reason(gate, run, now)
+        rows += _build_blocked_gate_rows(gate, run, now)
     if run.blocked_gates:
-        lines.append(row([Piece(" The other gates", Tone.DIM)]))
+        rows.append(build_row([Span(" The other gates", Tone.DIM)]))
     for gate in run.gates:
         if gate not in run.blocked_gates:
-            lines += _gate(gate, now)
-    return lines
+            rows += _build_gate_summary_rows(gate, now)
+    return rows
 
 
-def _reason(gate: Gate, run: Run, now: float) -> list[Row]:
-    lines = [row([Piece(f" {STOP} {gate.name.value} ", Tone.BLOCKED)], [Piece(gate.evidence, Tone.STRONG)])]
+def _build_blocked_gate_rows(gate: Gate, run: Run, now: float) -> list[PageRow]:
+    rows = [build_row([Span(f" {STOP_MARK} {gate.name.value} ", Tone.BLOCKED)], [Span(gate.evidence, Tone.STRONG)])]
     if gate.closed_since is not None:
-        lines.append(row("   ", [Piece(f"closed for {format_duration(now - gate.closed_since)}", Tone.DIM)]))
+        rows.append(build_row("   ", [Span(f"closed for {format_duration(now - gate.closed_since)}", Tone.DIM)]))
     if gate.remedy and (gate.action is None or gate.action.text != gate.remedy):
-        lines.append(row("   ", [Piece("What would open it: "), Piece(gate.remedy)]))
+        rows.append(build_row("   ", [Span("What would open it: "), Span(gate.remedy)]))
     if gate.final:
-        lines.append(row("   ", [Piece("No typed word opens this gate.", Tone.DIM)]))
+        rows.append(build_row("   ", [Span("No typed word opens this gate.", Tone.DIM)]))
     if gate.action is not None:
-        lines += [BLANK, _action(gate.action, run)]
-    lines.append(BLANK)
-    return lines
+        rows += [BLANK_ROW, _build_action_row(gate.action, run)]
+    rows.append(BLANK_ROW)
+    return rows
 
 
-def _action(action: Action, run: Run) -> Row:
+def _build_action_row(action: Action, run: Run) -> PageRow:
     if action.kind is ActionKind.UNCORDON and run.status is RunStatus.PAUSED:
-        return row([Piece("   resume, then"), *key(UNCORDON, " ")], [Piece(action.text, Tone.STRONG)])
-    return row([Piece("   press"), *key(KEYS.get(action.kind, ACT), " ")], [Piece(action.text, Tone.STRONG)])
+        return build_row(
+            [Span("   resume, then"), *format_key_hint(UNCORDON_KEY, " ")], [Span(action.text, Tone.STRONG)]
+        )
+    return build_row(
+        [Span("   press"), *format_key_hint(ACTION_KEYS.get(action.kind, REMEDIATE_KEY), " ")],
+        [Span(action.text, Tone.STRONG)],
+    )
 
 
-def _gate(gate: Gate, now: float) -> list[Row]:
+def _build_gate_summary_rows(gate: Gate, now: float) -> list[PageRow]:
     age = max(0.0, now - gate.at)
     if gate.overridden:
         sign, tone = "!", Tone.WAITING
     elif gate.status is GateStatus.OK:
-        sign, tone = OK, Tone.SAFE
+        sign, tone = OK_MARK, Tone.SAFE
     elif gate.status is GateStatus.WAITING:
-        sign, tone = WAIT, Tone.WAITING
+        sign, tone = WAIT_MARK, Tone.WAITING
     else:
-        sign, tone = STOP, Tone.BLOCKED
-    head = [Piece(f" {sign} ", tone), Piece(f"{gate.name.value:<9}")]
-    body = [Piece(gate.evidence)]
+        sign, tone = STOP_MARK, Tone.BLOCKED
+    head = [Span(f" {sign} ", tone), Span(f"{gate.name.value:<9}")]
+    body = [Span(gate.evidence)]
     if age > EVIDENCE_MAX_AGE:
-        body.append(Piece(f" · {_age(age)} old", Tone.STALE))
+        body.append(Span(f" · {_format_age(age)} old", Tone.STALE))
     if gate.overridden:
-        body.append(Piece(" · overridden by you for this one step", Tone.WAITING))
+        body.append(Span(" · overridden by you for this one step", Tone.WAITING))
     if gate.progress is None and gate.status is GateStatus.WAITING and gate.closed_since is not None:
-        body.append(Piece(f" · waiting for {format_duration(now - gate.closed_since)}", Tone.DIM))
-    lines = [row(head, body)]
+        body.append(Span(f" · waiting for {format_duration(now - gate.closed_since)}", Tone.DIM))
+    rows = [build_row(head, body)]
     if gate.status is GateStatus.WAITING and gate.remedy and not gate.overridden:
-        lines.append(row(" " * INDENT, [Piece(f"What would open it: {gate.remedy}", Tone.DIM)]))
+        rows.append(build_row(" " * EVIDENCE_INDENT, [Span(f"What would open it: {gate.remedy}", Tone.DIM)]))
     if gate.progress is not None:
         done, needed = gate.progress
-        told = [Piece(f"{bar(done, needed, 16)} ", Tone.WAITING), Piece(f"{done:5.1f} of {needed:.0f} s", Tone.DIM)]
-        lines.append(row(" " * INDENT, told))
-    return lines
+        progress = [
+            Span(f"{format_progress_bar(done, needed, 16)} ", Tone.WAITING),
+            Span(f"{done:5.1f} of {needed:.0f} s", Tone.DIM),
+        ]
+        rows.append(build_row(" " * EVIDENCE_INDENT, progress))
+    return rows
 
 
-def _age(age: float) -> str:
+def _format_age(age: float) -> str:
     return f"{age:.1f} s" if age < 100 else f"{age / 60:.0f} min"
 
 
-def on_its_way(pod: PodRun, now: float) -> list[Row]:
-    """A member between its eviction and its return, as four stations."""
-    stations = (
+def build_move_rows(pod: PodRun, now: float) -> list[PageRow]:
+    """Build the rows for the four stages of a member between its eviction and its rejoin."""
+    stages = (
         ("evicted", pod.evicted_at, "the server granted it" if pod.evicted_at is not None else "asking the server"),
         ("gone", pod.deleted_at, "its grace period runs"),
-        ("placed", None, f"a node for its successor{_where(pod)}"),
+        ("placed", None, f"a node for its successor{_format_successor_node(pod)}"),
         ("rejoined", pod.rejoined_at, "Ready, serving and caught up with its leader"),
     )
-    reached = {PodStep.EVICT: 0, PodStep.TERMINATING: 1, PodStep.DELETED: 2, PodStep.SCHEDULED: 3, PodStep.REJOINED: 4}
-    at = reached.get(pod.step, 2)
-    lines: list[Row] = []
-    for number, (name, when, told) in enumerate(stations):
-        if number < at:
-            # A run that was resumed elsewhere does not know when.
-            sign, tone, words = OK, Tone.SAFE, _since(when, now) or UNDATED
-        elif number == at and pod.step is not PodStep.UNSCHEDULABLE:
-            sign, tone, words = WAIT, Tone.WAITING, pod.note or told
+    stage_by_step = {
+        PodStep.EVICT: 0,
+        PodStep.TERMINATING: 1,
+        PodStep.DELETED: 2,
+        PodStep.SCHEDULED: 3,
+        PodStep.REJOINED: 4,
+    }
+    current = stage_by_step.get(pod.step, 2)
+    rows: list[PageRow] = []
+    for index, (name, reached_at, description) in enumerate(stages):
+        if index < current:
+            # A run that was resumed on another machine does not have the times.
+            sign, tone, text = OK_MARK, Tone.SAFE, _format_ago(reached_at, now) or UNKNOWN_TIME_TEXT
+        elif index == current and pod.step is not PodStep.UNSCHEDULABLE:
+            sign, tone, text = WAIT_MARK, Tone.WAITING, pod.note or description
         else:
-            sign, tone, words = " ", Tone.DIM, told
-        if name == "placed" and number < at and pod.successor_node:
-            words = f"on {pod.successor_node}"
-        lines.append(
-            row(
-                [Piece(f" {sign} ", tone), Piece(f"{name:<10}")],
-                [Piece(words, Tone.DIM if number > at else Tone.PLAIN)],
+            sign, tone, text = " ", Tone.DIM, description
+        if name == "placed" and index < current and pod.successor_node:
+            text = f"on {pod.successor_node}"
+        rows.append(
+            build_row(
+                [Span(f" {sign} ", tone), Span(f"{name:<10}")],
+                [Span(text, Tone.DIM if index > current else Tone.PLAIN)],
             )
         )
     if pod.last_reply and pod.step is PodStep.EVICT:
-        lines += [BLANK, row(" the server said  ", [Piece(pod.last_reply, Tone.STRONG)])]
+        rows += [BLANK_ROW, build_row(" the server said  ", [Span(pod.last_reply, Tone.STRONG)])]
     if pod.attempts > 1:
-        lines.append(row(" ", [Piece(f"asked {pod.attempts} times", Tone.DIM)]))
-    return lines
+        rows.append(build_row(" ", [Span(f"asked {pod.attempts} times", Tone.DIM)]))
+    return rows
 
 
-def _where(pod: PodRun) -> str:
+def _format_successor_node(pod: PodRun) -> str:
     return f": {pod.successor_node}" if pod.successor_node else ""
 
 
-def _since(when: float | None, now: float) -> str:
-    return "" if when is None else f"{format_duration(now - when)} ago"
+def _format_ago(at: float | None, now: float) -> str:
+    return "" if at is None else f"{format_duration(now - at)} ago"
 
 
-def holding(run: Run, now: float) -> list[Row]:
-    """Hold: the node is the operator's."""
+def build_hold_rows(run: Run, now: float) -> list[PageRow]:
+    """Build the rows for the hold, during which the user works on the node."""
     node = run.node
     if node is None:
         return []
     hold = run.plan.options.hold
-    lines = [
-        row(" ", [Piece(f"{node.name} is drained. ", Tone.STRONG), Piece("Do your work on it now.")]),
-        BLANK,
-        row(
-            [Piece(" resume, then" if run.status is RunStatus.PAUSED else " press"), *key(UNCORDON, "")],
-            [Piece(f"when you are done: uncordon {node.name} and go on", Tone.STRONG)],
+    rows = [
+        build_row(" ", [Span(f"{node.name} is drained. ", Tone.STRONG), Span("Do your work on it now.")]),
+        BLANK_ROW,
+        build_row(
+            [Span(" resume, then" if run.status is RunStatus.PAUSED else " press"), *format_key_hint(UNCORDON_KEY, "")],
+            [Span(f"when you are done: uncordon {node.name} and go on", Tone.STRONG)],
         ),
     ]
     if not run.note:
-        who = "to say who works on it, and until when"
-        lines.append(row([Piece(" press"), *key("n", "")], [Piece(who, Tone.DIM)]))
+        hint = "to say who works on it, and until when"
+        rows.append(build_row([Span(" press"), *format_key_hint("n", "")], [Span(hint, Tone.DIM)]))
     if hold.seconds and node.since is not None:
-        done = now - node.since
-        left = max(0.0, hold.seconds - done)
-        lines.append(
-            row(
+        elapsed = now - node.since
+        remaining = max(0.0, hold.seconds - elapsed)
+        rows.append(
+            build_row(
                 " ",
                 [
-                    Piece(
-                        f"or wait: uncordoned automatically in {format_duration(left)}  {bar(done, hold.seconds)}",
+                    Span(
+                        f"or wait: uncordoned automatically in {format_duration(remaining)}  {format_progress_bar(elapsed, hold.seconds)}",
                         Tone.DIM,
                     )
                 ],
             )
         )
-    waits = [pod for pod in node.pods if pod.member and pod.step is PodStep.UNSCHEDULABLE]
-    lines.append(BLANK)
-    for pod in waits:
-        out = f", away for {format_duration(now - pod.evicted_at)}" if pod.evicted_at is not None else ""
-        text = f"{pod.pod.name} has nowhere else to run and waits for the uncordon{out}."
-        lines.append(row([Piece(f" {WAIT} ", Tone.WAITING)], [Piece(text)]))
-    lines += returned(run)
+    unschedulable = [pod for pod in node.pods if pod.member and pod.step is PodStep.UNSCHEDULABLE]
+    rows.append(BLANK_ROW)
+    for pod in unschedulable:
+        downtime = f", away for {format_duration(now - pod.evicted_at)}" if pod.evicted_at is not None else ""
+        text = f"{pod.pod.name} has nowhere else to run and waits for the uncordon{downtime}."
+        rows.append(build_row([Span(f" {WAIT_MARK} ", Tone.WAITING)], [Span(text)]))
+    rows += build_rejoined_rows(run)
     if node.note:
-        lines.append(row([Piece(" ! ", Tone.WAITING)], [Piece(node.note, Tone.DIM)]))
-    return lines
+        rows.append(build_row([Span(" ! ", Tone.WAITING)], [Span(node.note, Tone.DIM)]))
+    return rows
 
 
-def awaiting_node(run: Run) -> list[Row]:
-    """Show why the node is still cordoned after its hold, and the key that overrides the check."""
+def build_awaiting_node_rows(run: Run) -> list[PageRow]:
+    """Build the rows that explain why the node is still cordoned after its hold, with the key to override."""
     return [
-        row([Piece(f" {WAIT} ", Tone.WAITING)], [Piece(f"{run.awaiting_node}.", Tone.STRONG)]),
-        row("   ", [Piece("A running kubelet sends a heartbeat every 10 s.", Tone.DIM)]),
-        BLANK,
-        row([Piece(" press"), *key(KEYS[ActionKind.OVERRIDE], "")], [Piece("to uncordon it without waiting")]),
-        BLANK,
+        build_row([Span(f" {WAIT_MARK} ", Tone.WAITING)], [Span(f"{run.awaiting_node}.", Tone.STRONG)]),
+        build_row("   ", [Span("A running kubelet sends a heartbeat every 10 s.", Tone.DIM)]),
+        BLANK_ROW,
+        build_row(
+            [Span(" press"), *format_key_hint(ACTION_KEYS[ActionKind.OVERRIDE], "")],
+            [Span("to uncordon it without waiting")],
+        ),
+        BLANK_ROW,
     ]
 
 
-def returned(run: Run) -> list[Row]:
-    """Members of the node at work that are back."""
-    lines: list[Row] = []
+def build_rejoined_rows(run: Run) -> list[PageRow]:
+    """Build a row for each member of the current node that has rejoined."""
+    rows: list[PageRow] = []
     for pod in run.node.pods if run.node else ():
         if pod.member and pod.step is PodStep.REJOINED:
-            where = f" on {pod.successor_node}" if pod.successor_node else ""
-            lines.append(row([Piece(f" {OK} ", Tone.SAFE)], [Piece(f"{pod.pod.name} is back{where} and serves.")]))
-    return lines
+            location = f" on {pod.successor_node}" if pod.successor_node else ""
+            rows.append(
+                build_row([Span(f" {OK_MARK} ", Tone.SAFE)], [Span(f"{pod.pod.name} is back{location} and serves.")])
+            )
+    return rows
 
 
-def noted(note: str) -> list[Row]:
-    """The operator's note, above all else."""
-    return [row([Piece(" note  ", Tone.DIM)], [Piece(note, Tone.STRONG)]), BLANK] if note else []
+def build_note_rows(note: str) -> list[PageRow]:
+    """Build the rows for the user's note, which is shown above everything else."""
+    return [build_row([Span(" note  ", Tone.DIM)], [Span(note, Tone.STRONG)]), BLANK_ROW] if note else []
 
 
-def stopped(run: Run) -> list[Row]:
-    """What a pause or an abort under way means, above whatever else the pane shows."""
+def build_interruption_rows(run: Run) -> list[PageRow]:
+    """Build the rows that explain a pause or an abort in progress. They go above the pane's other content."""
     if run.aborting:
-        told = run.in_flight or "nothing is in flight"
-        return [row([Piece(" ■ ", Tone.BLOCKED)], [Piece(f"The run is being stopped: {told}.", Tone.STRONG)]), BLANK]
-    if run.pausing:
-        told = run.in_flight or "nothing is in flight"
-        return [row([Piece(" ‖ ", Tone.WAITING)], [Piece(f"Pausing: {told}.", Tone.STRONG)]), BLANK]
-    if run.status is RunStatus.PAUSED:
-        words = [
-            Piece("Paused. ", Tone.STRONG),
-            Piece(f"{run.reason}. " if run.reason else ""),
-            Piece("Nothing is sent until you press"),
-            *key("space", "to resume."),
+        in_flight = run.in_flight or "nothing is in flight"
+        return [
+            build_row([Span(" ■ ", Tone.BLOCKED)], [Span(f"The run is being stopped: {in_flight}.", Tone.STRONG)]),
+            BLANK_ROW,
         ]
-        left = join_names(run.cordoned, "")
-        held = [row("   ", [Piece(f"Cordoned meanwhile: {left}.", Tone.DIM)])] if left else []
-        return [row([Piece(" ‖ ", Tone.WAITING)], words), *held, BLANK]
+    if run.pausing:
+        in_flight = run.in_flight or "nothing is in flight"
+        return [build_row([Span(" ‖ ", Tone.WAITING)], [Span(f"Pausing: {in_flight}.", Tone.STRONG)]), BLANK_ROW]
+    if run.status is RunStatus.PAUSED:
+        spans = [
+            Span("Paused. ", Tone.STRONG),
+            Span(f"{run.reason}. " if run.reason else ""),
+            Span("Nothing is sent until you press"),
+            *format_key_hint("space", "to resume."),
+        ]
+        cordoned = join_names(run.cordoned, "")
+        cordon_rows = [build_row("   ", [Span(f"Cordoned meanwhile: {cordoned}.", Tone.DIM)])] if cordoned else []
+        return [build_row([Span(" ‖ ", Tone.WAITING)], spans), *cordon_rows, BLANK_ROW]
     return []
 
 
-def working(run: Run) -> list[Row]:
-    """Between gates: the change under way, and what the engine says of it."""
+def build_activity_rows(run: Run) -> list[PageRow]:
+    """Build the rows for the time between gates: the engine's message and the change in flight."""
     node = run.node
-    lines: list[Row] = []
+    rows: list[PageRow] = []
     halted = run.pausing or run.aborting or run.status is RunStatus.PAUSED
-    if run.message and not halted:  # else it is said above
-        lines.append(row(" ", [Piece(run.message, Tone.STRONG)]))
+    if run.message and not halted:  # otherwise it is shown above
+        rows.append(build_row(" ", [Span(run.message, Tone.STRONG)]))
     if run.in_flight:
-        lines.append(row([Piece(f" {WAIT} ", Tone.WAITING)], [Piece(run.in_flight)]))
+        rows.append(build_row([Span(f" {WAIT_MARK} ", Tone.WAITING)], [Span(run.in_flight)]))
     if node is not None and node.note:
-        lines.append(row(" ", [Piece(node.note, Tone.DIM)]))
+        rows.append(build_row(" ", [Span(node.note, Tone.DIM)]))
     others = [pod for pod in node.pods if not pod.member] if node else []
     leaving = [pod for pod in others if pod.step in (PodStep.EVICT, PodStep.TERMINATING, PodStep.GATE)]
     for pod in leaving:
-        told = pod.note or pod.last_reply or pod.step.value
-        lines.append(row([Piece(f" {WAIT} ", Tone.WAITING), Piece(f"{pod.pod.name}  ")], [Piece(told, Tone.DIM)]))
-    return lines
+        status = pod.note or pod.last_reply or pod.step.value
+        rows.append(
+            build_row([Span(f" {WAIT_MARK} ", Tone.WAITING), Span(f"{pod.pod.name}  ")], [Span(status, Tone.DIM)])
+        )
+    return rows
 
 
-def others(run: Run) -> list[Row]:
-    """In one line, what becomes of the pods of the node at work that are no members."""
+def build_other_pods_rows(run: Run) -> list[PageRow]:
+    """Summarize in one line the progress of the current node's pods that are not members."""
     node = run.node
     pods = [pod for pod in node.pods if not pod.member] if node else []
     if node is None or not pods:
         return []
-    stay = sum(pod.step is PodStep.IGNORED for pod in pods)
-    gone = sum(pod.step in (PodStep.DELETED, PodStep.SCHEDULED, PodStep.REJOINED) for pod in pods)
-    words = [f"{gone} of {format_count(len(pods) - stay, 'pod')} gone"] if len(pods) > stay else []
-    if stay:
-        words.append(f"{format_count(stay, 'pod')} {'stays' if stay == 1 else 'stay'}")
-    return [BLANK, row(" ", [Piece(f"Others on {node.name}: "), Piece(", ".join(words), Tone.DIM)])]
+    ignored = sum(pod.step is PodStep.IGNORED for pod in pods)
+    deleted = sum(pod.step in (PodStep.DELETED, PodStep.SCHEDULED, PodStep.REJOINED) for pod in pods)
+    phrases = [f"{deleted} of {format_count(len(pods) - ignored, 'pod')} gone"] if len(pods) > ignored else []
+    if ignored:
+        phrases.append(f"{format_count(ignored, 'pod')} {'stays' if ignored == 1 else 'stay'}")
+    return [BLANK_ROW, build_row(" ", [Span(f"Others on {node.name}: "), Span(", ".join(phrases), Tone.DIM)])]
 
 
-def middle(run: Run, now: float) -> tuple[str, list[Row]]:
-    """Title and rows of the middle pane while the run has not ended."""
+def build_pane(run: Run, now: float) -> tuple[str, list[PageRow]]:
+    """Return the title and rows of the middle pane for a run that has not ended."""
     node = run.node
-    head = [*noted(run.note), *stopped(run)]
+    head = [*build_note_rows(run.note), *build_interruption_rows(run)]
     if run.gates:
-        return title(run, now), [*head, *rows(run, now), *others(run)]
+        return format_title(run, now), [*head, *build_gate_rows(run, now), *build_other_pods_rows(run)]
     if node is not None and node.step is NodeStep.HOLD:
-        return f"{node.name} is yours", [*head, *holding(run, now)]
+        return f"{node.name} is yours", [*head, *build_hold_rows(run, now)]
     if node is not None and run.awaiting_node:
-        return f"Waiting for {node.name}", [*head, *awaiting_node(run), *returned(run)]
+        return f"Waiting for {node.name}", [*head, *build_awaiting_node_rows(run), *build_rejoined_rows(run)]
     moving = [pod for pod in (node.pods if node else ()) if pod.member and pod.step.is_possibly_down]
-    lines = [*head, *working(run)]
+    rows = [*head, *build_activity_rows(run)]
     for pod in moving:
-        lines += [BLANK, row([Piece(f" {pod.pod.name}", Tone.STRONG)]), *on_its_way(pod, now)]
-    name = f"{moving[0].pod.name} is on its way" if moving else f"{node.name}: {node.step.value}" if node else "Now"
-    return name, [*lines, *returned(run), *others(run)]
+        rows += [BLANK_ROW, build_row([Span(f" {pod.pod.name}", Tone.STRONG)]), *build_move_rows(pod, now)]
+    title = f"{moving[0].pod.name} is on its way" if moving else f"{node.name}: {node.step.value}" if node else "Now"
+    return title, [*rows, *build_rejoined_rows(run), *build_other_pods_rows(run)]

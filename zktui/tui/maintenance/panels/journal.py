@@ -1,16 +1,16 @@
-"""The Journal pane: one row an event, as the engine wrote them."""
+"""The run screen's journal pane, with one row for each event that the engine recorded."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
 
 from zktui.maintenance.model.run import JournalEvent
-from zktui.tui.support.text import Piece
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.page import Row, row
+from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.text import format_time
 
-TONES = {
+EVENT_TONES = {
     "failed": Tone.BLOCKED,
     "abort": Tone.BLOCKED,
     "override": Tone.WAITING,
@@ -26,16 +26,16 @@ TONES = {
 }
 
 
-QUIET = ("renew", "poll")
-"""Kinds that say nothing new to a person."""
+HIDDEN_KINDS = ("renew", "poll")
+"""The kinds of routine events, which are of no interest to the user."""
 
 
-def rows(events: Sequence[JournalEvent]) -> list[Row]:
+def build_rows(events: Sequence[JournalEvent]) -> list[PageRow]:
     return [
-        row(
-            [Piece(f" {format_time(event.timestamp)}  ", Tone.DIM), Piece(f"{event.kind:<9} ", Tone.DIM)],
-            [Piece(event.text, TONES.get(event.kind, Tone.PLAIN))],
+        build_row(
+            [Span(f" {format_time(event.timestamp)}  ", Tone.DIM), Span(f"{event.kind:<9} ", Tone.DIM)],
+            [Span(event.text, EVENT_TONES.get(event.kind, Tone.PLAIN))],
         )
         for event in events
-        if event.kind not in QUIET
+        if event.kind not in HIDDEN_KINDS
     ]

@@ -1,4 +1,4 @@
-"""One second's answer: is it safe? One figure, word, sign and colour for the ensemble; another word for the run."""
+"""The at-a-glance status of a run: a safety indicator for the ensemble, and a headline for the run."""
 
 from __future__ import annotations
 
@@ -10,13 +10,13 @@ from msgspec import Struct
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep, Run, RunStatus
-from zktui.tui.ensemble.bell import unplanned
+from zktui.tui.ensemble.bell import has_unplanned_loss
 from zktui.tui.support.format import format_duration
 from zktui.util.text import join_names
 
 
-class Light(enum.StrEnum):
-    """The colour of the answer; also the CSS class of the band that shows it."""
+class Severity(enum.StrEnum):
+    """The color of a status. The value is also the CSS class of the banner that shows it."""
 
     SAFE = "safe"
     WAITING = "waiting"
@@ -24,152 +24,170 @@ class Light(enum.StrEnum):
     IDLE = "idle"
 
 
-class Answer(Struct, frozen=True):
-    light: Light
+class Headline(Struct, frozen=True):
+    """The status of a run or plan, as a symbol, a short label and one sentence."""
+
+    severity: Severity
     sign: str
-    word: str
-    sentence: str
+    label: str
+    message: str
 
 
-LOST = ("more may", "be lost")
+TOLERANCE_CAPTION = ("more may", "be lost")
 
 
-class Safety(Struct, frozen=True):
-    """How many more voters may be lost, and whether that is as it should be; two short lines say what it counts."""
+class SafetyIndicator(Struct, frozen=True):
+    """How many more voters can be lost, and whether that is expected. A two-line caption explains the number."""
 
-    light: Light
+    severity: Severity
     sign: str
-    word: str
-    figure: str = ""
-    """What is set large: a number, or `x` or `?` where no number is true."""
-    lines: tuple[str, str] = LOST
+    label: str
+    big_text: str = ""
+    """The text that is drawn large: a number, or `x` or `?` if no number applies."""
+    caption: tuple[str, str] = TOLERANCE_CAPTION
 
 
-LONGEST = 11
-"""Cells for each of these lines."""
-UNSAFE = ("unknown is", "not safe")
-NOTHING = Safety(Light.IDLE, "–", "NO MEMBERS", "", ("no ensemble", "to judge"))
+MAX_CAPTION_WIDTH = 11
+UNKNOWN_CAPTION = ("unknown is", "not safe")
+NO_ENSEMBLE_INDICATOR = SafetyIndicator(Severity.IDLE, "–", "NO MEMBERS", "", ("no ensemble", "to judge"))
 
 
-def safety(run: Run, key: EnsembleKey | None, quorum: QuorumStatus | None) -> Safety:
-    """The ensemble in one glance. None left to lose is amber while it is only what this run takes away, else red."""
+def build_safety_indicator(run: Run, key: EnsembleKey | None, quorum: QuorumStatus | None) -> SafetyIndicator:
+    """Rate the ensemble's safety. With no voter to spare, it is amber if the run alone is the cause, and else red."""
     if quorum is None or key is None:
-        return NOTHING
+        return NO_ENSEMBLE_INDICATOR
     if quorum.health is QuorumHealth.NO_QUORUM:
-        return Safety(Light.BLOCKED, "✖", "NO QUORUM", "x", ("nothing can", "be written"))
+        return SafetyIndicator(Severity.BLOCKED, "✖", "NO QUORUM", "x", ("nothing can", "be written"))
     if quorum.health is QuorumHealth.UNKNOWN:
-        return Safety(Light.WAITING, "?", "UNKNOWN", "?", UNSAFE)
-    figure = str(quorum.failure_tolerance)
+        return SafetyIndicator(Severity.WAITING, "?", "UNKNOWN", "?", UNKNOWN_CAPTION)
+    tolerance = str(quorum.failure_tolerance)
     if quorum.failure_tolerance:
-        return Safety(Light.SAFE, "●", "SAFE", figure)
-    if unplanned(run, key, quorum):
-        return Safety(Light.BLOCKED, "✖", "DANGER", figure)
-    spared = quorum.weighted.removable_ids if quorum.weighted is not None else ()
-    return Safety(Light.WAITING, "▲", "EXPOSED", figure, _each(spared) if spared else LOST)
+        return SafetyIndicator(Severity.SAFE, "●", "SAFE", tolerance)
+    if has_unplanned_loss(run, key, quorum):
+        return SafetyIndicator(Severity.BLOCKED, "✖", "DANGER", tolerance)
+    removable = quorum.weighted.removable_ids if quorum.weighted is not None else ()
+    return SafetyIndicator(
+        Severity.WAITING,
+        "▲",
+        "EXPOSED",
+        tolerance,
+        _build_weighted_caption(removable) if removable else TOLERANCE_CAPTION,
+    )
 
 
-def _each(servers: Sequence[int]) -> tuple[str, str]:
-    """Who may go where weights let not everybody."""
+def _build_weighted_caption(servers: Sequence[int]) -> tuple[str, str]:
+    """Name the servers that can be removed, for a weighted quorum in which not all can."""
     names = join_names(str(myid) for myid in servers)
-    return names if len(names) <= LONGEST else f"{len(servers)} servers", "may each go" if servers[1:] else "may go"
+    return names if len(names) <= MAX_CAPTION_WIDTH else f"{len(servers)} servers", "may each go" if servers[
+        1:
+    ] else "may go"
 
 
-def away(run: Run) -> tuple[PodRun, ...]:
-    """Members that this run has evicted and that do not serve again yet."""
+def list_members_down(run: Run) -> tuple[PodRun, ...]:
+    """Return the members that this run has evicted and that are not serving again yet."""
     return tuple(pod for node in run.nodes for pod in node.pods if pod.member and pod.step.is_down)
 
 
-def answer(run: Run, quorum: QuorumStatus | None, now: float) -> Answer:
-    """The run in one second. `quorum` is the ensemble's newest; None when there is none to judge."""
+def build_run_headline(run: Run, quorum: QuorumStatus | None, now: float) -> Headline:
+    """Summarize the run. `quorum` is the ensemble's latest status, or None if there is no ensemble."""
     match run.status:
         case RunStatus.DONE:
-            return _done(run)
+            return _build_done_headline(run)
         case RunStatus.FAILED:
-            return Answer(Light.BLOCKED, "✖", "FAILED", _left(run, run.reason))
+            return Headline(Severity.BLOCKED, "✖", "FAILED", _describe_ending(run, run.reason))
         case RunStatus.ABORTED:
-            return Answer(Light.BLOCKED, "✖", "ABORTED", _left(run, run.reason or "You stopped this run"))
+            return Headline(
+                Severity.BLOCKED, "✖", "ABORTED", _describe_ending(run, run.reason or "You stopped this run")
+            )
         case _:
-            return _going(run, quorum, now)
+            return _build_active_headline(run, quorum, now)
 
 
-def _done(run: Run) -> Answer:
-    """A node that was skipped was not maintained: anyone who looks up must not take it for done."""
+def _build_done_headline(run: Run) -> Headline:
+    """Summarize a completed run. Skipped nodes are named, so that the user does not take them for maintained."""
     skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED]
     if not skipped:
-        return Answer(Light.SAFE, "✔", "DONE", _left(run, "Every node of the plan is done"))
+        return Headline(Severity.SAFE, "✔", "DONE", _describe_ending(run, "Every node of the plan is done"))
     verb = "was" if len(skipped) == 1 else "were"
-    return Answer(Light.WAITING, "✔", "DONE", _left(run, f"All but {join_names(skipped)}, which {verb} skipped"))
+    return Headline(
+        Severity.WAITING, "✔", "DONE", _describe_ending(run, f"All but {join_names(skipped)}, which {verb} skipped")
+    )
 
 
-def _left(run: Run, why: str) -> str:
-    """Why it has ended, and what is left cordoned; the summary has the whole."""
-    first = f"{why}."
+def _describe_ending(run: Run, reason: str) -> str:
+    """State why the run ended and which nodes remain cordoned. The summary pane has the details."""
+    first = f"{reason}."
     if not run.cordoned:
         return f"{first} No node is left cordoned by this run."
     verb = "is" if len(run.cordoned) == 1 else "are"
     return f"{first} {join_names(run.cordoned)} {verb} still cordoned."
 
 
-def _going(run: Run, quorum: QuorumStatus | None, now: float) -> Answer:
+def _build_active_headline(run: Run, quorum: QuorumStatus | None, now: float) -> Headline:
     if quorum is not None and quorum.health is QuorumHealth.NO_QUORUM:
-        lost = f"{quorum.describe().capitalize()}. Nothing is evicted until it is back."
-        return Answer(Light.BLOCKED, "✖", "NO QUORUM", lost)
+        message = f"{quorum.describe().capitalize()}. Nothing is evicted until it is back."
+        return Headline(Severity.BLOCKED, "✖", "NO QUORUM", message)
     if run.aborting:
-        return Answer(Light.WAITING, "■", "STOPPING", run.in_flight or "The run ends after the change under way.")
+        return Headline(Severity.WAITING, "■", "STOPPING", run.in_flight or "The run ends after the change under way.")
     if run.status is RunStatus.PAUSED:
-        told = f"{run.reason[:1].upper()}{run.reason[1:]}. " if run.reason else ""
-        return Answer(
-            Light.WAITING, "‖", "PAUSED", f"{told}{_exposed(run, now)}" or "Nothing is sent until you resume."
+        reason = f"{run.reason[:1].upper()}{run.reason[1:]}. " if run.reason else ""
+        return Headline(
+            Severity.WAITING,
+            "‖",
+            "PAUSED",
+            f"{reason}{_describe_members_down(run, now)}" or "Nothing is sent until you resume.",
         )
     if run.pausing:
-        return Answer(Light.WAITING, "‖", "PAUSING", run.in_flight or "The run pauses after the change under way.")
+        return Headline(Severity.WAITING, "‖", "PAUSING", run.in_flight or "The run pauses after the change under way.")
     if run.blocked_gates:
         gate = run.blocked_gates[0]
-        return Answer(Light.BLOCKED, "■", "BLOCKED", f"{gate.name.value.capitalize()}: {gate.evidence}")
+        return Headline(Severity.BLOCKED, "■", "BLOCKED", f"{gate.name.value.capitalize()}: {gate.evidence}")
     if run.node is not None and run.node.step is NodeStep.HOLD:
-        return _holding(run, quorum, now)
+        return _build_hold_headline(run, quorum, now)
     if run.awaiting_node:
-        return Answer(Light.WAITING, "…", "WAITING", f"{run.awaiting_node}.")
-    if exposed := _exposed(run, now):
-        return Answer(Light.WAITING, "…", "WAITING", exposed)
-    asked = [pod.pod.name for pod in (run.node.pods if run.node else ()) if pod.member and pod.step is PodStep.EVICT]
-    if asked:
-        return Answer(Light.WAITING, "…", "WAITING", f"Asking the server to evict {join_names(asked)}.")
+        return Headline(Severity.WAITING, "…", "WAITING", f"{run.awaiting_node}.")
+    if missing := _describe_members_down(run, now):
+        return Headline(Severity.WAITING, "…", "WAITING", missing)
+    evicting = [pod.pod.name for pod in (run.node.pods if run.node else ()) if pod.member and pod.step is PodStep.EVICT]
+    if evicting:
+        return Headline(Severity.WAITING, "…", "WAITING", f"Asking the server to evict {join_names(evicting)}.")
     waiting = [gate for gate in run.gates if not gate.is_open]
     if waiting:
-        return Answer(Light.WAITING, "…", "WAITING", f"{waiting[0].name.value.capitalize()}: {waiting[0].evidence}")
-    if quorum is not None and quorum.health is QuorumHealth.UNKNOWN:
-        return Answer(
-            Light.WAITING, "?", "UNKNOWN", f"Quorum is {quorum.describe()}. Nothing is evicted until it is known."
+        return Headline(
+            Severity.WAITING, "…", "WAITING", f"{waiting[0].name.value.capitalize()}: {waiting[0].evidence}"
         )
-    return Answer(Light.SAFE, "▸", "WORKING", run.message or "Every member serves.")
-
-
-def _holding(run: Run, quorum: QuorumStatus | None, now: float) -> Answer:
-    name = run.node.name if run.node else ""
-    yours = f"{name} is drained and yours: press u when you are done with it."
-    gone = away(run)
     if quorum is not None and quorum.health is QuorumHealth.UNKNOWN:
-        return Answer(Light.WAITING, "?", "YOURS", f"{yours} Quorum is {quorum.describe()}.")
-    if not gone:
-        return Answer(Light.SAFE, "●", "YOURS", yours)
-    names, since = join_names(pod.pod.name for pod in gone), _since(gone, now)
-    away_for = f": away for {since}" if since else ""
-    return Answer(Light.WAITING, "…", "YOURS", f"{yours} {names} can't come back before{away_for}.")
+        return Headline(
+            Severity.WAITING, "?", "UNKNOWN", f"Quorum is {quorum.describe()}. Nothing is evicted until it is known."
+        )
+    return Headline(Severity.SAFE, "▸", "WORKING", run.message or "Every member serves.")
 
 
-def _exposed(run: Run, now: float) -> str:
-    """Which members are not back, and how long ago the first of them was evicted; empty when all are."""
-    gone = away(run)
-    if not gone:
+def _build_hold_headline(run: Run, quorum: QuorumStatus | None, now: float) -> Headline:
+    name = run.node.name if run.node else ""
+    message = f"{name} is drained and yours: press u when you are done with it."
+    down = list_members_down(run)
+    if quorum is not None and quorum.health is QuorumHealth.UNKNOWN:
+        return Headline(Severity.WAITING, "?", "YOURS", f"{message} Quorum is {quorum.describe()}.")
+    if not down:
+        return Headline(Severity.SAFE, "●", "YOURS", message)
+    names, downtime = join_names(pod.pod.name for pod in down), _format_downtime(down, now)
+    away_for = f": away for {downtime}" if downtime else ""
+    return Headline(Severity.WAITING, "…", "YOURS", f"{message} {names} can't come back before{away_for}.")
+
+
+def _describe_members_down(run: Run, now: float) -> str:
+    """Name the members that have not rejoined, with the time since the first eviction. Return "" if there are none."""
+    down = list_members_down(run)
+    if not down:
         return ""
-    note = f": {gone[0].note}" if len(gone) == 1 and gone[0].note else ""
-    names, since = join_names(pod.pod.name for pod in gone), _since(gone, now)
-    verb = "are" if gone[1:] else "is"
-    return f"{names} evicted {since} ago{note}." if since else f"{names} {verb} not back yet{note}."
+    note = f": {down[0].note}" if len(down) == 1 and down[0].note else ""
+    names, downtime = join_names(pod.pod.name for pod in down), _format_downtime(down, now)
+    verb = "are" if down[1:] else "is"
+    return f"{names} evicted {downtime} ago{note}." if downtime else f"{names} {verb} not back yet{note}."
 
 
-def _since(gone: Sequence[PodRun], now: float) -> str:
-    """For how long the first of them is away; empty where it is not known: the run was resumed from somebody."""
-    since = min((pod.evicted_at for pod in gone if pod.evicted_at is not None), default=None)
-    return "" if since is None else format_duration(now - since)
+def _format_downtime(down: Sequence[PodRun], now: float) -> str:
+    """Format the time since the first of these pods was evicted, or "" if the run was resumed without the times."""
+    first_evicted_at = min((pod.evicted_at for pod in down if pod.evicted_at is not None), default=None)
+    return "" if first_evicted_at is None else format_duration(now - first_evicted_at)

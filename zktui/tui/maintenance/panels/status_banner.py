@@ -1,6 +1,6 @@
-"""The band: what a person sees who looks up. Large on the left whether it is safe, beside it what the run does.
+"""The wizard's status banner, with a large safety indicator on the left and the run's headline beside it.
 
-The band's figures: quorum and budget, how long the ensemble has been exposed, and what clients felt.
+It also shows statistics: the quorum, the PDB, how long the ensemble has been degraded, and the client impact.
 """
 
 from __future__ import annotations
@@ -16,12 +16,12 @@ from textual.widgets import Static
 from zktui.core.interfaces import ProbeSummary
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.run import BudgetSample, Run
-from zktui.tui.maintenance.panels.safety import Answer, Light, Safety
-from zktui.tui.support.format import format_duration, stopwatch
-from zktui.tui.support.text import Piece, content
+from zktui.tui.maintenance.panels.safety import Headline, SafetyIndicator, Severity
+from zktui.tui.support.format import format_duration, format_stopwatch
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 
-LARGE = {
+BIG_GLYPHS = {
     "0": "┏━┓┃ ┃┗━┛",
     "1": "╺┓  ┃ ╺┻╸",
     "2": "╺━┓┏━┛┗━╸",
@@ -35,52 +35,59 @@ LARGE = {
     "?": "╺━┓ ┏┛ ╹ ",
     "x": "╲ ╱ ╳ ╱ ╲",
 }
-"""Three lines of three cells."""
-ROOM = 100
-"""Cells from which the figures have room beside the sentence."""
-TONES = {Light.SAFE: Tone.SAFE, Light.WAITING: Tone.WAITING, Light.BLOCKED: Tone.BLOCKED, Light.IDLE: Tone.STRONG}
+"""Each glyph has three lines of three cells."""
+MIN_WIDE_WIDTH = 100
+"""The width from which the statistics fit beside the headline."""
+SEVERITY_TONES = {
+    Severity.SAFE: Tone.SAFE,
+    Severity.WAITING: Tone.WAITING,
+    Severity.BLOCKED: Tone.BLOCKED,
+    Severity.IDLE: Tone.STRONG,
+}
 
 
-def large(figure: str) -> list[str]:
-    """A figure in three lines; what has no large form is left out."""
-    return ["".join(LARGE[sign][3 * line : 3 * line + 3] for sign in figure if sign in LARGE) for line in range(3)]
+def render_big_text(text: str) -> list[str]:
+    """Render text in three lines of big glyphs. Characters without a glyph are omitted."""
+    return [
+        "".join(BIG_GLYPHS[char][3 * line : 3 * line + 3] for char in text if char in BIG_GLYPHS) for line in range(3)
+    ]
 
 
-class Band(Vertical):
-    """The safety of the ensemble in full colour, the run's word and sentence, and figures.
+class StatusBanner(Vertical):
+    """Shows the ensemble's safety in full color, the run's headline, and statistics.
 
-    The figures stand on the right, one below the other; on a narrow terminal in one line below.
+    The statistics are stacked on the right, or joined in one line below on a narrow terminal.
     """
 
     DEFAULT_CSS = """
-    Band { height: auto; background: $panel; }
-    Band #glance { height: 3; }
-    Band Static { height: 100%; content-align: center middle; text-align: center; }
-    Band.judged Static { content-align: left top; text-align: left; }
-    Band #safety { width: auto; min-width: 19; padding: 0 1; text-style: bold; }
-    Band #said { width: 1fr; padding: 0 1; content-align: left middle; text-align: left; text-overflow: ellipsis; }
-    Band.judged #figures { width: auto; padding: 0 1; content-align: right top; text-align: right; }
-    Band #figures { width: auto; }
-    Band #line { height: 1; padding: 0 1; display: none; text-wrap: nowrap; text-overflow: ellipsis; }
-    Band #safety.safe { background: $success; color: $background; }
-    Band #safety.waiting { background: $warning; color: $background; }
-    Band #safety.blocked { background: $error; color: $background; }
-    Band #safety.idle { background: $secondary; color: $background; }
-    Band.safe { background: $success 14%; }
-    Band.waiting { background: $warning 14%; }
-    Band.blocked { background: $error 18%; }
-    Band:ansi { background: $background !important; }
-    Band:ansi #safety { color: ansi_black !important; }
-    Band.narrow #figures { display: none; }
-    Band.narrow.judged #line { display: block; }
+    StatusBanner { height: auto; background: $panel; }
+    StatusBanner #glance { height: 3; }
+    StatusBanner Static { height: 100%; content-align: center middle; text-align: center; }
+    StatusBanner.judged Static { content-align: left top; text-align: left; }
+    StatusBanner #safety { width: auto; min-width: 19; padding: 0 1; text-style: bold; }
+    StatusBanner #said { width: 1fr; padding: 0 1; content-align: left middle; text-align: left; text-overflow: ellipsis; }
+    StatusBanner.judged #figures { width: auto; padding: 0 1; content-align: right top; text-align: right; }
+    StatusBanner #figures { width: auto; }
+    StatusBanner #line { height: 1; padding: 0 1; display: none; text-wrap: nowrap; text-overflow: ellipsis; }
+    StatusBanner #safety.safe { background: $success; color: $background; }
+    StatusBanner #safety.waiting { background: $warning; color: $background; }
+    StatusBanner #safety.blocked { background: $error; color: $background; }
+    StatusBanner #safety.idle { background: $secondary; color: $background; }
+    StatusBanner.safe { background: $success 14%; }
+    StatusBanner.waiting { background: $warning 14%; }
+    StatusBanner.blocked { background: $error 18%; }
+    StatusBanner:ansi { background: $background !important; }
+    StatusBanner:ansi #safety { color: ansi_black !important; }
+    StatusBanner.narrow #figures { display: none; }
+    StatusBanner.narrow.judged #line { display: block; }
     """
 
     def __init__(self) -> None:
         super().__init__(id="band")
-        self.answer = Answer(Light.IDLE, "…", "", "")
-        self.safety: Safety | None = None
-        """What is said of the ensemble; None where only a word is said, as in a review."""
-        self._figures: tuple[tuple[Piece, ...], ...] = ()
+        self.headline = Headline(Severity.IDLE, "…", "", "")
+        self.safety: SafetyIndicator | None = None
+        """The ensemble's safety, or None if only the headline is shown, as in a review."""
+        self._stats: tuple[tuple[Span, ...], ...] = ()
 
     def compose(self) -> ComposeResult:
         with Horizontal(id="glance"):
@@ -90,53 +97,55 @@ class Band(Vertical):
         yield Static(id="line")
 
     def on_resize(self) -> None:
-        self.set_class(self.size.width < ROOM, "narrow")
+        self.set_class(self.size.width < MIN_WIDE_WIDTH, "narrow")
 
-    def tell(self, answer: Answer, safety: Safety | None = None, figures: Sequence[Sequence[Piece]] = ()) -> None:
-        """`figures` are lines of pieces."""
-        self._set_figures(figures)
-        if (answer, safety) == (self.answer, self.safety):
+    def show(
+        self, headline: Headline, safety: SafetyIndicator | None = None, stats: Sequence[Sequence[Span]] = ()
+    ) -> None:
+        """Update the banner. Each item of `stats` is one line."""
+        self._set_stats(stats)
+        if (headline, safety) == (self.headline, self.safety):
             return
-        self.answer, self.safety = answer, safety
-        _shine(self, answer.light)
-        word = content(Piece(f"{answer.sign} {answer.word}", TONES[answer.light]))
-        sentence = content(Piece(answer.sentence, Tone.STRONG))
+        self.headline, self.safety = headline, safety
+        _set_severity_class(self, headline.severity)
+        label = to_content(Span(f"{headline.sign} {headline.label}", SEVERITY_TONES[headline.severity]))
+        message = to_content(Span(headline.message, Tone.STRONG))
         self.set_class(safety is not None, "judged")
-        block, said = self.query_one("#safety", Static), self.query_one("#said", Static)
+        safety_widget, message_widget = self.query_one("#safety", Static), self.query_one("#said", Static)
         if safety is None:
-            _shine(block, answer.light)
-            block.update(content(f"{answer.sign} {answer.word}"))
-            said.update(sentence)
+            _set_severity_class(safety_widget, headline.severity)
+            safety_widget.update(to_content(f"{headline.sign} {headline.label}"))
+            message_widget.update(message)
             return
-        _shine(block, safety.light)
-        words = (f"{safety.sign} {safety.word}", *safety.lines)
-        lines = zip(large(safety.figure), words, strict=True)
-        block.update(Content("\n").join([content(f"{figure}  {word}") for figure, word in lines]))
-        said.update(Content("\n").join([word, sentence]))
+        _set_severity_class(safety_widget, safety.severity)
+        captions = (f"{safety.sign} {safety.label}", *safety.caption)
+        lines = zip(render_big_text(safety.big_text), captions, strict=True)
+        safety_widget.update(Content("\n").join([to_content(f"{glyphs}  {caption}") for glyphs, caption in lines]))
+        message_widget.update(Content("\n").join([label, message]))
 
-    def _set_figures(self, figures: Sequence[Sequence[Piece]]) -> None:
-        """Each update is a new layout of the whole screen: only what has changed is one."""
-        told = tuple(tuple(line) for line in figures)
-        if told == self._figures:
+    def _set_stats(self, stats: Sequence[Sequence[Span]]) -> None:
+        """Update the statistics only if they have changed, because each update lays out the whole screen again."""
+        lines = tuple(tuple(line) for line in stats)
+        if lines == self._stats:
             return
-        self._figures = told
-        self.query_one("#figures", Static).update(Content("\n").join([content(*line) for line in figures]))
-        joined: list[Piece] = []
-        for line in figures:
-            joined += [Piece(" · ", Tone.DIM)] * bool(joined) + list(line)
-        self.query_one("#line", Static).update(content(*joined))
+        self._stats = lines
+        self.query_one("#figures", Static).update(Content("\n").join([to_content(*line) for line in stats]))
+        joined: list[Span] = []
+        for line in stats:
+            joined += [Span(" · ", Tone.DIM)] * bool(joined) + list(line)
+        self.query_one("#line", Static).update(to_content(*joined))
 
 
-def _shine(widget: Widget, light: Light) -> None:
-    for each in Light:
-        widget.set_class(each is light, each.value)
+def _set_severity_class(widget: Widget, severity: Severity) -> None:
+    for candidate in Severity:
+        widget.set_class(candidate is severity, candidate.value)
 
 
-LONG_GAP = 0.5
-"""Seconds from which a gap is one that a person may ask about."""
+LONG_GAP_SECONDS = 0.5
+"""The duration from which a gap in the clients' service is highlighted."""
 
 
-def figures(
+def build_stats(
     run: Run,
     quorum: QuorumStatus | None,
     budget: BudgetSample | None,
@@ -144,42 +153,42 @@ def figures(
     now: float,
     *,
     short: bool = False,
-) -> list[list[Piece]]:
-    """Lines of pieces, each always in the same place; `short` so that all of them fit into one line of 78 cells."""
-    lines = [_counts(quorum, budget, short=short), [exposure(run, now)]]
-    return [line for line in (*lines, felt(probe)) if line]
+) -> list[list[Span]]:
+    """Build the lines of statistics, in a fixed order. With `short`, they all fit into one line of 78 cells."""
+    lines = [_format_quorum_and_budget(quorum, budget, short=short), [format_degraded_time(run, now)]]
+    return [line for line in (*lines, format_client_impact(probe)) if line]
 
 
-def _counts(quorum: QuorumStatus | None, budget: BudgetSample | None, *, short: bool) -> list[Piece]:
+def _format_quorum_and_budget(quorum: QuorumStatus | None, budget: BudgetSample | None, *, short: bool) -> list[Span]:
     if quorum is None:
         return []
-    # Of voters that were not heard nobody knows whether they serve: a count of the others is no answer.
+    # Voters that did not respond may or may not be serving, so a count of the others would mislead.
     serving = "?" if quorum.health is QuorumHealth.UNKNOWN else quorum.serving
     allowed = budget.allowed if budget else None
-    words = "budget" if short else "budget allows"
+    label = "budget" if short else "budget allows"
     return [
-        Piece(f"quorum {serving}/{quorum.voters or '?'}", Tone.SAFE if quorum.failure_tolerance else Tone.WAITING),
-        Piece(" · ", Tone.DIM),
-        Piece(f"{words} {'–' if allowed is None else allowed}", Tone.SAFE if allowed else Tone.WAITING),
+        Span(f"quorum {serving}/{quorum.voters or '?'}", Tone.SAFE if quorum.failure_tolerance else Tone.WAITING),
+        Span(" · ", Tone.DIM),
+        Span(f"{label} {'–' if allowed is None else allowed}", Tone.SAFE if allowed else Tone.WAITING),
     ]
 
 
-def exposure(run: Run, now: float) -> Piece:
-    """For how long fewer than all voters have served by the run's doing."""
+def format_degraded_time(run: Run, now: float) -> Span:
+    """Format how long the run has kept fewer than all voters serving."""
     if run.degraded_since is None:
-        return Piece("no member out", Tone.DIM)
+        return Span("no member out", Tone.DIM)
     end = run.ended_at if run.ended_at is not None else now
-    return Piece(f"exposed {stopwatch(end - run.degraded_since)}", Tone.WAITING)
+    return Span(f"exposed {format_stopwatch(end - run.degraded_since)}", Tone.WAITING)
 
 
-def felt(probe: ProbeSummary | None) -> list[Piece]:
-    """What the probe's sessions lost, and the longest time that one of them was without an answer."""
+def format_client_impact(probe: ProbeSummary | None) -> list[Span]:
+    """Format the probe's lost writes or failed reads, and the longest time that a session went without a response."""
     if probe is None or not probe.operations:
         return []
     writes = sum(session.writes for session in probe.sessions)
     lost = sum(session.lost_writes for session in probe.sessions)
-    worst = Tone.WAITING if probe.longest_gap >= LONG_GAP else Tone.DIM
-    what = Piece(f"writes lost {lost}", Tone.BLOCKED if lost else Tone.SAFE)
+    gap_tone = Tone.WAITING if probe.longest_gap >= LONG_GAP_SECONDS else Tone.DIM
+    losses = Span(f"writes lost {lost}", Tone.BLOCKED if lost else Tone.SAFE)
     if not writes and not lost:
-        what = Piece(f"reads failed {probe.failures}", Tone.WAITING if probe.failures else Tone.DIM)
-    return [what, Piece(" · ", Tone.DIM), Piece(f"longest gap {format_duration(probe.longest_gap)}", worst)]
+        losses = Span(f"reads failed {probe.failures}", Tone.WAITING if probe.failures else Tone.DIM)
+    return [losses, Span(" · ", Tone.DIM), Span(f"longest gap {format_duration(probe.longest_gap)}", gap_tone)]

@@ -1,15 +1,24 @@
-"""The Steps pane: where the run is, node by node, and how long each step took."""
+"""The run screen's steps pane, which shows the progress node by node, and how long each step took."""
 
 from __future__ import annotations
 
 from zktui.maintenance.model.run import NodePlan, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
-from zktui.tui.support.format import LEADER_SIGN, NEXT, NOW, OK, STOP, WAIT, format_duration, padded
-from zktui.tui.support.text import Piece, fit, sanitize
+from zktui.tui.support.format import (
+    CURRENT_MARK,
+    LEADER_MARK,
+    OK_MARK,
+    PENDING_MARK,
+    STOP_MARK,
+    WAIT_MARK,
+    format_duration,
+    pad_cell,
+)
+from zktui.tui.support.text import Span, fit_to_width, sanitize
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.page import Row, row
+from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.text import format_count
 
-ORDER = (
+STEP_ORDER = (
     NodeStep.ACQUIRE,
     NodeStep.CORDON,
     NodeStep.DRAIN,
@@ -18,7 +27,7 @@ ORDER = (
     NodeStep.UNCORDON,
     NodeStep.REJOIN,
 )
-NAMES = {
+STEP_LABELS = {
     NodeStep.ACQUIRE: "claim",
     NodeStep.CORDON: "cordon",
     NodeStep.DRAIN: "drain",
@@ -27,7 +36,7 @@ NAMES = {
     NodeStep.UNCORDON: "uncordon",
     NodeStep.REJOIN: "rejoin",
 }
-POD_WORDS = {
+POD_STEP_LABELS = {
     PodStep.PENDING: "",
     PodStep.GATE: "gates",
     PodStep.EVICT: "evicting",
@@ -39,136 +48,144 @@ POD_WORDS = {
     PodStep.SKIPPED: "skipped",
     PodStep.IGNORED: "stays",
 }
-LABEL = 15
-TIME = 11
-MOST_PODS = 8
-"""Other pods shown one by one below the node at work; more are counted."""
+LABEL_WIDTH = 15
+TIME_WIDTH = 11
+MAX_OTHER_PODS = 8
+"""The number of non-member pods that are listed under the current node. Any more are only counted."""
 
 
-def rows(run: Run, now: float) -> list[Row]:
-    """Every node of the plan in its order; the one at work with its steps and pods."""
-    lines: list[Row] = []
+def build_rows(run: Run, now: float) -> list[PageRow]:
+    """Build a row for each node of the plan, and expand the current node into its steps and pods."""
+    rows: list[PageRow] = []
     plans = {node.name: node for node in run.plan.nodes}
     nodes = run.nodes or tuple(NodeRun(node.name, node.uid) for node in run.plan.nodes)
-    for number, node in enumerate(nodes):
-        working = number == run.current and run.started_at is not None and node.step is not NodeStep.PENDING
+    for index, node in enumerate(nodes):
+        is_current = index == run.current and run.started_at is not None and node.step is not NodeStep.PENDING
         plan = plans.get(node.name)
-        lines.append(_heading(node, plan, working and not run.status.has_ended))
-        if working and run.status is not RunStatus.DONE:
-            lines += _steps(node, now, run.status.has_ended, run.ended_at)
-    return lines
+        rows.append(_build_node_row(node, plan, is_current and not run.status.has_ended))
+        if is_current and run.status is not RunStatus.DONE:
+            rows += _build_step_rows(node, now, run.status.has_ended, run.ended_at)
+    return rows
 
 
-def _heading(node: NodeRun, plan: NodePlan | None, working: bool) -> Row:
-    body = [Piece(node.name, Tone.STRONG if working else Tone.PLAIN)]
-    body.append(Piece(f"  {_carried(node, plan)}", Tone.DIM))
+def _build_node_row(node: NodeRun, plan: NodePlan | None, is_current: bool) -> PageRow:
+    body = [Span(node.name, Tone.STRONG if is_current else Tone.PLAIN)]
+    body.append(Span(f"  {_describe_node_pods(node, plan)}", Tone.DIM))
     if plan is not None and plan.has_leader:
-        body.append(Piece(f" {LEADER_SIGN}", Tone.LEADER))
+        body.append(Span(f" {LEADER_MARK}", Tone.LEADER))
     match node.step:
         case NodeStep.VERIFIED:
-            sign = Piece(f" {OK} ", Tone.SAFE)
+            sign = Span(f" {OK_MARK} ", Tone.SAFE)
         case NodeStep.LEFT_CORDONED:
-            sign = Piece(f" {OK} ", Tone.SAFE)
-            body.append(Piece("  left cordoned", Tone.WAITING))
+            sign = Span(f" {OK_MARK} ", Tone.SAFE)
+            body.append(Span("  left cordoned", Tone.WAITING))
         case NodeStep.STOPPED:
-            sign = Piece(f" {STOP} ", Tone.BLOCKED)
-            body.append(Piece("  stopped", Tone.BLOCKED))
+            sign = Span(f" {STOP_MARK} ", Tone.BLOCKED)
+            body.append(Span("  stopped", Tone.BLOCKED))
         case NodeStep.SKIPPED:
-            sign = Piece(" – ", Tone.DIM)
-            body.append(Piece("  skipped", Tone.DIM))
+            sign = Span(" – ", Tone.DIM)
+            body.append(Span("  skipped", Tone.DIM))
         case _:
-            sign = Piece(f" {NOW} ", Tone.STRONG) if working else Piece("   ")
+            sign = Span(f" {CURRENT_MARK} ", Tone.STRONG) if is_current else Span("   ")
     total = sum(seconds for _, seconds in node.durations)
     if total and node.step in (NodeStep.VERIFIED, NodeStep.LEFT_CORDONED):
-        body.append(Piece(f"  {format_duration(total)}", Tone.DIM))
-    return row([sign], body)
+        body.append(Span(f"  {format_duration(total)}", Tone.DIM))
+    return build_row([sign], body)
 
 
-def _carried(node: NodeRun, plan: NodePlan | None) -> str:
-    """Who was to move. A run that was resumed has no plan of nodes that are over, and keeps their members alone."""
+def _describe_node_pods(node: NodeRun, plan: NodePlan | None) -> str:
+    """Name the node's members, or count its other pods. A resumed run keeps only the members of finished nodes."""
     planned = [member.pod.name for member in plan.members] if plan else []
     members = planned or [pod.pod.name for pod in node.pods if pod.member]
     others = len(plan.others) if plan else 0
     return ", ".join(members) or (format_count(others, "pod") if others else "no member")
 
 
-def _steps(node: NodeRun, now: float, ended: bool, ended_at: float | None) -> list[Row]:
-    took: dict[NodeStep, float] = {}
+def _build_step_rows(node: NodeRun, now: float, ended: bool, ended_at: float | None) -> list[PageRow]:
+    durations: dict[NodeStep, float] = {}
     for step, seconds in node.durations:
-        took[step] = took.get(step, 0.0) + seconds
-    lines: list[Row] = []
-    for step in ORDER:
-        here = step is node.step
-        spent = took.get(step)
-        if here and node.since is not None:
-            spent = (spent or 0.0) + (ended_at if ended_at is not None else now) - node.since
-        lines.append(_step(step, here and not ended, spent, step in took))
-        if step is NodeStep.DRAIN and here:
-            lines += _pods(node)
-    return lines
+        durations[step] = durations.get(step, 0.0) + seconds
+    rows: list[PageRow] = []
+    for step in STEP_ORDER:
+        is_current = step is node.step
+        elapsed = durations.get(step)
+        if is_current and node.since is not None:
+            elapsed = (elapsed or 0.0) + (ended_at if ended_at is not None else now) - node.since
+        rows.append(_build_step_row(step, is_current and not ended, elapsed, step in durations))
+        if step is NodeStep.DRAIN and is_current:
+            rows += _build_pod_rows(node)
+    return rows
 
 
-def _step(step: NodeStep, here: bool, spent: float | None, over: bool) -> Row:
-    if here:
-        sign, tone = NOW, Tone.STRONG
-    elif over:
-        sign, tone = OK, Tone.PLAIN
+def _build_step_row(step: NodeStep, is_current: bool, elapsed: float | None, finished: bool) -> PageRow:
+    if is_current:
+        sign, tone = CURRENT_MARK, Tone.STRONG
+    elif finished:
+        sign, tone = OK_MARK, Tone.PLAIN
     else:
         sign, tone = " ", Tone.DIM
-    time = "" if spent is None else format_duration(spent)
-    mark = Piece(f"   {sign} ", Tone.SAFE if over and not here else tone)
-    return row(
-        [mark, *padded(Piece(NAMES[step], tone), LABEL), *padded(Piece(time, Tone.DIM), TIME, "right")],
-        focus=here,
+    time = "" if elapsed is None else format_duration(elapsed)
+    mark = Span(f"   {sign} ", Tone.SAFE if finished and not is_current else tone)
+    return build_row(
+        [
+            mark,
+            *pad_cell(Span(STEP_LABELS[step], tone), LABEL_WIDTH),
+            *pad_cell(Span(time, Tone.DIM), TIME_WIDTH, "right"),
+        ],
+        focus=is_current,
     )
 
 
-def _pods(node: NodeRun) -> list[Row]:
-    """Pods of the node at work: what is left of the others counted when they are many, the members always."""
+def _build_pod_rows(node: NodeRun) -> list[PageRow]:
+    """Build rows for the current node's pods. Members are always listed, and other pods are counted if many."""
     others = [pod for pod in node.pods if not pod.member]
     members = [pod for pod in node.pods if pod.member]
-    shown = others if len(others) <= MOST_PODS else [pod for pod in others if _busy(pod)][:MOST_PODS]
-    lines = [_pod(pod) for pod in shown]
+    shown = (
+        others if len(others) <= MAX_OTHER_PODS else [pod for pod in others if _is_in_progress(pod)][:MAX_OTHER_PODS]
+    )
+    rows = [_build_pod_row(pod) for pod in shown]
     if hidden := len(others) - len(shown):
-        over = sum(pod.step in (PodStep.DELETED, PodStep.REJOINED, PodStep.IGNORED, PodStep.SKIPPED) for pod in others)
-        lines.append(
-            row(
+        settled = sum(
+            pod.step in (PodStep.DELETED, PodStep.REJOINED, PodStep.IGNORED, PodStep.SKIPPED) for pod in others
+        )
+        rows.append(
+            build_row(
                 [
-                    Piece(
-                        f"      {over} of {format_count(len(others), 'other pod')} settled, {hidden} not shown",
+                    Span(
+                        f"      {settled} of {format_count(len(others), 'other pod')} settled, {hidden} not shown",
                         Tone.DIM,
                     )
                 ]
             )
         )
-    return lines + [_pod(pod) for pod in members]
+    return rows + [_build_pod_row(pod) for pod in members]
 
 
-def _busy(pod: PodRun) -> bool:
+def _is_in_progress(pod: PodRun) -> bool:
     return pod.step in (PodStep.GATE, PodStep.EVICT, PodStep.TERMINATING)
 
 
-def _pod(pod: PodRun) -> Row:
+def _build_pod_row(pod: PodRun) -> PageRow:
     match pod.step:
         case PodStep.REJOINED:
-            sign, tone = OK, Tone.SAFE
+            sign, tone = OK_MARK, Tone.SAFE
         case PodStep.DELETED | PodStep.SCHEDULED if pod.member:
-            sign, tone = WAIT, Tone.WAITING
+            sign, tone = WAIT_MARK, Tone.WAITING
         case PodStep.DELETED:
-            sign, tone = OK, Tone.SAFE
+            sign, tone = OK_MARK, Tone.SAFE
         case PodStep.UNSCHEDULABLE | PodStep.TERMINATING | PodStep.EVICT:
-            sign, tone = WAIT, Tone.WAITING
+            sign, tone = WAIT_MARK, Tone.WAITING
         case PodStep.GATE:
-            sign, tone = NOW, Tone.STRONG
+            sign, tone = CURRENT_MARK, Tone.STRONG
         case PodStep.IGNORED | PodStep.SKIPPED:
-            sign, tone = NEXT, Tone.DIM
+            sign, tone = PENDING_MARK, Tone.DIM
         case _:
             sign, tone = " ", Tone.DIM
-    name = Piece(fit(sanitize(pod.pod.name), LABEL - 2), Tone.PLAIN if pod.member else Tone.DIM)
-    return row(
+    name = Span(fit_to_width(sanitize(pod.pod.name), LABEL_WIDTH - 2), Tone.PLAIN if pod.member else Tone.DIM)
+    return build_row(
         [
-            Piece(f"     {sign} ", tone),
+            Span(f"     {sign} ", tone),
             name,
-            *padded(Piece(POD_WORDS[pod.step], Tone.DIM), TIME, "right"),
+            *pad_cell(Span(POD_STEP_LABELS[pod.step], Tone.DIM), TIME_WIDTH, "right"),
         ]
     )

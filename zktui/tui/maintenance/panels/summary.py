@@ -1,26 +1,26 @@
-"""The end of a run: what was done, how long it took, what is still cordoned and how to finish by hand."""
+"""The summary of an ended run: what was done, how long it took, and how to uncordon any remaining nodes."""
 
 from __future__ import annotations
 
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.state.node_annotations import format_uncordon_commands
-from zktui.tui.maintenance.panels.safety import away
-from zktui.tui.support.format import OK, STOP, WAIT, Cell, format_duration, table
-from zktui.tui.support.text import Piece
+from zktui.tui.maintenance.panels.safety import list_members_down
+from zktui.tui.support.format import OK_MARK, STOP_MARK, WAIT_MARK, CellContent, format_duration, format_table
+from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.page import Row, row
+from zktui.tui.widgets.page import PageRow, build_row
 from zktui.util.text import format_count
 
-BLANK = row()
-ENDS = {
-    NodeStep.VERIFIED: (OK, Tone.SAFE, "done"),
-    NodeStep.LEFT_CORDONED: (OK, Tone.WAITING, "left cordoned"),
+BLANK_ROW = build_row()
+NODE_OUTCOMES = {
+    NodeStep.VERIFIED: (OK_MARK, Tone.SAFE, "done"),
+    NodeStep.LEFT_CORDONED: (OK_MARK, Tone.WAITING, "left cordoned"),
     NodeStep.SKIPPED: ("–", Tone.DIM, "skipped"),
     NodeStep.PENDING: ("–", Tone.DIM, "not begun"),
 }
 
 
-def title(run: Run) -> str:
+def format_title(run: Run) -> str:
     match run.status:
         case RunStatus.DONE:
             return "Done"
@@ -30,79 +30,83 @@ def title(run: Run) -> str:
             return "Failed"
 
 
-def rows(run: Run) -> list[Row]:
-    """Every node and member with its times, then what is left to do."""
-    lines: list[Row] = []
+def build_rows(run: Run) -> list[PageRow]:
+    """Build rows for every node and member with their durations, and then for what remains to be done."""
+    rows: list[PageRow] = []
     if run.message:
         tone = Tone.BLOCKED if run.status is RunStatus.FAILED else Tone.STRONG
-        lines += [row(" ", [Piece(run.message, tone)]), BLANK]
+        rows += [build_row(" ", [Span(run.message, tone)]), BLANK_ROW]
     if run.note:
-        lines += [row([Piece(" note  ", Tone.DIM)], [Piece(run.note, Tone.STRONG)]), BLANK]
-    lines += [row(line) for line in table([_node(node) for node in run.nodes])]
-    lines += [BLANK, *_members(run), *_total(run)]
-    return [*lines, *_left(run), *_never_back(run)]
+        rows += [build_row([Span(" note  ", Tone.DIM)], [Span(run.note, Tone.STRONG)]), BLANK_ROW]
+    rows += [build_row(line) for line in format_table([_build_node_cells(node) for node in run.nodes])]
+    rows += [BLANK_ROW, *_build_member_rows(run), *_build_total_rows(run)]
+    return [*rows, *_build_cordoned_rows(run), *_build_missing_member_rows(run)]
 
 
-def _node(node: NodeRun) -> list[Cell]:
-    sign, tone, word = ENDS.get(node.step, (STOP, Tone.BLOCKED, f"stopped in {node.step.value}"))
+def _build_node_cells(node: NodeRun) -> list[CellContent]:
+    sign, tone, label = NODE_OUTCOMES.get(node.step, (STOP_MARK, Tone.BLOCKED, f"stopped in {node.step.value}"))
     if node.step is NodeStep.STOPPED:
-        word = "stopped"
-    took = sum(seconds for _, seconds in node.durations)
+        label = "stopped"
+    duration = sum(seconds for _, seconds in node.durations)
     note = f"  {node.note}" if node.note else ""
-    time = f"{format_duration(took) if took else '':>12}"
-    return [[Piece(f" {sign} ", tone), Piece(node.name)], Piece(word, tone), Piece(f"{time}{note}", Tone.DIM)]
+    time = f"{format_duration(duration) if duration else '':>12}"
+    return [[Span(f" {sign} ", tone), Span(node.name)], Span(label, tone), Span(f"{time}{note}", Tone.DIM)]
 
 
-def _members(run: Run) -> list[Row]:
-    told: list[list[Piece]] = []
+def _build_member_rows(run: Run) -> list[PageRow]:
+    table_rows: list[list[Span]] = []
     for node in run.nodes:
         for pod in node.pods:
-            if not pod.member or not _evicted(pod):
+            if not pod.member or not _was_evicted(pod):
                 continue
-            back = pod.step is PodStep.REJOINED
-            where = f"{node.name} → {pod.successor_node}" if pod.successor_node else node.name
-            out = "back" if back else "not back"
+            rejoined = pod.step is PodStep.REJOINED
+            route = f"{node.name} → {pod.successor_node}" if pod.successor_node else node.name
+            outcome = "back" if rejoined else "not back"
             if pod.evicted_at is not None and pod.rejoined_at is not None:
-                out = f"away for {format_duration(pod.rejoined_at - pod.evicted_at)}"
-            told.append(
+                outcome = f"away for {format_duration(pod.rejoined_at - pod.evicted_at)}"
+            table_rows.append(
                 [
-                    Piece("   "),
-                    Piece(pod.pod.name),
-                    Piece(where, Tone.DIM),
-                    Piece(out, Tone.PLAIN if back else Tone.BLOCKED),
+                    Span("   "),
+                    Span(pod.pod.name),
+                    Span(route, Tone.DIM),
+                    Span(outcome, Tone.PLAIN if rejoined else Tone.BLOCKED),
                 ]
             )
-    return [row(line) for line in table(told)]
+    return [build_row(line) for line in format_table(table_rows)]
 
 
-def _evicted(pod: PodRun) -> bool:
-    """By this run, whichever of its programs it was; an earlier one on another machine has left no times."""
+def _was_evicted(pod: PodRun) -> bool:
+    """Return whether this run evicted the pod. A process of the run on another machine has left no eviction time."""
     return pod.evicted_at is not None or (pod.attempts > 0 and pod.step.is_deleted)
 
 
-def _total(run: Run) -> list[Row]:
-    evicted = [pod for node in run.nodes for pod in node.pods if _evicted(pod)]
+def _build_total_rows(run: Run) -> list[PageRow]:
+    evicted = [pod for node in run.nodes for pod in node.pods if _was_evicted(pod)]
     members = sum(pod.member for pod in evicted)
-    rest = len(evicted) - members
-    words = format_count(members, "member") + (f" and {format_count(rest, 'other pod')}" if rest else "") + " evicted"
+    others = len(evicted) - members
+    text = (
+        format_count(members, "member") + (f" and {format_count(others, 'other pod')}" if others else "") + " evicted"
+    )
     if run.started_at is not None and run.ended_at is not None:
-        words += f" in {format_duration(run.ended_at - run.started_at)}"
-    return [BLANK, row(" ", [Piece(f"{words[:1].upper()}{words[1:]}.")])]
+        text += f" in {format_duration(run.ended_at - run.started_at)}"
+    return [BLANK_ROW, build_row(" ", [Span(f"{text[:1].upper()}{text[1:]}.")])]
 
 
-def _left(run: Run) -> list[Row]:
+def _build_cordoned_rows(run: Run) -> list[PageRow]:
     if not run.cordoned:
-        return [row(" ", [Piece("No node is left cordoned by this run.", Tone.SAFE)])]
-    lines_by_hand = format_uncordon_commands(run.cordoned, keep_node=run.plan.options.keep_node)
-    lines = [row([Piece(f" {WAIT} ", Tone.WAITING)], [Piece("Still cordoned. To finish by hand:", Tone.STRONG)])]
-    return [*lines, *(row("     ", [Piece(line, Tone.KEY)]) for line in lines_by_hand)]
+        return [build_row(" ", [Span("No node is left cordoned by this run.", Tone.SAFE)])]
+    commands = format_uncordon_commands(run.cordoned, keep_node=run.plan.options.keep_node)
+    rows = [
+        build_row([Span(f" {WAIT_MARK} ", Tone.WAITING)], [Span("Still cordoned. To finish by hand:", Tone.STRONG)])
+    ]
+    return [*rows, *(build_row("     ", [Span(line, Tone.KEY)]) for line in commands)]
 
 
-def _never_back(run: Run) -> list[Row]:
+def _build_missing_member_rows(run: Run) -> list[PageRow]:
     return [
-        row(
-            [Piece(f" {STOP} ", Tone.BLOCKED)],
-            [Piece(f"{pod.pod.name} was not back when the run ended: {pod.note or pod.step.value}.")],
+        build_row(
+            [Span(f" {STOP_MARK} ", Tone.BLOCKED)],
+            [Span(f"{pod.pod.name} was not back when the run ended: {pod.note or pod.step.value}.")],
         )
-        for pod in away(run)
+        for pod in list_members_down(run)
     ]

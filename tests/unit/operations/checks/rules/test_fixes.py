@@ -14,7 +14,7 @@ from tests.scenarios.shapes import PEERS, Object
 from tests.unit.operations.checks.manifests import inventory_of
 from zktui.operations.checks.model import Check, CheckReport, CheckResult, take_next_commands
 from zktui.operations.checks.registry import run_checks
-from zktui.tui.checks.text import skipped_rows
+from zktui.tui.checks.text import build_skipped_details
 
 SPACE = "space"
 APP = {"app": "zk"}
@@ -221,6 +221,6 @@ def test_members_are_replaced_one_step_at_a_time() -> None:
 
 def test_the_pane_offers_no_run_of_what_does_not_apply() -> None:
     left = next(item for item in looked("strimzi")[1].skipped if item.code == "process.update")
-    shown = "\n".join(str(line) for line in skipped_rows(left))
+    shown = "\n".join(str(line) for line in build_skipped_details(left))
     assert "does not apply: Kubernetes keeps no revisions of strimzipodset/my-cluster-zookeeper" in shown
     assert "runs this chapter" not in shown
