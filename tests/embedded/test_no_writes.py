@@ -16,8 +16,8 @@ import pytest
 from tests.embedded.witness import WitnessedCluster, start_witnessed_cluster
 from tests.scenarios.cluster import Ended, eventually
 from tests.scenarios.waits import LEASES, PODS, STATEFUL_SET
-from zktui.cli.arguments import subcommands
-from zktui.cli.parser import parser
+from zktui.cli.arguments import get_subcommands
+from zktui.cli.parser import build_parser
 from zktui.maintenance.model.run import LEASE_NAME
 
 PREVIEW_FLAGS = ("--plan", "--diff", "--dry-run")
@@ -26,14 +26,14 @@ BROKEN_CONFIG = '[[context]]\nname = "zktui-*"\nread-only = true\n'
 
 def walk_commands(parent: argparse.ArgumentParser, name: str = "") -> Iterator[tuple[str, argparse.ArgumentParser]]:
     """Yield every parser that can run, by its full name. The top-level parser, named "", opens the screen."""
-    children = subcommands(parent)
+    children = get_subcommands(parent)
     if not any(action.required and action.nargs == argparse.PARSER for action in parent._actions):
         yield name, parent
     for child_name, child in children.items():
         yield from walk_commands(child, f"{name} {child_name}".strip())
 
 
-COMMANDS = dict(walk_commands(parser()))
+COMMANDS = dict(walk_commands(build_parser()))
 
 
 def list_preview_flags(command: str) -> list[str]:

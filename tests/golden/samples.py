@@ -3,7 +3,7 @@
 import shlex
 from pathlib import Path
 
-from zktui.cli.parser import parser
+from zktui.cli.parser import build_parser
 from zktui.core.interfaces import ClusterContext, ProbeGap, ProbeSession, ProbeSummary
 from zktui.operations.drills.storage_recovery import list_unfinished_drills
 
@@ -23,7 +23,7 @@ PROBE_SUMMARY = ProbeSummary(
 
 
 def parse_command(command):
-    return parser().parse_args(shlex.split(command))
+    return build_parser().parse_args(shlex.split(command))
 
 
 def read_unfinished_drill():

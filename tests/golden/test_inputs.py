@@ -13,8 +13,8 @@ from textual.binding import Binding
 
 import zktui
 from tests.golden.compare import assert_golden
-from zktui.cli.handlers.check import chapters_of
-from zktui.cli.parser import parser
+from zktui.cli.handlers.check import parse_chapters
+from zktui.cli.parser import build_parser
 from zktui.clients.kube.api.dynamic_client import _ListPage
 from zktui.clients.kube.api.resources import BUDGETS, CLAIMS, CSI_NODES, LEASES, NODES, PODS, STATEFULSETS, VOLUMES
 from zktui.clients.kube.auth.exec_plugin import _ExecCredential
@@ -54,7 +54,9 @@ def list_arguments(command, command_parser):
 
 
 def test_commands_and_flags():
-    assert_golden("flags", [*list_arguments("zktui", parser()), *list_arguments("demo server", build_demo_parser())])
+    assert_golden(
+        "flags", [*list_arguments("zktui", build_parser()), *list_arguments("demo server", build_demo_parser())]
+    )
 
 
 def list_suggestions(warnings):
@@ -71,7 +73,7 @@ def test_settings(tmp_path):
         file.write_text(f"{section}\nqqq = 1\n" + 'name = "a"\n' * section.startswith("[["))
         lines += [f"{section or 'section'}: {key}" for key in list_suggestions(read_config(file).warnings)]
     with pytest.raises(UsageError) as refusal:
-        chapters_of(["?"])
+        parse_chapters(["?"])
     chapters = re.findall(r"\d+ [a-z-]+", refusal.value.hint)
     assert len(chapters) == len(Chapter)
     assert_golden("settings", lines + [f"chapter: {chapter}" for chapter in chapters])

@@ -16,10 +16,10 @@ from tests.unit.maintenance.state.test_stored_ensemble import LINES
 from tests.unit.operations.drills.fakes import DrillBench
 from tests.unit.operations.drills.test_storage_drill import _left_behind
 from tests.unit.operations.drills.test_storage_drill import drilled as run_storage_drill
-from zktui.cli.commands.maintain import request_of
-from zktui.cli.handlers.maintain import _Attendant, options_of
-from zktui.cli.handlers.plan import document as build_plan_document
-from zktui.cli.handlers.runs import RunsRequest, runs
+from zktui.cli.commands.maintain import build_request
+from zktui.cli.handlers.maintain import _RunFollower, resolve_options
+from zktui.cli.handlers.plan import build_plan_document
+from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.event_recorder import _build_event
 from zktui.core.discovery.membership import merge_owner_groups
 from zktui.maintenance.model.errors import RunStartError
@@ -51,7 +51,7 @@ def describe_events(label, events):
 
 def test_options_from_flags_to_lease_and_journal():
     """The stored names of the options are derived from field names."""
-    options = options_of(request_of(parse_command(f"maintain node-1 {ALL_OPTIONS}")), 1)
+    options = resolve_options(build_request(parse_command(f"maintain node-1 {ALL_OPTIONS}")), 1)
     record = encode_record(state(options))
     stored = {"lease": json.loads(record)["options"], "journal": options_to_json(options)}
     assert all(len(values) == len(options.__struct_fields__) for values in stored.values()), "add it to ALL_OPTIONS"
@@ -67,7 +67,7 @@ async def test_maintenance(tmp_path, capsys):
     lines = describe_documents("plan", [build_plan_document(plan), build_plan_document(review(FindingLevel.STOP))])
     engine = bench.desk.start(plan, "new kernel")
     bench.witnesses[0].felt = PROBE_SUMMARY
-    await bench.finish(_Attendant(engine, jsonl=True).attend())
+    await bench.finish(_RunFollower(engine, jsonl=True).follow())
     *events, result = parse_documents(capsys.readouterr().out)
     assert events == json.loads(json.dumps([to_json(event) for event in engine.journal.events]))
     lines |= describe_documents("stream", [result]) | describe_events("journal", engine.journal.events)
@@ -97,7 +97,7 @@ def test_runs_and_reports(tmp_path, capsys):
     lines = set()
     for output in ("json", "jsonl"):
         for run in ("", "20261225-224003-feaa", "20261225-224025-eac9"):
-            runs(folder, RunsRequest(run, output))
+            show_runs(folder, RunsRequest(run, output))
             lines |= describe_documents(f"runs -o {output}", parse_documents(capsys.readouterr().out))
     assert_golden("runs", lines)
 

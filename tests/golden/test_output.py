@@ -18,19 +18,19 @@ from tests.unit.maintenance.engine.test_recorder import Witness
 from tests.unit.operations.rollout.simulator import World as WorkloadWorld
 from tests.unit.operations.rollout.test_service import Api
 from tests.unit.znodes.memory_client import Memory
-from zktui.cli.commands.deploy import request_of as build_deploy_request
-from zktui.cli.commands.rollout import request_of as build_rollout_request
-from zktui.cli.commands.znode import work_of
-from zktui.cli.handlers.check import check
-from zktui.cli.handlers.deploy import deploy
-from zktui.cli.handlers.incident import IncidentRequest, incident
-from zktui.cli.handlers.log_format import as_documents
-from zktui.cli.handlers.probe import QUIET, ProbeRequest, probe
-from zktui.cli.handlers.rollout import rollout
-from zktui.cli.handlers.status import status
-from zktui.cli.handlers.unfinished import Overview
-from zktui.cli.handlers.where import document as build_where_document
-from zktui.cli.handlers.znode.common import Request, attend
+from zktui.cli.commands.deploy import build_request as build_deploy_request
+from zktui.cli.commands.rollout import build_request as build_rollout_request
+from zktui.cli.commands.znode import build_handler
+from zktui.cli.handlers.check import run_check
+from zktui.cli.handlers.deploy import run_deploy
+from zktui.cli.handlers.incident import IncidentRequest, run_incident
+from zktui.cli.handlers.log_format import build_json_formatter
+from zktui.cli.handlers.probe import STATUS_INTERVAL, ProbeRequest, run_probe
+from zktui.cli.handlers.rollout import run_rollout
+from zktui.cli.handlers.status import run_status
+from zktui.cli.handlers.unfinished import UnfinishedOverview
+from zktui.cli.handlers.where import build_overview_document as build_where_document
+from zktui.cli.handlers.znode.common import ZnodeRequest, run_in_thread
 from zktui.config.settings import Settings
 from zktui.core.interfaces.znodes import AclEntry, CreateMode, WatchEventType
 from zktui.core.kube.objects import Node
@@ -54,32 +54,32 @@ def describe_output(capfd):
 
 
 async def test_status(world, tmp_path, describe_output):
-    await status(session_of(world, tmp_path), "json", explain=True)
+    await run_status(session_of(world, tmp_path), "json", explain=True)
     assert_golden("status", describe_output("status"))
 
 
 def test_where():
     drill, node = read_unfinished_drill(), Node("node-2", "n2")
     tainted = OutOfServiceNode("node-3", "n3", "ann", False)
-    overview = Overview(PLACE, (RUN,), (IN_PROD,), (drill,), (), (node,), (tainted,), (LEASE,))
+    overview = UnfinishedOverview(PLACE, (RUN,), (IN_PROD,), (drill,), (), (node,), (tainted,), (LEASE,))
     assert_golden("where", describe_documents("where", [build_where_document(overview)]))
 
 
 async def test_check(world, tmp_path, describe_output):
     world.inspector.report = TROUBLED
-    await check(world.session(tmp_path), (), "json")
+    await run_check(world.session(tmp_path), (), "json")
     assert_golden("check", describe_output("check"))
 
 
 async def test_incident(world, tmp_path, describe_output):
     world.logs.past["uid-zk-1"] = [line(1, 0, "LEADING - LEADER ELECTION TOOK - 230 MS")]
-    await incident(world.session(tmp_path), IncidentRequest(output="json"))
+    await run_incident(world.session(tmp_path), IncidentRequest(output="json"))
     assert_golden("incident", [*describe_output("incident"), *(f"incident event: {sign.kind}" for sign in SIGNATURES)])
 
 
 def test_logs():
     lines = (line(1, 0, "started"), LogLine("zk-1", "uid-zk-1", "", "restarted", marker=True))
-    output = "".join(map(as_documents("default"), lines))
+    output = "".join(map(build_json_formatter("default"), lines))
     assert_golden("logs", describe_documents("logs", parse_documents(output)))
 
 
@@ -87,10 +87,10 @@ async def test_probe(world, tmp_path, describe_output):
     session = dataclasses.replace(
         world.session(tmp_path), make_probe=lambda writes: Witness(writes, [], 0, PROBE_SUMMARY)
     )
-    task = asyncio.ensure_future(probe(session, ProbeRequest(QUIET + 1, True, "jsonl")))
+    task = asyncio.ensure_future(run_probe(session, ProbeRequest(STATUS_INTERVAL + 1, True, "jsonl")))
     while not task.done():
         await asyncio.sleep(0)
-        world.clock.advance(QUIET / 100)
+        world.clock.advance(STATUS_INTERVAL / 100)
     await task
     assert_golden("probe", describe_output("probe"))
 
@@ -108,7 +108,7 @@ async def test_rollout(world, tmp_path, describe_output):
     lines = set()
     for verb in ("status", "history", "pause", "restart -y"):
         args = parse_command(f"rollout {verb} -o json")
-        await rollout(build_workload_session(world, tmp_path), build_rollout_request(args, verb.split()[0]))
+        await run_rollout(build_workload_session(world, tmp_path), build_rollout_request(args, verb.split()[0]))
         lines |= describe_output(f"rollout {verb.split()[0]}")
     assert_golden("rollout", lines)
     (released,) = parse_documents((STORED / "4ae89d2/printed/rollout-result.json").read_text("utf-8"))
@@ -120,7 +120,7 @@ async def test_deploy(world, tmp_path, describe_output):
     lines = describe_documents("deploy object", [to_json(conflict)])
     for flag, missing in (("--diff", ()), ("-y", ()), ("-y", ("statefulsets",))):
         request = build_deploy_request(parse_command(f"deploy {flag} -o json"))
-        await deploy(build_workload_session(world, tmp_path, *missing), request)
+        await run_deploy(build_workload_session(world, tmp_path, *missing), request)
         lines |= describe_output("deploy")
     assert_golden("deploy", lines)
 
@@ -175,7 +175,7 @@ async def test_znode_commands_exports_and_undo_files(tmp_path, capfd, describe_o
 
     async def run(command):
         args = parse_command(f"znode {command}".replace("EXPORT", shlex.quote(str(export))))
-        await attend(memory.reopen, Request(tmp_path, "", True, 1e9), work_of(args, Settings()))
+        await run_in_thread(memory.reopen, ZnodeRequest(tmp_path, "", True, 1e9), build_handler(args, Settings()))
 
     await run("export / --file EXPORT")
     lines = describe_documents("export file", parse_documents(export.read_text("utf-8")))

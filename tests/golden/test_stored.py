@@ -15,7 +15,7 @@ from tests.golden.samples import STORED, STORED_CLUSTER, read_unfinished_drill
 from tests.ui.fakes import World
 from tests.unit.maintenance.resume.test_from_journals import STORED as V1_JOURNALS
 from tests.unit.znodes.transfer.test_export_file import RELEASED
-from zktui.cli.handlers.runs import RunsRequest, runs
+from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.resources import LEASES, NODES
 from zktui.clients.kube.codec.decode import encode_lease
 from zktui.clients.kube.codec.structs import get_decoder
@@ -139,7 +139,7 @@ def test_journal_still_gives_its_stored_report(journals, run, report, tmp_path, 
     shutil.copytree(journals, tmp_path / "runs")
 
     def print_report(output):
-        runs(tmp_path, RunsRequest(run, output))
+        show_runs(tmp_path, RunsRequest(run, output))
         return capsys.readouterr().out.replace("ann@laptop", "operator@workstation")  # as in the v1 report
 
     def without_sentences(lines):

@@ -61,7 +61,7 @@ def interactive(session: Session, monkeypatch: pytest.MonkeyPatch, does: Does) -
     async def opened(*_: object, **__: object) -> AsyncGenerator[Session]:
         yield session
 
-    monkeypatch.setattr(bootstrap, "_connected", connected)
+    monkeypatch.setattr(bootstrap, "_connect", connected)
     monkeypatch.setattr(bootstrap, "open_session", opened)
     monkeypatch.setattr(ui, "ZktuiApp", Headless)
     return bootstrap.run_interactive(session.settings)
@@ -107,7 +107,7 @@ def test_a_run_goes_on_in_the_terminal_after_a_fault(
         monkeypatch.setattr(app, "_shutdown", shutdown)
         app.exit()
 
-    monkeypatch.setattr(maintain, "attend", attend)
+    monkeypatch.setattr(maintain, "attach_to_run", attend)
     assert interactive(session, monkeypatch, broken) == 1
     ((of, said),) = attended
     assert of is engine

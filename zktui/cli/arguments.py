@@ -1,4 +1,4 @@
-"""How every command of zktui is parsed and explained: a description, examples, and one sentence for what is wrong."""
+"""The parser class, shared flags and argument types of all zktui commands."""
 
 from __future__ import annotations
 
@@ -12,32 +12,34 @@ from zktui.util.errors import EXIT_USAGE
 if TYPE_CHECKING:
     from zktui.maintenance.model.run import Hold
 
-Commands = argparse._SubParsersAction  # pyright: ignore[reportPrivateUsage]  # what add_subparsers gives has no other name
+Subparsers = argparse._SubParsersAction  # pyright: ignore[reportPrivateUsage]  # argparse has no public name for it
 
-PLAIN = "linear text without drawing, colour or animation, for screen readers and bad lines"
-OUTPUT = "format of what is printed (default: text)"
+PLAIN_HELP = "linear text without drawing, colour or animation, for screen readers and bad lines"
+OUTPUT_HELP = "format of what is printed (default: text)"
 
 
 class Parser(argparse.ArgumentParser):
-    """Says what is wrong in one sentence and how to get help, and exits with 2. Subcommands are parsed by it too.
+    """An argument parser that reports a usage error in one sentence, points to --help, and exits with 2.
 
-    `examples` are what may stand behind the command's own name.
+    Subcommands use it too. Each of `examples` holds the arguments that follow the command's name.
     """
 
     def __init__(self, *, examples: Sequence[str] = (), epilog: str = "", **options: Any) -> None:
         self.examples = examples
-        lines = "\n".join(["examples:", *(f"  %(prog)s {each}".rstrip() for each in examples)]) if examples else ""
-        together = "\n\n".join(filter(None, (lines, epilog)))
-        super().__init__(epilog=together, formatter_class=_Formatter, **options)
+        example_text = (
+            "\n".join(["examples:", *(f"  %(prog)s {example}".rstrip() for example in examples)]) if examples else ""
+        )
+        full_epilog = "\n\n".join(filter(None, (example_text, epilog)))
+        super().__init__(epilog=full_epilog, formatter_class=_HelpFormatter, **options)
         self.allow_abbrev = False
-        """What `--acc` abbreviates accepts an outage, and may be another flag in a later release."""
+        """Abbreviations are off: `--acc` would accept an outage, and could match another flag in a later release."""
 
     def error(self, message: str) -> NoReturn:
         self.exit(EXIT_USAGE, f"{self.prog}: {message}. Try: {self.prog} --help\n")
 
 
-class _Formatter(argparse.RawDescriptionHelpFormatter):
-    """Wraps paragraphs, and leaves what has lines of its own."""
+class _HelpFormatter(argparse.RawDescriptionHelpFormatter):
+    """A help formatter that wraps paragraphs, but leaves text with its own line breaks unchanged."""
 
     def _fill_text(self, text: str, width: int, indent: str) -> str:
         if "\n" in text:
@@ -45,74 +47,77 @@ class _Formatter(argparse.RawDescriptionHelpFormatter):
         return argparse.HelpFormatter._fill_text(self, text, width, indent)
 
 
-def command(commands: Commands[Any], name: str, words: str, *examples: str, more: str = "") -> Parser:
-    """Add one. `words` stand in the list of commands; with `more` behind them they are its description."""
-    description = f"{words[0].upper()}{words[1:]}. {more}".rstrip()
-    return commands.add_parser(name, help=words, description=description, examples=examples)
+def add_command(subparsers: Subparsers[Any], name: str, summary: str, *examples: str, details: str = "") -> Parser:
+    """Add a subcommand. `summary` appears in the command list; followed by `details`, it is the description."""
+    description = f"{summary[0].upper()}{summary[1:]}. {details}".rstrip()
+    return subparsers.add_parser(name, help=summary, description=description, examples=examples)
 
 
-def subcommands(parser: argparse.ArgumentParser) -> dict[str, Parser]:
-    """By name, in the order in which they are shown."""
-    for action in parser._actions:  # pyright: ignore[reportPrivateUsage]  # argparse tells of them in no other way
-        if isinstance(action, Commands):
+def get_subcommands(parser: argparse.ArgumentParser) -> dict[str, Parser]:
+    """Return the subcommand parsers by name, in display order."""
+    for action in parser._actions:  # pyright: ignore[reportPrivateUsage]  # argparse has no public accessor
+        if isinstance(action, Subparsers):
             return dict(action.choices)  # pyright: ignore[reportUnknownArgumentType, reportUnknownMemberType]
     return {}
 
 
-def add_place(target: argparse.ArgumentParser, *, first: bool = False) -> None:
-    """Flags that choose cluster and ensemble. A subcommand's own must not reset what stood before the command."""
+def add_global_flags(parser: argparse.ArgumentParser, *, top_level: bool = False) -> None:
+    """Add the flags that select the cluster and ensemble, and the other global flags.
 
-    def flag(*names: str, **options: object) -> None:
-        if not first:
+    On a subcommand they have no defaults, so that they do not reset values given before the command name.
+    """
+
+    def add_flag(*names: str, **options: object) -> None:
+        if not top_level:
             options["default"] = argparse.SUPPRESS
-        target.add_argument(*names, **options)  # pyright: ignore[reportArgumentType]  # argparse's options by name
+        parser.add_argument(*names, **options)  # pyright: ignore[reportArgumentType]  # argparse's keyword options
 
-    flag("--kubeconfig", metavar="FILE", help="kubeconfig to use instead of KUBECONFIG or ~/.kube/config")
-    flag("--context", metavar="NAME", help="kubeconfig context")
-    flag("-n", "--namespace", metavar="NAME", help="namespace to look in (default: the context's)")
-    flag("-A", "--all-namespaces", action="store_true", help="look in every namespace")
-    flag("--ensemble", metavar="[NAMESPACE/]NAME", help="show this ensemble only")
-    flag("--read-only", action="store_true", help="change nothing, whatever is typed")
-    flag("--plain", action="store_true", help=PLAIN)
-    if first:
-        flag("--theme", metavar="NAME", help="colour theme of the interactive program")
-
-
-def add_output(target: argparse.ArgumentParser, *formats: str) -> None:
-    """`-o`: text, or one of the `formats`, which are json where none is given."""
-    target.add_argument("-o", "--output", choices=("text", *(formats or ("json",))), default="text", help=OUTPUT)
+    add_flag("--kubeconfig", metavar="FILE", help="kubeconfig to use instead of KUBECONFIG or ~/.kube/config")
+    add_flag("--context", metavar="NAME", help="kubeconfig context")
+    add_flag("-n", "--namespace", metavar="NAME", help="namespace to look in (default: the context's)")
+    add_flag("-A", "--all-namespaces", action="store_true", help="look in every namespace")
+    add_flag("--ensemble", metavar="[NAMESPACE/]NAME", help="show this ensemble only")
+    add_flag("--read-only", action="store_true", help="change nothing, whatever is typed")
+    add_flag("--plain", action="store_true", help=PLAIN_HELP)
+    if top_level:
+        add_flag("--theme", metavar="NAME", help="colour theme of the interactive program")
 
 
-def positive(text: str) -> int:
-    number = not_negative(text)
+def add_output_flag(parser: argparse.ArgumentParser, *formats: str) -> None:
+    """Add `-o`, which accepts text or one of `formats` (json if none is given)."""
+    parser.add_argument("-o", "--output", choices=("text", *(formats or ("json",))), default="text", help=OUTPUT_HELP)
+
+
+def parse_positive_int(text: str) -> int:
+    number = parse_non_negative_int(text)
     if number < 1:
         raise argparse.ArgumentTypeError("must be 1 or more")
     return number
 
 
-def not_negative(text: str) -> int:
+def parse_non_negative_int(text: str) -> int:
     if not text.isdecimal():
         raise argparse.ArgumentTypeError(f"{text!r} is not a whole number")
     return int(text)
 
 
-_DURATION = re.compile(r"(?P<value>\d+(\.\d+)?)(?P<unit>ms|s|m|h)")
-_UNITS = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
+_DURATION_PATTERN = re.compile(r"(?P<value>\d+(\.\d+)?)(?P<unit>ms|s|m|h)")
+_SECONDS_PER_UNIT = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0}
 
 
-def duration(text: str) -> float:
-    """Seconds of a Go duration as kubectl takes it (`90s`, `5m`, `1h30m`), or of a bare number."""
+def parse_duration(text: str) -> float:
+    """Return the seconds in a Go duration as kubectl accepts it (`90s`, `5m`, `1h30m`), or in a bare number."""
     if re.fullmatch(r"\d+(\.\d+)?", text):
         return float(text)
-    parts = list(_DURATION.finditer(text))
+    parts = list(_DURATION_PATTERN.finditer(text))
     if not parts or "".join(part.group() for part in parts) != text:
         raise argparse.ArgumentTypeError(f"{text!r} is not a duration such as 90s, 5m or 1h30m")
-    return sum(float(part["value"]) * _UNITS[part["unit"]] for part in parts)
+    return sum(float(part["value"]) * _SECONDS_PER_UNIT[part["unit"]] for part in parts)
 
 
-def hold(text: str) -> Hold:
+def parse_hold(text: str) -> Hold:
     from zktui.maintenance.model.run import Hold, HoldKind  # noqa: PLC0415  # only maintain needs it
 
     if text in (HoldKind.ASK.value, HoldKind.LEAVE.value):
         return Hold(HoldKind(text))
-    return Hold(HoldKind.SECONDS, duration(text))
+    return Hold(HoldKind.SECONDS, parse_duration(text))

@@ -1,4 +1,7 @@
-"""The composition root: the one module that sees every layer. It connects, starts the streams, and closes all again."""
+"""The composition root, and the only module that imports every layer.
+
+It connects the clients, starts the streams, and closes them again.
+"""
 
 from __future__ import annotations
 
@@ -39,34 +42,34 @@ if TYPE_CHECKING:
     from zktui.operations.drills.service import DrillService
 
 
-REOPEN = 2.0
-"""Seconds before a source is opened again that ended by a fault of zktui's own."""
-GOODBYE = 0.5
-"""Seconds for ZooKeeper sessions to close: one that is just dropped stays on its server until it expires."""
+REOPEN_DELAY = 2.0
+"""Seconds to wait before reopening a source that ended with an internal error."""
+SESSION_CLOSE_TIMEOUT = 0.5
+"""Seconds to wait for ZooKeeper sessions to close. A dropped session remains on its server until it expires."""
 
 
-def with_session(settings: Settings, command: Callable[[Session], Awaitable[int]], *, poll: bool = True) -> int:
-    """Carry out a command on a cluster. Returns its exit code; raises ZktuiError."""
-    config = _configured(settings)
-    connection = _connected(settings, config)
+def run_with_session(settings: Settings, command: Callable[[Session], Awaitable[int]], *, poll: bool = True) -> int:
+    """Run a command against a cluster and return its exit code. Raises ZktuiError."""
+    config = _load_config(settings)
+    connection = _connect(settings, config)
 
-    async def carry_out(_: CrashReporter) -> int:
+    async def run_command(_: CrashReporter) -> int:
         async with open_session(settings, connection, config, poll=poll) as session, cancel_leftover_tasks():
             session.start_streams()
             gc_tuning.freeze_startup_objects()
             return await command(session)
 
-    return _run(settings, carry_out)
+    return _run_event_loop(settings, run_command)
 
 
-def with_servers(
+def run_with_servers(
     settings: Settings,
     address: str,
     command: Callable[[Callable[[str, ClientCredentials], ZnodeClient]], Awaitable[int]],
 ) -> int:
-    """Carry out a command on the servers of a connect string, without a cluster. As `with_session` otherwise.
+    """Run a command against the servers of a connect string, without a cluster. See `run_with_session`.
 
-    The command gets what opens a session through the member of that name, or through any.
+    The command receives a function that opens a session to the named member, or to any member if the name is empty.
     """
     from zktui.clients.zookeeper.znode_connect import InvalidAddressError, connect, parse_connect_string
 
@@ -75,143 +78,156 @@ def with_servers(
     except InvalidAddressError as error:
         raise UsageError(str(error), "--connect takes HOST:PORT,…/chroot.") from None
 
-    def way(member: str, access: ClientCredentials) -> ZnodeClient:
+    def open_client(member: str, credentials: ClientCredentials) -> ZnodeClient:
         try:
-            return connect(address, access, member)
+            return connect(address, credentials, member)
         except InvalidAddressError as error:
             raise UsageError(str(error)) from None
 
     gc_tuning.freeze_startup_objects()
-    return _run(settings, lambda _: _awaited(command(way)))
+    return _run_event_loop(settings, lambda _: _as_coroutine(command(open_client)))
 
 
-async def _awaited(work: Awaitable[int]) -> int:
-    return await work
+async def _as_coroutine(awaitable: Awaitable[int]) -> int:
+    return await awaitable
 
 
-def run_interactive(settings: Settings, breaker: FaultInjector | None = None) -> int:
-    """The interactive program. Returns its exit code; raises ZktuiError for what is wrong before the screen.
+def run_interactive(settings: Settings, fault_injector: FaultInjector | None = None) -> int:
+    """Run the interactive program and return its exit code. Raises ZktuiError for errors before the UI starts.
 
-    On a rehearsal cluster a `breaker` breaks what the operator wants to see broken.
+    On a demo cluster, `fault_injector` injects the faults that the user selects.
     """
     gc_tuning.use_single_malloc_arena()
     if settings.plain:
-        from zktui.cli.handlers.plain import Dialogue
+        from zktui.cli.handlers.plain import PlainShell
 
-        return with_session(settings, lambda session: Dialogue(session).hold())
-    config = _configured(settings)
-    connection, shown = _connected(settings, config), config
+        return run_with_session(settings, lambda session: PlainShell(session).run())
+    config = _load_config(settings)
+    connection, ui_config = _connect(settings, config), config
     while True:
-        code, wanted = _on_screen(settings, connection, shown, breaker)
-        if wanted is None:
+        code, next_settings = _run_app(settings, connection, ui_config, fault_injector)
+        if next_settings is None:
             return code
-        # Between two screens a login plugin has the terminal, as at the start.
+        # Between two runs of the app, a login plugin can use the terminal, as it can at startup.
         terminal.write_stdout("Connecting ...\n")
-        wanted = replace(wanted, read_only=settings.read_only, read_only_reason=settings.read_only_reason)
+        next_settings = replace(next_settings, read_only=settings.read_only, read_only_reason=settings.read_only_reason)
         try:
-            connection, settings, shown = _connected(wanted, config), wanted, replace(config, warnings=())
+            connection, settings, ui_config = (
+                _connect(next_settings, config),
+                next_settings,
+                replace(config, warnings=()),
+            )
         except ZktuiError as error:
-            if connection.context.contexts:  # the kubeconfig's current one may be another by now
+            if connection.context.contexts:  # the kubeconfig's current context may have changed
                 settings = replace(settings, context=connection.context.context)
-            connection = _connected(settings, config)
-            shown = replace(config, warnings=(sanitize(redact_secrets(f"Not switched. {error}")),))
+            connection = _connect(settings, config)
+            ui_config = replace(config, warnings=(sanitize(redact_secrets(f"Not switched. {error}")),))
 
 
-def _on_screen(
-    settings: Settings, connection: ClusterConnection, config: UserConfig, breaker: FaultInjector | None
+def _run_app(
+    settings: Settings, connection: ClusterConnection, config: UserConfig, fault_injector: FaultInjector | None
 ) -> tuple[int, Settings | None]:
-    """One screen on one connection: its exit code, and where the user wants to go on."""
-    wanted: Settings | None = None
+    """Run the app on one connection. Return its exit code and, if the user switches context, the new settings."""
+    next_settings: Settings | None = None
 
-    async def interact(faults: CrashReporter) -> int:
-        nonlocal wanted
-        later = (SourceKind.OTHER_PODS,)
-        from zktui.cli.handlers.console import interrupts
+    async def run_ui(crashes: CrashReporter) -> int:
+        nonlocal next_settings
+        deferred = (SourceKind.OTHER_PODS,)
+        from zktui.cli.handlers.console import handle_interrupts
 
-        async with open_session(settings, connection, config, later=later) as session, cancel_leftover_tasks():
-            # The cluster answers while the interface is loaded, which takes longer than that.
+        async with open_session(settings, connection, config, deferred=deferred) as session, cancel_leftover_tasks():
+            # Start the streams first: the cluster responds in less time than the UI takes to import.
             session.start_streams()
             await asyncio.to_thread(import_module, "zktui.tui.app")
             from zktui.tui.app import ZktuiApp
 
             gc_tuning.freeze_startup_objects()
-            app = ZktuiApp(session, faults.add, breaker)
-            # What went wrong unseen leaves a screen that can't be trusted.
-            faults.install_hooks(app.exit)
-            told = list[signal.Signals]()
+            app = ZktuiApp(session, crashes.add, fault_injector)
+            # After an error in the background the screen cannot be trusted, so the app exits.
+            crashes.install_hooks(app.exit)
+            signals = list[signal.Signals]()
 
-            def end(number: signal.Signals) -> None:
-                told.append(number)
+            def on_signal(signum: signal.Signals) -> None:
+                signals.append(signum)
                 app.exit()
 
             try:
-                with interrupts(end), terminal.screen_mode():
+                with handle_interrupts(on_signal), terminal.screen_mode():
                     await app.run_async()
-            except Exception as error:  # noqa: BLE001  # whatever it was, a run that goes on is not left alone
-                faults.add(error)
-            # What was begun on the screen is not cut off in the middle of a change.
+            except Exception as error:  # noqa: BLE001  # an active run must not be left unattended after any error
+                crashes.add(error)
+            # Do not interrupt an operation started in the UI in the middle of a change.
             await app.task_manager.stop()
-            faults.print_pending()
-            wanted = None if told else app.next_settings
-            # Anyone who ends the program or closes its terminal does not wait for the end of a run.
-            code = await _see_out(session, unattended=app.leave_unattended or bool(told) or settings.served)
-            return code or (EXIT_INTERRUPTED if told else app.return_code or 0)
+            crashes.print_pending()
+            next_settings = None if signals else app.next_settings
+            # A user who terminates the program or closes its terminal is not waiting for the run to finish.
+            code = await _finish_active_run(
+                session, unattended=app.leave_unattended or bool(signals) or settings.served
+            )
+            return code or (EXIT_INTERRUPTED if signals else app.return_code or 0)
 
-    return _run(settings, interact), wanted
+    return _run_event_loop(settings, run_ui), next_settings
 
 
-def _run(settings: Settings, work: Callable[[CrashReporter], Coroutine[Any, Any, int]]) -> int:
-    """In an event loop. Returns the work's exit code, and EXIT_FAILED for 0 if there was a fault; those are told."""
-    faults = CrashReporter(settings.state_dir)
-    before = threading.excepthook
+def _run_event_loop(settings: Settings, work: Callable[[CrashReporter], Coroutine[Any, Any, int]]) -> int:
+    """Run `work` in an event loop, report any crashes, and return the exit code.
 
-    async def heard() -> int:
-        faults.install_hooks()
-        return await work(faults)
+    After a crash, an exit code of 0 becomes EXIT_FAILED.
+    """
+    crashes = CrashReporter(settings.state_dir)
+    previous_hook = threading.excepthook
+
+    async def run_work() -> int:
+        crashes.install_hooks()
+        return await work(crashes)
 
     try:
-        code = asyncio.run(heard())
+        code = asyncio.run(run_work())
     finally:
-        threading.excepthook = before
-        faults.print_pending()
-    return code or (EXIT_FAILED if faults.has_crashes else code)
+        threading.excepthook = previous_hook
+        crashes.print_pending()
+    return code or (EXIT_FAILED if crashes.has_crashes else code)
 
 
-async def _see_out(session: Session, *, unattended: bool) -> int:
-    """A run does not end with the screen, whether that was closed or crashed: it goes on in the terminal to its end.
+async def _finish_active_run(session: Session, *, unattended: bool) -> int:
+    """Continue an active run in the terminal after the UI has closed or crashed, and return the exit code.
 
-    But where it is to be left unattended.
+    With `unattended`, detach from the run instead.
     """
     engine = session.engine
     if engine is None or engine.run.status.has_ended:
         return 0
-    from zktui.cli.handlers.maintain import attend, leave
+    from zktui.cli.handlers.maintain import attach_to_run, detach_from_run
 
     if unattended:
-        return await leave(session.maintenance, engine.run)
-    return await attend(engine)
+        return await detach_from_run(session.maintenance, engine.run)
+    return await attach_to_run(engine)
 
 
-def _configured(settings: Settings) -> UserConfig:
-    """What the user's configuration file says. What can't be followed is told in the terminal."""
+def _load_config(settings: Settings) -> UserConfig:
+    """Read the user's configuration file, and print its warnings to standard error."""
     if settings.config_path is None or is_absent(settings.config_path):
         return EMPTY_CONFIG
     from zktui.config.loader import read_config
 
     config = read_config(settings.config_path)
-    for words in config.warnings:
-        terminal.write_stderr(f"zktui: {words}\n")
+    for warning in config.warnings:
+        terminal.write_stderr(f"zktui: {warning}\n")
     return config
 
 
-def place_of(settings: Settings) -> ClusterContext:
-    """Where the settings lead, once that cluster has answered. Raises ZktuiError."""
-    with contextlib.closing(_connected(settings, _configured(settings))) as connection:
+def resolve_context(settings: Settings) -> ClusterContext:
+    """Connect to the cluster that the settings select, and return its context. Raises ZktuiError."""
+    with contextlib.closing(_connect(settings, _load_config(settings))) as connection:
         return connection.context
 
 
-def _connected(settings: Settings, config: UserConfig) -> ClusterConnection:
-    """Connect before any event loop or screen: a wrong context is told in the terminal, and Ctrl-C ends a long wait."""
+def _connect(settings: Settings, config: UserConfig) -> ClusterConnection:
+    """Connect to the cluster.
+
+    Call this before any event loop or UI starts, so that a wrong context is reported in the terminal and Ctrl-C ends a
+    long wait.
+    """
     from zktui.clients.kube.connect import connect
 
     connection = connect(settings.kubeconfig, settings.context, settings.namespace, rules=config.rules)
@@ -230,12 +246,12 @@ async def open_session(
     config: UserConfig = EMPTY_CONFIG,
     *,
     poll: bool = True,
-    later: Collection[SourceKind] = (),
+    deferred: Collection[SourceKind] = (),
 ) -> AsyncGenerator[Session]:
-    """A session over the connection, whose streams start with `Session.begin`. Closes both at the end.
+    """Open a session over the connection, and close both on exit. `Session.start_streams` starts its streams.
 
-    Without `poll` the members are not asked who they are, which each of them would log. What is `later` begins once the
-    first screen has all that it shows.
+    Without `poll`, the members are not polled, which avoids an entry in each server's log. The sources in `deferred`
+    start once the data for the first screen has loaded.
     """
     from zktui.clients.zookeeper.status.member_client import PodMemberClient
     from zktui.clients.zookeeper.status.multi_owner import MultiOwnerClient
@@ -247,20 +263,24 @@ async def open_session(
     store = Store(
         clock, ensemble_filter=lambda e: any(settings.selects_ensemble(e.namespace, name) for name in e.names)
     )
-    asked = PodMemberClient(connection.dialer, clock, executor=connection.executor, logs=connection.logs)
-    members = MultiOwnerClient(asked)
+    member_client = PodMemberClient(connection.dialer, clock, executor=connection.executor, logs=connection.logs)
+    members = MultiOwnerClient(member_client)
     watcher = MemberWatcher(
-        asked, clock, lambda: store.get_view().owner_groups, changes=store.subscribe, limits=asked.limits
+        member_client,
+        clock,
+        lambda: store.get_view().owner_groups,
+        changes=store.subscribe,
+        limits=member_client.limits,
     )
     namespace = None if settings.all_namespaces else connection.context.namespace
-    feeds = _Feeds(store, clock, (*connection.create_sources(namespace), *([watcher] if poll else [])), later)
+    feeds = _SourceFeeds(store, clock, (*connection.create_sources(namespace), *([watcher] if poll else [])), deferred)
 
-    def probe(writes: bool) -> SessionProbe:
+    def build_probe(writes: bool) -> SessionProbe:
         from zktui.clients.zookeeper.client_probe import SessionProbe
 
-        return SessionProbe(asked.probe_dialer, clock, writes=writes, limits=asked.limits)
+        return SessionProbe(member_client.probe_dialer, clock, writes=writes, limits=member_client.limits)
 
-    def desk() -> MaintenanceService:
+    def build_maintenance() -> MaintenanceService:
         from zktui.maintenance.service import MaintenanceService
 
         return MaintenanceService(
@@ -269,10 +289,10 @@ async def open_session(
             clock,
             store.get_view,
             state_folder=settings.state_dir,
-            holder=holder(),
+            holder=build_holder_identity(),
             read_only=settings.read_only,
             read_only_reason=settings.read_only_reason,
-            probe_factory=probe,
+            probe_factory=build_probe,
             event_recorder=connection.event_recorder,
             store_changes=store.subscribe,
             executor=connection.executor,
@@ -280,51 +300,53 @@ async def open_session(
             objects=connection.objects,
         )
 
-    def inspector() -> CheckService:
+    def build_inspector() -> CheckService:
         from zktui.clients.zookeeper.write_check import SessionWriteChecker
         from zktui.operations.checks.inventory.collect import InventoryClients
         from zktui.operations.checks.service import CheckService
 
-        rounds = SessionWriteChecker(asked.session_dialer, clock, asked.limits)
+        write_checker = SessionWriteChecker(member_client.session_dialer, clock, member_client.limits)
         ports = InventoryClients(
             connection.cluster,
             members,
             members,
             connection.objects,
             connection.executor,
-            rounds,
+            write_checker,
             clock,
             connection.logs,
         )
         return CheckService(ports, session.maintenance, read_only=settings.read_only)
 
-    def drills() -> DrillService:
+    def build_drills() -> DrillService:
         from zktui.clients.zookeeper.write_check import SessionWriteChecker
         from zktui.operations.drills.model import DrillClients
         from zktui.operations.drills.service import DrillService
 
-        rounds = SessionWriteChecker(asked.session_dialer, clock, asked.limits)
+        write_checker = SessionWriteChecker(member_client.session_dialer, clock, member_client.limits)
         return DrillService(
             DrillClients(
                 connection.cluster,
                 members,
                 connection.objects,
                 connection.executor,
-                rounds,
+                write_checker,
                 clock,
                 logs=connection.logs,
             ),
             state_dir=settings.state_dir,
-            holder=holder(),
+            holder=build_holder_identity(),
             context=connection.context,
             read_only=settings.read_only,
             read_only_reason=settings.read_only_reason,
         )
 
-    def links() -> PodConnector:
+    def build_connector() -> PodConnector:
         from zktui.clients.zookeeper.znode_connect import PodConnector
 
-        return PodConnector(asked.session_dialer, asked.limiter, connection.context.server, asked.limits)
+        return PodConnector(
+            member_client.session_dialer, member_client.limiter, connection.context.server, member_client.limits
+        )
 
     session = Session(
         settings=settings,
@@ -334,14 +356,14 @@ async def open_session(
         cluster=connection.cluster,
         members=members,
         logs=connection.logs,
-        browser_connector=AnonymousConnector(links),
-        make_maintenance=desk,
-        make_inspector=inspector,
+        browser_connector=AnonymousConnector(build_connector),
+        make_maintenance=build_maintenance,
+        make_inspector=build_inspector,
         objects=connection.objects,
         executor=connection.executor,
-        make_drills=drills,
-        make_znode_connector=links,
-        make_probe=probe,
+        make_drills=build_drills,
+        make_znode_connector=build_connector,
+        make_probe=build_probe,
         config=config,
         start_streams=feeds.start,
     )
@@ -350,21 +372,21 @@ async def open_session(
             yield session
     finally:
         await feeds.stop()
-        await asked.limits.stop()
-        asked.close(GOODBYE)
+        await member_client.limits.stop()
+        member_client.close(SESSION_CLOSE_TIMEOUT)
         connection.close()
 
 
-class _Feeds:
-    """One task for each source, carrying its batches into the store."""
+class _SourceFeeds:
+    """Runs one task for each source, which applies the source's batches to the store."""
 
     def __init__(
-        self, store: Store, clock: Clock, sources: Sequence[DeltaSource], later: Collection[SourceKind] = ()
+        self, store: Store, clock: Clock, sources: Sequence[DeltaSource], deferred: Collection[SourceKind] = ()
     ) -> None:
         self._store = store
         self._clock = clock
         self._sources = sources
-        self._later = later
+        self._deferred = deferred
         self._tasks: list[asyncio.Task[None]] = []
 
     def start(self) -> None:
@@ -378,28 +400,28 @@ class _Feeds:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def _feed(self, source: DeltaSource) -> None:
-        """For as long as it speaks. After an unexpected error what it said is stale, and it is opened again."""
-        if any(kind in self._later for kind in source.kinds):
+        """Feed the store until the source ends. After an unexpected error, mark its data stale and reopen it."""
+        if any(kind in self._deferred for kind in source.kinds):
             await self._store.wait_for(lambda view: view.is_loaded, None)
         while True:
             try:
-                await self._carry(source)
-            except Exception as error:  # noqa: BLE001  # whatever it is, the other sources still speak
-                why = report_handled_error(error, type(source).__name__)
-                self._store.apply(tuple(SourceFailure(kind, why, self._clock.now()) for kind in source.kinds))
-                await self._clock.sleep(REOPEN)
+                await self._apply_batches(source)
+            except Exception as error:  # noqa: BLE001  # the other sources must continue after any error
+                reason = report_handled_error(error, type(source).__name__)
+                self._store.apply(tuple(SourceFailure(kind, reason, self._clock.now()) for kind in source.kinds))
+                await self._clock.sleep(REOPEN_DELAY)
             else:
                 return
 
-    async def _carry(self, source: DeltaSource) -> None:
+    async def _apply_batches(self, source: DeltaSource) -> None:
         stream = source.open()
         async with contextlib.aclosing(stream):  # pyright: ignore[reportArgumentType]  # sources are async generators
             async for batch in stream:
                 self._store.apply(batch)
 
 
-def holder() -> str:
-    """Who this program is, for the Lease that keeps two operators apart: user, machine and process."""
+def build_holder_identity() -> str:
+    """Return this process's Lease holder identity, as `user@host/pid`."""
     try:
         user = getpass.getuser()
     except (KeyError, OSError):
@@ -408,18 +430,18 @@ def holder() -> str:
 
 
 def serve_demo(options: Sequence[str]) -> int:
-    """`zktui demo --serve`: the rehearsal cluster alone, until Ctrl-C. Returns its exit code."""
+    """Run only the demo cluster until Ctrl-C, for `zktui demo --serve`. Return its exit code."""
     from zktui.demo.__main__ import main
 
     return main(options)
 
 
 def run_demo(settings: Settings, options: Sequence[str]) -> int:
-    """`zktui demo`: a rehearsal cluster, and the interactive program on it. Returns the program's exit code."""
-    from zktui.cli.demo_launcher import Demo, running_demo
+    """Start a demo cluster and run the interactive program on it. Return the program's exit code."""
+    from zktui.cli.demo_launcher import DemoFaultInjector, launch_demo
 
-    with running_demo(options) as kubeconfig:
-        its_own = replace(settings, kubeconfig=str(kubeconfig), context=None, namespace=None)
-        code = run_interactive(its_own, Demo(kubeconfig))
+    with launch_demo(options) as kubeconfig:
+        demo_settings = replace(settings, kubeconfig=str(kubeconfig), context=None, namespace=None)
+        code = run_interactive(demo_settings, DemoFaultInjector(kubeconfig))
         terminal.write_stdout("Stopping the demo cluster ...\n")
         return code

@@ -1,4 +1,4 @@
-"""The command line. Imports only what the chosen command needs."""
+"""The command-line entry point. It imports only what the chosen command needs."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from typing import cast
 
 from zktui.cli import registry
-from zktui.cli.parser import as_kubectl, meant, parser
+from zktui.cli.parser import build_parser, find_candidate_commands, normalize_bool_flags
 from zktui.config.settings import (
     READ_ONLY_REASON_VARIABLE,
     Settings,
@@ -24,7 +24,7 @@ from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, EXIT_USAGE, UsageEr
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run one command; returns its exit code. Prints no traceback for what a user or a server did."""
+    """Run one command and return its exit code. Errors caused by a user or a server print no traceback."""
     if "_ARGCOMPLETE" in os.environ:
         from zktui.cli.completion import complete
 
@@ -32,9 +32,9 @@ def main(argv: Sequence[str] | None = None) -> int:
     terminal.init_streams()
     try:
         code = _main(sys.argv[1:] if argv is None else argv)
-    except SystemExit as ended:  # help, version and wrong flags
+    except SystemExit as system_exit:  # --help, --version and usage errors
         terminal.write_stdout("")
-        if ended.code or not terminal.is_stdout_lost():
+        if system_exit.code or not terminal.is_stdout_lost():
             raise
         code = EXIT_FAILED
     return code or (EXIT_FAILED if terminal.is_stdout_lost() else code)
@@ -42,19 +42,23 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def _main(argv: Sequence[str]) -> int:
     try:
-        words = as_kubectl(argv)
-        bare = not {*words}.intersection(registry.names())  # for help, --version, and an unknown one
-        return _run(_readable(parser(_called(), meant(words), bare=bare).parse_args(words)))
+        arguments = normalize_bool_flags(argv)
+        bare = not {*arguments}.intersection(registry.list_commands())  # for help, --version, and an unknown one
+        return _dispatch(
+            _decode_arguments(
+                build_parser(_get_program_name(), find_candidate_commands(arguments), bare=bare).parse_args(arguments)
+            )
+        )
     except ZktuiError as error:
-        terminal.write_stderr(f"zktui: {_harmless(str(error))}\n")
+        terminal.write_stderr(f"zktui: {_sanitize(str(error))}\n")
         return error.exit_code
     except KeyboardInterrupt:
         terminal.write_stderr("zktui: interrupted.\n")
         return EXIT_INTERRUPTED
-    except Exception as error:  # noqa: BLE001  # whatever it is, it is told in one line
-        if isinstance(error, UnicodeEncodeError) and codecs.lookup(error.encoding) == codecs.lookup(_FILE_NAMES):
-            why = f"The locale's encoding, {_FILE_NAMES}, has no way to write {error.object!r}."
-            terminal.write_stderr(f"zktui: {why} Set LC_ALL=C.UTF-8.\n")
+    except Exception as error:  # noqa: BLE001  # any other error is reported in one line
+        if isinstance(error, UnicodeEncodeError) and codecs.lookup(error.encoding) == codecs.lookup(_FS_ENCODING):
+            reason = f"The locale's encoding, {_FS_ENCODING}, has no way to write {error.object!r}."
+            terminal.write_stderr(f"zktui: {reason} Set LC_ALL=C.UTF-8.\n")
             return EXIT_USAGE
         from zktui.util.crash_report import report_crash
 
@@ -62,53 +66,53 @@ def _main(argv: Sequence[str]) -> int:
         return EXIT_FAILED
 
 
-def _called() -> str:
-    """kubectl starts its plugins by the name of their file."""
+def _get_program_name() -> str:
+    """Return the program name for help texts. kubectl starts a plugin by its file name."""
     return "kubectl zktui" if os.path.basename(sys.argv[0]) == "kubectl-zktui" else "zktui"  # noqa: PTH119
 
 
-_FILE_NAMES = sys.getfilesystemencoding()
-PATHS = ("kubeconfig", "keep", "write_kubeconfig")
+_FS_ENCODING = sys.getfilesystemencoding()
+PATH_ARGUMENTS = ("kubeconfig", "keep", "write_kubeconfig")
 
 
-def _readable(arguments: argparse.Namespace) -> argparse.Namespace:
-    """What was typed in another encoding than the locale's, as text. Names of files stay the bytes that they are."""
-    for name, value in vars(arguments).items():
-        if name in PATHS:
+def _decode_arguments(args: argparse.Namespace) -> argparse.Namespace:
+    """Decode as UTF-8 any arguments that are invalid in the locale's encoding. File names keep their bytes."""
+    for name, value in vars(args).items():
+        if name in PATH_ARGUMENTS:
             continue
         if isinstance(value, str):
-            setattr(arguments, name, _text(value))
+            setattr(args, name, _decode_argument(value))
         elif isinstance(value, list):
-            setattr(arguments, name, [_text(each) for each in cast("list[str]", value)])
-    return arguments
+            setattr(args, name, [_decode_argument(argument) for argument in cast("list[str]", value)])
+    return args
 
 
-def _text(typed: str) -> str:
+def _decode_argument(argument: str) -> str:
     try:
-        typed.encode()
+        argument.encode()
     except UnicodeEncodeError:
         try:
-            return os.fsencode(typed).decode()
+            return os.fsencode(argument).decode()
         except UnicodeError:
-            why = f"An argument is no text in UTF-8: {os.fsencode(typed).decode(errors='backslashreplace')}."
-            raise UsageError(why, "Check the encoding of your terminal.") from None
-    return typed
+            reason = f"An argument is no text in UTF-8: {os.fsencode(argument).decode(errors='backslashreplace')}."
+            raise UsageError(reason, "Check the encoding of your terminal.") from None
+    return argument
 
 
-def _harmless(text: str) -> str:
-    """Servers, plugins and files have a say in it: nothing that a terminal obeys, and no secret."""
+def _sanitize(text: str) -> str:
+    """Remove secrets and control characters from a message, which may quote servers, plugins and files."""
     from zktui.util.redact import redact_secrets
     from zktui.util.text import sanitize
 
     return "\n".join(map(sanitize, redact_secrets(text).split("\n")))
 
 
-def _run(arguments: argparse.Namespace) -> int:
-    settings = _apply_config_errors(_settings(arguments))
+def _dispatch(args: argparse.Namespace) -> int:
+    settings = _apply_config_errors(_build_settings(args))
     if settings.plain:
         terminal.enable_plain_mode()
-    if arguments.command is not None:
-        return registry.load(arguments.command).run(arguments, settings)
+    if args.command is not None:
+        return registry.load_command(args.command).run(args, settings)
     if not settings.served:
         terminal.require_terminal("For one look at every ensemble: zktui status")
     from zktui.cli import bootstrap
@@ -119,7 +123,7 @@ def _run(arguments: argparse.Namespace) -> int:
 def _apply_config_errors(settings: Settings) -> Settings:
     """Disable changes if config.toml has an error that covers every context, even for a command that uses none.
 
-    Restrictions on particular contexts are applied by `wiring.open_session`, once the context is known.
+    Restrictions on particular contexts are applied by `bootstrap.open_session`, once the context is known.
     """
     if settings.config_path is None or is_absent(settings.config_path):
         return settings
@@ -128,21 +132,21 @@ def _apply_config_errors(settings: Settings) -> Settings:
     return settings.restrict(read_config(settings.config_path).global_error_reason())
 
 
-def _settings(arguments: argparse.Namespace) -> Settings:
-    given = vars(arguments)
-    if given.get("all_namespaces") and given.get("namespace"):
+def _build_settings(args: argparse.Namespace) -> Settings:
+    flags = vars(args)
+    if flags.get("all_namespaces") and flags.get("namespace"):
         raise UsageError("--namespace and --all-namespaces contradict each other.", "Give one of them.")
     return Settings(
-        kubeconfig=given.get("kubeconfig"),
-        context=given.get("context"),
-        namespace=given.get("namespace"),
-        all_namespaces=bool(given.get("all_namespaces")),
-        ensemble=given.get("ensemble"),
-        read_only=bool(given.get("read_only")),
+        kubeconfig=flags.get("kubeconfig"),
+        context=flags.get("context"),
+        namespace=flags.get("namespace"),
+        all_namespaces=bool(flags.get("all_namespaces")),
+        ensemble=flags.get("ensemble"),
+        read_only=bool(flags.get("read_only")),
         read_only_reason=os.environ.get(READ_ONLY_REASON_VARIABLE, ""),
-        theme=given.get("theme"),
-        lessons=bool(given.get("lessons")),
-        plain=bool(given.get("plain")),
+        theme=flags.get("theme"),
+        lessons=bool(flags.get("lessons")),
+        plain=bool(flags.get("plain")),
         served=is_served(),
         state_dir=get_state_dir(),
         config_path=get_config_path(),

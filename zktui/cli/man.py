@@ -1,4 +1,4 @@
-"""The manual page, made of the help of each command."""
+"""Generates the manual page from the help of each command."""
 
 from __future__ import annotations
 
@@ -7,28 +7,28 @@ import re
 from collections.abc import Iterator
 
 from zktui import __version__
-from zktui.cli.arguments import Parser, subcommands
-from zktui.cli.parser import DESCRIPTION, parser
+from zktui.cli.arguments import Parser, get_subcommands
+from zktui.cli.parser import DESCRIPTION, build_parser
 
 
-def page() -> str:
-    """In roff, for man(1)."""
-    whole = parser()
+def build_man_page() -> str:
+    """Return the manual page in roff, for man(1)."""
+    parser = build_parser()
     lines = [
         f'.TH ZKTUI 1 "" "zktui {__version__}" "User Commands"',
         ".SH NAME",
-        rf"zktui \- {_plain(DESCRIPTION[0].lower() + DESCRIPTION[1:].rstrip('.'))}",
+        rf"zktui \- {_escape_roff(DESCRIPTION[0].lower() + DESCRIPTION[1:].rstrip('.'))}",
         ".SH SYNOPSIS",
         r".B zktui",
         r"[\fIOPTION\fR]... [\fICOMMAND\fR [\fIARGUMENT\fR]...]",
         ".SH DESCRIPTION",
         "Without a command it is an interactive program, and needs a terminal.",
         ".SH OPTIONS",
-        *_options(whole),
+        *_format_options(parser),
         ".SH COMMANDS",
-        *(line for each in subcommands(whole).values() for line in _command(each)),
+        *(line for subparser in get_subcommands(parser).values() for line in _format_command(subparser)),
         ".SH EXIT STATUS",
-        *_terms(
+        *_format_terms(
             ("0", "Done."),
             ("1", "Failed."),
             ("2", "Wrong flags or configuration."),
@@ -37,56 +37,56 @@ def page() -> str:
             ("130", "Interrupted."),
         ),
         ".SH EXAMPLES",
-        *_examples(whole),
+        *_format_examples(parser),
         ".SH SEE ALSO",
         ".BR kubectl (1)",
     ]
     return "\n".join(lines) + "\n"
 
 
-def _command(target: Parser) -> Iterator[str]:
-    yield f".SS {_plain(target.prog.partition(' ')[2])}"
-    yield _plain(target.description or "")
-    yield from _options(target)
-    yield from _examples(target)
-    for each in subcommands(target).values():
-        yield from _command(each)
+def _format_command(parser: Parser) -> Iterator[str]:
+    yield f".SS {_escape_roff(parser.prog.partition(' ')[2])}"
+    yield _escape_roff(parser.description or "")
+    yield from _format_options(parser)
+    yield from _format_examples(parser)
+    for subparser in get_subcommands(parser).values():
+        yield from _format_command(subparser)
 
 
-def _options(target: Parser) -> Iterator[str]:
-    for action in target._actions:  # pyright: ignore[reportPrivateUsage]  # argparse tells of them in no other way
-        # Where a command has them too, the top tells of them.
-        if action.help and action.dest not in _told(target):
-            yield from _terms((_invocation(action), action.help.replace("%%", "%")))
+def _format_options(parser: Parser) -> Iterator[str]:
+    for action in parser._actions:  # pyright: ignore[reportPrivateUsage]  # argparse has no public accessor
+        # Global flags are documented once, at the top level.
+        if action.help and action.dest not in _get_inherited_flags(parser):
+            yield from _format_terms((_format_invocation(action), action.help.replace("%%", "%")))
 
 
-def _told(target: Parser) -> frozenset[str]:
-    top = " " not in target.prog
-    always = ("kubeconfig", "context", "namespace", "all_namespaces", "ensemble", "read_only", "theme", "help")
-    return frozenset() if top else frozenset(always)
+def _get_inherited_flags(parser: Parser) -> frozenset[str]:
+    is_top_level = " " not in parser.prog
+    global_flags = ("kubeconfig", "context", "namespace", "all_namespaces", "ensemble", "read_only", "theme", "help")
+    return frozenset() if is_top_level else frozenset(global_flags)
 
 
-def _invocation(action: argparse.Action) -> str:
+def _format_invocation(action: argparse.Action) -> str:
     value = action.metavar or ("|".join(map(str, action.choices)) if action.choices else action.dest.upper())
     if not action.option_strings:
         return str(value)
     return ", ".join(action.option_strings) + ("" if action.nargs == 0 else f" {value}")
 
 
-def _terms(*terms: tuple[str, str]) -> Iterator[str]:
-    for term, words in terms:
-        yield from (".TP", rf"\fB{_plain(term)}\fR", _plain(words))
+def _format_terms(*terms: tuple[str, str]) -> Iterator[str]:
+    for term, definition in terms:
+        yield from (".TP", rf"\fB{_escape_roff(term)}\fR", _escape_roff(definition))
 
 
-def _examples(target: Parser) -> Iterator[str]:
-    if target.examples:
+def _format_examples(parser: Parser) -> Iterator[str]:
+    if parser.examples:
         yield from (".PP", ".nf", ".RS 4")
-        yield from (_plain(f"{target.prog} {each}".rstrip()) for each in target.examples)
+        yield from (_escape_roff(f"{parser.prog} {example}".rstrip()) for example in parser.examples)
         yield from (".RE", ".fi")
 
 
-def _plain(text: str) -> str:
-    r"""Nothing in it is a request of roff: neither a backslash nor a line that begins with a dot. `-` is a real one."""
+def _escape_roff(text: str) -> str:
+    """Escape backslashes and a leading dot or quote, which roff would interpret. `-` becomes an ASCII minus."""
     text = text.replace("\\", r"\e").replace("-", r"\-").replace("\n", " ")
     text = "".join(char if char.isascii() else rf"\[u{ord(char):04X}]" for char in text)
     return re.sub(r"^([.'])", r"\\&\1", text)

@@ -1,4 +1,4 @@
-"""The command line as a whole: its own flags, and those of the commands that it is about."""
+"""Builds the top-level argument parser, with the global flags and the commands that an invocation needs."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 
 from zktui import __version__
 from zktui.cli import registry
-from zktui.cli.arguments import Parser, add_place, command
+from zktui.cli.arguments import Parser, add_command, add_global_flags
 from zktui.util import terminal
 
 DESCRIPTION = "Take a node down under a ZooKeeper ensemble on Kubernetes without losing quorum, and prove it."
@@ -18,16 +18,18 @@ exit codes: 0 done, 1 failed, 2 usage or configuration, 3 blocked, unsafe or unk
 130 interrupted. No cluster at hand? zktui demo starts a live one on this machine."""
 
 
-_BOOLEANS = re.compile(r"(--(?:delete-emptydir-data|disable-eviction|force|ignore-daemonsets))=(.*)", re.DOTALL)
-_TRUE, _FALSE = ("1", "t", "T", "TRUE", "true", "True"), ("0", "f", "F", "FALSE", "false", "False")
+_BOOL_FLAG_PATTERN = re.compile(
+    r"(--(?:delete-emptydir-data|disable-eviction|force|ignore-daemonsets))=(.*)", re.DOTALL
+)
+_TRUE_VALUES, _FALSE_VALUES = ("1", "t", "T", "TRUE", "true", "True"), ("0", "f", "F", "FALSE", "false", "False")
 
 
-class _Version(argparse.Action):
-    """One line for a script; on a terminal, all that a bug report needs."""
+class _VersionAction(argparse.Action):
+    """Prints the version: one line for scripts, or on a terminal everything that a bug report needs."""
 
     def __call__(self, parser: argparse.ArgumentParser, *_: object, **__: object) -> None:
         if sys.stdout.isatty():
-            from zktui.util.crash_report import format_versions  # noqa: PLC0415  # no other command pays for it
+            from zktui.util.crash_report import format_versions  # noqa: PLC0415  # only --version needs it
 
             terminal.write_stdout(format_versions())
         else:
@@ -35,40 +37,45 @@ class _Version(argparse.Action):
         parser.exit()
 
 
-def as_kubectl(words: Iterable[str]) -> list[str]:
-    """Kubectl takes a flag with its value as well (`--force=true`), in the words of Go's ParseBool. Others stay."""
-    known: list[str] = []
-    for word in words:
-        given = _BOOLEANS.fullmatch(word)
-        if given is None or given[2] not in (*_TRUE, *_FALSE):
-            known.append(word)
-        elif given[2] in _TRUE:
-            known.append(given[1])
-    return known
+def normalize_bool_flags(argv: Iterable[str]) -> list[str]:
+    """Rewrite kubectl-style boolean flags (`--force=true`) for argparse, accepting the values of Go's ParseBool.
+
+    Other arguments are unchanged.
+    """
+    normalized: list[str] = []
+    for arg in argv:
+        match = _BOOL_FLAG_PATTERN.fullmatch(arg)
+        if match is None or match[2] not in (*_TRUE_VALUES, *_FALSE_VALUES):
+            normalized.append(arg)
+        elif match[2] in _TRUE_VALUES:
+            normalized.append(match[1])
+    return normalized
 
 
-def parser(prog: str = "zktui", only: Sequence[str] | None = None, *, bare: bool = False) -> Parser:
-    """The whole command line, or `only` these of its commands. Flags that say where may stand before them too.
+def build_parser(prog: str = "zktui", only: Sequence[str] | None = None, *, bare: bool = False) -> Parser:
+    """Build the parser for all commands, or `only` these. The global flags may also precede the command.
 
-    `bare`: the commands without their own flags, as a list of them needs.
+    With `bare`, the commands' own flags are left out, which is enough to list the commands.
     """
     examples = ("", "status --all-namespaces", "maintain node-3 --plan", "maintain node-3 node-4")
-    top = Parser(prog=prog, description=DESCRIPTION, epilog=EPILOG, examples=examples)
-    top.add_argument("--version", action=_Version, nargs=0, default=argparse.SUPPRESS, help="print versions and exit")
-    add_place(top, first=True)
-    subparsers = top.add_subparsers(dest="command", metavar="COMMAND", parser_class=Parser)
-    loaded = {name: registry.load(name) for name in (registry.names() if only is None else only)}
-    for name, each in sorted(loaded.items(), key=lambda item: item[1].RANK):
-        made = command(subparsers, name, each.HELP, *each.EXAMPLES, more=getattr(each, "MORE", ""))
+    parser = Parser(prog=prog, description=DESCRIPTION, epilog=EPILOG, examples=examples)
+    parser.add_argument(
+        "--version", action=_VersionAction, nargs=0, default=argparse.SUPPRESS, help="print versions and exit"
+    )
+    add_global_flags(parser, top_level=True)
+    subparsers = parser.add_subparsers(dest="command", metavar="COMMAND", parser_class=Parser)
+    commands = {name: registry.load_command(name) for name in (registry.list_commands() if only is None else only)}
+    for name, command in sorted(commands.items(), key=lambda item: item[1].RANK):
+        subparser = add_command(subparsers, name, command.HELP, *command.EXAMPLES, details=getattr(command, "MORE", ""))
         if not bare:
-            each.add_flags(made)
-    return top
+            command.add_flags(subparser)
+    return parser
 
 
-def meant(words: Sequence[str]) -> Sequence[str]:
-    """The commands that these words may be about; all of them for help, and where an unknown one is to be refused."""
-    names = registry.names()
-    first = next((word for word in words if word in names or word in ("-h", "--help")), None)
+def find_candidate_commands(argv: Sequence[str]) -> Sequence[str]:
+    """Return the commands that `argv` may refer to. Help and unknown commands need all of them."""
+    names = registry.list_commands()
+    first = next((arg for arg in argv if arg in names or arg in ("-h", "--help")), None)
     if first in names:
-        return [name for name in names if name in words]
-    return names if words else ()
+        return [name for name in names if name in argv]
+    return names if argv else ()

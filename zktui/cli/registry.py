@@ -13,28 +13,28 @@ if TYPE_CHECKING:
     from zktui.cli.arguments import Parser
     from zktui.config.settings import Settings
 
-_DIRECTORY = str(Path(__file__).with_name("commands"))
+_COMMANDS_DIRECTORY = str(Path(__file__).with_name("commands"))
 
 
 class Command(Protocol):
-    """What each command module has. Whatever a command needs to run is imported when it runs."""
+    """The interface of a command module. A module defers the imports that it needs to run until it runs."""
 
     HELP: str
-    """What it does, as the list of commands says it."""
+    """The command's summary in the list of commands."""
     MORE: str
-    """What its own help says besides; may be left out."""
+    """Optional extra text for the command's own help."""
     EXAMPLES: Sequence[str]
-    """What may stand behind its name."""
+    """Example arguments that follow the command's name."""
     RANK: int
-    """Its place in the list of commands."""
+    """The command's sort position in the list of commands."""
     add_flags: Callable[[Parser], None]
     run: Callable[[argparse.Namespace, Settings], int]
-    """Returns the exit code; raises ZktuiError."""
+    """Runs the command and returns its exit code. Raises ZktuiError."""
 
 
-def names() -> tuple[str, ...]:
-    return tuple(module.name.replace("_", "-") for module in pkgutil.iter_modules([_DIRECTORY]))
+def list_commands() -> tuple[str, ...]:
+    return tuple(module.name.replace("_", "-") for module in pkgutil.iter_modules([_COMMANDS_DIRECTORY]))
 
 
-def load(name: str) -> Command:
+def load_command(name: str) -> Command:
     return cast("Command", import_module(f"zktui.cli.commands.{name.replace('-', '_')}"))

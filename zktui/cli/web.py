@@ -1,6 +1,6 @@
-"""The screen in a browser, by textual-serve, behind a secret and checks of Host and Origin.
+"""Serves the UI to a browser with textual-serve, protected by a secret and by Host and Origin checks.
 
-The secret is the first part of every path. A cookie would also be sent to every other port of the same host.
+The secret is the first segment of every path. A cookie would also be sent to every other port of the same host.
 """
 
 from __future__ import annotations
@@ -18,19 +18,19 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 from textual_serve.server import Server
 
-from zktui.cli.handlers.console import interrupts
+from zktui.cli.handlers.console import handle_interrupts
 from zktui.util import terminal
 from zktui.util.errors import EXIT_OK, UsageError
 
-HEADERS = {
-    # The library's page asks a third party for a font: this keeps the browser from it.
+SECURITY_HEADERS = {
+    # The library's page requests a font from a third party, which this policy blocks.
     "Content-Security-Policy": "default-src 'self' 'unsafe-inline' data:; frame-ancestors 'none'",
     "Referrer-Policy": "no-referrer",
     "Cache-Control": "no-store",
 }
 
 
-def secured(cert: str | None, key: str | None) -> ssl.SSLContext | None:
+def build_tls_context(cert: str | None, key: str | None) -> ssl.SSLContext | None:
     if cert is None:
         if key is not None:
             raise UsageError("--tls-key belongs to a certificate.", "Give --tls-cert too.")
@@ -43,11 +43,11 @@ def secured(cert: str | None, key: str | None) -> ssl.SSLContext | None:
     return context
 
 
-def listening(host: str, port: int, *, secure: bool) -> socket.socket:
-    """Raises UsageError, before it listens, for an address that other machines would reach in the clear."""
+def open_listener(host: str, port: int, *, secure: bool) -> socket.socket:
+    """Return a listening socket. Raises UsageError, before listening, for a non-loopback address without TLS."""
     try:
-        family, _, _, _, found = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)[0]
-        address = ipaddress.ip_address(found[0])
+        family, _, _, _, sockaddr = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)[0]
+        address = ipaddress.ip_address(sockaddr[0])
         if not address.is_loopback and not secure:
             raise UsageError(f"{host} is not loopback, and needs TLS.", "Give --tls-cert, or use ssh -L.")
         if address.is_unspecified:
@@ -57,28 +57,28 @@ def listening(host: str, port: int, *, secure: bool) -> socket.socket:
         raise UsageError(f"zktui can't listen on {host}, port {port}: {error}.") from None
 
 
-class _Screens(Server):
-    """Starts one zktui for each page that is opened."""
+class _GuardedServer(Server):
+    """A textual-serve server that starts one zktui process for each page that is opened."""
 
     async def on_startup(self, app: web.Application) -> None:
-        """Without the library's banner."""
+        """Do nothing, which suppresses the library's banner."""
 
-    async def guarded(self, secret: str) -> web.Application:
+    async def build_app(self, secret: str) -> web.Application:
         origin = self.public_url
 
         @web.middleware
         async def guard(request: web.Request, handler: Handler) -> web.StreamResponse:
-            # Browsers name the origin of every WebSocket, and none for a link that is opened.
-            named = request.headers.get("Origin", "" if "Upgrade" in request.headers else origin)
-            if named != origin or request.headers.get("Host") != origin.partition("://")[2]:
+            # Browsers send Origin with every WebSocket request, but not when they open a link.
+            request_origin = request.headers.get("Origin", "" if "Upgrade" in request.headers else origin)
+            if request_origin != origin or request.headers.get("Host") != origin.partition("://")[2]:
                 raise web.HTTPForbidden(text="This request names another host or origin than zktui serves.")
-            given = request.path[1:].partition("/")[0].encode("utf-8", "replace")
-            if not secrets.compare_digest(given, secret.encode()):
+            token = request.path[1:].partition("/")[0].encode("utf-8", "replace")
+            if not secrets.compare_digest(token, secret.encode()):
                 raise web.HTTPForbidden(text="Open the link that zktui serve printed: it has the secret.")
             return await handler(request)
 
         async def add_headers(_: web.Request, response: web.StreamResponse) -> None:
-            response.headers.update(HEADERS)
+            response.headers.update(SECURITY_HEADERS)
 
         outer = web.Application(middlewares=[guard])
         outer.on_response_prepare.append(add_headers)
@@ -88,20 +88,20 @@ class _Screens(Server):
 
 
 def serve(listener: socket.socket, host: str, tls: ssl.SSLContext | None, flags: Sequence[str]) -> int:
-    """Until Ctrl-C. `flags` are those of each zktui that it starts."""
+    """Serve until Ctrl-C. `flags` are passed to each zktui process that is started."""
     name = f"[{host}]" if ":" in host else host.lower()
     origin = f"{'https' if tls else 'http'}://{name}:{listener.getsockname()[1]}".removesuffix(":443" if tls else ":80")
     command = shlex.join(["exec", sys.executable, "-P", "-m", "zktui", *flags])
 
     async def run() -> None:
         secret, ended = secrets.token_urlsafe(24), asyncio.Event()
-        app = await _Screens(command, title="zktui", public_url=origin).guarded(secret)
+        app = await _GuardedServer(command, title="zktui", public_url=origin).build_app(secret)
         runner = web.AppRunner(app, access_log=None, shutdown_timeout=2.0)
         await runner.setup()
-        with interrupts(lambda _: ended.set()):
+        with handle_interrupts(lambda _: ended.set()):
             await web.SockSite(runner, listener, ssl_context=tls).start()
-            allowed = "Read-only" if "--read-only" in flags else "Changes are allowed"
-            terminal.write_stdout(f"{origin}/{secret}/\n{allowed}. Keep this link to yourself. Ctrl-C ends it.\n")
+            mode = "Read-only" if "--read-only" in flags else "Changes are allowed"
+            terminal.write_stdout(f"{origin}/{secret}/\n{mode}. Keep this link to yourself. Ctrl-C ends it.\n")
             await ended.wait()
             await runner.cleanup()
 

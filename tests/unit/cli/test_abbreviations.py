@@ -23,7 +23,7 @@ def walk(parser: argparse.ArgumentParser) -> Iterator[argparse.ArgumentParser]:
                 yield from walk(below)
 
 
-PARSERS = {each.prog: each for each in walk(flags.parser())}
+PARSERS = {each.prog: each for each in walk(flags.build_parser())}
 ALL = [*PARSERS.values(), demo_parser()]
 
 
@@ -57,5 +57,7 @@ def test_an_abbreviation_is_refused_in_one_line(
 
 
 def test_full_flags_and_short_ones_with_their_value_are_as_before() -> None:
-    given = flags.parser().parse_args(["maintain", "node-1", "--force", "--accept-outage", "-lpool=zk", "--timeout=5m"])
+    given = flags.build_parser().parse_args(
+        ["maintain", "node-1", "--force", "--accept-outage", "-lpool=zk", "--timeout=5m"]
+    )
     assert (given.force, given.accept_outage, given.selector, given.timeout) == (True, True, "pool=zk", 300.0)

@@ -15,20 +15,20 @@ import pytest
 import yaml
 
 from tests.deadline import DEADLINE
-from zktui.cli.arguments import Parser, subcommands
-from zktui.cli.commands.rbac import ROLES, manifest
-from zktui.cli.parser import parser
+from zktui.cli.arguments import Parser, get_subcommands
+from zktui.cli.commands.rbac import ROLES, read_manifest
+from zktui.cli.parser import build_parser
 
 CALLED = "import sys; sys.argv[0] = '{}'; from zktui.{} import {} as main; sys.exit(main())"
 
 
 def every(target: Parser) -> Iterator[Parser]:
     yield target
-    for each in subcommands(target).values():
+    for each in get_subcommands(target).values():
         yield from every(each)
 
 
-PARSERS = {each.prog: each for each in every(parser())}
+PARSERS = {each.prog: each for each in every(build_parser())}
 
 
 def run(code: str, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
@@ -61,7 +61,7 @@ def test_every_command_has_a_description_examples_and_a_text_for_each_flag(name:
 def test_every_example_is_a_command_line_that_is_understood(name: str) -> None:
     for example in PARSERS[name].examples:
         words = shlex.split(example.partition(">")[0].partition("|")[0])
-        assert parser().parse_args([*name.split()[1:], *words])
+        assert build_parser().parse_args([*name.split()[1:], *words])
 
 
 def test_help_speaks_of_the_name_that_it_was_called_by() -> None:
@@ -84,9 +84,9 @@ def test_the_manual_page_has_every_command_and_man_shows_it_without_warnings(tmp
 
 
 def test_the_roles_are_those_of_the_manifest() -> None:
-    documents = {name: yaml.safe_load(manifest(name))["metadata"]["name"] for name in ROLES}
+    documents = {name: yaml.safe_load(read_manifest(name))["metadata"]["name"] for name in ROLES}
     assert documents == ROLES
-    assert [each["metadata"]["name"] for each in yaml.safe_load_all(manifest())] == [*ROLES.values()]
+    assert [each["metadata"]["name"] for each in yaml.safe_load_all(read_manifest())] == [*ROLES.values()]
 
 
 KUBECONFIG = """

@@ -37,14 +37,14 @@ async def test_it_is_stale_until_it_was_opened_again() -> None:
     asyncio.get_running_loop().set_exception_handler(lambda _, context: told.append(context))
     clock = FakeClock()
     store, source = Store(clock), Nodes(clock)
-    feeds = bootstrap._Feeds(store, clock, [source])  # pyright: ignore[reportPrivateUsage]  # the composition's own part
+    feeds = bootstrap._SourceFeeds(store, clock, [source])  # pyright: ignore[reportPrivateUsage]  # the composition's own part
     feeds.start()
     try:
         view = await store.wait_for(lambda view: bool(view.list_stale_sources()), DEADLINE)
         fresh = view.sources[SourceKind.NODES]
         assert (fresh.state, fresh.error) == (SourceState.STALE, "zktui failed to read it (LookupError)")
         assert [each.name for each in view.nodes] == ["node-1"], "what it said is kept"
-        clock.advance(bootstrap.REOPEN)
+        clock.advance(bootstrap.REOPEN_DELAY)
         view = await store.wait_for(lambda view: not view.list_stale_sources(), DEADLINE)
         assert [each.name for each in view.nodes] == ["node-2"]
     finally:

@@ -32,7 +32,7 @@ def load(path: Path, content: str | bytes) -> UserConfig:
 def capture_settings(monkeypatch: pytest.MonkeyPatch, *flags: str) -> Settings:
     """Return the settings that a znode command with --connect receives, without running it."""
     received: list[Settings] = []
-    monkeypatch.setattr(registry.load("znode"), "run", lambda _, settings: received.append(settings) or 0)
+    monkeypatch.setattr(registry.load_command("znode"), "run", lambda _, settings: received.append(settings) or 0)
     assert main.main(["znode", "create", "/a", "--connect", "unused", *flags]) == 0
     return received[0]
 

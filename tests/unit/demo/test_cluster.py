@@ -16,7 +16,7 @@ import yaml
 
 from tests.deadline import DEADLINE
 from zktui.cli import bootstrap, main, parser
-from zktui.cli.demo_launcher import running_demo
+from zktui.cli.demo_launcher import launch_demo
 from zktui.demo import __main__ as program
 from zktui.demo.apiserver.eviction import evict
 from zktui.demo.apiserver.request_info import DeleteOptions
@@ -174,7 +174,7 @@ def test_the_interactive_demo_writes_a_kubeconfig_for_others_too(
     monkeypatch.setattr(bootstrap, "run_demo", run)
     kubeconfig = tmp_path / "for-kubectl"
     assert main.main(["demo", "--nodes", "1", "--members", "0", "--write-kubeconfig", str(kubeconfig)]) == 0
-    with running_demo(asked[0]) as own:
+    with launch_demo(asked[0]) as own:
         assert yaml.safe_load(kubeconfig.read_text()) == yaml.safe_load(own.read_text())
     assert not kubeconfig.exists()
     told = capsys.readouterr().out
@@ -212,7 +212,7 @@ def test_options_that_make_no_sense_are_one_sentence(capsys: pytest.CaptureFixtu
 
 def test_what_the_cluster_s_own_program_takes_zktui_demo_takes_too(monkeypatch: pytest.MonkeyPatch):
     theirs = {action.dest for action in program.parser()._actions} - {"help", "until_eof", "jsonl", "prepare"}
-    given = parser.parser().parse_args(["demo", "--contain", "emulation"])
+    given = parser.build_parser().parse_args(["demo", "--contain", "emulation"])
     assert theirs <= set(vars(given))
     passed: list[str] = []
     monkeypatch.setattr(bootstrap, "serve_demo", passed.extend)

@@ -17,7 +17,7 @@ import pytest
 import yaml
 
 from tests.deadline import DEADLINE
-from zktui.cli.demo_launcher import Demo
+from zktui.cli.demo_launcher import DemoFaultInjector
 from zktui.demo import __main__ as program
 from zktui.demo import fault_api, fault_client
 from zktui.demo.apiserver.server import ApiServer
@@ -266,7 +266,7 @@ async def test_asked_by_its_kubeconfig(
 
 
 async def test_as_the_program_s_menu_has_it(faults: Faults, kubeconfig: Path) -> None:
-    demo = Demo(kubeconfig)
+    demo = DemoFaultInjector(kubeconfig)
     found, broken = await demo.list_choices()
     assert broken == ""
     assert {one.name for one in found} >= {"nothing", "stop-node", "kill-member", "restart-api"}

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from zktui.cli.handlers.output import TextColumn, say_json, table
+from zktui.cli.handlers.output import TextColumn, echo_json, format_table
 from zktui.core.kube.unstructured import dump_json
 from zktui.util.terminal import SCREEN_FALLBACK, TEXT_FALLBACK
 
@@ -43,7 +43,7 @@ def test_columns_are_as_wide_as_what_is_written(monkeypatch: pytest.MonkeyPatch)
     out = io.TextIOWrapper(io.BytesIO(), encoding="ascii", errors=TEXT_FALLBACK)
     monkeypatch.setattr(sys, "stdout", out)
     columns = TextColumn("A", itemgetter(0)), TextColumn("B", itemgetter(1))
-    shown = table([("✓", "x"), ("abc…", "y")], *columns).encode("ascii", TEXT_FALLBACK).decode()
+    shown = format_table([("✓", "x"), ("abc…", "y")], *columns).encode("ascii", TEXT_FALLBACK).decode()
     assert shown.splitlines() == ["A        B", "ok       x", "abc...   y"]
 
 
@@ -52,7 +52,7 @@ def test_json_is_valid_in_every_locale(encoding: str, monkeypatch: pytest.Monkey
     raw = io.BytesIO()
     monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(raw, encoding=encoding, errors=TEXT_FALLBACK))
     document = {"name": "küche → \udcfc"}
-    say_json(document)
+    echo_json(document)
     assert json.loads(raw.getvalue().decode()) == document
 
 

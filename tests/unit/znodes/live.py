@@ -16,9 +16,9 @@ from kazoo.security import ACL, Id, make_digest_acl_credential
 from tests.deadline import CLUSTER_DEADLINE
 from tests.unit.clients.zookeeper.releases import find_release
 from tests.unit.clients.zookeeper.servers import ZooKeepers
-from zktui.cli.commands.znode import work_of
-from zktui.cli.handlers.znode.common import Request, attend
-from zktui.cli.parser import parser
+from zktui.cli.commands.znode import build_handler
+from zktui.cli.handlers.znode.common import ZnodeRequest, run_in_thread
+from zktui.cli.parser import build_parser
 from zktui.clients.zookeeper.znode_connect import connect
 from zktui.config.settings import Settings
 from zktui.core.interfaces.znodes import ClientCredentials, Login
@@ -29,7 +29,7 @@ OPEN = "world:anyone:cdrwa"
 ANN, BOB = (f"digest:{make_digest_acl_credential(user, PASSWORD)}" for user in ("ann", "bob"))
 DEFAULT_MAX_BUFFER = 1_048_575
 _PERMISSIONS = {"c": 4, "d": 8, "r": 1, "w": 2, "a": 16}
-_PARSER = parser()
+_PARSER = build_parser()
 
 
 class Seen(NamedTuple):
@@ -89,7 +89,9 @@ class Terminal:
 
     def __call__(self, *argv: str, read_only: bool = False) -> Result:
         args, settings = _PARSER.parse_args(["znode", *argv]), Settings(state_dir=self._state, read_only=read_only)
-        request = Request(self._state, "", args.output == "json", None, settings.read_only_reason, (), self._access)
+        request = ZnodeRequest(
+            self._state, "", args.output == "json", None, settings.read_only_reason, (), self._access
+        )
 
         def open_link(member: str, access: ClientCredentials):
             assert not (access.writable and (read_only or "--plan" in argv)), "it asked for a session that can write"
@@ -97,7 +99,7 @@ class Terminal:
 
         self._capture.readouterr()
         try:
-            code, message = asyncio.run(attend(open_link, request, work_of(args, settings))), ""
+            code, message = asyncio.run(run_in_thread(open_link, request, build_handler(args, settings))), ""
         except ZktuiError as error:
             code, message = error.exit_code, str(error)
         out, err = self._capture.readouterr()

@@ -16,5 +16,5 @@ EXAMPLES = ("", "--yes")
 add_flags = resume.add_flags
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:
-    return resume.take_up(given, settings, ending=True)
+def run(args: argparse.Namespace, settings: Settings) -> int:
+    return resume.resume_or_abort(args, settings, abort=True)

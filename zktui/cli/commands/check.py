@@ -1,11 +1,11 @@
-"""`zktui check`: the tutorial's chapters, checked member by member."""
+"""`zktui check`: check each member against the chapters of the tutorial."""
 
 from __future__ import annotations
 
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_output, add_place
+from zktui.cli.arguments import Parser, add_global_flags, add_output_flag
 
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
@@ -15,20 +15,22 @@ HELP = "check the ensemble against the tutorial's 11 chapters (exit 1: failed, 3
 EXAMPLES = ("", "storage logging", "sanity --ensemble zk/zk")
 
 
-def add_flags(target: Parser) -> None:
-    add_place(target)
-    target.add_argument("chapters", nargs="*", metavar="CHAPTER", help="number or beginning of the name (default: all)")
-    target.add_argument(
+def add_flags(parser: Parser) -> None:
+    add_global_flags(parser)
+    parser.add_argument("chapters", nargs="*", metavar="CHAPTER", help="number or beginning of the name (default: all)")
+    parser.add_argument(
         "--writes",
         action="store_true",
         help="also write, as naming the chapter sanity does: create an ephemeral znode through each member, read it "
         "through the others, and delete it",
     )
-    add_output(target)
+    add_output_flag(parser)
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import with_session
-    from zktui.cli.handlers.check import check
+def run(args: argparse.Namespace, settings: Settings) -> int:
+    from zktui.cli.bootstrap import run_with_session
+    from zktui.cli.handlers.check import run_check
 
-    return with_session(settings, lambda session: check(session, given.chapters, given.output, writes=given.writes))
+    return run_with_session(
+        settings, lambda session: run_check(session, args.chapters, args.output, writes=args.writes)
+    )

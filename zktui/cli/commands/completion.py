@@ -1,4 +1,4 @@
-"""`zktui completion`: a script for the shell."""
+"""`zktui completion`: print a shell completion script."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ EXAMPLES = (
 )
 
 
-def add_flags(target: Parser) -> None:
-    target.add_argument("shell", choices=("bash", "zsh", "fish"), help="the shell that is to complete")
+def add_flags(parser: Parser) -> None:
+    parser.add_argument("shell", choices=("bash", "zsh", "fish"), help="the shell that is to complete")
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  # as every command's
-    from zktui.cli.completion import script
+def run(args: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  # implements Command
+    from zktui.cli.completion import build_script
 
-    terminal.write_stdout(script(given.shell))
+    terminal.write_stdout(build_script(args.shell))
     return EXIT_OK

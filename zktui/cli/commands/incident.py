@@ -1,11 +1,11 @@
-"""`zktui incident`: what happened, and why."""
+"""`zktui incident`: explain what happened to an ensemble, and why."""
 
 from __future__ import annotations
 
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_output, add_place, not_negative
+from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, parse_non_negative_int
 
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
@@ -16,19 +16,19 @@ MORE = "Who led, who left and what came before it, with the log lines behind eac
 EXAMPLES = ("", "--since 14:05", "--since 1d -o json")
 
 
-def add_flags(target: Parser) -> None:
-    add_place(target)
-    since = "from then on: 10m, 14:05 or 2026-09-21T14:05:00Z (default: 1h)"
-    target.add_argument("--since", default="1h", metavar="TIME", help=since)
-    lines = "log lines to show behind each entry (default: 2)"
-    target.add_argument("--lines", type=not_negative, default=2, metavar="N", help=lines)
-    target.add_argument("--utc", action="store_true", help="times in UTC (default: local time)")
-    add_output(target)
+def add_flags(parser: Parser) -> None:
+    add_global_flags(parser)
+    since_help = "from then on: 10m, 14:05 or 2026-09-21T14:05:00Z (default: 1h)"
+    parser.add_argument("--since", default="1h", metavar="TIME", help=since_help)
+    lines_help = "log lines to show behind each entry (default: 2)"
+    parser.add_argument("--lines", type=parse_non_negative_int, default=2, metavar="N", help=lines_help)
+    parser.add_argument("--utc", action="store_true", help="times in UTC (default: local time)")
+    add_output_flag(parser)
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import with_session
-    from zktui.cli.handlers.incident import IncidentRequest, incident
+def run(args: argparse.Namespace, settings: Settings) -> int:
+    from zktui.cli.bootstrap import run_with_session
+    from zktui.cli.handlers.incident import IncidentRequest, run_incident
 
-    request = IncidentRequest(given.since, given.lines, given.utc, given.output)
-    return with_session(settings, lambda session: incident(session, request), poll=False)
+    request = IncidentRequest(args.since, args.lines, args.utc, args.output)
+    return run_with_session(settings, lambda session: run_incident(session, request), poll=False)

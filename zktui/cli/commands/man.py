@@ -1,4 +1,4 @@
-"""`zktui man`: the manual page."""
+"""`zktui man`: print the manual page."""
 
 from __future__ import annotations
 
@@ -18,12 +18,12 @@ MORE = "To read it: man -l zktui.1"
 EXAMPLES = ("> zktui.1",)
 
 
-def add_flags(target: Parser) -> None:
-    """It has none."""
+def add_flags(parser: Parser) -> None:
+    """Add nothing, since this command has no flags."""
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  # as every command's
-    from zktui.cli.man import page
+def run(args: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  # implements Command
+    from zktui.cli.man import build_man_page
 
-    terminal.write_stdout(page())
+    terminal.write_stdout(build_man_page())
     return EXIT_OK

@@ -1,11 +1,11 @@
-"""`zktui probe`: what clients notice, measured."""
+"""`zktui probe`: measure the interruptions that clients see."""
 
 from __future__ import annotations
 
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_output, add_place, duration
+from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, parse_duration
 
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
@@ -15,22 +15,26 @@ HELP = "measure client interruptions, with one session per member"
 EXAMPLES = ("", "--for 5m --writes")
 
 
-def add_flags(target: Parser) -> None:
-    add_place(target)
-    target.add_argument(
-        "--for", type=duration, dest="seconds", metavar="DURATION", help="how long to measure (default: until Ctrl-C)"
+def add_flags(parser: Parser) -> None:
+    add_global_flags(parser)
+    parser.add_argument(
+        "--for",
+        type=parse_duration,
+        dest="seconds",
+        metavar="DURATION",
+        help="how long to measure (default: until Ctrl-C)",
     )
-    target.add_argument(
+    parser.add_argument(
         "--writes",
         action="store_true",
         help="measure writes too: each session writes to an ephemeral znode of its own in the root",
     )
-    add_output(target, "jsonl")
+    add_output_flag(parser, "jsonl")
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import with_session
-    from zktui.cli.handlers.probe import ProbeRequest, probe
+def run(args: argparse.Namespace, settings: Settings) -> int:
+    from zktui.cli.bootstrap import run_with_session
+    from zktui.cli.handlers.probe import ProbeRequest, run_probe
 
-    request = ProbeRequest(given.seconds, given.writes, given.output)
-    return with_session(settings, lambda session: probe(session, request), poll=False)
+    request = ProbeRequest(args.seconds, args.writes, args.output)
+    return run_with_session(settings, lambda session: run_probe(session, request), poll=False)

@@ -1,4 +1,4 @@
-"""`zktui rbac`: the roles of manifests/rbac.yaml, by what their holders do."""
+"""`zktui rbac`: print the roles of manifests/rbac.yaml, selected by the user's task."""
 
 from __future__ import annotations
 
@@ -25,8 +25,8 @@ ROLES = {
 }
 
 
-def add_flags(target: Parser) -> None:
-    target.add_argument(
+def add_flags(parser: Parser) -> None:
+    parser.add_argument(
         "role",
         nargs="?",
         choices=tuple(ROLES),
@@ -35,17 +35,17 @@ def add_flags(target: Parser) -> None:
     )
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  # as every command's
-    terminal.write_stdout(manifest(given.role))
+def run(args: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  # implements Command
+    terminal.write_stdout(read_manifest(args.role))
     return EXIT_OK
 
 
-def manifest(role: str | None = None) -> str:
-    """One role with its comments, as it stands in the file; without a name all of them."""
+def read_manifest(role: str | None = None) -> str:
+    """Return the YAML of one role with its comments, or the whole file if `role` is None."""
     from zktui.operations.rollout.manifest import read_manifest
 
     text = read_manifest("rbac.yaml")
     if role is None:
         return text
-    name = f"\n  name: {ROLES[role]}\n"
-    return next(part for part in text.split("---\n") if name in part)
+    name_line = f"\n  name: {ROLES[role]}\n"
+    return next(part for part in text.split("---\n") if name_line in part)

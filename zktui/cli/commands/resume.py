@@ -1,11 +1,11 @@
-"""`zktui resume`: go on with an unfinished run."""
+"""`zktui resume`: continue an unfinished run."""
 
 from __future__ import annotations
 
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_output, add_place, hold
+from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, parse_hold
 from zktui.util.errors import UsageError
 
 if TYPE_CHECKING:
@@ -16,33 +16,33 @@ HELP = "continue an unfinished run from where it stopped"
 EXAMPLES = ("", "--hold leave")
 
 
-def add_flags(target: Parser) -> None:
-    """Those of `zktui abort` too."""
-    add_place(target)
-    target.add_argument("run", nargs="?", default="", metavar="RUN", help="id of the run, if there are several")
-    target.add_argument("--take-over", default="", metavar="RUN", help="take over a run whose lease has expired")
-    target.add_argument("-y", "--yes", action="store_true", help="do not ask before beginning")
-    target.add_argument("--hold", type=hold, metavar="ask|leave|SECONDS", help="override the run's setting")
-    add_output(target, "jsonl")
+def add_flags(parser: Parser) -> None:
+    """Add the flags, which `zktui abort` shares."""
+    add_global_flags(parser)
+    parser.add_argument("run", nargs="?", default="", metavar="RUN", help="id of the run, if there are several")
+    parser.add_argument("--take-over", default="", metavar="RUN", help="take over a run whose lease has expired")
+    parser.add_argument("-y", "--yes", action="store_true", help="do not ask before beginning")
+    parser.add_argument("--hold", type=parse_hold, metavar="ask|leave|SECONDS", help="override the run's setting")
+    add_output_flag(parser, "jsonl")
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:
-    return take_up(given, settings, ending=False)
+def run(args: argparse.Namespace, settings: Settings) -> int:
+    return resume_or_abort(args, settings, abort=False)
 
 
-def take_up(given: argparse.Namespace, settings: Settings, *, ending: bool) -> int:
-    """Go on with a run, or with its end."""
-    from zktui.cli.bootstrap import with_session
-    from zktui.cli.handlers.resume import Taking, take_up
+def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool) -> int:
+    """Resume an unfinished run or, with `abort`, end it."""
+    from zktui.cli.bootstrap import run_with_session
+    from zktui.cli.handlers.resume import ResumeRequest, run_resume
 
-    if given.run and given.take_over not in ("", given.run):
+    if args.run and args.take_over not in ("", args.run):
         raise UsageError("RUN and --take-over name different runs.", "Give one of them.")
-    taking = Taking(
-        run=given.take_over or given.run,
-        typed=given.take_over,
-        ending=ending,
-        yes=given.yes,
-        hold=given.hold,
-        output=given.output,
+    request = ResumeRequest(
+        run=args.take_over or args.run,
+        confirmation=args.take_over,
+        abort=abort,
+        yes=args.yes,
+        hold=args.hold,
+        output=args.output,
     )
-    return with_session(settings, lambda session: take_up(session, taking))
+    return run_with_session(settings, lambda session: run_resume(session, request))

@@ -1,16 +1,23 @@
-"""`zktui rollout`: updates of an ensemble's pods, and the flags of all that replaces them."""
+"""`zktui rollout`: update an ensemble's pods. Also defines the flags of every command that replaces pods."""
 
 from __future__ import annotations
 
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_output, add_place, command, duration, not_negative
+from zktui.cli.arguments import (
+    Parser,
+    add_command,
+    add_global_flags,
+    add_output_flag,
+    parse_duration,
+    parse_non_negative_int,
+)
 from zktui.util.errors import UsageError
 
 if TYPE_CHECKING:
-    from zktui.cli.handlers.rollout import Request
-    from zktui.cli.handlers.rollout_common import Changing
+    from zktui.cli.handlers.rollout import RolloutRequest
+    from zktui.cli.handlers.rollout_common import ChangeOptions
     from zktui.config.settings import Settings
 
 RANK = 40
@@ -30,117 +37,125 @@ VERBS = {
 }
 
 
-def add_flags(target: Parser) -> None:
-    verbs = target.add_subparsers(dest="verb", metavar="VERB", required=True)
-    for verb, (words, *examples) in VERBS.items():
-        each = command(verbs, verb, words, *examples)
-        add_place(each)
-        add_name(each)
+def add_flags(parser: Parser) -> None:
+    subparsers = parser.add_subparsers(dest="verb", metavar="VERB", required=True)
+    for verb, (summary, *examples) in VERBS.items():
+        subparser = add_command(subparsers, verb, summary, *examples)
+        add_global_flags(subparser)
+        add_name_argument(subparser)
         if verb in ("undo", "restart", "resume"):
-            add_changing(each)
+            add_change_flags(subparser)
         else:
-            add_output(each)
+            add_output_flag(subparser)
         if verb == "status":
-            wait = "wait for the end of the update (default: true)"
-            each.add_argument(
-                "-w", "--watch", type=_boolean, nargs="?", const=True, default=True, metavar="BOOL", help=wait
+            watch_help = "wait for the end of the update (default: true)"
+            subparser.add_argument(
+                "-w", "--watch", type=_parse_bool, nargs="?", const=True, default=True, metavar="BOOL", help=watch_help
             )
-            longest = "how long to wait (default: 10m)"
-            each.add_argument("--timeout", type=duration, default=600.0, metavar="DURATION", help=longest)
+            timeout_help = "how long to wait (default: 10m)"
+            subparser.add_argument(
+                "--timeout", type=parse_duration, default=600.0, metavar="DURATION", help=timeout_help
+            )
         if verb == "undo":
-            before = "the revision to go back to (default: the one before)"
-            each.add_argument("--to-revision", type=int, dest="revision", metavar="N", help=before)
+            revision_help = "the revision to go back to (default: the one before)"
+            subparser.add_argument("--to-revision", type=int, dest="revision", metavar="N", help=revision_help)
         if verb == "history":
-            each.add_argument("--revision", type=int, metavar="N", help="show this revision in full")
+            subparser.add_argument("--revision", type=int, metavar="N", help="show this revision in full")
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:
-    return roll(given, settings, given.verb)
+def run(args: argparse.Namespace, settings: Settings) -> int:
+    return run_verb(args, settings, args.verb)
 
 
-def roll(given: argparse.Namespace, settings: Settings, verb: str) -> int:
-    """Carry out a verb of `zktui rollout`, or `set-resources`."""
-    from zktui.cli.bootstrap import with_session
-    from zktui.cli.handlers.rollout import rollout
+def run_verb(args: argparse.Namespace, settings: Settings, verb: str) -> int:
+    """Run a verb of `zktui rollout`, or `set-resources`."""
+    from zktui.cli.bootstrap import run_with_session
+    from zktui.cli.handlers.rollout import run_rollout
 
-    request = request_of(given, verb)
-    return with_session(settings, lambda session: rollout(session, request), poll=False)
+    request = build_request(args, verb)
+    return run_with_session(settings, lambda session: run_rollout(session, request), poll=False)
 
 
-def add_name(target: Parser) -> None:
-    target.add_argument(
+def add_name_argument(parser: Parser) -> None:
+    parser.add_argument(
         "name", nargs="?", default="", metavar="STATEFULSET", help="name of the StatefulSet, if there are several"
     )
 
 
-def add_changing(target: Parser) -> None:
+def add_change_flags(parser: Parser) -> None:
     from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
 
-    target.add_argument("-y", "--yes", action="store_true", help="do not ask before beginning; no gate is skipped")
-    target.add_argument(
+    parser.add_argument("-y", "--yes", action="store_true", help="do not ask before beginning; no gate is skipped")
+    parser.add_argument(
         "--override", default="", metavar="NAME", help="name of the StatefulSet: begin although a gate is closed"
     )
-    target.add_argument(
-        "--timeout", type=duration, default=300.0, metavar="DURATION", help="time to wait for each member (default: 5m)"
+    parser.add_argument(
+        "--timeout",
+        type=parse_duration,
+        default=300.0,
+        metavar="DURATION",
+        help="time to wait for each member (default: 5m)",
     )
-    target.add_argument(
+    parser.add_argument(
         "--dwell",
-        type=duration,
+        type=parse_duration,
         metavar="DURATION",
         help="how long a member must be back before the next (default: syncLimit)",
     )
     spare = OPTION_SPECS_BY_FIELD["spare"]
-    target.add_argument(spare.flag, type=not_negative, metavar=spare.metavar, help=spare.help)
-    add_acknowledge(target)
-    add_output(target)
+    parser.add_argument(spare.flag, type=parse_non_negative_int, metavar=spare.metavar, help=spare.help)
+    add_acknowledge_flag(parser)
+    add_output_flag(parser)
 
 
-def add_acknowledge(target: Parser) -> None:
+def add_acknowledge_flag(parser: Parser) -> None:
     from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
 
     option = OPTION_SPECS_BY_FIELD["acknowledged"]
-    target.add_argument(
+    parser.add_argument(
         option.flag, dest=option.field, action="append", default=[], metavar=option.metavar, help=option.help
     )
 
 
-def request_of(given: argparse.Namespace, verb: str) -> Request:
-    """Raises UsageError for amounts that are none."""
-    from zktui.cli.handlers.rollout import Request
+def build_request(args: argparse.Namespace, verb: str) -> RolloutRequest:
+    """Build the request from the flags. Raises UsageError for an invalid resource quantity."""
+    from zktui.cli.handlers.rollout import RolloutRequest
     from zktui.operations.rollout.resources import InvalidQuantityError, ResourceRequirements, parse_resources
 
-    told = vars(given)
+    flags = vars(args)
     try:
-        wish = ResourceRequirements(parse_resources(told.get("requests", "")), parse_resources(told.get("limits", "")))
+        resources = ResourceRequirements(
+            parse_resources(flags.get("requests", "")), parse_resources(flags.get("limits", ""))
+        )
     except InvalidQuantityError as error:
         raise UsageError(f"{error}.", "Nothing was changed.") from error
-    return Request(
+    return RolloutRequest(
         verb=verb,
-        name=given.name,
-        revision=told.get("revision"),
-        watch=told.get("watch", True),
-        wish=wish,
-        container=told.get("container", ""),
-        changing=changing_of(given),
+        name=args.name,
+        revision=flags.get("revision"),
+        watch=flags.get("watch", True),
+        resources=resources,
+        container=flags.get("container", ""),
+        options=build_change_options(args),
     )
 
 
-def changing_of(given: argparse.Namespace) -> Changing:
-    from zktui.cli.handlers.rollout_common import Changing
+def build_change_options(args: argparse.Namespace) -> ChangeOptions:
+    from zktui.cli.handlers.rollout_common import ChangeOptions
     from zktui.operations.rollout.preconditions import Waivers
 
-    told = vars(given)
-    return Changing(
-        yes=told.get("yes", False),
-        override=told.get("override", ""),
-        timeout=told.get("timeout", 300.0),
-        dwell=told.get("dwell"),
-        output=given.output,
-        waivers=Waivers(told.get("spare"), frozenset(told.get("acknowledged", ()))),
+    flags = vars(args)
+    return ChangeOptions(
+        yes=flags.get("yes", False),
+        override=flags.get("override", ""),
+        timeout=flags.get("timeout", 300.0),
+        dwell=flags.get("dwell"),
+        output=args.output,
+        waivers=Waivers(flags.get("spare"), frozenset(flags.get("acknowledged", ()))),
     )
 
 
-def _boolean(text: str) -> bool:
+def _parse_bool(text: str) -> bool:
     if text.lower() not in ("true", "false"):
         raise argparse.ArgumentTypeError(f"{text!r} is neither true nor false")
     return text.lower() == "true"

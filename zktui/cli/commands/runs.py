@@ -1,11 +1,11 @@
-"""`zktui runs`: past runs and their reports, which take no cluster."""
+"""`zktui runs`: list past runs and show their reports. It needs no cluster."""
 
 from __future__ import annotations
 
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_output
+from zktui.cli.arguments import Parser, add_output_flag
 
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
@@ -15,12 +15,12 @@ HELP = "list the past runs of this machine, or show the report of one"
 EXAMPLES = ("", "last -o json")
 
 
-def add_flags(target: Parser) -> None:
-    target.add_argument("run", nargs="?", default="", metavar="RUN", help="id of the run or its beginning, or: last")
-    add_output(target, "json", "jsonl")
+def add_flags(parser: Parser) -> None:
+    parser.add_argument("run", nargs="?", default="", metavar="RUN", help="id of the run or its beginning, or: last")
+    add_output_flag(parser, "json", "jsonl")
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.handlers.runs import RunsRequest, runs
+def run(args: argparse.Namespace, settings: Settings) -> int:
+    from zktui.cli.handlers.runs import RunsRequest, show_runs
 
-    return runs(settings.state_dir, RunsRequest(given.run, given.output))
+    return show_runs(settings.state_dir, RunsRequest(args.run, args.output))

@@ -1,11 +1,11 @@
-"""`zktui status`: every ensemble, once."""
+"""`zktui status`: show the current status of every ensemble."""
 
 from __future__ import annotations
 
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_output, add_place
+from zktui.cli.arguments import Parser, add_global_flags, add_output_flag
 
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
@@ -15,15 +15,15 @@ HELP = "show every ensemble once: quorum, members and budgets"
 EXAMPLES = ("", "-n zk -o json")
 
 
-def add_flags(target: Parser) -> None:
-    add_place(target)
-    add_output(target)
-    explain = "show why each workload is taken for ZooKeeper or left out, and what each member reported"
-    target.add_argument("--explain", action="store_true", help=explain)
+def add_flags(parser: Parser) -> None:
+    add_global_flags(parser)
+    add_output_flag(parser)
+    explain_help = "show why each workload is taken for ZooKeeper or left out, and what each member reported"
+    parser.add_argument("--explain", action="store_true", help=explain_help)
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import with_session
-    from zktui.cli.handlers.status import status
+def run(args: argparse.Namespace, settings: Settings) -> int:
+    from zktui.cli.bootstrap import run_with_session
+    from zktui.cli.handlers.status import run_status
 
-    return with_session(settings, lambda session: status(session, given.output, explain=given.explain))
+    return run_with_session(settings, lambda session: run_status(session, args.output, explain=args.explain))

@@ -1,11 +1,11 @@
-"""`zktui where`: what is unfinished, and what to do."""
+"""`zktui where`: list unfinished runs, and the commands that finish them."""
 
 from __future__ import annotations
 
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_output, add_place
+from zktui.cli.arguments import Parser, add_global_flags, add_output_flag
 
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
@@ -15,13 +15,13 @@ HELP = "list unfinished runs and cordoned nodes (exit 3 if any)"
 EXAMPLES = ("", "-o json")
 
 
-def add_flags(target: Parser) -> None:
-    add_place(target)
-    add_output(target)
+def add_flags(parser: Parser) -> None:
+    add_global_flags(parser)
+    add_output_flag(parser)
 
 
-def run(given: argparse.Namespace, settings: Settings) -> int:
-    from zktui.cli.bootstrap import with_session
-    from zktui.cli.handlers.where import where
+def run(args: argparse.Namespace, settings: Settings) -> int:
+    from zktui.cli.bootstrap import run_with_session
+    from zktui.cli.handlers.where import run_where
 
-    return with_session(settings, lambda session: where(session, given.output))
+    return run_with_session(settings, lambda session: run_where(session, args.output))

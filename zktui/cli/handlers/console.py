@@ -1,4 +1,4 @@
-"""The operator at a plain terminal: lines typed, and Ctrl-C, without ever blocking the run's event loop."""
+"""Reads lines and handles Ctrl-C at a plain terminal, without blocking the event loop."""
 
 from __future__ import annotations
 
@@ -9,45 +9,45 @@ import sys
 from collections.abc import Callable, Generator
 from contextlib import contextmanager
 
-INTERRUPTS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+INTERRUPT_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
 
-def interactive() -> bool:
-    """Somebody is there to be asked."""
+def is_interactive() -> bool:
+    """Return whether standard input and output are both terminals, so that the user can be prompted."""
     return sys.stdin.isatty() and sys.stdout.isatty()
 
 
 async def read_line() -> str | None:
-    """The next line typed, without its newline; None at the end of the input.
+    """Return the next line of input without its newline, or None at the end of the input.
 
-    The descriptor stays in blocking mode, since a terminal shares it with standard output: it is read only once the
-    loop says that a whole line is there.
+    The descriptor stays in blocking mode, because a terminal shares it with standard output. It is read only after the
+    loop reports that a whole line is available.
     """
     loop = asyncio.get_running_loop()
-    typed: asyncio.Future[bytes] = loop.create_future()
+    future: asyncio.Future[bytes] = loop.create_future()
     fd = sys.stdin.fileno()
 
-    def ready() -> None:
+    def on_readable() -> None:
         loop.remove_reader(fd)
-        if not typed.done():
-            typed.set_result(os.read(fd, 4096))
+        if not future.done():
+            future.set_result(os.read(fd, 4096))
 
-    loop.add_reader(fd, ready)
+    loop.add_reader(fd, on_readable)
     try:
-        data = await typed
+        data = await future
     finally:
         loop.remove_reader(fd)
     return data.decode(errors="replace").rstrip("\n") if data else None
 
 
 @contextmanager
-def interrupts(handler: Callable[[signal.Signals], None]) -> Generator[None]:
-    """Call `handler` in the loop for Ctrl-C, a termination and a closed terminal, instead of dying in the middle."""
+def handle_interrupts(handler: Callable[[signal.Signals], None]) -> Generator[None]:
+    """Call `handler` on the event loop for SIGINT, SIGTERM and SIGHUP, instead of exiting in the middle of a change."""
     loop = asyncio.get_running_loop()
-    for number in INTERRUPTS:
-        loop.add_signal_handler(number, handler, number)
+    for signum in INTERRUPT_SIGNALS:
+        loop.add_signal_handler(signum, handler, signum)
     try:
         yield
     finally:
-        for number in INTERRUPTS:
-            loop.remove_signal_handler(number)
+        for signum in INTERRUPT_SIGNALS:
+            loop.remove_signal_handler(signum)

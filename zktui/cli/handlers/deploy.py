@@ -1,4 +1,4 @@
-"""`zktui deploy`: the manifest with options, its diff, server-side apply, and the members watched until in quorum."""
+"""`zktui deploy`: render the manifest, show its diff, apply it server-side, and wait for quorum."""
 
 from __future__ import annotations
 
@@ -7,18 +7,18 @@ from collections.abc import Sequence
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.cli.handlers.output import say, say_json, warn
+from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.rollout_common import (
-    Changing,
+    ChangeOptions,
+    build_progress_printer,
+    build_result_fields,
     check_findings,
-    confirmed,
-    ended,
-    exit_code,
-    followed,
-    pass_gate,
-    rolled,
-    teller,
-    workloads_of,
+    check_obstacles,
+    confirm_change,
+    format_result,
+    get_exit_code,
+    require_workloads,
+    run_interruptible,
 )
 from zktui.core import command_hints
 from zktui.maintenance.model.run import JsonValue
@@ -39,70 +39,77 @@ from zktui.util.errors import (
 from zktui.util.text import format_count, sanitize
 
 
-class Request(Struct, frozen=True):
-    wanted: DeploySpec
-    """Its namespace is filled in by where the session looks."""
+class DeployRequest(Struct, frozen=True):
+    spec: DeploySpec
+    """The desired deployment. Its namespace is filled in from the session."""
     diff: bool = False
     """Only show what would change."""
     force: bool = False
-    """Take fields that other managers own."""
-    changing: Changing = Changing()
+    """Take over fields that other managers own."""
+    options: ChangeOptions = ChangeOptions()
 
     @property
-    def json(self) -> bool:
-        return self.changing.output == "json"
+    def is_json(self) -> bool:
+        return self.options.output == "json"
 
 
-async def deploy(session: Session, request: Request) -> int:
-    """Returns the exit code: 0 in quorum, 3 not within the deadline or refused by a gate or a conflict.
+async def run_deploy(session: Session, request: DeployRequest) -> int:
+    """Deploy the ensemble and return the exit code. Raises ZktuiError if the deployment cannot start.
 
-    Raises ZktuiError for what can't begin.
+    The code is 0 once there is a quorum, and 3 after a timeout or if a gate or a conflict blocks the change.
     """
     if session.settings.all_namespaces:
         raise UsageError("An ensemble is deployed into one namespace.", "Give --namespace in place of -A.")
-    workloads, changing = workloads_of(session), request.changing
-    planned = await workloads.plan_deploy(
-        replace(request.wanted, namespace=session.context.namespace),
-        lambda why: warn(sanitize(f"{why}.")),
+    workloads, options = require_workloads(session), request.options
+    deployment = await workloads.plan_deploy(
+        replace(request.spec, namespace=session.context.namespace),
+        lambda reason: warn(sanitize(f"{reason}.")),
         force=request.force,
         preview_only=request.diff,
     )
-    if not request.json and planned.results:
-        say(preview_text(planned.results, full=request.diff))
-    if not all(outcome.status.is_accepted for outcome in planned.results):
-        return _refused(planned, request)
-    if planned.fatal_obstacle is None:
-        check_findings(planned.findings, changing.waivers.acknowledged)
-    typed = await pass_gate(planned.obstacles, planned.spec.name, changing.override, quiet=request.json)
+    if not request.is_json and deployment.results:
+        echo(format_preview(deployment.results, full=request.diff))
+    if not all(outcome.status.is_accepted for outcome in deployment.results):
+        return _report_rejection(deployment, request)
+    if deployment.fatal_obstacle is None:
+        check_findings(deployment.findings, options.waivers.acknowledged)
+    confirmation = await check_obstacles(
+        deployment.obstacles, deployment.spec.name, options.override, quiet=request.is_json
+    )
     if request.diff:
-        if request.json:
-            say_json(_document(planned.spec, planned.results, "diff"), indent=2)
+        if request.is_json:
+            echo_json(_build_document(deployment.spec, deployment.results, "diff"), indent=2)
         return EXIT_OK
-    if planned.change_count:
-        what = f"{format_count(planned.change_count, 'object')} in namespace {sanitize(planned.spec.namespace)}"
-        question = f"\nApply {what} of context {sanitize(session.context.context)}?"
-        if not await confirmed(question, changing):
+    if deployment.change_count:
+        objects = (
+            f"{format_count(deployment.change_count, 'object')} in namespace {sanitize(deployment.spec.namespace)}"
+        )
+        question = f"\nApply {objects} of context {sanitize(session.context.context)}?"
+        if not await confirm_change(question, options):
             return EXIT_FAILED
-    done = await followed(
-        lambda stopped: workloads.execute_deploy(
-            planned,
-            typed,
-            lambda outcome: None if request.json else say(sanitize(outcome.summary)),
-            teller(changing.output),
-            stopped,
-            timeout=changing.timeout,
-            dwell=changing.dwell,
-            waivers=changing.waivers,
+    result = await run_interruptible(
+        lambda is_stopped: workloads.execute_deploy(
+            deployment,
+            confirmation,
+            lambda outcome: None if request.is_json else echo(sanitize(outcome.summary)),
+            build_progress_printer(options.output),
+            is_stopped,
+            timeout=options.timeout,
+            dwell=options.dwell,
+            waivers=options.waivers,
         )
     )
-    return _ended(planned, done, request)
+    return _report_result(deployment, result, request)
 
 
-# -- what it would do ----------------------------------------------------------------------------------
+# -- preview -------------------------------------------------------------------------------------------
 
 
-def preview_text(outcomes: Sequence[ApplyResult], *, full: bool) -> str:
-    """What would be made (+), changed (~), left (=), and what is not accepted (!). `full`: new objects as YAML."""
+def format_preview(outcomes: Sequence[ApplyResult], *, full: bool) -> str:
+    """Format the objects to be created (+), changed (~), left unchanged (=) or rejected (!).
+
+    With `full`, new objects are shown as YAML.
+    """
     lines: list[str] = []
     for outcome in outcomes:
         match outcome.status:
@@ -118,105 +125,107 @@ def preview_text(outcomes: Sequence[ApplyResult], *, full: bool) -> str:
             case ApplyStatus.UNCHANGED:
                 lines.append(f"= {outcome.title}")
             case ApplyStatus.CONFLICT:
-                lines += [f"! {outcome.title}", *(f"    {why}" for why in outcome.rejection_reasons)]
+                lines += [f"! {outcome.title}", *(f"    {reason}" for reason in outcome.rejection_reasons)]
             case _:
                 lines.append(f"! {outcome.title}: {outcome.error}")
     return "\n".join(sanitize(line) for line in lines)
 
 
-def _refused(planned: DeployPlan, request: Request) -> int:
-    """Nothing was sent but dry runs. Conflicts are told with what would take the fields."""
-    bad = [outcome for outcome in planned.results if not outcome.status.is_accepted]
-    if request.json:
-        say_json(_document(planned.spec, planned.results, "refused"), indent=2)
+def _report_rejection(deployment: DeployPlan, request: DeployRequest) -> int:
+    """Report that the dry run was rejected, and return the exit code. For conflicts, explain how to take the fields."""
+    rejected = [outcome for outcome in deployment.results if not outcome.status.is_accepted]
+    if request.is_json:
+        echo_json(_build_document(deployment.spec, deployment.results, "refused"), indent=2)
     warn("Nothing was changed.")
-    if any(outcome.status is ApplyStatus.CONFLICT for outcome in bad):
+    if any(outcome.status is ApplyStatus.CONFLICT for outcome in rejected):
         warn("Fields of other managers: give the options that leave them as they are, or take them with --force.")
-    if all(outcome.forbidden for outcome in bad):
+    if all(outcome.forbidden for outcome in rejected):
         return EXIT_FORBIDDEN
     return EXIT_BLOCKED
 
 
-# -- how it ended --------------------------------------------------------------------------------------
+# -- result --------------------------------------------------------------------------------------------
 
 
-def _ended(planned: DeployPlan, done: DeployResult, request: Request) -> int:
-    wanted = planned.spec
-    if done.rejected is not None or len(done.results) < len(planned.results):
-        return _cut_short(planned, done, request)
-    if done.needs_restart:
-        again = command_hints.format_zktui("rollout", "restart", wanted.name, namespace=wanted.namespace)
-        warn(sanitize(f"The members read the ConfigMap when they start: {again}"))
-    if done.rollout is not None:
-        if request.json:
-            document = _document(wanted, done.results, done.rollout.status.value)
-            say_json({**document, "rollout": rolled(done.rollout)}, indent=2)
+def _report_result(deployment: DeployPlan, result: DeployResult, request: DeployRequest) -> int:
+    spec = deployment.spec
+    if result.rejected is not None or len(result.results) < len(deployment.results):
+        return _report_partial_apply(deployment, result, request)
+    if result.needs_restart:
+        restart_command = command_hints.format_zktui("rollout", "restart", spec.name, namespace=spec.namespace)
+        warn(sanitize(f"The members read the ConfigMap when they start: {restart_command}"))
+    if result.rollout is not None:
+        if request.is_json:
+            document = _build_document(spec, result.results, result.rollout.status.value)
+            echo_json({**document, "rollout": build_result_fields(result.rollout)}, indent=2)
         else:
-            say(ended(done.rollout, wanted.name, wanted.namespace))
-        return exit_code(done.rollout)
-    if done.snapshot is None:
-        raise ConnectionFailedError(f"{sanitize(done.error)}.", "All objects were applied.")
-    return _watched(wanted, done, done.snapshot, request)
+            echo(format_result(result.rollout, spec.name, spec.namespace))
+        return get_exit_code(result.rollout)
+    if result.snapshot is None:
+        raise ConnectionFailedError(f"{sanitize(result.error)}.", "All objects were applied.")
+    return _report_quorum(spec, result, result.snapshot, request)
 
 
-def _cut_short(planned: DeployPlan, done: DeployResult, request: Request) -> int:
-    if request.json:
-        result = "refused" if done.rejected is not None else "interrupted"
-        say_json(_document(planned.spec, done.results, result), indent=2)
+def _report_partial_apply(deployment: DeployPlan, result: DeployResult, request: DeployRequest) -> int:
+    if request.is_json:
+        status = "refused" if result.rejected is not None else "interrupted"
+        echo_json(_build_document(deployment.spec, result.results, status), indent=2)
     warn(
         "Stopped. Objects that were already applied are kept. "
         f"Try again to apply the rest: {command_hints.format_zktui('deploy')}"
     )
-    if planned.replaces_members:
-        go = command_hints.format_zktui("rollout", "resume", planned.spec.name, namespace=planned.spec.namespace)
-        warn(sanitize(f"No member is replaced meanwhile. To continue the update: {go}"))
-    if done.rejected is None:
+    if deployment.replaces_members:
+        resume_command = command_hints.format_zktui(
+            "rollout", "resume", deployment.spec.name, namespace=deployment.spec.namespace
+        )
+        warn(sanitize(f"No member is replaced meanwhile. To continue the update: {resume_command}"))
+    if result.rejected is None:
         return EXIT_INTERRUPTED
-    return EXIT_FORBIDDEN if done.rejected.forbidden else EXIT_FAILED
+    return EXIT_FORBIDDEN if result.rejected.forbidden else EXIT_FAILED
 
 
-def _watched(wanted: DeploySpec, done: DeployResult, reading: RolloutSnapshot, request: Request) -> int:
-    if request.json:
-        result = "done" if done.is_healthy else "interrupted" if done.stopped else "waiting"
-        waits: list[JsonValue] = [*done.unready_reasons]
-        say_json(
-            {**_document(wanted, done.results, result), **_members_of(reading), "waitsFor": waits},
+def _report_quorum(spec: DeploySpec, result: DeployResult, snapshot: RolloutSnapshot, request: DeployRequest) -> int:
+    if request.is_json:
+        status = "done" if result.is_healthy else "interrupted" if result.stopped else "waiting"
+        waits_for: list[JsonValue] = [*result.unready_reasons]
+        echo_json(
+            {**_build_document(spec, result.results, status), **_build_member_fields(snapshot), "waitsFor": waits_for},
             indent=2,
         )
-    if done.is_healthy:
-        if not request.json:
-            members = format_count(len(reading.members), "member")
-            say(sanitize(f"{reading.ensemble.name} is in quorum: {members}, leader {reading.quorum.leader}."))
+    if result.is_healthy:
+        if not request.is_json:
+            members = format_count(len(snapshot.members), "member")
+            echo(sanitize(f"{snapshot.ensemble.name} is in quorum: {members}, leader {snapshot.quorum.leader}."))
         return EXIT_OK
-    for each in done.unready_reasons:
-        warn(f"waits for {sanitize(each)}")
-    if done.stopped:
+    for condition in result.unready_reasons:
+        warn(f"waits for {sanitize(condition)}")
+    if result.stopped:
         warn("Left before everything was in quorum. What was applied stays.")
         return EXIT_INTERRUPTED
-    look = command_hints.format_zktui("status")
-    warn(f"Not in quorum after {request.changing.timeout:.0f} s. What was applied stays: look with {look}")
+    status_command = command_hints.format_zktui("status")
+    warn(f"Not in quorum after {request.options.timeout:.0f} s. What was applied stays: look with {status_command}")
     return EXIT_BLOCKED
 
 
-def _members_of(reading: RolloutSnapshot) -> dict[str, JsonValue]:
-    quorum = reading.quorum
+def _build_member_fields(snapshot: RolloutSnapshot) -> dict[str, JsonValue]:
+    quorum = snapshot.quorum
     return {
         "members": [
             {"pod": m.pod.name, "ready": m.pod.ready, "status": m.pod.status, "role": m.role.value}
-            for m in reading.members
+            for m in snapshot.members
         ],
         "quorum": {"health": quorum.health.value, "voters": quorum.voters, "serving": quorum.serving},
         "leader": quorum.leader or None,
     }
 
 
-def _document(wanted: DeploySpec, outcomes: Sequence[ApplyResult], result: str) -> dict[str, JsonValue]:
-    """`zktui deploy -o json`; its keys are stable."""
+def _build_document(spec: DeploySpec, outcomes: Sequence[ApplyResult], result: str) -> dict[str, JsonValue]:
+    """Return the JSON document of `zktui deploy -o json`. Its keys are stable."""
     return {
         "apiVersion": "zktui/v1",
         "kind": "Deploy",
-        "namespace": wanted.namespace,
-        "name": wanted.name,
+        "namespace": spec.namespace,
+        "name": spec.name,
         "result": result,
         "objects": [to_json(outcome) for outcome in outcomes],
     }

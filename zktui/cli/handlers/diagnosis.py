@@ -1,4 +1,4 @@
-"""Add to a view why its members are down and why its pods are missing."""
+"""Adds to a cluster view the reasons why members are down and pods are missing."""
 
 from __future__ import annotations
 

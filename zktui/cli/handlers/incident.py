@@ -1,4 +1,4 @@
-"""`zktui incident`: what happened to an ensemble, as a timeline with the lines behind each entry."""
+"""`zktui incident`: print a timeline of what happened to an ensemble, with the log lines behind each entry."""
 
 from __future__ import annotations
 
@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
-from zktui.cli.handlers.output import say, say_json, warn
-from zktui.cli.handlers.select_ensemble import chosen
+from zktui.cli.handlers.output import echo, echo_json, warn
+from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.core.cache.view import EnsembleView
 from zktui.logs.incident.collect import IncidentEvidence, IncidentSources, collect_evidence
 from zktui.logs.incident.model import IncidentEvent
@@ -21,65 +21,70 @@ from zktui.util.text import format_count, sanitize
 if TYPE_CHECKING:
     from zktui.maintenance.model.run import JsonValue
 
-Output = Literal["text", "json"]
+OutputFormat = Literal["text", "json"]
 
 
 class IncidentRequest(Struct, frozen=True):
-    """What the command line asked for."""
+    """The arguments of `zktui incident`."""
 
     since: str = "1h"
     lines: int = 2
-    """Log lines shown behind each entry."""
+    """The number of log lines shown for each entry."""
     utc: bool = False
-    output: Output = "text"
+    output: OutputFormat = "text"
 
 
-async def incident(session: Session, request: IncidentRequest) -> int:
-    """Print the timeline. 0 when all could be read, 1 when not, 4 where a right is missing. Raises ZktuiError."""
+async def run_incident(session: Session, request: IncidentRequest) -> int:
+    """Print the timeline and return the exit code. Raises ZktuiError.
+
+    The code is 0 if everything was read, 1 if not, and 4 if a permission is missing.
+    """
     until = session.clock.timestamp()
     try:
         since = parse_time(request.since, until)
     except ValueError as error:
         raise UsageError(f"--since: {error}.") from None
-    view = await chosen(session)
+    view = await select_ensemble(session)
     sources = IncidentSources(session.logs, session.objects, session.settings.state_dir, session.context.server)
     evidence = await collect_evidence(sources, view, since, until)
-    told = evidence.timeline
+    events = evidence.timeline
     if request.output == "json":
-        say_json(_document(view, since, until, told, evidence), indent=2)
+        echo_json(_build_document(view, since, until, events, evidence), indent=2)
     else:
-        say(_text(view, since, until, told, request))
-    for what in evidence.missing:
-        warn(f"Not everything is in it: {sanitize(what)}.")
+        echo(_format_timeline(view, since, until, events, request))
+    for problem in evidence.missing:
+        warn(f"Not everything is in it: {sanitize(problem)}.")
     return EXIT_FORBIDDEN if evidence.denied else EXIT_FAILED if evidence.missing else EXIT_OK
 
 
-def _text(
-    view: EnsembleView, since: float, until: float, told: Sequence[IncidentEvent], request: IncidentRequest
+def _format_timeline(
+    view: EnsembleView, since: float, until: float, events: Sequence[IncidentEvent], request: IncidentRequest
 ) -> str:
     clock = StampFormatter(utc=request.utc)
 
-    def at(wall: float) -> str:
-        shown = clock.format(format_log_stamp(wall))
-        return f"{shown[:10]} {shown[11:19]}{shown[23:]}"
+    def format_time(timestamp: float) -> str:
+        text = clock.format(format_log_stamp(timestamp))
+        return f"{text[:10]} {text[11:19]}{text[23:]}"
 
     name = f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}"
-    rows = [f"{name} from {at(since)} to {at(until)}: {format_count(len(told), 'event')}"]
-    wide = max((len(sanitize(each.member)) for each in told), default=0)
-    for each in told:
-        often = f" ({each.count} times until {at(each.until)[11:19]})" if each.count > 1 else ""
-        mark = "!" if each.severe else " "
-        rows.append(f"{at(each.timestamp)} {mark} {sanitize(each.member):<{wide}}  {sanitize(each.text)}{often}")
-        for line in each.lines[: request.lines]:
-            seen = clock.format(line.stamp)[11:23]
-            rows.append(f"{' ' * 11}{seen}  {sanitize(parse_log_line(line.text).message, 8)}")
-        if request.lines and each.count > request.lines and each.lines:
-            rows.append(f"{' ' * 11}… and {each.count - min(request.lines, len(each.lines))} more lines")
+    rows = [f"{name} from {format_time(since)} to {format_time(until)}: {format_count(len(events), 'event')}"]
+    member_width = max((len(sanitize(event.member)) for event in events), default=0)
+    for event in events:
+        repeats = f" ({event.count} times until {format_time(event.until)[11:19]})" if event.count > 1 else ""
+        mark = "!" if event.severe else " "
+        rows.append(
+            f"{format_time(event.timestamp)} {mark} {sanitize(event.member):<{member_width}}  {sanitize(event.text)}{repeats}"
+        )
+        for line in event.lines[: request.lines]:
+            line_time = clock.format(line.stamp)[11:23]
+            rows.append(f"{' ' * 11}{line_time}  {sanitize(parse_log_line(line.text).message, 8)}")
+        if request.lines and event.count > request.lines and event.lines:
+            rows.append(f"{' ' * 11}… and {event.count - min(request.lines, len(event.lines))} more lines")
     return "\n".join(rows)
 
 
-def _document(
-    view: EnsembleView, since: float, until: float, told: Sequence[IncidentEvent], evidence: IncidentEvidence
+def _build_document(
+    view: EnsembleView, since: float, until: float, events: Sequence[IncidentEvent], evidence: IncidentEvidence
 ) -> dict[str, JsonValue]:
     return {
         "apiVersion": "zktui/v1",
@@ -90,17 +95,17 @@ def _document(
         "until": format_log_stamp(until),
         "events": [
             {
-                "time": format_log_stamp(each.timestamp),
-                "until": format_log_stamp(each.until),
-                "kind": each.kind,
-                "pod": each.member or None,
-                "message": each.text,
-                "grave": each.severe,
-                "count": each.count,
-                "source": each.source,
-                "lines": [{"time": line.stamp, "pod": line.pod, "text": line.text} for line in each.lines],
+                "time": format_log_stamp(event.timestamp),
+                "until": format_log_stamp(event.until),
+                "kind": event.kind,
+                "pod": event.member or None,
+                "message": event.text,
+                "grave": event.severe,
+                "count": event.count,
+                "source": event.source,
+                "lines": [{"time": line.stamp, "pod": line.pod, "text": line.text} for line in event.lines],
             }
-            for each in told
+            for event in events
         ],
         "missing": [*evidence.missing],
     }

@@ -1,4 +1,4 @@
-"""Log lines as `zktui logs` prints them."""
+"""Formats log lines for `zktui logs`, as text or JSON."""
 
 from __future__ import annotations
 
@@ -14,78 +14,82 @@ from zktui.logs.timestamps import StampFormatter
 from zktui.util import terminal
 from zktui.util.text import sanitize
 
-Printer = Callable[[LogLine | None], str]
+LineFormatter = Callable[[LogLine | None], str]
 
-_TAB = 8
-_HUES = (36, 35, 34, 96, 95, 94)
-"""Colours of members; green, yellow and red mean something."""
-_TONES = {LogLevel.WARN: 33, LogLevel.ERROR: 31, LogLevel.FATAL: 31, LogLevel.DEBUG: 2, LogLevel.TRACE: 2}
+_TAB_WIDTH = 8
+_MEMBER_COLORS = (36, 35, 34, 96, 95, 94)
+"""ANSI colors for member names. Green, yellow and red are left out because they indicate a status."""
+_LEVEL_COLORS = {LogLevel.WARN: 33, LogLevel.ERROR: 31, LogLevel.FATAL: 31, LogLevel.DEBUG: 2, LogLevel.TRACE: 2}
 
 
-def coloured() -> bool:
-    """Somebody sees it who wants colours."""
+def should_use_color() -> bool:
+    """Return whether standard output is a terminal on which colors are not disabled."""
     return sys.stdout.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
 
 
-def as_text(names: Sequence[str], needle: SearchQuery, *, utc: bool, colour: bool) -> Printer:
-    """One line each, in which no control character is left that a terminal would obey."""
+def build_text_formatter(names: Sequence[str], pattern: SearchQuery, *, utc: bool, use_color: bool) -> LineFormatter:
+    """Return a formatter that renders each entry as one line, free of terminal control characters."""
     clock = StampFormatter(utc=utc)
-    wide = max((terminal.display_width(sanitize(name)) for name in names), default=0)
-    hues = {name: _HUES[number % len(_HUES)] for number, name in enumerate(names)}
+    name_width = max((terminal.display_width(sanitize(name)) for name in names), default=0)
+    member_colors = {name: _MEMBER_COLORS[number % len(_MEMBER_COLORS)] for number, name in enumerate(names)}
 
-    def painted(text: str, code: int) -> str:
-        return f"\x1b[{code}m{text}\x1b[0m" if colour and code and text else text
+    def colorize(text: str, code: int) -> str:
+        return f"\x1b[{code}m{text}\x1b[0m" if use_color and code and text else text
 
-    def lit(text: str, code: int) -> str:
-        """The text in its colour, with what was looked for set off."""
-        if not needle:
-            return painted(text, code)
+    def highlight(text: str, code: int) -> str:
+        """Return the text in its color, with the search matches in reverse video."""
+        if not pattern:
+            return colorize(text, code)
         parts: list[str] = []
-        done = 0
-        for start, end in needle.find_spans(text):
-            parts += [painted(text[done:start], code), f"\x1b[7m{text[start:end]}\x1b[0m"]
-            done = end
-        return "".join([*parts, painted(text[done:], code)])
+        position = 0
+        for start, end in pattern.find_spans(text):
+            parts += [colorize(text[position:start], code), f"\x1b[7m{text[start:end]}\x1b[0m"]
+            position = end
+        return "".join([*parts, colorize(text[position:], code)])
 
-    heads = dict[str, str]()
+    prefixes = dict[str, str]()
 
-    def head(pod: str) -> str:
+    def build_prefix(pod: str) -> str:
         name = sanitize(pod)
-        heads[pod] = f" {painted(name, hues.get(pod, 0))}{' ' * max(0, wide - terminal.display_width(name))} "
-        return heads[pod]
+        prefixes[pod] = (
+            f" {colorize(name, member_colors.get(pod, 0))}{' ' * max(0, name_width - terminal.display_width(name))} "
+        )
+        return prefixes[pod]
 
-    def put(line: LogLine | None) -> str:
+    def format_line(line: LogLine | None) -> str:
         if line is None:
             return "--"
         pod, _, stamp, text, marker = line
-        begin = (painted(clock.format(stamp), 2) if colour else clock.format(stamp)) + (heads.get(pod) or head(pod))
+        prefix = (colorize(clock.format(stamp), 2) if use_color else clock.format(stamp)) + (
+            prefixes.get(pod) or build_prefix(pod)
+        )
         if marker:
-            return f"{begin}{painted(f'── {sanitize(text)} ──', 33)}"
+            return f"{prefix}{colorize(f'── {sanitize(text)} ──', 33)}"
         level, message, source = parse_log_line(text)
-        tone = _TONES.get(level, 0)
-        told = lit(sanitize(message, _TAB), tone) if colour else sanitize(message, _TAB)
+        color = _LEVEL_COLORS.get(level, 0)
+        body = highlight(sanitize(message, _TAB_WIDTH), color) if use_color else sanitize(message, _TAB_WIDTH)
         if not source:
-            return f"{begin}      {told}"
-        if not colour:
-            return f"{begin}{level.ljust(5)} {told}  {sanitize(source)}"
-        return f"{begin}{painted(f'{level:<5}', tone)} {told}  {painted(sanitize(source), 2)}"
+            return f"{prefix}      {body}"
+        if not use_color:
+            return f"{prefix}{level.ljust(5)} {body}  {sanitize(source)}"
+        return f"{prefix}{colorize(f'{level:<5}', color)} {body}  {colorize(sanitize(source), 2)}"
 
-    return put
+    return format_line
 
 
-def as_documents(namespace: str) -> Printer:
-    """One JSON object a line, with the text as it was written."""
-    # JSON leaves C1 control characters as they are, and a terminal obeys them.
+def build_json_formatter(namespace: str) -> LineFormatter:
+    """Return a formatter that renders each entry as one JSON object, including its original text."""
+    # JSON does not escape C1 control characters, and a terminal would interpret them.
     ascii_only = not terminal.supports_unicode() or sys.stdout.isatty()
 
-    def put(line: LogLine | None) -> str:
+    def format_line(line: LogLine | None) -> str:
         if line is None:
             return ""
         fields = {"time": line.stamp or None, "namespace": namespace, "pod": line.pod or None, "uid": line.uid or None}
         if line.marker:
             return dump_json({"kind": "Marker", **fields, "message": line.text}, ascii_only=ascii_only)
         event = parse_log_line(line.text)
-        told = {"level": event.level or None, "message": event.message, "source": event.source or None}
-        return dump_json({"kind": "Line", **fields, **told, "text": line.text}, ascii_only=ascii_only)
+        parsed_fields = {"level": event.level or None, "message": event.message, "source": event.source or None}
+        return dump_json({"kind": "Line", **fields, **parsed_fields, "text": line.text}, ascii_only=ascii_only)
 
-    return put
+    return format_line

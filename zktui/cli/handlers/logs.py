@@ -1,4 +1,4 @@
-"""`zktui logs`: the members' logs merged, as the screen shows them, printed."""
+"""`zktui logs`: print the members' logs, merged as in the log pane."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from typing import Literal
 
 from msgspec import Struct
 
-from zktui.cli.handlers.console import interrupts
-from zktui.cli.handlers.log_format import Printer, as_documents, as_text, coloured
-from zktui.cli.handlers.output import say, warn
-from zktui.cli.handlers.select_ensemble import chosen
+from zktui.cli.handlers.console import handle_interrupts
+from zktui.cli.handlers.log_format import LineFormatter, build_json_formatter, build_text_formatter, should_use_color
+from zktui.cli.handlers.output import echo, warn
+from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
@@ -30,182 +30,188 @@ from zktui.util.concurrency import report_handled_error
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_INTERRUPTED, EXIT_OK, UsageError, ZktuiError
 from zktui.util.text import join_names, sanitize
 
-STEP = 0.5
-"""Seconds between two looks at which pods there are."""
-COUNTED = 2_000
-"""Lines of each member up to which --tail counts only those that are shown."""
-POLLS = 20
-"""Lines that are read for each of them: many tell only of health checks."""
-MARGIN = 5.0
-"""Seconds before and after a run whose lines are shown with it."""
+POD_POLL_INTERVAL = 0.5
+"""Seconds between checks for new or replaced pods."""
+MAX_FILTERED_TAIL = 2_000
+"""The largest --tail for which hidden health-check lines are left out of the count."""
+TAIL_READ_FACTOR = 20
+"""The number of lines read for each line of --tail, because many lines are only about health checks."""
+RUN_MARGIN = 5.0
+"""Seconds of log shown before and after a run."""
 
-Output = Literal["text", "json"]
+OutputFormat = Literal["text", "json"]
 
 
 class LogsRequest(Struct, frozen=True):
-    """What the command line asked for."""
+    """The arguments of `zktui logs`."""
 
     follow: bool = False
     since: str = ""
     tail: int | None = None
     previous: bool = False
     members: tuple[str, ...] = ()
-    """Names of pods, or their numbers; none means all."""
+    """Pod names or ordinals. Empty means all members."""
     level: LogLevel = LogLevel.NONE
     grep: str = ""
     around: int = 0
-    polls: bool = False
+    health_checks: bool = False
     utc: bool = False
     run: str = ""
-    output: Output = "text"
+    output: OutputFormat = "text"
 
 
-class _Span(Struct, frozen=True):
-    """What is wanted of the past."""
+class _TimeRange(Struct, frozen=True):
+    """The time range to print, and the marker lines to merge into it."""
 
     since: str = ""
     until: str = ""
-    """RFC 3339; empty for no bound."""
+    """An RFC 3339 time, or "" for no bound."""
     markers: tuple[LogLine, ...] = ()
 
 
-async def logs(session: Session, request: LogsRequest) -> int:
-    """Print them. 0 when all could be read, 1 when not, 4 where a right is missing; 130 for Ctrl-C.
+async def run_logs(session: Session, request: LogsRequest) -> int:
+    """Print the logs and return the exit code. Raises ZktuiError for an invalid request or if there is no ensemble.
 
-    Raises ZktuiError for what can't be followed, and where there is no ensemble.
+    The code is 0 if everything was read, 1 if not, 4 if a permission is missing, and 130 after Ctrl-C.
     """
-    needle = SearchQuery(f"~{request.grep}" if request.grep else "")
-    span = await _span(session, request)
-    if request.follow and (request.previous or span.until):
+    pattern = SearchQuery(f"~{request.grep}" if request.grep else "")
+    time_range = await _resolve_time_range(session, request)
+    if request.follow and (request.previous or time_range.until):
         raise UsageError("What is over can't be followed.", "Leave out --follow.")
-    view = await chosen(session)
-    members = _wanted(view, request.members)
+    view = await select_ensemble(session)
+    members = _select_pods(view, request.members)
     hidden = frozenset(member.pod.name for member in view.members) - {pod.name for pod in members}
-    out = _Out(view, request, needle, hidden, span.until)
+    printer = _LogPrinter(view, request, pattern, hidden, time_range.until)
     pods = [pod for pod in members if has_log(pod) and (not request.previous or pod.restarts)]
     if request.previous and not pods:
         raise ZktuiError("No container of these members was restarted: there is no log before the present one.")
-    _tell_missing(members, pods, span, request)
-    if span.since and not request.previous:
-        _warn_of_restarts(view, pods, span.since)
+    _warn_of_missing_logs(members, pods, time_range, request)
+    if time_range.since and not request.previous:
+        _warn_of_restarts(view, pods, time_range.since)
     history = LogHistoryReader(session.logs)
     tail = request.tail
-    counted = tail is not None and not request.polls and tail <= COUNTED
-    past = LogRange(max(tail * POLLS, COUNTED) if counted and tail is not None else tail, span.since, request.previous)
+    filter_tail = tail is not None and not request.health_checks and tail <= MAX_FILTERED_TAIL
+    log_range = LogRange(
+        max(tail * TAIL_READ_FACTOR, MAX_FILTERED_TAIL) if filter_tail and tail is not None else tail,
+        time_range.since,
+        request.previous,
+    )
     containers = [(pod, view.ensemble.get_owner_group(pod).container) for pod in pods]
-    begins = LogCursor(format_log_stamp(session.clock.timestamp()), 0)
-    async with aclosing(history.read(containers, past, span.markers)) as batches:
-        async for lines in _last_of(batches, tail) if counted and tail is not None else batches:
-            if not out.put(lines):
+    start_cursor = LogCursor(format_log_stamp(session.clock.timestamp()), 0)
+    async with aclosing(history.read(containers, log_range, time_range.markers)) as batches:
+        async for lines in _take_tail(batches, tail) if filter_tail and tail is not None else batches:
+            if not printer.print_lines(lines):
                 break
-    for name, why in history.errors.items():
-        warn(f"The log of {sanitize(name)} is not whole: {sanitize(why)}.")
-    if request.follow and not out.over:
-        # Of a member that had nothing to say only what is to come is wanted.
-        cursors = {pod.uid: begins for pod in pods} | history.cursors
-        await _follow(session, view, out, cursors)
+    for name, reason in history.errors.items():
+        warn(f"The log of {sanitize(name)} is not whole: {sanitize(reason)}.")
+    if request.follow and not printer.done:
+        # For a member that had no lines to print, follow only new lines.
+        cursors = {pod.uid: start_cursor for pod in pods} | history.cursors
+        await _follow(session, view, printer, cursors)
         return EXIT_INTERRUPTED
-    if needle.has_timed_out:
+    if pattern.has_timed_out:
         warn("That regular expression takes too long on these lines, so that not all were searched. Use a simpler one.")
     if history.denied:
         return EXIT_FORBIDDEN
-    return EXIT_FAILED if history.errors or needle.has_timed_out else EXIT_OK
+    return EXIT_FAILED if history.errors or pattern.has_timed_out else EXIT_OK
 
 
-async def _last_of(batches: AsyncIterator[list[LogLine]], tail: int) -> AsyncIterator[list[LogLine]]:
-    """The last lines of each member that tell of more than health checks, still merged."""
+async def _take_tail(batches: AsyncIterator[list[LogLine]], tail: int) -> AsyncIterator[list[LogLine]]:
+    """Yield the last `tail` lines of each member in merged order, leaving out health-check lines."""
     lines = [line async for batch in batches for line in batch if line.marker or not is_poll(line.text)]
-    left = dict[str, int]()
-    kept: list[LogLine] = []
+    remaining = dict[str, int]()
+    selected: list[LogLine] = []
     for line in reversed(lines):
-        left[line.uid] = left.get(line.uid, tail) - 1
-        if line.marker or left[line.uid] >= 0:
-            kept.append(line)
-    yield kept[::-1]
+        remaining[line.uid] = remaining.get(line.uid, tail) - 1
+        if line.marker or remaining[line.uid] >= 0:
+            selected.append(line)
+    yield selected[::-1]
 
 
-class _Out:
-    """Chooses lines and prints them."""
+class _LogPrinter:
+    """Filters log lines and prints them."""
 
     def __init__(
-        self, view: EnsembleView, request: LogsRequest, needle: SearchQuery, hidden: frozenset[str], until: str
+        self, view: EnsembleView, request: LogsRequest, pattern: SearchQuery, hidden: frozenset[str], until: str
     ) -> None:
-        self.over = False
-        """Nothing more is wanted, or nobody reads it."""
+        self.done = False
+        """Whether the end of the time range was reached, or standard output is closed."""
         self._until = stamp_sort_key(until)
-        self._sifter = StreamFilter(LogFilter(needle, request.level, hidden, request.polls), request.around)
+        self._filter = StreamFilter(LogFilter(pattern, request.level, hidden, request.health_checks), request.around)
         names = [member.pod.name for member in view.members if member.pod.name not in hidden]
-        self._print: Printer = (
-            as_documents(view.ensemble.namespace)
+        self._format_line: LineFormatter = (
+            build_json_formatter(view.ensemble.namespace)
             if request.output == "json"
-            else as_text(names, needle, utc=request.utc, colour=coloured())
+            else build_text_formatter(names, pattern, utc=request.utc, use_color=should_use_color())
         )
 
-    def put(self, lines: Sequence[LogLine]) -> bool:
-        """False once `over`."""
+    def print_lines(self, lines: Sequence[LogLine]) -> bool:
+        """Print the lines that pass the filter. Return False once `done` is set."""
         if self._until:
-            kept = [line for line in lines if stamp_sort_key(line.stamp) <= self._until]
-            self.over, lines = bool(lines) and not kept, kept
-        text = "\n".join(filter(None, map(self._print, self._sifter.feed(lines))))
+            in_range = [line for line in lines if stamp_sort_key(line.stamp) <= self._until]
+            self.done, lines = bool(lines) and not in_range, in_range
+        text = "\n".join(filter(None, map(self._format_line, self._filter.feed(lines))))
         if text:
-            say(text)
-        self.over = self.over or terminal.is_stdout_lost()
-        return not self.over
+            echo(text)
+        self.done = self.done or terminal.is_stdout_lost()
+        return not self.done
 
 
-async def _follow(session: Session, view: EnsembleView, out: _Out, cursors: Mapping[str, LogCursor]) -> None:
-    """Until Ctrl-C, or until nobody reads any more."""
+async def _follow(session: Session, view: EnsembleView, printer: _LogPrinter, cursors: Mapping[str, LogCursor]) -> None:
+    """Print new lines until Ctrl-C, or until standard output is closed."""
     ended = asyncio.Event()
 
     def deliver(lines: list[LogLine]) -> None:
-        if not out.put(lines):
+        if not printer.print_lines(lines):
             ended.set()
 
-    def keep(error: Exception) -> str:
+    def report_error(error: Exception) -> str:
         return report_handled_error(error, "a member's log")
 
-    feed = LogFeed(session.logs, session.clock, deliver, keep, cursors)
-    with interrupts(lambda _: ended.set()):
+    feed = LogFeed(session.logs, session.clock, deliver, report_error, cursors)
+    with handle_interrupts(lambda _: ended.set()):
         try:
             while not ended.is_set():
-                now = session.store.get_view().get_ensemble(view.key)
-                if now is not None:
-                    feed.set_pods(now.ensemble, [member.pod for member in now.members])
+                latest = session.store.get_view().get_ensemble(view.key)
+                if latest is not None:
+                    feed.set_pods(latest.ensemble, [member.pod for member in latest.members])
                 with suppress(TimeoutError):
-                    async with asyncio.timeout(STEP):
+                    async with asyncio.timeout(POD_POLL_INTERVAL):
                         await ended.wait()
         finally:
             await feed.close()
 
 
-def _wanted(view: EnsembleView, names: Sequence[str]) -> list[Pod]:
+def _select_pods(view: EnsembleView, names: Sequence[str]) -> list[Pod]:
     pods = [member.pod for member in view.members]
     if not names:
         return pods
-    found: list[Pod] = []
+    selected: list[Pod] = []
     for name in names:
-        mine = [pod for pod in pods if name == pod.name or (name.isdecimal() and pod.name.endswith(f"-{name}"))]
-        if not mine:
-            known = sanitize(join_names([pod.name for pod in pods]))
-            raise UsageError(f"There is no member {sanitize(name)}.", f"There are {known}.")
-        found += [pod for pod in mine if pod not in found]
-    return found
+        matches = [pod for pod in pods if name == pod.name or (name.isdecimal() and pod.name.endswith(f"-{name}"))]
+        if not matches:
+            available = sanitize(join_names([pod.name for pod in pods]))
+            raise UsageError(f"There is no member {sanitize(name)}.", f"There are {available}.")
+        selected += [pod for pod in matches if pod not in selected]
+    return selected
 
 
-def _tell_missing(members: Sequence[Pod], pods: Sequence[Pod], span: _Span, request: LogsRequest) -> None:
-    """Whatever can't be shown of what was asked for."""
+def _warn_of_missing_logs(
+    members: Sequence[Pod], pods: Sequence[Pod], time_range: _TimeRange, request: LogsRequest
+) -> None:
+    """Warn about members that have no log yet, or whose pod is newer than the start of the range."""
     if not request.previous:
         for pod in members:
             if pod not in pods:
                 warn(f"{sanitize(pod.name)} has no log yet: it is {sanitize(pod.status)}.")
     for pod in pods:
         if (
-            span.since
+            time_range.since
             and pod.created_at is not None
-            and stamp_sort_key(format_log_stamp(pod.created_at)) > stamp_sort_key(span.since)
+            and stamp_sort_key(format_log_stamp(pod.created_at)) > stamp_sort_key(time_range.since)
         ):
-            born = format_log_stamp(pod.created_at)[:19]
-            warn(f"The pod of {sanitize(pod.name)} is from {born}Z: what an earlier one logged is gone with it.")
+            created = format_log_stamp(pod.created_at)[:19]
+            warn(f"The pod of {sanitize(pod.name)} is from {created}Z: what an earlier one logged is gone with it.")
 
 
 def _warn_of_restarts(view: EnsembleView, pods: Sequence[Pod], since: str) -> None:
@@ -218,19 +224,19 @@ def _warn_of_restarts(view: EnsembleView, pods: Sequence[Pod], since: str) -> No
             )
 
 
-async def _span(session: Session, request: LogsRequest) -> _Span:
+async def _resolve_time_range(session: Session, request: LogsRequest) -> _TimeRange:
     if not request.run:
         if not request.since:
-            return _Span()
+            return _TimeRange()
         try:
-            return _Span(format_log_stamp(parse_time(request.since, session.clock.timestamp())))
+            return _TimeRange(format_log_stamp(parse_time(request.since, session.clock.timestamp())))
         except ValueError as error:
             raise UsageError(f"--since: {error}.") from None
     if request.since or request.tail is not None:
         raise UsageError("--run says itself which time is meant.", "Leave out --since and --tail.")
-    from zktui.cli.handlers.run_logs import time_of_run  # noqa: PLC0415  # nobody else reads journals here
+    from zktui.cli.handlers.run_logs import read_run_timeline  # noqa: PLC0415  # only --run reads journals
 
-    began, ended, markers = await asyncio.to_thread(time_of_run, session.settings.state_dir, request.run)
-    return _Span(
-        format_log_stamp(began - MARGIN), format_log_stamp(ended + MARGIN) if ended is not None else "", markers
+    began, ended, markers = await asyncio.to_thread(read_run_timeline, session.settings.state_dir, request.run)
+    return _TimeRange(
+        format_log_stamp(began - RUN_MARGIN), format_log_stamp(ended + RUN_MARGIN) if ended is not None else "", markers
     )

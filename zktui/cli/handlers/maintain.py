@@ -1,4 +1,4 @@
-"""`zktui maintain`: the engine without a screen, its journal printed as it is written."""
+"""`zktui maintain`: run the engine without the UI, and print its journal as it is written."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.cli.handlers import plan as plans
-from zktui.cli.handlers import plan_explain as explain
-from zktui.cli.handlers.console import interactive, interrupts, read_line
-from zktui.cli.handlers.output import say, say_json, warn
-from zktui.cli.handlers.run_prompts import prompt_operator
-from zktui.cli.handlers.status import nothing_found, settle
+from zktui.cli.handlers import plan as plan_output
+from zktui.cli.handlers import plan_explain
+from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
+from zktui.cli.handlers.output import echo, echo_json, warn
+from zktui.cli.handlers.run_prompts import prompt_user
+from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
 from zktui.core import command_hints
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
@@ -45,14 +45,17 @@ from zktui.util.errors import (
 )
 from zktui.util.text import format_time, sanitize
 
-QUIET = 10.0
-"""Seconds without an event after which the run says what it waits for."""
+STATUS_INTERVAL = 10.0
+"""Seconds without an event after which the run's current message is printed."""
 
-Output = Literal["text", "json", "jsonl"]
+OutputFormat = Literal["text", "json", "jsonl"]
 
 
-class Request(Struct, frozen=True):
-    """What the command line asked for. `hold` None: ask where there is a terminal, with --yes go on at once."""
+class MaintainRequest(Struct, frozen=True):
+    """The arguments of `zktui maintain`.
+
+    If `hold` is None, the run prompts at the terminal or, with --yes, continues immediately.
+    """
 
     nodes: tuple[str, ...]
     options: Options
@@ -62,81 +65,83 @@ class Request(Struct, frozen=True):
     explain: bool = False
     yes: bool = False
     hold: Hold | None = None
-    output: Output = "text"
+    output: OutputFormat = "text"
     note: str = ""
 
 
-async def maintain(session: Session, request: Request) -> int:
-    """Review, ask, run. Returns the exit code; raises ZktuiError for what can't even be reviewed."""
-    await settle(session, "the review says what is not known")
+async def run_maintain(session: Session, request: MaintainRequest) -> int:
+    """Plan, confirm and run a maintenance, and return the exit code. Raises ZktuiError if planning is impossible."""
+    await wait_for_sync(session, "the review says what is not known")
     if not session.store.get_view().ensembles:
-        raise nothing_found(session)
-    nodes = await _nodes(session, request)
-    plan = await session.maintenance.review(nodes, options_of(request, len(nodes)))
+        raise build_no_ensemble_error(session)
+    nodes = await _select_nodes(session, request)
+    plan = await session.maintenance.review(nodes, resolve_options(request, len(nodes)))
     _print_plan(plan, request)
     if request.plan_only or not plan.can_start:
-        return go_or_no_go(plan)
+        return get_plan_exit_code(plan)
     if plan.unacknowledged:
-        asked = plan.unacknowledged[0]
-        raise BlockedError(f"{asked.text}. Nothing was changed.", f"If you accept that: --acknowledge {asked.code}")
-    if not request.yes and not await _confirmed(plan):
+        finding = plan.unacknowledged[0]
+        raise BlockedError(f"{finding.text}. Nothing was changed.", f"If you accept that: --acknowledge {finding.code}")
+    if not request.yes and not await _confirm_plan(plan):
         warn("Nothing was changed.")
         return EXIT_FAILED
     try:
         engine = session.maintenance.start(plan, request.note)
-    except RunStartError as refused:
-        raise BlockedError(refused.message, refused.hint) from refused
-    return await _Attendant(engine, jsonl=request.output != "text").attend()
+    except RunStartError as error:
+        raise BlockedError(error.message, error.hint) from error
+    return await _RunFollower(engine, jsonl=request.output != "text").follow()
 
 
-async def watch(engine: Engine, *, jsonl: bool) -> int:
-    """Watch a run from a plain terminal, from its first line to its end. Returns its exit code."""
-    return await _Attendant(engine, jsonl=jsonl).attend()
+async def follow_run(engine: Engine, *, jsonl: bool) -> int:
+    """Follow a run in a plain terminal from its first event to its end, and return its exit code."""
+    return await _RunFollower(engine, jsonl=jsonl).follow()
 
 
-async def attend(engine: Engine) -> int:
-    """Watch a run that somebody else began, from a plain terminal, to its end. Returns its exit code."""
+async def attach_to_run(engine: Engine) -> int:
+    """Follow a run that the UI started to its end in a plain terminal, and return its exit code."""
     warn("The run continues here. Ctrl-C stops it after the current request.")
-    return await _Attendant(engine, jsonl=False, printed=len(engine.journal.events)).attend()
+    return await _RunFollower(engine, jsonl=False, last_seq=len(engine.journal.events)).follow()
 
 
-async def leave(desk: MaintenanceService, run: Run) -> int:
-    """Leave a run that somebody else began as it stands: nobody drives it from now on."""
+async def detach_from_run(service: MaintenanceService, run: Run) -> int:
+    """Stop driving a run that the UI started, and leave it unattended in its current state."""
     warn("Waiting for the request already sent.")
-    await desk.detach()
-    look, onward = command_hints.format_zktui("where"), command_hints.format_zktui("resume")
-    warn(f"The run is unattended. {_leftovers(run)}\nTo see its progress: {look}. To continue: {onward}")
+    await service.detach()
+    where_command, resume_command = command_hints.format_zktui("where"), command_hints.format_zktui("resume")
+    warn(
+        f"The run is unattended. {_describe_cordoned(run)}\nTo see its progress: {where_command}. To continue: {resume_command}"
+    )
     return EXIT_INTERRUPTED
 
 
-def go_or_no_go(plan: Plan) -> int:
-    """0 go; 4 when all that says stop is a missing permission; 3 for every other no-go."""
+def get_plan_exit_code(plan: Plan) -> int:
+    """Return 0 if the plan can start, 4 if only missing permissions block it, and 3 if anything else does."""
     if plan.can_start:
         return EXIT_BLOCKED if plan.closed_gate or plan.unacknowledged else EXIT_OK
     return EXIT_FORBIDDEN if all(stop.code == "permission" for stop in plan.stops) else EXIT_BLOCKED
 
 
-async def _nodes(session: Session, request: Request) -> tuple[str, ...]:
-    """The named nodes, and those that were described."""
+async def _select_nodes(session: Session, request: MaintainRequest) -> tuple[str, ...]:
+    """Return the named nodes, plus those selected by --selector or --ensemble-nodes."""
     if not (request.selector or request.ensemble_nodes):
         return request.nodes
     try:
-        found = await session.maintenance.select_nodes(request.selector, ensemble_nodes=request.ensemble_nodes)
-    except RunStartError as refused:
-        raise BlockedError(refused.message, refused.hint) from refused
-    return tuple(dict.fromkeys((*request.nodes, *found)))
+        selected = await session.maintenance.select_nodes(request.selector, ensemble_nodes=request.ensemble_nodes)
+    except RunStartError as error:
+        raise BlockedError(error.message, error.hint) from error
+    return tuple(dict.fromkeys((*request.nodes, *selected)))
 
 
-def options_of(request: Request, nodes: int) -> Options:
+def resolve_options(request: MaintainRequest, node_count: int) -> Options:
     hold = request.hold
     if hold is None:
         hold = Hold(HoldKind.SECONDS, 0.0) if request.yes else Hold(HoldKind.ASK)
-    if hold.kind is HoldKind.LEAVE and nodes > 1:
+    if hold.kind is HoldKind.LEAVE and node_count > 1:
         raise UsageError(
             "--hold leave takes one node: the members of a second one would have nowhere to go.",
             "Run it for one node after another.",
         )
-    if hold.kind is HoldKind.ASK and not request.plan_only and not interactive():
+    if hold.kind is HoldKind.ASK and not request.plan_only and not is_interactive():
         raise UsageError(
             "There is no terminal to ask whether to begin, or when to uncordon.",
             "Give --yes, and with it --hold SECONDS or --hold leave.",
@@ -145,104 +150,104 @@ def options_of(request: Request, nodes: int) -> Options:
     return replace(request.options, hold=hold, acknowledged=request.options.acknowledged | accepted)
 
 
-def _print_plan(plan: Plan, request: Request) -> None:
+def _print_plan(plan: Plan, request: MaintainRequest) -> None:
     if request.output == "text":
-        said = [plans.text(plan)]
+        sections = [plan_output.format_plan(plan)]
         if request.explain:
-            said.insert(0, explain.text(plan).lstrip())
-        say("\n\n".join(said))
+            sections.insert(0, plan_explain.format_explanation(plan).lstrip())
+        echo("\n\n".join(sections))
     elif request.output == "json":
-        say_json(plans.document(plan), indent=2)
+        echo_json(plan_output.build_plan_document(plan), indent=2)
     else:
-        say_json(plans.document(plan))
+        echo_json(plan_output.build_plan_document(plan))
 
 
-async def _confirmed(plan: Plan) -> bool:
+async def _confirm_plan(plan: Plan) -> bool:
     names = ", ".join(sanitize(node.name) for node in plan.nodes)
     for other in (other for node in plan.nodes for other in node.others):
         for finding in (finding for finding in other.findings if get_confirmation(finding.code)):
-            say(f"\n{sanitize(f'{other.pod.namespace}/{other.pod.name} {finding.text}')}.")
-    say(f"\nDrain {names}? Type yes to begin: ")
+            echo(f"\n{sanitize(f'{other.pod.namespace}/{other.pod.name} {finding.text}')}.")
+    echo(f"\nDrain {names}? Type yes to begin: ")
     return (await read_line() or "").strip().lower() == "yes"
 
 
-class _Attendant:
-    """Watches one run from a plain terminal until it ends."""
+class _RunFollower:
+    """Drives one run to its end, and prints its events to a plain terminal."""
 
-    def __init__(self, engine: Engine, *, jsonl: bool, printed: int = 0) -> None:
+    def __init__(self, engine: Engine, *, jsonl: bool, last_seq: int = 0) -> None:
         self._engine = engine
         self._jsonl = jsonl
-        self._printed = printed
-        self._interrupts = 0
-        self._gone = asyncio.Event()
+        self._last_seq = last_seq
+        self._interrupt_count = 0
+        self._force_quit = asyncio.Event()
 
-    async def attend(self) -> int:
-        with interrupts(self._interrupted):
-            driving = asyncio.ensure_future(self._engine.drive())
-            watching = asyncio.create_task(self._watch())
-            asking = asyncio.create_task(prompt_operator(self._engine))
-            leaving = asyncio.create_task(self._gone.wait())
-            # The run itself is never cancelled: a change on its way must be awaited and told.
-            await asyncio.wait({driving, leaving}, return_when=asyncio.FIRST_COMPLETED)
-            for task in (watching, asking, leaving):
+    async def follow(self) -> int:
+        with handle_interrupts(self._on_interrupt):
+            drive_task = asyncio.ensure_future(self._engine.drive())
+            print_task = asyncio.create_task(self._print_progress())
+            prompt_task = asyncio.create_task(prompt_user(self._engine))
+            quit_task = asyncio.create_task(self._force_quit.wait())
+            # The run itself is never cancelled, because a request in flight must be awaited and reported.
+            await asyncio.wait({drive_task, quit_task}, return_when=asyncio.FIRST_COMPLETED)
+            for task in (print_task, prompt_task, quit_task):
                 task.cancel()
-        self._print_new()
+        self._print_new_events()
         run = self._engine.run
         if not run.status.has_ended:
-            warn(f"Left before the run had ended. {_leftovers(run)}")
+            warn(f"Left before the run had ended. {_describe_cordoned(run)}")
             return EXIT_INTERRUPTED
-        return self._finish(run)
+        return self._report_result(run)
 
-    def _finish(self, run: Run) -> int:
-        code = exit_code(run, interrupted=self._interrupts > 0)
+    def _report_result(self, run: Run) -> int:
+        code = get_exit_code(run, interrupted=self._interrupt_count > 0)
         if self._jsonl:
             cordoned = list(run.cordoned)
-            say_json({"kind": "result", "status": run.status.value, "message": run.message, "cordoned": [*cordoned]})
+            echo_json({"kind": "result", "status": run.status.value, "message": run.message, "cordoned": [*cordoned]})
         else:
-            say(sanitize(run.message))
+            echo(sanitize(run.message))
         if run.cordoned:
-            warn(_leftovers(run))
+            warn(_describe_cordoned(run))
         return code
 
-    async def _watch(self) -> None:
+    async def _print_progress(self) -> None:
         loop = asyncio.get_running_loop()
-        told_at = loop.time()
+        printed_at = loop.time()
         async with self._engine.subscribe() as changed:
             while True:
-                if self._print_new():
-                    told_at = loop.time()
-                elif loop.time() - told_at > QUIET and not self._jsonl:
-                    # Anyone who waits is told what for, now and then.
-                    told_at = loop.time()
-                    say(f"          {sanitize(self._engine.run.message)}")
+                if self._print_new_events():
+                    printed_at = loop.time()
+                elif loop.time() - printed_at > STATUS_INTERVAL and not self._jsonl:
+                    # During a long wait, periodically print what the run is waiting for.
+                    printed_at = loop.time()
+                    echo(f"          {sanitize(self._engine.run.message)}")
                 await changed.wait()
                 changed.clear()
 
-    def _print_new(self) -> bool:
-        """Print what the journal has got since; whether that was anything. People are not told of each renewal."""
-        news = False
-        for event in self._engine.journal.tail(self._printed):
-            self._printed = event.seq
+    def _print_new_events(self) -> bool:
+        """Print the new journal events, and return whether any were printed. Text output omits renewals and polls."""
+        printed = False
+        for event in self._engine.journal.tail(self._last_seq):
+            self._last_seq = event.seq
             if self._jsonl:
-                say_json(to_json(event))
+                echo_json(to_json(event))
             elif event.kind in ("renew", "poll"):
                 continue
             else:
-                say(line(event))
-            news = True
-        return news
+                echo(format_event(event))
+            printed = True
+        return printed
 
-    def _interrupted(self, number: signal.Signals) -> None:
-        self._interrupts += 1
-        if self._interrupts == 1:
-            warn(f"\n{number.name}: stopping after what is in flight. Once more leaves at once.")
+    def _on_interrupt(self, signum: signal.Signals) -> None:
+        self._interrupt_count += 1
+        if self._interrupt_count == 1:
+            warn(f"\n{signum.name}: stopping after what is in flight. Once more leaves at once.")
             self._engine.send_command(RunCommand(CommandKind.ABORT))
         else:
-            self._gone.set()
+            self._force_quit.set()
 
 
-def exit_code(run: Run, *, interrupted: bool = False) -> int:
-    """0 done; 130 interrupted; 3 a gate was closed or something not known; else 1."""
+def get_exit_code(run: Run, *, interrupted: bool = False) -> int:
+    """Return 0 if the run is done, 130 if interrupted, 3 if it was waiting on a gate or a node, and otherwise 1."""
     if run.status is RunStatus.DONE:
         return EXIT_OK
     if interrupted:
@@ -252,13 +257,13 @@ def exit_code(run: Run, *, interrupted: bool = False) -> int:
     return EXIT_FAILED
 
 
-def _leftovers(run: Run) -> str:
+def _describe_cordoned(run: Run) -> str:
     if not run.cordoned:
         return "Nothing stays cordoned by this run."
-    undo = sanitize(command_hints.format_kubectl("uncordon", *run.cordoned))
-    return f"Still cordoned by this run: {sanitize(' '.join(run.cordoned))}. When you are done: {undo}"
+    uncordon_command = sanitize(command_hints.format_kubectl("uncordon", *run.cordoned))
+    return f"Still cordoned by this run: {sanitize(' '.join(run.cordoned))}. When you are done: {uncordon_command}"
 
 
-def line(event: JournalEvent) -> str:
-    """One line of the journal for people, in local time."""
+def format_event(event: JournalEvent) -> str:
+    """Format a journal event as one line, in local time."""
     return f"{format_time(event.timestamp)}  {sanitize(event.text)}"

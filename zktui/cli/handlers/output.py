@@ -1,4 +1,4 @@
-"""Plain text for pipes and terminals: aligned columns, nothing from outside that a terminal would obey."""
+"""Text and JSON output for pipes and terminals. Table cells are aligned and free of control characters."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class TextColumn(Struct, Generic[T], frozen=True):
     align_right: bool = False
 
 
-def table(items: Iterable[T], *columns: TextColumn[T]) -> str:
+def format_table(items: Iterable[T], *columns: TextColumn[T]) -> str:
     """Format a row for each item as kubectl does: columns as wide as their widest cell, three spaces apart."""
     rows = [[sanitize(column.title) for column in columns]]
     rows += [[sanitize(column.format_cell(item)) for column in columns] for item in items]
@@ -41,16 +41,16 @@ def table(items: Iterable[T], *columns: TextColumn[T]) -> str:
     return "\n".join(lines)
 
 
-def say(text: str = "") -> None:
-    """One or more lines to standard output, at once: anyone who watches a run reads it as it happens."""
+def echo(text: str = "") -> None:
+    """Write one or more lines to standard output without buffering, so that a run can be followed live."""
     terminal.write_stdout(text + "\n")
 
 
-def say_json(document: JsonValue, *, indent: int | None = None) -> None:
-    """In UTF-8, and in ASCII where the locale has another encoding."""
-    say(dump_json(document, ascii_only=not terminal.supports_unicode(), indent=indent))
+def echo_json(document: JsonValue, *, indent: int | None = None) -> None:
+    """Print a JSON document as UTF-8, or as ASCII if the locale has another encoding."""
+    echo(dump_json(document, ascii_only=not terminal.supports_unicode(), indent=indent))
 
 
 def warn(text: str) -> None:
-    """One line to standard error."""
+    """Write one line to standard error."""
     terminal.write_stderr(text + "\n")

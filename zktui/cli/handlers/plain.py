@@ -1,4 +1,4 @@
-"""`zktui --plain`: sentences in place of a screen. Each change is one new line, and what is typed is a command."""
+"""`zktui --plain`: a line-based interface that prints each change as a sentence, and runs each input as a command."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ import sys
 from collections.abc import Iterator
 from contextlib import suppress
 
-from zktui.cli.handlers.console import interrupts, read_line
-from zktui.cli.handlers.output import say
-from zktui.cli.handlers.status import current, settle
+from zktui.cli.handlers.console import handle_interrupts, read_line
+from zktui.cli.handlers.output import echo
+from zktui.cli.handlers.status import wait_for_fresh_view, wait_for_sync
 from zktui.config.settings import READ_ONLY_REASON_VARIABLE
 from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.quorum import QuorumHealth
@@ -21,100 +21,102 @@ from zktui.session import Session
 from zktui.util.errors import EXIT_INTERRUPTED, EXIT_OK
 from zktui.util.text import format_count, format_time, sanitize
 
-EVERY = 1.0
-"""Seconds between two looks."""
-HINT = "Type a command, such as: maintain NODE, logs, znode ls /, help, quit. Enter alone repeats the state."
+POLL_INTERVAL = 1.0
+"""Seconds between checks for changes."""
+USAGE_HINT = "Type a command, such as: maintain NODE, logs, znode ls /, help, quit. Enter alone repeats the state."
 
 
-def sentences(view: ClusterView) -> Iterator[str]:
-    """The state, in words that stay the same until something happens."""
+def describe_cluster(view: ClusterView) -> Iterator[str]:
+    """Yield sentences that describe the cluster. A sentence stays identical until its subject changes."""
     for kind in view.list_stale_sources():
         yield f"What is known of {kind.value} is old or missing: {view.sources[kind].error.rstrip('.')}."
     if not view.ensembles:
         yield "No ZooKeeper ensemble is in view."
-    for each in view.ensembles:
-        quorum, name = each.quorum, f"{each.ensemble.namespace}/{each.ensemble.name}"
-        counted = quorum.voters and quorum.health is not QuorumHealth.UNKNOWN
-        serving = f" {quorum.serving} of {quorum.voters} voters serve." if counted else ""
+    for ensemble_view in view.ensembles:
+        quorum, name = ensemble_view.quorum, f"{ensemble_view.ensemble.namespace}/{ensemble_view.ensemble.name}"
+        has_count = quorum.voters and quorum.health is not QuorumHealth.UNKNOWN
+        serving = f" {quorum.serving} of {quorum.voters} voters serve." if has_count else ""
         yield f"Ensemble {name}: {quorum.describe()}.{serving}"
-        for member in each.members:
+        for member in ensemble_view.members:
             pod, report = member.pod, member.report
             role = (
                 member.role if report.is_fresh(view.at) or member.role is ServerMode.UNREACHABLE else ServerMode.UNKNOWN
             )
             state = "ready" if pod.ready and not pod.is_terminating else f"{pod.status}, not ready"
             yield f"Member {pod.namespace}/{pod.name}: {role}, {state}, on {pod.node or 'no node'}."
-        for budget in each.budgets:
+        for budget in ensemble_view.budgets:
             yield f"Budget {budget.namespace}/{budget.name} allows {format_count(budget.disruptions_allowed, 'disruption')}."
     yield f"Cordoned nodes: {', '.join(node.name for node in view.nodes if node.unschedulable) or 'none'}."
     if not view.list_stale_sources():
         yield "All of this is current."
 
 
-class Dialogue:
+class PlainShell:
+    """Prints changes of the cluster, and runs each input line as a zktui command in a child process."""
+
     def __init__(self, session: Session) -> None:
         self._session = session
-        self._said = set[str]()
+        self._printed = set[str]()
         self._child: asyncio.subprocess.Process | None = None
-        self._ended = False
+        self._interrupted = False
 
-    async def hold(self) -> int:
-        """Until `quit`, the end of the input, or Ctrl-C."""
+    async def run(self) -> int:
+        """Run until `quit`, the end of the input, or Ctrl-C, and return the exit code."""
         session = self._session
-        say(sanitize(f"Context {session.context.context}{', read-only' if session.settings.read_only else ''}."))
-        await settle(session, "what is missing is shown as unknown")
-        await current(session)
-        self._report("")
-        say(HINT)
-        with interrupts(self._interrupted):
-            while not self._ended:
-                typed = await self._next_line()
-                if typed is None or typed.strip() in ("q", "quit", "exit"):
+        echo(sanitize(f"Context {session.context.context}{', read-only' if session.settings.read_only else ''}."))
+        await wait_for_sync(session, "what is missing is shown as unknown")
+        await wait_for_fresh_view(session)
+        self._print_changes("")
+        echo(USAGE_HINT)
+        with handle_interrupts(self._on_interrupt):
+            while not self._interrupted:
+                line = await self._read_command()
+                if line is None or line.strip() in ("q", "quit", "exit"):
                     break
-                if typed.strip():
-                    await self._run(typed)
+                if line.strip():
+                    await self._run_command(line)
                 else:
-                    self._said.clear()
-                    self._report("")
-        return EXIT_INTERRUPTED if self._ended else EXIT_OK
+                    self._printed.clear()
+                    self._print_changes("")
+        return EXIT_INTERRUPTED if self._interrupted else EXIT_OK
 
-    async def _next_line(self) -> str | None:
-        typed = asyncio.ensure_future(read_line())
-        while not self._ended:
-            await asyncio.wait({typed}, timeout=EVERY)
-            if typed.done():
-                return typed.result()
-            self._report(f"{format_time(self._session.clock.timestamp())} ")
-        typed.cancel()
+    async def _read_command(self) -> str | None:
+        read_task = asyncio.ensure_future(read_line())
+        while not self._interrupted:
+            await asyncio.wait({read_task}, timeout=POLL_INTERVAL)
+            if read_task.done():
+                return read_task.result()
+            self._print_changes(f"{format_time(self._session.clock.timestamp())} ")
+        read_task.cancel()
         return None
 
-    def _report(self, when: str) -> None:
-        now = list(sentences(self._session.store.rebuild_view()))
-        for sentence in now:
-            if sentence not in self._said:
-                say(sanitize(when + sentence))
-        self._said = set(now)
+    def _print_changes(self, prefix: str) -> None:
+        sentences = list(describe_cluster(self._session.store.rebuild_view()))
+        for sentence in sentences:
+            if sentence not in self._printed:
+                echo(sanitize(prefix + sentence))
+        self._printed = set(sentences)
 
-    def _interrupted(self, number: signal.Signals) -> None:
-        """Ctrl-C is for the command that runs, which gets it from the terminal."""
-        if self._child is None or number != signal.SIGINT:
-            self._ended = True
-        if self._child is not None and number == signal.SIGTERM:
+    def _on_interrupt(self, signum: signal.Signals) -> None:
+        """Handle a signal. While a command runs, Ctrl-C is left to it, because it gets the signal from the terminal."""
+        if self._child is None or signum != signal.SIGINT:
+            self._interrupted = True
+        if self._child is not None and signum == signal.SIGTERM:
             with suppress(ProcessLookupError):
                 self._child.terminate()
 
-    async def _run(self, typed: str) -> None:
+    async def _run_command(self, line: str) -> None:
         try:
-            words = shlex.split(typed)
+            argv = shlex.split(line)
         except ValueError as error:
-            say(f"Nothing was run: {str(error).lower()}.")
+            echo(f"Nothing was run: {str(error).lower()}.")
             return
-        words = words[1:] if words[0] == "zktui" else words
-        words = [*words[1:], "--help"] if words[:1] in ([], ["help"]) else words
+        argv = argv[1:] if argv[0] == "zktui" else argv
+        argv = [*argv[1:], "--help"] if argv[:1] in ([], ["help"]) else argv
         flags = self._session.settings.to_flags(self._session.context)
         environment = {**os.environ, READ_ONLY_REASON_VARIABLE: self._session.settings.read_only_reason}
         self._child = await asyncio.create_subprocess_exec(
-            sys.executable, "-P", "-m", "zktui", "--plain", *flags, *words, env=environment
+            sys.executable, "-P", "-m", "zktui", "--plain", *flags, *argv, env=environment
         )
         code, self._child = await self._child.wait(), None
-        say(f"The command ended with exit code {code}.")
+        echo(f"The command ended with exit code {code}.")

@@ -1,10 +1,10 @@
-"""A plan in words and in JSON: what `zktui maintain --plan` prints."""
+"""Formats a maintenance plan as text or JSON, for `zktui maintain --plan`."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from zktui.cli.handlers.output import TextColumn, table
+from zktui.cli.handlers.output import TextColumn, format_table
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.run import (
     DrainAction,
@@ -24,20 +24,20 @@ MARKS = {FindingLevel.INFO: "·", FindingLevel.WARN: "!", FindingLevel.STOP: "�
 Document = dict[str, JsonValue]
 
 
-def text(plan: Plan) -> str:
-    """The whole review: order, members, landings, findings, and go or no-go."""
-    lines = [_headline(plan)]
+def format_plan(plan: Plan) -> str:
+    """Format the whole review: the node order, members, placements, findings and verdict."""
+    lines = [_format_headline(plan)]
     lines += [f"  · {sanitize(reason)}" for reason in plan.order_reasons]
-    lines += [f"  · {sanitize(told)}" for told in (plan.savings, _gap(plan)) if told]
+    lines += [f"  · {sanitize(note)}" for note in (plan.savings, _describe_client_gap(plan)) if note]
     for number, node in enumerate(plan.nodes, 1):
-        lines += ["", *_node(number, node, no_budget(plan), _namer(plan))]
+        lines += ["", *_format_node(number, node, describe_missing_budget(plan), _build_name_formatter(plan))]
     if plan.findings:
-        lines += ["", *(_finding(finding, "") for finding in plan.findings)]
-    return "\n".join([*lines, "", verdict(plan)])
+        lines += ["", *(_format_finding(finding, "") for finding in plan.findings)]
+    return "\n".join([*lines, "", format_verdict(plan)])
 
 
-def verdict(plan: Plan) -> str:
-    """Go or no-go, in one line."""
+def format_verdict(plan: Plan) -> str:
+    """Return one line that states whether the plan can start."""
     if not plan.can_start:
         return f"no-go: {format_count(len(plan.stops), 'stop')}"
     if plan.unacknowledged:
@@ -48,12 +48,12 @@ def verdict(plan: Plan) -> str:
     return "go: nothing in the review says stop"
 
 
-def _headline(plan: Plan) -> str:
+def _format_headline(plan: Plan) -> str:
     evictions = format_count(plan.evictions, "eviction of a member", "evictions of members")
     return f"{format_count(len(plan.nodes), 'node')} in this order, {evictions}, {format_count(plan.elections, 'election')}"
 
 
-def _gap(plan: Plan) -> str:
+def _describe_client_gap(plan: Plan) -> str:
     if plan.session_timeout is None:
         return ""
     return (
@@ -62,44 +62,46 @@ def _gap(plan: Plan) -> str:
     )
 
 
-def no_budget(plan: Plan) -> str:
-    """What the absence of a budget means in this plan: there is none, or it could not be read."""
+def describe_missing_budget(plan: Plan) -> str:
+    """Return the text for a member without a PDB: either there is none, or the PDBs could not be read."""
     return "no budget" if plan.has_known_budgets else "not known"
 
 
-def _namer(plan: Plan) -> Callable[[PodKey], str]:
-    """Pods of several namespaces are often called alike."""
-    several = len({member.pod.namespace for node in plan.nodes for member in node.members}) > 1
-    return lambda pod: f"{pod.namespace}/{pod.name}" if several else pod.name
+def _build_name_formatter(plan: Plan) -> Callable[[PodKey], str]:
+    """Return a pod name formatter. It adds the namespace if the plan spans several, where names often repeat."""
+    multi_namespace = len({member.pod.namespace for node in plan.nodes for member in node.members}) > 1
+    return lambda pod: f"{pod.namespace}/{pod.name}" if multi_namespace else pod.name
 
 
-def _node(number: int, node: NodePlan, budgetless: str, name: Callable[[PodKey], str]) -> list[str]:
+def _format_node(number: int, node: NodePlan, no_budget_text: str, format_name: Callable[[PodKey], str]) -> list[str]:
     cordoned = "   cordoned by someone else: it stays so" if node.was_cordoned else ""
     lines = [f"{number}. {sanitize(node.name)}{cordoned}"]
     if node.members:
-        lines += ["   " + line for line in _format_members(node.members, budgetless, name).splitlines()]
+        lines += ["   " + line for line in _format_members(node.members, no_budget_text, format_name).splitlines()]
     else:
-        none = "no member of the ensemble runs here"
-        lines.append(f"   {none if node.has_known_pods else 'whether a member runs here is not known'}")
-    going = [other for other in node.others if other.action is DrainAction.EVICT]
-    staying = [other for other in node.others if other.action is DrainAction.SKIP]
-    if going or staying:
-        lines.append(f"   others: {len(going)} to evict, {len(staying)} stay")
-    lines += [_finding(finding, "   ") for finding in node.findings]
+        no_members_text = "no member of the ensemble runs here"
+        lines.append(f"   {no_members_text if node.has_known_pods else 'whether a member runs here is not known'}")
+    evicted = [other for other in node.others if other.action is DrainAction.EVICT]
+    remaining = [other for other in node.others if other.action is DrainAction.SKIP]
+    if evicted or remaining:
+        lines.append(f"   others: {len(evicted)} to evict, {len(remaining)} stay")
+    lines += [_format_finding(finding, "   ") for finding in node.findings]
     for member in node.members:
-        whose = f"{name(member.pod)}: " if len(node.members) > 1 else ""
-        lines += [_finding(finding, "   ", whose) for finding in member.findings]
+        prefix = f"{format_name(member.pod)}: " if len(node.members) > 1 else ""
+        lines += [_format_finding(finding, "   ", prefix) for finding in member.findings]
     for other in node.others:
-        lines += [_finding(f, "   ", f"{other.pod.namespace}/{other.pod.name}: ") for f in other.findings]
+        lines += [_format_finding(f, "   ", f"{other.pod.namespace}/{other.pod.name}: ") for f in other.findings]
     return lines
 
 
-def _format_members(members: Sequence[PlannedMember], budgetless: str, name: Callable[[PodKey], str]) -> str:
-    return table(
+def _format_members(members: Sequence[PlannedMember], no_budget_text: str, format_name: Callable[[PodKey], str]) -> str:
+    return format_table(
         members,
-        TextColumn("MEMBER", lambda member: name(member.pod)),
+        TextColumn("MEMBER", lambda member: format_name(member.pod)),
         TextColumn("ROLE", lambda member: member.mode.value),
-        TextColumn("BUDGET ALLOWS", lambda member: _format_count(member.allowed_before, budgetless), align_right=True),
+        TextColumn(
+            "BUDGET ALLOWS", lambda member: _format_count(member.allowed_before, no_budget_text), align_right=True
+        ),
         TextColumn("CLIENTS", lambda member: _format_count(member.connections, "?"), align_right=True),
         TextColumn("LANDS ON", _format_placement),
     )
@@ -115,13 +117,13 @@ def _format_placement(member: PlannedMember) -> str:
     return ", ".join(member.placement.nodes)
 
 
-def _finding(finding: Finding, indent: str, subject: str = "") -> str:
-    unblock = f" → {finding.remedy}" if finding.remedy else ""
-    return f"{indent}{MARKS[finding.level]} {sanitize(subject + finding.text + unblock)}"
+def _format_finding(finding: Finding, indent: str, subject: str = "") -> str:
+    remedy = f" → {finding.remedy}" if finding.remedy else ""
+    return f"{indent}{MARKS[finding.level]} {sanitize(subject + finding.text + remedy)}"
 
 
-def document(plan: Plan) -> Document:
-    """The JSON document of `zktui maintain --plan -o json`."""
+def build_plan_document(plan: Plan) -> Document:
+    """Return the JSON document of `zktui maintain --plan -o json`."""
     return {
         "apiVersion": "zktui/v1",
         "kind": "Plan",
@@ -134,13 +136,13 @@ def document(plan: Plan) -> Document:
         "shortestSessionTimeoutSeconds": plan.session_timeout,
         "cordonedAhead": list(plan.cordon_ahead),
         "unacknowledged": [finding.code for finding in plan.unacknowledged],
-        "steps": [_step_document(step) for step in plan.steps],
-        "findings": [_finding_document(f) for f in plan.findings],
-        "nodes": [_node_document(node) for node in plan.nodes],
+        "steps": [_build_step_document(step) for step in plan.steps],
+        "findings": [_build_finding_document(f) for f in plan.findings],
+        "nodes": [_build_node_document(node) for node in plan.nodes],
     }
 
 
-def _node_document(node: NodePlan) -> Document:
+def _build_node_document(node: NodePlan) -> Document:
     return {
         "name": node.name,
         "uid": node.uid,
@@ -158,21 +160,21 @@ def _node_document(node: NodePlan) -> Document:
                 "disruptionsAllowed": member.allowed_before,
                 "landing": list(member.placement.nodes) if member.placement.is_known else None,
                 "waitsForUncordon": member.placement.needs_uncordon if member.placement.is_known else None,
-                "notOn": [{"node": name, "message": why} for name, why in member.placement.rejections],
+                "notOn": [{"node": name, "message": reason} for name, reason in member.placement.rejections],
                 "connections": member.connections,
                 "watches": member.watches,
                 "ephemerals": member.ephemerals,
-                "gates": [_gate_document(gate) for gate in member.gates],
-                "findings": [_finding_document(f) for f in member.findings],
+                "gates": [_build_gate_document(gate) for gate in member.gates],
+                "findings": [_build_finding_document(f) for f in member.findings],
             }
             for member in node.members
         ],
-        "others": [_verdict_document(other) for other in node.others],
-        "findings": [_finding_document(f) for f in node.findings],
+        "others": [_build_verdict_document(other) for other in node.others],
+        "findings": [_build_finding_document(f) for f in node.findings],
     }
 
 
-def _step_document(step: PlanStep) -> Document:
+def _build_step_document(step: PlanStep) -> Document:
     return {
         "action": step.kind.value,
         "node": step.node,
@@ -187,7 +189,7 @@ def _step_document(step: PlanStep) -> Document:
     }
 
 
-def _gate_document(gate: Gate) -> Document:
+def _build_gate_document(gate: Gate) -> Document:
     return {
         "name": gate.name.value,
         "standing": gate.status.value,
@@ -196,17 +198,17 @@ def _gate_document(gate: Gate) -> Document:
     }
 
 
-def _verdict_document(other: PodDrainVerdict) -> Document:
+def _build_verdict_document(other: PodDrainVerdict) -> Document:
     return {
         "namespace": other.pod.namespace,
         "pod": other.pod.name,
         "uid": other.pod.uid,
         "verdict": other.action.value,
-        "findings": [_finding_document(f) for f in other.findings],
+        "findings": [_build_finding_document(f) for f in other.findings],
     }
 
 
-def _finding_document(finding: Finding) -> Document:
+def _build_finding_document(finding: Finding) -> Document:
     return {
         "level": finding.level.value,
         "code": finding.code or None,

@@ -1,11 +1,11 @@
-"""What `--explain` adds to a plan: each landing with why not, each gate as of now, and the run step by step."""
+"""The details that `--explain` adds to a plan: placements and rejected nodes, current gates, and each step."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator
 
-from zktui.cli.handlers.output import TextColumn, table
-from zktui.cli.handlers.plan import no_budget
+from zktui.cli.handlers.output import TextColumn, format_table
+from zktui.cli.handlers.plan import describe_missing_budget
 from zktui.maintenance.model.run import (
     Gate,
     GateStatus,
@@ -19,7 +19,7 @@ from zktui.maintenance.model.run import (
 from zktui.util.text import format_count, sanitize
 
 MARKS = {GateStatus.OK: "✓", GateStatus.WAITING: "…", GateStatus.BLOCKED: "✗"}
-ACTS = {
+STEP_LABELS = {
     PlanStepKind.CORDON_AHEAD: "cordon ahead",
     PlanStepKind.CORDON: "cordon",
     PlanStepKind.EVICT: "evict",
@@ -29,74 +29,78 @@ ACTS = {
 }
 
 
-def text(plan: Plan) -> str:
-    """Every node's members and pods in full, then the steps."""
+def format_explanation(plan: Plan) -> str:
+    """Format each node's members and other pods in full, followed by the steps."""
     lines: list[str] = []
     for node in plan.nodes:
-        lines += _node(node)
+        lines += _format_node(node)
     if plan.steps:
-        lines += ["", "Step by step, as simulated:", _steps(plan.steps, no_budget(plan))]
+        lines += ["", "Step by step, as simulated:", _format_steps(plan.steps, describe_missing_budget(plan))]
     return "\n".join(lines)
 
 
-def _node(node: NodePlan) -> Iterator[str]:
+def _format_node(node: NodePlan) -> Iterator[str]:
     yield f"\n{sanitize(node.name)}"
     if not node.members and not node.others:
-        known = node.has_known_pods
-        yield f"  {'nothing runs here that a drain is about' if known else 'what runs here is not known'}"
+        pods_known = node.has_known_pods
+        yield f"  {'nothing runs here that a drain is about' if pods_known else 'what runs here is not known'}"
     for member in node.members:
-        yield from _member(member)
+        yield from _format_member(member)
     for other in node.others:
-        yield _other(other)
+        yield _format_other_pod(other)
 
 
-def _member(member: PlannedMember) -> Iterator[str]:
+def _format_member(member: PlannedMember) -> Iterator[str]:
     yield f"  {sanitize(member.pod.name)}, {member.mode}{'' if member.voter else ', no voter'}"
-    if felt := _felt(member):
-        yield f"    client impact: {felt}"
-    landing = member.placement
-    where = ", ".join(landing.nodes) or ("nowhere before the uncordon" if member.placement.is_known else "not known")
-    yield f"    lands on: {sanitize(where)}"
-    for name, why in landing.rejections:
-        yield f"      not on {sanitize(name)}: {sanitize(why)}"
+    if impact := _format_client_impact(member):
+        yield f"    client impact: {impact}"
+    placement = member.placement
+    destinations = ", ".join(placement.nodes) or (
+        "nowhere before the uncordon" if member.placement.is_known else "not known"
+    )
+    yield f"    lands on: {sanitize(destinations)}"
+    for name, reason in placement.rejections:
+        yield f"      not on {sanitize(name)}: {sanitize(reason)}"
     yield "    gates as of now:"
     for gate in member.gates:
-        yield f"      {MARKS[gate.status]} {gate.name}: {sanitize(gate.evidence)}{_unblock(gate)}"
+        yield f"      {MARKS[gate.status]} {gate.name}: {sanitize(gate.evidence)}{_format_remedy(gate)}"
 
 
-def _unblock(gate: Gate) -> str:
+def _format_remedy(gate: Gate) -> str:
     return f" → {sanitize(gate.remedy)}" if gate.remedy and not gate.is_open else ""
 
 
-def _felt(member: PlannedMember) -> str:
-    """What is known of this very member's clients."""
-    figures = (
+def _format_client_impact(member: PlannedMember) -> str:
+    """Format the known counts of the member's connections, watches and ephemeral znodes."""
+    counts = (
         (member.connections, "connection", "connections"),
         (member.watches, "watch", "watches"),
         (member.ephemerals, "ephemeral znode", "ephemeral znodes"),
     )
-    return ", ".join(format_count(number, one, many) for number, one, many in figures if number is not None)
+    return ", ".join(
+        format_count(number, singular, plural) for number, singular, plural in counts if number is not None
+    )
 
 
-def _other(other: PodDrainVerdict) -> str:
-    why = f": {sanitize('; '.join(finding.text for finding in other.findings))}" if other.findings else ""
-    return f"  {sanitize(f'{other.pod.namespace}/{other.pod.name}')}, {other.action}{why}"
+def _format_other_pod(other: PodDrainVerdict) -> str:
+    reason = f": {sanitize('; '.join(finding.text for finding in other.findings))}" if other.findings else ""
+    return f"  {sanitize(f'{other.pod.namespace}/{other.pod.name}')}, {other.action}{reason}"
 
 
-def _steps(steps: tuple[PlanStep, ...], budgetless: str) -> str:
-    return table(
+def _format_steps(steps: tuple[PlanStep, ...], no_budget_text: str) -> str:
+    return format_table(
         range(len(steps)),
         TextColumn("#", lambda index: str(index + 1), align_right=True),
         TextColumn("NODE", lambda index: steps[index].node),
-        TextColumn("STEP", lambda index: ACTS[steps[index].kind]),
+        TextColumn("STEP", lambda index: STEP_LABELS[steps[index].kind]),
         TextColumn("POD", lambda index: steps[index].pod),
-        TextColumn("BUDGET ALLOWS", lambda index: _allowed(steps[index], budgetless)),
+        TextColumn("BUDGET ALLOWS", lambda index: _format_allowed_disruptions(steps[index], no_budget_text)),
         TextColumn("VOTERS THAT SERVE", lambda index: steps[index].quorum_summary),
     )
 
 
-def _allowed(step: PlanStep, budgetless: str) -> str:
+def _format_allowed_disruptions(step: PlanStep, no_budget_text: str) -> str:
     if step.allowed_before is None or step.allowed_after is None:
-        return budgetless if step.kind is PlanStepKind.EVICT else ""
+        return no_budget_text if step.kind is PlanStepKind.EVICT else ""
     waits = ", waits until it allows one" if step.waits_for_pdb else ""
     return f"{step.allowed_before} → {step.allowed_after}{waits}"

@@ -1,4 +1,4 @@
-"""`zktui probe`: what clients feel right now, by one session at each member, for as long as it is asked to look."""
+"""`zktui probe`: measure the interruptions that clients see, with one session for each member."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from typing import Literal
 
 from msgspec import Struct
 
-from zktui.cli.handlers.console import interrupts
-from zktui.cli.handlers.output import TextColumn, say, say_json, table
-from zktui.cli.handlers.status import nothing_found, settle
+from zktui.cli.handlers.console import handle_interrupts
+from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table
+from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
 from zktui.core.interfaces import ClientProbe, ProbeGap, ProbeSession, ProbeSummary
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.probe_gaps import list_open_gaps
@@ -18,138 +18,145 @@ from zktui.util import terminal
 from zktui.util.errors import EXIT_BLOCKED, EXIT_OK, BlockedError, UsageError, ZktuiError
 from zktui.util.text import format_age, format_count, format_time, sanitize
 
-STEP = 0.5
-"""Seconds between two looks at what was felt, and at the pods as they are now."""
-QUIET = 10.0
-"""Seconds without news after which it says that there is none."""
+POLL_INTERVAL = 0.5
+"""Seconds between checks of the probe's results and of the current pods."""
+STATUS_INTERVAL = 10.0
+"""Seconds without output after which a status line is printed."""
 
-Output = Literal["text", "jsonl"]
+OutputFormat = Literal["text", "jsonl"]
 Document = dict[str, JsonValue]
 
 
 class ProbeRequest(Struct, frozen=True):
-    """What the command line asked for. `seconds` None: until it is interrupted."""
+    """The arguments of `zktui probe`. If `seconds` is None, the probe runs until it is interrupted."""
 
     seconds: float | None = None
     writes: bool = False
-    output: Output = "text"
+    output: OutputFormat = "text"
 
 
-async def probe(session: Session, request: ProbeRequest) -> int:
-    """Look until the time is over or Ctrl-C. 0 when no operation failed, else 3. Raises ZktuiError for no ensemble."""
+async def run_probe(session: Session, request: ProbeRequest) -> int:
+    """Probe until the time is up or Ctrl-C. Return 0 if operations ran and none failed, otherwise 3.
+
+    Raises ZktuiError if there is no ensemble.
+    """
     if request.writes and session.settings.read_only:
         raise UsageError(session.settings.read_only_reason, "Nothing was changed. Omit --writes to only read.")
     if session.make_probe is None:
         raise ZktuiError("There is no way to probe here.")
-    await settle(session, "what is there is probed", lambda view: view.is_loaded)
+    await wait_for_sync(session, "what is there is probed", lambda view: view.is_loaded)
     if not session.store.get_view().ensembles:
-        raise nothing_found(session)
-    felt = await _Watch(session, session.make_probe(request.writes), request).watch()
-    _conclude(felt, request)
-    return EXIT_BLOCKED if felt.failures or not felt.operations else EXIT_OK
+        raise build_no_ensemble_error(session)
+    summary = await _ProbeRunner(session, session.make_probe(request.writes), request).run()
+    _print_summary(summary, request)
+    return EXIT_BLOCKED if summary.failures or not summary.operations else EXIT_OK
 
 
-class _Watch:
-    """One probe, and what of it has been printed."""
+class _ProbeRunner:
+    """Runs one probe, and tracks which of its results have been printed."""
 
     def __init__(self, session: Session, probe: ClientProbe, request: ProbeRequest) -> None:
         self._session = session
         self._probe = probe
         self._request = request
-        self._over = asyncio.Event()
-        self._printed: set[tuple[str, float]] = set()
-        self._known: tuple[str, ...] = ()
+        self._interrupted = asyncio.Event()
+        self._printed_gaps: set[tuple[str, float]] = set()
+        self._session_names: tuple[str, ...] = ()
 
-    async def watch(self) -> ProbeSummary:
+    async def run(self) -> ProbeSummary:
         clock = self._session.clock
-        began = told = clock.now()
-        with interrupts(lambda _: self._over.set()):
+        started_at = printed_at = clock.now()
+        with handle_interrupts(lambda _: self._interrupted.set()):
             try:
-                while not (self._over.is_set() or terminal.is_stdout_lost()):
-                    self._tell_pods()
-                    if (summary := self._probe.summarize()).off and not summary.sessions:
-                        raise BlockedError(sanitize(summary.off), "Raise maxClientCnxns to 4 or more to use the probe.")
-                    if self._print():
-                        told = clock.now()
-                    elif clock.now() - told >= QUIET:
-                        told = clock.now()
-                        self._say_quiet(clock.now() - began)
-                    left = STEP if self._request.seconds is None else began + self._request.seconds - clock.now()
-                    if left <= 0:
+                while not (self._interrupted.is_set() or terminal.is_stdout_lost()):
+                    self._update_pods()
+                    if (current := self._probe.summarize()).off and not current.sessions:
+                        raise BlockedError(sanitize(current.off), "Raise maxClientCnxns to 4 or more to use the probe.")
+                    if self._print_updates():
+                        printed_at = clock.now()
+                    elif clock.now() - printed_at >= STATUS_INTERVAL:
+                        printed_at = clock.now()
+                        self._print_status(clock.now() - started_at)
+                    remaining = (
+                        POLL_INTERVAL
+                        if self._request.seconds is None
+                        else started_at + self._request.seconds - clock.now()
+                    )
+                    if remaining <= 0:
                         break
-                    await self._wait(min(STEP, left))
+                    await self._wait(min(POLL_INTERVAL, remaining))
             finally:
-                felt = await self._probe.stop()
-        return felt
+                summary = await self._probe.stop()
+        return summary
 
     async def _wait(self, seconds: float) -> None:
         try:
             async with asyncio.timeout(seconds):
-                await self._over.wait()
+                await self._interrupted.wait()
         except TimeoutError:
             pass
 
-    def _tell_pods(self) -> None:
-        for shown in self._session.store.get_view().ensembles:
-            self._probe.start(shown.ensemble, tuple(member.pod for member in shown.members))
+    def _update_pods(self) -> None:
+        for view in self._session.store.get_view().ensembles:
+            self._probe.start(view.ensemble, tuple(member.pod for member in view.members))
 
-    def _print(self) -> bool:
-        """Sessions that began, and gaps that are over since the last look; whether there was anything."""
-        felt = self._probe.summarize()
-        known = tuple(sanitize(session.home) for session in felt.sessions)
-        new = [gap for gap in felt.gaps if gap.found and (gap.session, gap.wall) not in self._printed]
-        self._printed.update((gap.session, gap.wall) for gap in new)
-        began = known != self._known
-        self._known = known
+    def _print_updates(self) -> bool:
+        """Print the sessions started and the gaps ended since the last call. Return whether there were any."""
+        summary = self._probe.summarize()
+        session_names = tuple(sanitize(session.home) for session in summary.sessions)
+        new_gaps = [gap for gap in summary.gaps if gap.found and (gap.session, gap.wall) not in self._printed_gaps]
+        self._printed_gaps.update((gap.session, gap.wall) for gap in new_gaps)
+        sessions_changed = session_names != self._session_names
+        self._session_names = session_names
         if self._request.output == "jsonl":
-            for gap in new:
-                say_json(gap_document(gap))
-            return bool(new)
-        if began:
-            say(
-                f"{format_time(self._session.clock.timestamp())}  {format_count(len(known), 'session')}: {', '.join(known)}"
+            for gap in new_gaps:
+                echo_json(build_gap_document(gap))
+            return bool(new_gaps)
+        if sessions_changed:
+            echo(
+                f"{format_time(self._session.clock.timestamp())}  {format_count(len(session_names), 'session')}: {', '.join(session_names)}"
             )
-        for gap in new:
-            say(gap_line(gap))
-        return bool(new) or began
+        for gap in new_gaps:
+            echo(format_gap(gap))
+        return bool(new_gaps) or sessions_changed
 
-    def _say_quiet(self, seconds: float) -> None:
-        felt = self._probe.summarize()
+    def _print_status(self, seconds: float) -> None:
+        summary = self._probe.summarize()
         now = self._session.clock.timestamp()
         if self._request.output == "jsonl":
-            say_json({"kind": "felt", "time": now, **_figures(felt)})
+            echo_json({"kind": "felt", "time": now, **_build_totals(summary)})
             return
-        lasting = ", ".join(sanitize(gap.session) for gap in list_open_gaps(felt))
-        failed = f"{felt.failures} failed" if felt.failures else "none failed"
-        words = f"{felt.operations} operations in {format_age(seconds)}, {failed}, longest gap {felt.longest_gap:.1f} s"
-        say(f"{format_time(now)}  {words}{f'; no answer in the session of {lasting}' if lasting else ''}")
+        unresponsive = ", ".join(sanitize(gap.session) for gap in list_open_gaps(summary))
+        failed = f"{summary.failures} failed" if summary.failures else "none failed"
+        message = f"{summary.operations} operations in {format_age(seconds)}, {failed}, longest gap {summary.longest_gap:.1f} s"
+        echo(f"{format_time(now)}  {message}{f'; no answer in the session of {unresponsive}' if unresponsive else ''}")
 
 
-def gap_line(gap: ProbeGap) -> str:
-    """One line for people, in local time."""
-    then = f", then {sanitize(gap.found)} answered" if gap.found else ", and it lasts"
+def format_gap(gap: ProbeGap) -> str:
+    """Format a gap as one line, in local time."""
+    ending = f", then {sanitize(gap.found)} answered" if gap.found else ", and it lasts"
     return (
         f"{format_time(gap.wall)}  session of {sanitize(gap.session)}: {gap.seconds:.1f} s without an answer from "
-        f"{sanitize(gap.lost) or 'any member'} ({sanitize(gap.why)}){then}"
+        f"{sanitize(gap.lost) or 'any member'} ({sanitize(gap.why)}){ending}"
     )
 
 
-def gap_document(gap: ProbeGap) -> Document:
-    found: Document = {"kind": "gap", "time": gap.wall, "seconds": round(gap.seconds, 3), "session": gap.session}
-    return {**found, "lost": gap.lost, "found": gap.found, "message": gap.why}
+def build_gap_document(gap: ProbeGap) -> Document:
+    fields: Document = {"kind": "gap", "time": gap.wall, "seconds": round(gap.seconds, 3), "session": gap.session}
+    return {**fields, "lost": gap.lost, "found": gap.found, "message": gap.why}
 
 
-def _figures(felt: ProbeSummary) -> Document:
+def _build_totals(summary: ProbeSummary) -> Document:
     return {
-        "operations": felt.operations,
-        "failures": felt.failures,
-        "longestGap": round(felt.longest_gap, 3),
-        "openGaps": [gap_document(gap) for gap in list_open_gaps(felt)],
+        "operations": summary.operations,
+        "failures": summary.failures,
+        "longestGap": round(summary.longest_gap, 3),
+        "openGaps": [build_gap_document(gap) for gap in list_open_gaps(summary)],
     }
 
 
-def _conclude(felt: ProbeSummary, request: ProbeRequest) -> None:
-    sessions = felt.sessions
+def _print_summary(summary: ProbeSummary, request: ProbeRequest) -> None:
+    sessions = summary.sessions
     if request.output == "jsonl":
         rows: list[JsonValue] = [
             {
@@ -166,7 +173,7 @@ def _conclude(felt: ProbeSummary, request: ProbeRequest) -> None:
             }
             for s in sessions
         ]
-        say_json({"kind": "result", **_figures(felt), "sessions": rows})
+        echo_json({"kind": "result", **_build_totals(summary), "sessions": rows})
         return
     columns: list[TextColumn[ProbeSession]] = [
         TextColumn("SESSION", lambda session: session.home),
@@ -179,7 +186,7 @@ def _conclude(felt: ProbeSummary, request: ProbeRequest) -> None:
     if request.writes:
         columns.append(TextColumn("WRITES", lambda session: session.refused or str(session.writes)))
         columns.append(TextColumn("LOST", lambda session: str(session.lost_writes)))
-    for gap in list_open_gaps(felt):
-        say(gap_line(gap))
-    say("")
-    say(table(sessions, *columns))
+    for gap in list_open_gaps(summary):
+        echo(format_gap(gap))
+    echo("")
+    echo(format_table(sessions, *columns))

@@ -1,4 +1,4 @@
-"""`zktui resume` and `zktui abort`: take an unfinished run up, to go on with it or to end it."""
+"""`zktui resume` and `zktui abort`: take over an unfinished run, to continue it or to end it."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ from typing import Literal
 
 from msgspec import Struct
 
-from zktui.cli.handlers.console import interactive, read_line
-from zktui.cli.handlers.maintain import watch
-from zktui.cli.handlers.output import say, warn
-from zktui.cli.handlers.unfinished import Overview, overview
-from zktui.cli.handlers.where import describe, headline, standing
+from zktui.cli.handlers.console import is_interactive, read_line
+from zktui.cli.handlers.maintain import follow_run
+from zktui.cli.handlers.output import echo, warn
+from zktui.cli.handlers.unfinished import UnfinishedOverview, read_overview
+from zktui.cli.handlers.where import describe_lease, describe_run, format_headline
 from zktui.core import command_hints
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Hold, HoldKind, RunStatus, UnfinishedRun
@@ -20,140 +20,160 @@ from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, BlockedError, NotPermittedError, UsageError
 from zktui.util.text import sanitize
 
-LOOK_EVERY = 1.0
-"""Seconds between two looks at a lease that is watched until it has expired."""
+LEASE_POLL_INTERVAL = 1.0
+"""Seconds between reads of a Lease while waiting for it to expire."""
 
 
-class Taking(Struct, frozen=True):
-    """What the command line asked for. `typed` is the id given with --take-over; `run` may be empty if there is one."""
+class ResumeRequest(Struct, frozen=True):
+    """The arguments of `zktui resume` and `zktui abort`.
+
+    `confirmation` is the run id given with --take-over. `run` may be empty if only one run is unfinished.
+    """
 
     run: str = ""
-    typed: str = ""
-    ending: bool = False
+    confirmation: str = ""
+    abort: bool = False
     yes: bool = False
     hold: Hold | None = None
-    """In place of the run's own; None keeps that."""
+    """Overrides the run's own hold. None keeps it."""
     output: Literal["text", "jsonl"] = "text"
 
 
-async def take_up(session: Session, taking: Taking) -> int:
-    """Find it, ask, wait until it is free, and go on with it. Returns the exit code; raises ZktuiError."""
-    found = await overview(session)
-    if not found.runs or (taking.run and all(each.run_id != taking.run for each in found.runs)):
-        _not_here(found, taking)
-    which = chosen(found.runs, taking)
-    if which is None:
-        say(f"Nothing is unfinished in context {sanitize(session.context.context)}.")
+async def run_resume(session: Session, request: ResumeRequest) -> int:
+    """Find the run, confirm, wait until its Lease is free, and resume or abort it.
+
+    Return the exit code. Raises ZktuiError.
+    """
+    overview = await read_overview(session)
+    if not overview.runs or (request.run and all(candidate.run_id != request.run for candidate in overview.runs)):
+        _check_absent_run(overview, request)
+    run = select_run(overview.runs, request)
+    if run is None:
+        echo(f"Nothing is unfinished in context {sanitize(session.context.context)}.")
         return EXIT_OK
-    _refuse(which, taking)
-    if taking.output == "text":
-        say(describe(which, session.clock.timestamp()))
-    typed = taking.typed or await _typed(which)
-    if not taking.yes and not typed and not await _confirmed(which, taking):
+    _check_resumable(run, request)
+    if request.output == "text":
+        echo(describe_run(run, session.clock.timestamp()))
+    confirmation = request.confirmation or await _prompt_takeover(run)
+    if not request.yes and not confirmation and not await _confirm(run, request):
         warn("Nothing was changed.")
         return EXIT_FAILED
-    which = await _free(session.maintenance, which)
+    run = await _wait_until_free(session.maintenance, run)
     try:
-        if taking.ending:
-            engine = await session.maintenance.abandon(which, typed)
+        if request.abort:
+            engine = await session.maintenance.abandon(run, confirmation)
         else:
-            engine = await session.maintenance.resume(which, typed, hold=taking.hold)
-    except RunStartError as refused:
-        raise BlockedError(refused.message, refused.hint) from refused
-    code = await watch(engine, jsonl=taking.output != "text")
-    ended = taking.ending and engine.run.status is RunStatus.ABORTED
-    return EXIT_OK if ended else code
+            engine = await session.maintenance.resume(run, confirmation, hold=request.hold)
+    except RunStartError as error:
+        raise BlockedError(error.message, error.hint) from error
+    code = await follow_run(engine, jsonl=request.output != "text")
+    aborted = request.abort and engine.run.status is RunStatus.ABORTED
+    return EXIT_OK if aborted else code
 
 
-def _not_here(found: Overview, taking: Taking) -> None:
-    """No such run is seen here. Raises Blocked where it is known to be elsewhere, and that or NotPermitted where not to
-    see it says nothing, since not everything could be read."""
-    context = sanitize(found.place.context)
-    told = [each for each in found.remembered if taking.run in ("", each.run_id)]
-    away = next((each for each in told if not each.in_this_cluster), None)
-    if away is not None:
-        where = f"context {away.context.context}" if away.context is not None else "another cluster"
-        verb = "abort" if taking.ending else "resume"
-        line = away.connection_flags.format_zktui(verb, away.run_id, namespace=away.namespace)
+def _check_absent_run(overview: UnfinishedOverview, request: ResumeRequest) -> None:
+    """Raise an error if a run that was not found here may still exist.
+
+    Raises BlockedError if the run is known to be in another cluster. If some reads failed, its absence proves nothing,
+    and this raises BlockedError or NotPermittedError.
+    """
+    context = sanitize(overview.context.context)
+    journal_runs = [run for run in overview.journal_runs if request.run in ("", run.run_id)]
+    remote_run = next((run for run in journal_runs if not run.in_this_cluster), None)
+    if remote_run is not None:
+        location = f"context {remote_run.context.context}" if remote_run.context is not None else "another cluster"
+        verb = "abort" if request.abort else "resume"
+        command = remote_run.connection_flags.format_zktui(verb, remote_run.run_id, namespace=remote_run.namespace)
         raise BlockedError(
-            f"No such run is unfinished in context {context}; {away.run_id} is of {where}.", f"There: {line}"
+            f"No such run is unfinished in context {context}; {remote_run.run_id} is of {location}.",
+            f"There: {command}",
         )
-    if found.unread:
-        what = f"Run {told[0].run_id} can't be resumed" if told else "Whether anything is unfinished is not known"
-        why = "; ".join(str(each) for each in found.unread)
-        error = NotPermittedError if not told and any(each.denied for each in found.unread) else BlockedError
-        raise error(sanitize(f"{what}: {why}."), "Ask for a role that allows it.")
+    if overview.read_failures:
+        problem = (
+            f"Run {journal_runs[0].run_id} can't be resumed"
+            if journal_runs
+            else "Whether anything is unfinished is not known"
+        )
+        reasons = "; ".join(str(failure) for failure in overview.read_failures)
+        error_type = (
+            NotPermittedError
+            if not journal_runs and any(failure.denied for failure in overview.read_failures)
+            else BlockedError
+        )
+        raise error_type(sanitize(f"{problem}: {reasons}."), "Ask for a role that allows it.")
 
 
-def chosen(found: tuple[UnfinishedRun, ...], taking: Taking) -> UnfinishedRun | None:
-    """The run that is meant; None when there is none. Raises UsageError when that is not clear."""
-    if taking.run:
-        named = next((each for each in found if each.run_id == taking.run), None)
+def select_run(runs: tuple[UnfinishedRun, ...], request: ResumeRequest) -> UnfinishedRun | None:
+    """Return the requested run, or None if there is none. Raises UsageError for an unknown or ambiguous run."""
+    if request.run:
+        named = next((run for run in runs if run.run_id == request.run), None)
         if named is None:
-            raise UsageError(f"There is no unfinished run {taking.run}.", f"See {command_hints.format_zktui('where')}")
+            raise UsageError(f"There is no unfinished run {request.run}.", f"See {command_hints.format_zktui('where')}")
         return named
-    if len(found) > 1:
-        names = ", ".join(each.run_id for each in found)
+    if len(runs) > 1:
+        names = ", ".join(run.run_id for run in runs)
         raise UsageError(f"Several runs are unfinished: {names}.", "Name one of them.")
-    return found[0] if found else None
+    return runs[0] if runs else None
 
 
-def _refuse(which: UnfinishedRun, taking: Taking) -> None:
-    verb = "abort" if taking.ending else "resume"
-    if which.blocking_reason and not taking.ending:
-        raise BlockedError(which.blocking_reason, f"How to finish it by hand: {command_hints.format_zktui('where')}")
-    if which.wait is None:
-        raise BlockedError(f"Run {which.run_id} is under way: {which.holder} is alive on this machine.", "Go there.")
-    if which.confirmation and not taking.typed and not interactive():
-        line = command_hints.format_zktui(verb, "--take-over", which.confirmation, namespace=which.namespace)
-        hint = f"If it is no longer active: {line}"
-        raise BlockedError(f"Run {which.run_id} is {which.holder}'s: {headline(which)}.", hint)
-    if not taking.yes and not taking.typed and not interactive():
+def _check_resumable(run: UnfinishedRun, request: ResumeRequest) -> None:
+    verb = "abort" if request.abort else "resume"
+    if run.blocking_reason and not request.abort:
+        raise BlockedError(run.blocking_reason, f"How to finish it by hand: {command_hints.format_zktui('where')}")
+    if run.wait is None:
+        raise BlockedError(f"Run {run.run_id} is under way: {run.holder} is alive on this machine.", "Go there.")
+    if run.confirmation and not request.confirmation and not is_interactive():
+        command = command_hints.format_zktui(verb, "--take-over", run.confirmation, namespace=run.namespace)
+        hint = f"If it is no longer active: {command}"
+        raise BlockedError(f"Run {run.run_id} is {run.holder}'s: {format_headline(run)}.", hint)
+    if not request.yes and not request.confirmation and not is_interactive():
         raise UsageError("There is no terminal to ask whether to resume it.", "Give --yes.")
-    hold = taking.hold if taking.hold is not None else which.options.hold
-    if not taking.ending and hold.kind is HoldKind.ASK and not interactive():
+    hold = request.hold if request.hold is not None else run.options.hold
+    if not request.abort and hold.kind is HoldKind.ASK and not is_interactive():
         hint = "Give --hold SECONDS or --hold leave, or resume it in a terminal."
         raise UsageError("This run asks before it uncordons a node, and there is no terminal.", hint)
 
 
-async def _typed(which: UnfinishedRun) -> str:
-    """The word that another's run takes, from the terminal; a wrong one is refused where the run is taken."""
-    if not which.confirmation:
+async def _prompt_takeover(run: UnfinishedRun) -> str:
+    """Prompt for the confirmation that another user's run requires. The service rejects a wrong one later."""
+    if not run.confirmation:
         return ""
-    say(f"\nIt is {sanitize(which.holder)}'s. If they no longer work on it, type {sanitize(which.confirmation)}: ")
+    echo(f"\nIt is {sanitize(run.holder)}'s. If they no longer work on it, type {sanitize(run.confirmation)}: ")
     return (await read_line() or "").strip()
 
 
-async def _confirmed(which: UnfinishedRun, taking: Taking) -> bool:
-    if which.confirmation:
-        return False  # what was typed was empty
-    verb = "End" if taking.ending else "Go on with"
-    say(f"\n{verb} run {sanitize(which.run_id)}? Type yes: ")
+async def _confirm(run: UnfinishedRun, request: ResumeRequest) -> bool:
+    if run.confirmation:
+        return False  # the takeover prompt was left empty
+    verb = "End" if request.abort else "Go on with"
+    echo(f"\n{verb} run {sanitize(run.run_id)}? Type yes: ")
     return (await read_line() or "").strip().lower() == "yes"
 
 
-async def _free(desk: MaintenanceService, which: UnfinishedRun) -> UnfinishedRun:
-    """Watch the lease until it is seen to be expired. Raises Blocked when somebody renews it."""
-    told = unread = False
-    while not which.free:
-        if not told:
-            wait = f"{which.wait:.0f} s" if which.wait is not None else "a while"
+async def _wait_until_free(service: MaintenanceService, run: UnfinishedRun) -> UnfinishedRun:
+    """Watch the Lease until it is seen to have expired. Raises BlockedError if it is renewed."""
+    announced = warned_unreadable = False
+    while not run.free:
+        if not announced:
+            wait = f"{run.wait:.0f} s" if run.wait is not None else "a while"
             warn(f"Watching its lease for {wait}, to make sure that it is not renewed.")
-            told = True
-        await asyncio.sleep(LOOK_EVERY)
-        newest = next((each for each in await desk.list_unfinished() if each.run_id == which.run_id), None)
-        if newest is None and desk.read_failures:
-            if any(each.denied for each in desk.read_failures):
-                text = f"Whether run {which.run_id} is under way is not known: {desk.read_failures[0]}."
+            announced = True
+        await asyncio.sleep(LEASE_POLL_INTERVAL)
+        newest = next(
+            (candidate for candidate in await service.list_unfinished() if candidate.run_id == run.run_id), None
+        )
+        if newest is None and service.read_failures:
+            if any(failure.denied for failure in service.read_failures):
+                text = f"Whether run {run.run_id} is under way is not known: {service.read_failures[0]}."
                 raise NotPermittedError(sanitize(text), "Nothing was changed. Ask for a role that allows it.")
-            if not unread:
-                warn(sanitize(f"Can't be read now, and is tried again: {desk.read_failures[0]}"))
-                unread = True
+            if not warned_unreadable:
+                warn(sanitize(f"Can't be read now, and is tried again: {service.read_failures[0]}"))
+                warned_unreadable = True
             continue
         if newest is None:
-            raise BlockedError(f"Run {which.run_id} has ended.", "Nothing was changed.")
-        if newest.renewed != which.renewed or newest.holder != which.holder:
-            text = f"Run {which.run_id} is under way: {standing(newest, newest.renewed)}"
+            raise BlockedError(f"Run {run.run_id} has ended.", "Nothing was changed.")
+        if newest.renewed != run.renewed or newest.holder != run.holder:
+            text = f"Run {run.run_id} is under way: {describe_lease(newest, newest.renewed)}"
             raise BlockedError(f"{text}.", f"{newest.holder or 'Somebody'} is at it.")
-        which = newest
-    return which
+        run = newest
+    return run

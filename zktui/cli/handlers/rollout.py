@@ -1,4 +1,4 @@
-"""`zktui rollout` and `zktui set-resources`: updates of an ensemble's pods, with quorum beside them."""
+"""`zktui rollout` and `zktui set-resources`: update an ensemble's pods while tracking its quorum."""
 
 from __future__ import annotations
 
@@ -7,22 +7,22 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from msgspec import Struct
 
-from zktui.cli.handlers.console import interrupts
-from zktui.cli.handlers.output import TextColumn, say, say_json, table, warn
+from zktui.cli.handlers.console import handle_interrupts
+from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
 from zktui.cli.handlers.rollout_common import (
-    Changing,
+    ChangeOptions,
+    build_document,
+    build_progress_printer,
+    build_read_error,
+    build_result_fields,
     check_findings,
-    confirmed,
-    document,
-    ended,
-    exit_code,
-    followed,
-    pass_gate,
-    rolled,
-    teller,
-    the_ensemble,
-    unread,
-    workloads_of,
+    check_obstacles,
+    confirm_change,
+    format_result,
+    get_exit_code,
+    require_workloads,
+    run_interruptible,
+    select_statefulset,
 )
 from zktui.core import command_hints
 from zktui.core.interfaces import Rejection, Success
@@ -50,134 +50,149 @@ QUESTIONS = {
 }
 
 
-class Request(Struct, frozen=True):
+class RolloutRequest(Struct, frozen=True):
     verb: str
-    """status, history, undo, restart, pause, resume, set-resources."""
+    """One of status, history, undo, restart, pause, resume and set-resources."""
     name: str = ""
     revision: int | None = None
-    """history: the one to show; undo: the one to go back to."""
+    """The revision to show for history, or to roll back to for undo."""
     watch: bool = True
-    wish: ResourceRequirements = ResourceRequirements()
+    resources: ResourceRequirements = ResourceRequirements()
     container: str = ""
-    changing: Changing = Changing()
+    options: ChangeOptions = ChangeOptions()
 
     @property
-    def json(self) -> bool:
-        return self.changing.output == "json"
+    def is_json(self) -> bool:
+        return self.options.output == "json"
 
 
-async def rollout(session: Session, request: Request) -> int:
-    """Returns the exit code: 0 done, 3 blocked, 4 not permitted. Raises ZktuiError for what can't begin."""
-    ensemble = await the_ensemble(session, request.name)
+async def run_rollout(session: Session, request: RolloutRequest) -> int:
+    """Run the verb and return the exit code: 0 done, 3 blocked, 4 not permitted.
+
+    Raises ZktuiError if the verb cannot start.
+    """
+    ensemble = await select_statefulset(session, request.name)
     if request.verb == "status":
-        return await _status(session, ensemble, request)
+        return await _run_status(session, ensemble, request)
     if request.verb == "history":
-        return await _history(session, ensemble, request)
-    update = UpdateRequest(UpdateAction(request.verb), request.revision, request.wish, request.container)
-    return await _change(session, ensemble, request, update)
+        return await _run_history(session, ensemble, request)
+    update = UpdateRequest(UpdateAction(request.verb), request.revision, request.resources, request.container)
+    return await _run_update(session, ensemble, request, update)
 
 
-# -- looking -------------------------------------------------------------------------------------------
+# -- status and history --------------------------------------------------------------------------------
 
 
-async def _status(session: Session, ensemble: Ensemble, request: Request) -> int:
-    """Once, or until the update is over: 0 then, 3 while it is not."""
-    ports, stops = workloads_of(session).clients, list[signal.Signals]()
+async def _run_status(session: Session, ensemble: Ensemble, request: RolloutRequest) -> int:
+    """Print the status once, or until the update ends. Return 0 if the update is complete, and 3 if it is not."""
+    ports, signals = require_workloads(session).clients, list[signal.Signals]()
     clock = ports.clock
-    end, said = clock.now() + request.changing.timeout, ""
-    with interrupts(stops.append):
+    deadline, last_text = clock.now() + request.options.timeout, ""
+    with handle_interrupts(signals.append):
         while True:
-            reading = await read_snapshot(ensemble, ports)
-            words = status_text(reading)
-            over = is_ensemble_healthy(reading) and not is_update_open(reading)
-            if not request.json and words != said:
-                say(words if not said else "\n" + words)
-                said = words
-            if over or waits_for_nobody(reading) or not request.watch or stops or clock.now() > end or is_stdout_lost():
+            snapshot = await read_snapshot(ensemble, ports)
+            text = format_status(snapshot)
+            complete = is_ensemble_healthy(snapshot) and not is_update_open(snapshot)
+            if not request.is_json and text != last_text:
+                echo(text if not last_text else "\n" + text)
+                last_text = text
+            if (
+                complete
+                or is_idle(snapshot)
+                or not request.watch
+                or signals
+                or clock.now() > deadline
+                or is_stdout_lost()
+            ):
                 break
             await clock.sleep(1.0)
-    if request.json:
-        say_json(document("Rollout", ensemble, **_reading_json(reading)), indent=2)
-    return EXIT_OK if over else EXIT_INTERRUPTED if stops else EXIT_BLOCKED
+    if request.is_json:
+        echo_json(build_document("Rollout", ensemble, **_build_status_fields(snapshot)), indent=2)
+    return EXIT_OK if complete else EXIT_INTERRUPTED if signals else EXIT_BLOCKED
 
 
-def waits_for_nobody(reading: RolloutSnapshot) -> bool:
-    """All are well, and the others are not replaced automatically: held by the partition, or OnDelete."""
-    sts = reading.statefulset
-    kept = sts.update_strategy == "OnDelete" or not list_outdated(reading, sts.first_ordinal + sts.partition)
-    return is_ensemble_healthy(reading) and kept and sts.observed_generation >= sts.generation
+def is_idle(snapshot: RolloutSnapshot) -> bool:
+    """Return whether all members are healthy and none will be replaced automatically (partition or OnDelete)."""
+    sts = snapshot.statefulset
+    held = sts.update_strategy == "OnDelete" or not list_outdated(snapshot, sts.first_ordinal + sts.partition)
+    return is_ensemble_healthy(snapshot) and held and sts.observed_generation >= sts.generation
 
 
-def status_text(reading: RolloutSnapshot) -> str:
-    """Where the update stands, member by member, and quorum beside it."""
-    sts = reading.statefulset
-    updated = sum(not reading.is_outdated(m) for m in reading.members)
-    head = (
-        f"{reading.ensemble.namespace}/{reading.ensemble.name}   {updated} of {sts.replicas} on {sts.update_revision}"
+def format_status(snapshot: RolloutSnapshot) -> str:
+    """Format the progress of the update for each member, together with the quorum."""
+    sts = snapshot.statefulset
+    updated = sum(not snapshot.is_outdated(m) for m in snapshot.members)
+    headline = (
+        f"{snapshot.ensemble.namespace}/{snapshot.ensemble.name}   {updated} of {sts.replicas} on {sts.update_revision}"
     )
     if sts.partition:
-        head += f", held below ordinal {sts.first_ordinal + sts.partition}"
-    lines = [sanitize(head), sanitize(describe_quorum(reading))]
-    lines += [sanitize(f"  {m.pod.name}  {describe_member(reading, m)}") for m in reading.members]
-    left = list_outdated(reading, 0)
-    if left:
-        lines.append(sanitize(plan_order(reading, left, on_delete=sts.update_strategy == "OnDelete")[1]))
-    elif is_ensemble_healthy(reading):
+        headline += f", held below ordinal {sts.first_ordinal + sts.partition}"
+    lines = [sanitize(headline), sanitize(describe_quorum(snapshot))]
+    lines += [sanitize(f"  {m.pod.name}  {describe_member(snapshot, m)}") for m in snapshot.members]
+    outdated = list_outdated(snapshot, 0)
+    if outdated:
+        lines.append(sanitize(plan_order(snapshot, outdated, on_delete=sts.update_strategy == "OnDelete")[1]))
+    elif is_ensemble_healthy(snapshot):
         lines.append(
-            f"The update is complete: {format_count(len(reading.members), 'member')} on {sts.update_revision}."
+            f"The update is complete: {format_count(len(snapshot.members), 'member')} on {sts.update_revision}."
         )
     return "\n".join(lines)
 
 
-def _reading_json(reading: RolloutSnapshot) -> dict[str, JsonValue]:
-    sts, quorum = reading.statefulset, reading.quorum
+def _build_status_fields(snapshot: RolloutSnapshot) -> dict[str, JsonValue]:
+    sts, quorum = snapshot.statefulset, snapshot.quorum
     return {
         "strategy": sts.update_strategy,
         "partition": sts.partition,
         "updateRevision": sts.update_revision,
-        "complete": is_ensemble_healthy(reading) and not is_update_open(reading),
+        "complete": is_ensemble_healthy(snapshot) and not is_update_open(snapshot),
         "quorum": {"health": quorum.health.value, "voters": quorum.voters, "serving": quorum.serving},
         "leader": quorum.leader or None,
         "members": [
             {
                 "pod": m.pod.name,
                 "revision": m.pod.revision,
-                "updated": not reading.is_outdated(m),
+                "updated": not snapshot.is_outdated(m),
                 "ready": m.pod.ready,
                 "role": m.role.value,
             }
-            for m in reading.members
+            for m in snapshot.members
         ],
     }
 
 
-async def _history(session: Session, ensemble: Ensemble, request: Request) -> int:
-    found = await _revisions(session, ensemble)
-    reading = await read_snapshot(ensemble, workloads_of(session).clients)
+async def _run_history(session: Session, ensemble: Ensemble, request: RolloutRequest) -> int:
+    revisions = await _read_revisions(session, ensemble)
+    snapshot = await read_snapshot(ensemble, require_workloads(session).clients)
     if request.revision is not None:
-        one = select_undo_target(found, request.revision)
-        if isinstance(one, Rejection):
-            raise BlockedError(f"{one.message}.", f"See {_line(ensemble, 'history')}")
-        found = (one,)
-    if request.json:
-        revisions: list[JsonValue] = [_revision_json(r, reading) for r in found]
-        say_json(document("RolloutHistory", ensemble, revisions=revisions), indent=2)
+        revision = select_undo_target(revisions, request.revision)
+        if isinstance(revision, Rejection):
+            raise BlockedError(f"{revision.message}.", f"See {_format_command(ensemble, 'history')}")
+        revisions = (revision,)
+    if request.is_json:
+        documents: list[JsonValue] = [_build_revision_document(r, snapshot) for r in revisions]
+        echo_json(build_document("RolloutHistory", ensemble, revisions=documents), indent=2)
     elif request.revision is not None:
-        say("\n".join(sanitize(line) for line in [*_changes(found[0]), *to_yaml(found[0].template).splitlines()]))
+        echo(
+            "\n".join(
+                sanitize(line)
+                for line in [*_format_changes(revisions[0]), *to_yaml(revisions[0].template).splitlines()]
+            )
+        )
     else:
-        say(history_text(found, reading))
+        echo(format_history(revisions, snapshot))
     return EXIT_OK
 
 
-def history_text(revisions: Sequence[Revision], reading: RolloutSnapshot) -> str:
-    """The revisions, newest last, with what changed from each to the next beneath it."""
+def format_history(revisions: Sequence[Revision], snapshot: RolloutSnapshot) -> str:
+    """Format the revisions, newest last, each followed by its changes from the previous one."""
     if not revisions:
         return "There is no revision."
 
     def list_members(revision: Revision) -> str:
-        return ", ".join(member.pod.name for member in reading.members if member.pod.revision == revision.name) or "-"
+        return ", ".join(member.pod.name for member in snapshot.members if member.pod.revision == revision.name) or "-"
 
-    first, *lines = table(
+    header, *lines = format_table(
         revisions,
         TextColumn("REVISION", lambda revision: str(revision.number), align_right=True),
         TextColumn("NAME", lambda revision: revision.name),
@@ -185,89 +200,93 @@ def history_text(revisions: Sequence[Revision], reading: RolloutSnapshot) -> str
         TextColumn("MEMBERS", list_members),
         TextColumn("CHANGE-CAUSE", lambda revision: revision.cause or "<none>"),
     ).splitlines()
-    told = zip(lines, revisions, strict=True)
-    return "\n".join([first, *(part for line, one in told for part in (line, *_indented(_changes(one))))])
+    rows = zip(lines, revisions, strict=True)
+    return "\n".join(
+        [header, *(part for line, revision in rows for part in (line, *_indent(_format_changes(revision))))]
+    )
 
 
-def _indented(lines: Iterable[str]) -> Iterator[str]:
+def _indent(lines: Iterable[str]) -> Iterator[str]:
     return (f"    {sanitize(line)}" for line in lines)
 
 
-def _changes(one: Revision) -> list[str]:
-    return [line for difference in one.changes for line in difference.format_lines()]
+def _format_changes(revision: Revision) -> list[str]:
+    return [line for difference in revision.changes for line in difference.format_lines()]
 
 
-def _revision_json(one: Revision, reading: RolloutSnapshot) -> dict[str, JsonValue]:
+def _build_revision_document(revision: Revision, snapshot: RolloutSnapshot) -> dict[str, JsonValue]:
     return {
-        "revision": one.number,
-        "name": one.name,
-        "created": one.created,
-        "changeCause": one.cause or None,
-        "members": [m.pod.name for m in reading.members if m.pod.revision == one.name],
-        "changes": [{"path": d.path, "before": d.before, "after": d.after} for d in one.changes],
+        "revision": revision.number,
+        "name": revision.name,
+        "created": revision.created,
+        "changeCause": revision.cause or None,
+        "members": [m.pod.name for m in snapshot.members if m.pod.revision == revision.name],
+        "changes": [{"path": d.path, "before": d.before, "after": d.after} for d in revision.changes],
     }
 
 
-async def _revisions(session: Session, ensemble: Ensemble) -> tuple[Revision, ...]:
-    found = await list_revisions(workloads_of(session).clients.objects, ensemble.statefulset)
-    if not isinstance(found, Success):
-        raise unread(found, "the revisions")
-    return found.value
+async def _read_revisions(session: Session, ensemble: Ensemble) -> tuple[Revision, ...]:
+    reply = await list_revisions(require_workloads(session).clients.objects, ensemble.statefulset)
+    if not isinstance(reply, Success):
+        raise build_read_error(reply, "the revisions")
+    return reply.value
 
 
-def _line(ensemble: Ensemble, verb: str) -> str:
+def _format_command(ensemble: Ensemble, verb: str) -> str:
     return command_hints.format_zktui("rollout", verb, ensemble.name, namespace=ensemble.namespace)
 
 
-# -- changing ------------------------------------------------------------------------------------------
+# -- changes -------------------------------------------------------------------------------------------
 
 
-async def _change(session: Session, ensemble: Ensemble, request: Request, update: UpdateRequest) -> int:
-    """What would be changed, the gates, the question, and the rolling update itself."""
-    workloads, changing = workloads_of(session), request.changing
-    reviewed = await workloads.plan_update(ensemble, update, lambda why: warn(sanitize(f"{why}.")))
-    if not request.json and reviewed.steps:
-        say("\n".join(map(sanitize, reviewed.steps)))
-    if reviewed.fatal_obstacle is not None and reviewed.fatal_obstacle.code is ObstacleCode.NO_CHANGE:
-        say(sanitize(f"{reviewed.fatal_obstacle.text}: nothing was changed."))
+async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequest, update: UpdateRequest) -> int:
+    """Print the planned change, check the gates, ask for confirmation, and run the rolling update."""
+    workloads, options = require_workloads(session), request.options
+    review = await workloads.plan_update(ensemble, update, lambda reason: warn(sanitize(f"{reason}.")))
+    if not request.is_json and review.steps:
+        echo("\n".join(map(sanitize, review.steps)))
+    if review.fatal_obstacle is not None and review.fatal_obstacle.code is ObstacleCode.NO_CHANGE:
+        echo(sanitize(f"{review.fatal_obstacle.text}: nothing was changed."))
         return EXIT_OK
-    if reviewed.fatal_obstacle is None:
-        check_findings(reviewed.findings, changing.waivers.acknowledged)
-    typed = await pass_gate(reviewed.obstacles, ensemble.name, changing.override, quiet=request.json)
-    if update.action is UpdateAction.PAUSE:  # it only keeps members from being stopped: nobody is asked
-        end = await followed(lambda _: workloads.execute_update(reviewed, typed, teller(changing.output)))
-        return _paused(end, reviewed, request)
-    if not request.json:
-        serving = f" {describe_quorum(reviewed.snapshot)}." if reviewed.snapshot is not None else ""
-        say(sanitize(f"{reviewed.order}{serving}"))
-    which = sanitize(f"{ensemble.namespace}/{ensemble.name}")
-    if not await confirmed(f"{QUESTIONS[update.action]} {which}?", changing):
+    if review.fatal_obstacle is None:
+        check_findings(review.findings, options.waivers.acknowledged)
+    confirmation = await check_obstacles(review.obstacles, ensemble.name, options.override, quiet=request.is_json)
+    if update.action is UpdateAction.PAUSE:  # pausing stops no member, so it needs no confirmation
+        result = await run_interruptible(
+            lambda _: workloads.execute_update(review, confirmation, build_progress_printer(options.output))
+        )
+        return _report_pause(result, review, request)
+    if not request.is_json:
+        serving = f" {describe_quorum(review.snapshot)}." if review.snapshot is not None else ""
+        echo(sanitize(f"{review.order}{serving}"))
+    ensemble_name = sanitize(f"{ensemble.namespace}/{ensemble.name}")
+    if not await confirm_change(f"{QUESTIONS[update.action]} {ensemble_name}?", options):
         return EXIT_FAILED
-    end = await followed(
-        lambda stopped: workloads.execute_update(
-            reviewed,
-            typed,
-            teller(changing.output),
-            stopped,
-            timeout=changing.timeout,
-            dwell=changing.dwell,
-            waivers=changing.waivers,
+    result = await run_interruptible(
+        lambda is_stopped: workloads.execute_update(
+            review,
+            confirmation,
+            build_progress_printer(options.output),
+            is_stopped,
+            timeout=options.timeout,
+            dwell=options.dwell,
+            waivers=options.waivers,
         )
     )
-    if request.json:
-        say_json(document("Rollout", ensemble, **rolled(end)), indent=2)
+    if request.is_json:
+        echo_json(build_document("Rollout", ensemble, **build_result_fields(result)), indent=2)
     else:
-        say(ended(end, ensemble.name, ensemble.namespace))
-    return exit_code(end)
+        echo(format_result(result, ensemble.name, ensemble.namespace))
+    return get_exit_code(result)
 
 
-def _paused(end: RolloutResult, reviewed: UpdatePlan, request: Request) -> int:
-    ensemble = reviewed.ensemble
-    if end.status is not RolloutStatus.DONE:
-        warn(sanitize(end.message))
-    elif request.json:
-        say_json(document("Rollout", ensemble, status="held", partition=reviewed.replicas), indent=2)
+def _report_pause(result: RolloutResult, review: UpdatePlan, request: RolloutRequest) -> int:
+    ensemble = review.ensemble
+    if result.status is not RolloutStatus.DONE:
+        warn(sanitize(result.message))
+    elif request.is_json:
+        echo_json(build_document("Rollout", ensemble, status="held", partition=review.replicas), indent=2)
     else:
-        say(sanitize(end.message))
-        say(f"To continue: {sanitize(_line(ensemble, 'resume'))}")
-    return exit_code(end)
+        echo(sanitize(result.message))
+        echo(f"To continue: {sanitize(_format_command(ensemble, 'resume'))}")
+    return get_exit_code(result)

@@ -1,4 +1,4 @@
-"""What the commands that change a workload share at a plain terminal: gates, the question, and how it ended."""
+"""The gate checks, prompts and result output shared by the commands that change a workload."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from typing import Literal, TypeVar
 
 from msgspec import Struct
 
-from zktui.cli.handlers.console import interactive, interrupts, read_line
-from zktui.cli.handlers.output import say, warn
-from zktui.cli.handlers.status import nothing_found, settle
+from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
+from zktui.cli.handlers.output import echo, warn
+from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
 from zktui.core import command_hints
 from zktui.core.deltas import SourceKind
 from zktui.core.discovery.workloads import detect_ensemble
@@ -20,8 +20,7 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.blockers import require_acknowledged
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.run import Finding, JsonValue
-from zktui.operations.rollout.preconditions import NO_WAIVERS, Obstacle, ObstacleCode, Waivers
-from zktui.operations.rollout.preconditions import obstacle_from_reply as unread_obstacle
+from zktui.operations.rollout.preconditions import NO_WAIVERS, Obstacle, ObstacleCode, Waivers, obstacle_from_reply
 from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.session import Session
@@ -40,89 +39,89 @@ from zktui.util.errors import (
 )
 from zktui.util.text import format_time, join_names, sanitize
 
-Output = Literal["text", "json"]
+OutputFormat = Literal["text", "json"]
 T = TypeVar("T")
-ERRORS: dict[ObstacleCode, type[ZktuiError]] = {
+ERROR_TYPES: dict[ObstacleCode, type[ZktuiError]] = {
     ObstacleCode.INVALID_REQUEST: UsageError,
     ObstacleCode.MISSING: NoEnsembleError,
     ObstacleCode.FORBIDDEN: NotPermittedError,
     ObstacleCode.READ_FAILED: ConnectionFailedError,
 }
-"""What stands in the way, by the error that it is; anything else is Blocked."""
+"""The error type for each obstacle code. Any other code maps to BlockedError."""
 
 
-class Changing(Struct, frozen=True):
-    """Options of every verb that replaces members."""
+class ChangeOptions(Struct, frozen=True):
+    """The options of every verb that replaces members."""
 
     yes: bool = False
     override: str = ""
-    """The StatefulSet's name, typed: begin although a gate is closed."""
+    """The StatefulSet's name, given to start the change although a gate is closed."""
     timeout: float = 300.0
-    """Seconds for each member."""
+    """Seconds to wait for each member."""
     dwell: float | None = None
-    output: Output = "text"
+    output: OutputFormat = "text"
     waivers: Waivers = NO_WAIVERS
 
 
-def workloads_of(session: Session) -> RolloutService:
+def require_workloads(session: Session) -> RolloutService:
     assert session.workloads is not None, "a session without an API server changes no workload"
     return session.workloads
 
 
-async def the_ensemble(session: Session, name: str) -> Ensemble:
-    """The one of this name, or the only one. Raises ZktuiError."""
+async def select_statefulset(session: Session, name: str) -> Ensemble:
+    """Return the ensemble of the named StatefulSet, or the only such ensemble if `name` is empty. Raises ZktuiError."""
     if name:
-        wanted = name.removeprefix("statefulset/").removeprefix("statefulset.apps/").removeprefix("sts/")
-        return await named(session, wanted)
-    await settle(session, ready=lambda view: view.is_loaded and SourceKind.OTHER_PODS in view.sources)
-    found = [e.ensemble for e in session.store.get_view().ensembles]
-    if not found:
-        raise nothing_found(session)
-    others, found = found, [ensemble for ensemble in found if ensemble.is_statefulset]
-    if not found:
-        raise UsageError(*not_rolled(others[0]))
-    if len(found) > 1:
-        names = ", ".join(f"{e.namespace}/{e.name}" for e in found)
+        bare_name = name.removeprefix("statefulset/").removeprefix("statefulset.apps/").removeprefix("sts/")
+        return await read_ensemble(session, bare_name)
+    await wait_for_sync(session, is_ready=lambda view: view.is_loaded and SourceKind.OTHER_PODS in view.sources)
+    ensembles = [e.ensemble for e in session.store.get_view().ensembles]
+    if not ensembles:
+        raise build_no_ensemble_error(session)
+    all_ensembles, ensembles = ensembles, [ensemble for ensemble in ensembles if ensemble.is_statefulset]
+    if not ensembles:
+        raise UsageError(*describe_unsupported_owner(all_ensembles[0]))
+    if len(ensembles) > 1:
+        names = ", ".join(f"{e.namespace}/{e.name}" for e in ensembles)
         raise UsageError(f"There are several ensembles: {sanitize(names)}.", "Name the StatefulSet.")
-    return found[0]
+    return ensembles[0]
 
 
-def not_rolled(ensemble: Ensemble) -> tuple[str, str]:
-    """Why zktui does not change the workload of this ensemble, and what does."""
+def describe_unsupported_owner(ensemble: Ensemble) -> tuple[str, str]:
+    """Return the message and hint for an ensemble whose workload zktui does not update."""
     text = f"{sanitize(ensemble.name)} is made by {sanitize(join_names(ensemble.owner_names))}"
-    deployed = [owner for owner in ensemble.owner_names if owner.startswith(("deployment/", "statefulset/"))]
-    by_hand = [
-        command_hints.format_kubectl("rollout", "restart", owner, namespace=ensemble.namespace) for owner in deployed
+    restartable = [owner for owner in ensemble.owner_names if owner.startswith(("deployment/", "statefulset/"))]
+    manual_commands = [
+        command_hints.format_kubectl("rollout", "restart", owner, namespace=ensemble.namespace) for owner in restartable
     ]
-    other = by_hand[0] if by_hand else "the way of the operator that makes its pods"
-    return f"{text}: zktui updates single StatefulSets alone.", f"Nothing was changed. Use {other}"
+    alternative = manual_commands[0] if manual_commands else "the way of the operator that makes its pods"
+    return f"{text}: zktui updates single StatefulSets alone.", f"Nothing was changed. Use {alternative}"
 
 
-async def named(session: Session, name: str) -> Ensemble:
-    """The ensemble of this StatefulSet in the namespace that is looked at. Raises ZktuiError."""
+async def read_ensemble(session: Session, name: str) -> Ensemble:
+    """Return the ensemble of this StatefulSet in the session's namespace. Raises ZktuiError."""
     namespace = session.context.namespace
-    found = await session.cluster.get_statefulset(namespace, name)
-    if not isinstance(found, Success):
-        raise unread(found, f"StatefulSet {name} in namespace {namespace}")
-    ensemble = detect_ensemble(found.value)
+    reply = await session.cluster.get_statefulset(namespace, name)
+    if not isinstance(reply, Success):
+        raise build_read_error(reply, f"StatefulSet {name} in namespace {namespace}")
+    ensemble = detect_ensemble(reply.value)
     if ensemble is None:
         raise NoEnsembleError(f"StatefulSet {sanitize(name)} does not run ZooKeeper.", "Name another.")
     return ensemble
 
 
-def unread(reply: Rejection | NoResponse, what: str) -> ZktuiError:
-    """Why something could not be read, as the error it is for anyone who asked."""
-    return refusal(unread_obstacle(reply, what))
+def build_read_error(reply: Rejection | NoResponse, subject: str) -> ZktuiError:
+    """Return the error to raise for a failed read of `subject`."""
+    return build_obstacle_error(obstacle_from_reply(reply, subject))
 
 
-def refusal(obstacle: Obstacle) -> ZktuiError:
-    """What no typed word goes past, as an error with its exit code."""
+def build_obstacle_error(obstacle: Obstacle) -> ZktuiError:
+    """Return the error, with its exit code, for an obstacle that cannot be overridden."""
     text = f"{sanitize(obstacle.text)}. Nothing was changed."
-    return ERRORS.get(obstacle.code, BlockedError)(text, sanitize(obstacle.hint))
+    return ERROR_TYPES.get(obstacle.code, BlockedError)(text, sanitize(obstacle.hint))
 
 
 def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str]) -> None:
-    """Print the warnings and the acknowledged stops. Raises Blocked for a stop that was not acknowledged."""
+    """Print the warnings and the acknowledged stops. Raises BlockedError for a stop that was not acknowledged."""
     try:
         require_acknowledged(findings, acknowledged)
     except UnacknowledgedFindingError as stop:
@@ -131,8 +130,8 @@ def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str]) ->
         warn(sanitize(f"{'Acknowledged' if finding.needs_acknowledgment else 'Warning'}: {finding.text.rstrip('.')}."))
 
 
-async def pass_gate(obstacles: Sequence[Obstacle], name: str, override: str, *, quiet: bool = False) -> str:
-    """The word for going on: the name that was typed where something stands in the way. Raises ZktuiError."""
+async def check_obstacles(obstacles: Sequence[Obstacle], name: str, override: str, *, quiet: bool = False) -> str:
+    """Return "" if there are no obstacles, or `name` if the user overrides them. Otherwise raise ZktuiError."""
     if override and override != name:
         raise UsageError(
             f"--override {sanitize(override)} is not the StatefulSet's name.", f"Nothing was changed. It is {name}."
@@ -141,103 +140,104 @@ async def pass_gate(obstacles: Sequence[Obstacle], name: str, override: str, *, 
         return ""
     final = next((o for o in obstacles if o.is_fatal), None)
     if final is not None:
-        raise refusal(final)
-    told = "; ".join(sanitize(o.text) for o in obstacles)
+        raise build_obstacle_error(final)
+    reasons = "; ".join(sanitize(o.text) for o in obstacles)
     if override == name:
-        warn(f"Overridden: {told}.")
+        warn(f"Overridden: {reasons}.")
         return name
-    if interactive() and not quiet:
-        warn(f"{sanitize(name)} is not ready for this: {told}.")
-        say(f"Type {sanitize(name)} to begin anyway: ")
+    if is_interactive() and not quiet:
+        warn(f"{sanitize(name)} is not ready for this: {reasons}.")
+        echo(f"Type {sanitize(name)} to begin anyway: ")
         if (await read_line() or "").strip() == name:
             return name
     raise BlockedError(
-        f"{sanitize(name)} is not ready for this: {told}. Nothing was changed.",
+        f"{sanitize(name)} is not ready for this: {reasons}. Nothing was changed.",
         f"If you accept that: --override {sanitize(name)}",
     )
 
 
-async def confirmed(question: str, request: Changing) -> bool:
-    """Asked where there is a terminal. Raises UsageError where there is none and --yes was not given."""
-    if request.yes:
+async def confirm_change(question: str, options: ChangeOptions) -> bool:
+    """Ask the user to confirm, unless --yes was given. Raises UsageError if no prompt is possible."""
+    if options.yes:
         return True
-    if not interactive() or request.output == "json":
+    if not is_interactive() or options.output == "json":
         raise UsageError("There is no terminal to ask.", "Give --yes.")
-    say(f"{question} Type yes: ")
+    echo(f"{question} Type yes: ")
     if (await read_line() or "").strip().lower() == "yes":
         return True
     warn("Nothing was changed.")
     return False
 
 
-async def followed(work: Callable[[Callable[[], bool]], Awaitable[T]]) -> T:
-    """The outcome of `work`, which is given a way to see that it is to stop.
+async def run_interruptible(work: Callable[[Callable[[], bool]], Awaitable[T]]) -> T:
+    """Run `work` and return its result. `work` receives a function that returns whether it should stop.
 
-    Ctrl-C ends it after what is in flight, and what is left stays held. Raises ZktuiError where it did not begin.
+    Ctrl-C stops it after the request in flight, and the rest of the update remains held. Raises ZktuiError if the work
+    could not start.
     """
-    stops: list[signal.Signals] = []
+    signals: list[signal.Signals] = []
 
-    def interrupted(number: signal.Signals) -> None:
-        warn(f"\n{number.name}: stopping after what is in flight.")
-        stops.append(number)
+    def on_interrupt(signum: signal.Signals) -> None:
+        warn(f"\n{signum.name}: stopping after what is in flight.")
+        signals.append(signum)
 
-    with interrupts(interrupted):
+    with handle_interrupts(on_interrupt):
         try:
-            # Never cancelled: a change that is on its way must be awaited and told.
-            return await asyncio.ensure_future(work(lambda: bool(stops)))
-        except RunStartError as refused:
-            error = NotPermittedError if isinstance(refused, LeaseDeniedError) else BlockedError
-            raise error(sanitize(refused.message), sanitize(refused.hint)) from refused
+            # The work is never cancelled, because a request in flight must be awaited and reported.
+            return await asyncio.ensure_future(work(lambda: bool(signals)))
+        except RunStartError as error:
+            error_type = NotPermittedError if isinstance(error, LeaseDeniedError) else BlockedError
+            raise error_type(sanitize(error.message), sanitize(error.hint)) from error
 
 
-def teller(output: Output) -> Callable[[ProgressEvent], None]:
-    """Prints lines as they come; for programs nothing but the document at the end is printed."""
+def build_progress_printer(output: OutputFormat) -> Callable[[ProgressEvent], None]:
+    """Return a callback that prints progress lines. With JSON output it prints nothing."""
 
-    def tell(told: ProgressEvent) -> None:
+    def print_progress(progress: ProgressEvent) -> None:
         if output == "text":
-            say(f"{format_time(told.timestamp)}  {sanitize(told.text)}")
+            echo(f"{format_time(progress.timestamp)}  {sanitize(progress.text)}")
 
-    return tell
+    return print_progress
 
 
-def ended(end: RolloutResult, name: str, namespace: str = "") -> str:
-    """For people: how it ended, what it cost, and what is left."""
-    words = (
-        [f"{end.message} {end.stats_summary}."]
-        if end.status is RolloutStatus.DONE
-        else [f"{end.status.value}: {end.message}."]
+def format_result(result: RolloutResult, name: str, namespace: str = "") -> str:
+    """Describe how the update ended, its cost, and which members still need it."""
+    sentences = (
+        [f"{result.message} {result.stats_summary}."]
+        if result.status is RolloutStatus.DONE
+        else [f"{result.status.value}: {result.message}."]
     )
-    if end.status is not RolloutStatus.DONE and end.outdated:
-        words.append(
-            f"On the old template still: {', '.join(end.outdated)}. The update is held: no other member is touched."
+    if result.status is not RolloutStatus.DONE and result.outdated:
+        sentences.append(
+            f"On the old template still: {', '.join(result.outdated)}. The update is held: no other member is touched."
         )
-        onward, back = (
+        resume_command, undo_command = (
             command_hints.format_zktui("rollout", verb, name, namespace=namespace) for verb in ("resume", "undo")
         )
-        words.append(f"To continue: {onward}" + ("" if end.rollback else f". To undo: {back}"))
-    return sanitize(" ".join(words))
+        sentences.append(f"To continue: {resume_command}" + ("" if result.rollback else f". To undo: {undo_command}"))
+    return sanitize(" ".join(sentences))
 
 
-def exit_code(end: RolloutResult) -> int:
-    if end.forbidden:
+def get_exit_code(result: RolloutResult) -> int:
+    if result.forbidden:
         return EXIT_FORBIDDEN
     codes = {RolloutStatus.DONE: EXIT_OK, RolloutStatus.STOPPED: EXIT_INTERRUPTED, RolloutStatus.BLOCKED: EXIT_BLOCKED}
-    return codes.get(end.status, EXIT_FAILED)
+    return codes.get(result.status, EXIT_FAILED)
 
 
-def rolled(end: RolloutResult) -> dict[str, JsonValue]:
-    """The end of a rolling update for programs; keys are stable."""
+def build_result_fields(result: RolloutResult) -> dict[str, JsonValue]:
+    """Return the JSON fields for the result of a rolling update. The keys are stable."""
     return {
-        "status": end.status.value,
-        "message": end.message,
-        "seconds": round(end.seconds, 1),
-        "replaced": [*end.replaced],
-        "left": [*end.outdated],
-        "elections": end.elections,
-        "lowestServing": end.min_serving,
+        "status": result.status.value,
+        "message": result.message,
+        "seconds": round(result.seconds, 1),
+        "replaced": [*result.replaced],
+        "left": [*result.outdated],
+        "elections": result.elections,
+        "lowestServing": result.min_serving,
     }
 
 
-def document(kind: str, ensemble: Ensemble, **more: JsonValue) -> dict[str, JsonValue]:
-    named: Mapping[str, JsonValue] = {"namespace": ensemble.namespace, "name": ensemble.name}
-    return {"apiVersion": "zktui/v1", "kind": kind, **named, **more}
+def build_document(kind: str, ensemble: Ensemble, **fields: JsonValue) -> dict[str, JsonValue]:
+    identity: Mapping[str, JsonValue] = {"namespace": ensemble.namespace, "name": ensemble.name}
+    return {"apiVersion": "zktui/v1", "kind": kind, **identity, **fields}

@@ -1,4 +1,4 @@
-"""The time of a maintenance, and its steps, to be shown among the logs of that time."""
+"""Reads the time range and steps of a maintenance run, for display among its logs."""
 
 from __future__ import annotations
 
@@ -12,19 +12,19 @@ from zktui.util.errors import UsageError, ZktuiError
 from zktui.util.text import sanitize
 
 
-def time_of_run(state: Path, name: str) -> tuple[float, float | None, tuple[LogLine, ...]]:
-    """When this run began and ended, in wall seconds, and its steps; the end is None while it goes on.
+def read_run_timeline(state: Path, name: str) -> tuple[float, float | None, tuple[LogLine, ...]]:
+    """Return the run's start and end as Unix timestamps, and its steps. The end is None while the run is active.
 
-    Raises UsageError for one that is unknown, or not the only one of that name.
+    Raises UsageError if the name is unknown or ambiguous.
     """
-    found = find_runs(state, name)
-    exact = [run for run in found if run.id == name] or list(found)
-    if not exact:
+    candidates = find_runs(state, name)
+    matches = [run for run in candidates if run.id == name] or list(candidates)
+    if not matches:
         raise UsageError(f"There is no run {sanitize(name)} in {state / 'runs'}.", "See: zktui runs")
-    if len(exact) > 1:
-        names = ", ".join(run.id for run in exact[:5])
+    if len(matches) > 1:
+        names = ", ".join(run.id for run in matches[:5])
         raise UsageError(f"{sanitize(name)} may be any of {sanitize(names)}.", "Give more of its id.")
-    run = exact[0]
+    run = matches[0]
     if run.report is None:
         raise ZktuiError(f"{sanitize(run.id)}: {sanitize(run.problem)}")
     markers = tuple(make_step_marker(run.id, event.text, event.timestamp) for event in load_markers(run.paths))

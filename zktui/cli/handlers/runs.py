@@ -1,4 +1,4 @@
-"""`zktui runs`: past runs of this machine, and the report of each, read again from its journal."""
+"""`zktui runs`: list the past runs of this machine, or rebuild the report of one from its journal."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from zktui.cli.handlers.output import TextColumn, say, say_json, table, warn
+from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
 from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.archive import PastRun, find_runs, list_runs
@@ -19,48 +19,50 @@ from zktui.maintenance.state.journal_header import parse_context
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, UsageError
 from zktui.util.text import format_age, format_datetime, sanitize
 
-Output = Literal["text", "json", "jsonl"]
+OutputFormat = Literal["text", "json", "jsonl"]
 
 
 class RunsRequest(Struct, frozen=True):
-    """What the command line asked for; `run` empty lists them."""
+    """The arguments of `zktui runs`. If `run` is empty, all runs are listed."""
 
     run: str = ""
-    output: Output = "text"
+    output: OutputFormat = "text"
 
 
-def runs(state_folder: Path, request: RunsRequest) -> int:
-    """Print the list, or one report. 1 when a run could not be read at all. Raises UsageError for an unknown one."""
+def show_runs(state_folder: Path, request: RunsRequest) -> int:
+    """Print the list of runs, or one report. Return 1 if that run is unreadable. Raises UsageError if it is unknown."""
     if not request.run:
-        return _list(list_runs(state_folder), state_folder, request.output)
-    found = find_runs(state_folder, request.run)
-    exact = [run for run in found if run.id == request.run] or list(found)
-    if not exact:
+        return _print_runs(list_runs(state_folder), state_folder, request.output)
+    candidates = find_runs(state_folder, request.run)
+    matches = [run for run in candidates if run.id == request.run] or list(candidates)
+    if not matches:
         raise UsageError(f"There is no run {sanitize(request.run)} in {state_folder / 'runs'}.", "See: zktui runs")
-    if len(exact) > 1:
-        names = ", ".join(run.id for run in exact[:5])
+    if len(matches) > 1:
+        names = ", ".join(run.id for run in matches[:5])
         raise UsageError(f"{sanitize(request.run)} may be any of {sanitize(names)}.", "Give more of its id.")
-    return _show(exact[0], request.output)
+    return _print_report(matches[0], request.output)
 
 
-def _list(found: Sequence[PastRun], folder: Path, output: Output) -> int:
+def _print_runs(runs: Sequence[PastRun], folder: Path, output: OutputFormat) -> int:
     if output == "json":
-        say_json({"apiVersion": "zktui/v1", "kind": "RunList", "runs": [_row(run) for run in found]}, indent=2)
+        echo_json(
+            {"apiVersion": "zktui/v1", "kind": "RunList", "runs": [_build_run_document(run) for run in runs]}, indent=2
+        )
     elif output == "jsonl":
-        for run in found:
-            say_json({"kind": "Run", **_row(run)})
-    elif not found:
-        say(f"No run has been made from here: {folder / 'runs'} has none.")
+        for run in runs:
+            echo_json({"kind": "Run", **_build_run_document(run)})
+    elif not runs:
+        echo(f"No run has been made from here: {folder / 'runs'} has none.")
     else:
-        say(_format_runs(found))
-    for run in found:
+        echo(_format_runs(runs))
+    for run in runs:
         if run.problem:
             warn(f"{sanitize(run.id)}: {sanitize(run.problem)}")
     return EXIT_OK
 
 
 def _format_runs(past_runs: Sequence[PastRun]) -> str:
-    return table(
+    return format_table(
         past_runs,
         TextColumn("RUN", lambda run: run.id),
         TextColumn("BEGAN", _require_report(lambda report: format_datetime(report.started_at))),
@@ -82,38 +84,38 @@ def _require_report(format_cell: Callable[[RunReport], str]) -> Callable[[PastRu
 
 
 def _format_context(report: RunReport) -> str:
-    place = parse_context(report.plan)
-    return "?" if place is None else place.context
+    context = parse_context(report.plan)
+    return "?" if context is None else context.context
 
 
-def _row(run: PastRun) -> dict[str, JsonValue]:
-    told = run.report
-    place = parse_context(told.plan) if told else None
+def _build_run_document(run: PastRun) -> dict[str, JsonValue]:
+    report = run.report
+    context = parse_context(report.plan) if report else None
     return {
         "run": run.id,
-        "context": place.context if place else None,
-        "server": place.server if place else None,
+        "context": context.context if context else None,
+        "server": context.server if context else None,
         "status": run.status,
-        "who": told.user if told else None,
-        "began": told.started_at if told else None,
-        "ended": told.ended_at if told else None,
-        "nodes": [*get_strings(told.plan, "nodes")] if told else [],
-        "membersMoved": len(told.member_moves) if told else None,
-        "electionsSeen": len(told.elections) if told else None,
-        "cordoned": [*told.cordoned] if told else [],
-        "message": told.message if told else None,
+        "who": report.user if report else None,
+        "began": report.started_at if report else None,
+        "ended": report.ended_at if report else None,
+        "nodes": [*get_strings(report.plan, "nodes")] if report else [],
+        "membersMoved": len(report.member_moves) if report else None,
+        "electionsSeen": len(report.elections) if report else None,
+        "cordoned": [*report.cordoned] if report else [],
+        "message": report.message if report else None,
         "problem": run.problem or None,
         "journals": [str(path) for path in run.paths],
     }
 
 
-def _show(run: PastRun, output: Output) -> int:
+def _print_report(run: PastRun, output: OutputFormat) -> int:
     if run.problem:
         warn(f"{sanitize(run.id)}: {sanitize(run.problem)}")
     if run.report is None:
         return EXIT_FAILED
     if output == "json":
-        say_json(to_document(run.report), indent=2)
+        echo_json(to_document(run.report), indent=2)
     else:
-        say((to_jsonl(run.report) if output == "jsonl" else to_markdown(run.report)).rstrip("\n"))
+        echo((to_jsonl(run.report) if output == "jsonl" else to_markdown(run.report)).rstrip("\n"))
     return EXIT_OK

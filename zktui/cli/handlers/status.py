@@ -1,4 +1,4 @@
-"""`zktui status`: every ensemble, its quorum, members and budgets, once."""
+"""`zktui status`: print the quorum, members and PDBs of every ensemble once."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from zktui.cli.handlers.diagnosis import add_causes
-from zktui.cli.handlers.output import TextColumn, say, say_json, table, warn
+from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
 from zktui.core.cache.view import ClusterView, EnsembleView, SourceState
 from zktui.core.deltas import SourceKind
 from zktui.core.discovery import remote_voters
@@ -30,60 +30,60 @@ from zktui.util.errors import (
 from zktui.util.text import format_age, join_names, sanitize
 
 if TYPE_CHECKING:
-    from zktui.cli.handlers.status_explain import Evidence
+    from zktui.cli.handlers.status_explain import DetectionReport
     from zktui.maintenance.model.run import JsonValue
 
     Document = dict[str, JsonValue]
 
-SETTLE = 10.0
-"""Seconds to wait for the first answers of every member."""
-LISTED = 30.0
-"""Seconds to wait for the API server's: where it has too much to do, it asks for patience."""
+FIRST_POLL_TIMEOUT = 10.0
+"""Seconds to wait for the first response of every member."""
+LIST_TIMEOUT = 30.0
+"""Seconds to wait for the API server's lists. An overloaded server asks its clients to retry later."""
 
-LEADERLESS = 3.0
-"""Seconds more while some follow and nobody says that it leads: an election, or a leader that serves no clients."""
-RENEWED = 5.0
-"""Seconds more for new answers where some have expired: on a slow line that happens while the membership is read."""
-STALLED = 1.5
-"""Seconds from which on a question that did not reach its member has timed out."""
+LEADER_TIMEOUT = 3.0
+"""Extra seconds to wait while there are followers but no leader (an election, or a leader that serves no clients)."""
+REFRESH_TIMEOUT = 5.0
+"""Extra seconds to wait for fresh reports. On a slow connection, reports expire while the membership is read."""
+STALL_THRESHOLD = 1.5
+"""Seconds after which a request that did not reach its member counts as timed out."""
 TLS_ATTEMPTS = 3
-"""How many timeouts a member gets that may be slow over TLS, before it is reported as not answering."""
+"""The number of timeouts allowed for a member that may be slow over TLS, before it is reported as unresponsive."""
 
 
-async def status(session: Session, output: str = "text", *, explain: bool = False) -> int:
-    """Print the status and return the exit code: 0 quorum everywhere, 3 not or not known, 4 not permitted.
+async def run_status(session: Session, output: str = "text", *, explain: bool = False) -> int:
+    """Print the status and return the exit code. Raises ZktuiError if there is no ensemble.
 
-    Raises ZktuiError when there is no ensemble to speak of.
+    The code is 0 if every ensemble has a quorum, 3 if one has none or is unknown, and 4 if a permission is missing.
     """
-    answered: set[str] = set()
+    responded: set[str] = set()
 
-    def asked(view: ClusterView) -> bool:
-        answered.update(_answering(view))
-        return settled(view)
+    def is_ready(view: ClusterView) -> bool:
+        responded.update(_find_responding_uids(view))
+        return is_synced(view)
 
-    await settle(session, "what is missing is shown as unknown", asked)
+    await wait_for_sync(session, "what is missing is shown as unknown", is_ready)
     await _retry_slow_members(session)
     with suppress(TimeoutError):
-        await session.store.wait_for(_led, LEADERLESS)
-    evidence = await _evidence(session) if explain else None
-    view = await add_causes(session, await current(session, answered))
+        await session.store.wait_for(_is_leader_settled, LEADER_TIMEOUT)
+    explanation = await _read_explanation(session) if explain else None
+    view = await add_causes(session, await wait_for_fresh_view(session, responded))
     if not view.ensembles:
-        if evidence is not None:
-            _say(view, session, output, evidence)
-        raise nothing_found(session)
+        if explanation is not None:
+            _print_status(view, session, output, explanation)
+        raise build_no_ensemble_error(session)
     denied = [f.error for f in view.sources.values() if f.state is SourceState.DENIED]
-    denied += [why for ensemble in view.ensembles if (why := await _no_way(session, ensemble))]
-    _say(view, session, output, evidence)
-    for why in dict.fromkeys(denied):
-        warn(f"Not permitted: {sanitize(why)}")
+    denied += [reason for ensemble in view.ensembles if (reason := await _find_permission_error(session, ensemble))]
+    _print_status(view, session, output, explanation)
+    for reason in dict.fromkeys(denied):
+        warn(f"Not permitted: {sanitize(reason)}")
     if denied:
         return EXIT_FORBIDDEN
-    lost = view.list_stale_sources()
-    for why in dict.fromkeys(view.sources[kind].error for kind in lost):
-        kinds = join_names([kind.value for kind in lost if view.sources[kind].error == why])
-        warn(f"Information about {kinds} is old or missing: {sanitize(why)}. Try again.")
+    stale = view.list_stale_sources()
+    for reason in dict.fromkeys(view.sources[kind].error for kind in stale):
+        kinds = join_names([kind.value for kind in stale if view.sources[kind].error == reason])
+        warn(f"Information about {kinds} is old or missing: {sanitize(reason)}. Try again.")
     healthy = all(e.quorum.health is QuorumHealth.QUORUM for e in view.ensembles)
-    return EXIT_OK if healthy and not lost else EXIT_BLOCKED
+    return EXIT_OK if healthy and not stale else EXIT_BLOCKED
 
 
 async def _retry_slow_members(session: Session) -> None:
@@ -103,7 +103,7 @@ async def _retry_slow_members(session: Session) -> None:
         return not waiting
 
     with suppress(TimeoutError):
-        await session.store.wait_for(is_finished, SETTLE)
+        await session.store.wait_for(is_finished, FIRST_POLL_TIMEOUT)
 
 
 def _may_be_slow_tls(member: Member, ensemble: EnsembleView) -> bool:
@@ -111,7 +111,7 @@ def _may_be_slow_tls(member: Member, ensemble: EnsembleView) -> bool:
     report = member.report
     if (
         report.mode not in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
-        or report.duration < STALLED
+        or report.duration < STALL_THRESHOLD
         or not member.pod.ready
     ):
         return False
@@ -119,71 +119,79 @@ def _may_be_slow_tls(member: Member, ensemble: EnsembleView) -> bool:
     return any(other.tls_only for other in reports) or not any(other.source for other in reports)
 
 
-async def _evidence(session: Session) -> Evidence:
-    from zktui.cli.handlers.status_explain import gather  # noqa: PLC0415  # a plain status does not pay for it
+async def _read_explanation(session: Session) -> DetectionReport:
+    from zktui.cli.handlers.status_explain import read_detection_report  # noqa: PLC0415  # only for --explain
 
-    return await gather(session)
+    return await read_detection_report(session)
 
 
-def _say(view: ClusterView, session: Session, output: str, evidence: Evidence | None) -> None:
+def _print_status(view: ClusterView, session: Session, output: str, explanation: DetectionReport | None) -> None:
     if output == "json":
-        more: Document = {"workloads": evidence.documents(view)} if evidence is not None else {}
-        say_json(document(view, session) | more, indent=2)
+        extra_fields: Document = {"workloads": explanation.build_documents(view)} if explanation is not None else {}
+        echo_json(build_status_document(view, session) | extra_fields, indent=2)
     else:
-        say(_text(view, session) + (f"\n\n{evidence.text(view)}" if evidence is not None else ""))
+        echo(
+            _format_status(view, session) + (f"\n\n{explanation.format_text(view)}" if explanation is not None else "")
+        )
 
 
-async def _no_way(session: Session, ensemble: EnsembleView) -> str:
-    """The server's words, where members could not be asked since this user may not reach them; else empty."""
-    refused = [member.report.error for member in ensemble.members if _refused(member)]
-    if not refused:
+async def _find_permission_error(session: Session, ensemble: EnsembleView) -> str:
+    """Return the server's error if members are unreachable because the user may not port-forward, otherwise ""."""
+    errors = [member.report.error for member in ensemble.members if _has_transport_error(member)]
+    if not errors:
         return ""
     namespace = ensemble.ensemble.namespace
     replies = [await session.cluster.check_access(verb, "pods", namespace, "portforward") for verb in ("get", "create")]
-    return refused[0] if any(isinstance(reply, Success) and not reply.value for reply in replies) else ""
+    return errors[0] if any(isinstance(reply, Success) and not reply.value for reply in replies) else ""
 
 
-def _refused(member: Member) -> bool:
-    """The question did not get as far as the member, for a reason that is not its own."""
+def _has_transport_error(member: Member) -> bool:
+    """Return whether the request failed before it reached the member, for a reason outside the member."""
     return member.report.mode is ServerMode.UNKNOWN and bool(member.report.error)
 
 
-async def settle(session: Session, otherwise: str = "", ready: Callable[[ClusterView], bool] | None = None) -> None:
-    """Wait until everybody has spoken; anyone who has not in time is told about, and what comes of that."""
+async def wait_for_sync(
+    session: Session, consequence: str = "", is_ready: Callable[[ClusterView], bool] | None = None
+) -> None:
+    """Wait until the view satisfies `is_ready` (by default `is_synced`). On a timeout, warn with `consequence`."""
     try:
-        await session.store.wait_for(lambda view: view.is_settled(session.clock.now()), LISTED)
-        await session.store.wait_for(ready or settled, SETTLE)
+        await session.store.wait_for(lambda view: view.is_settled(session.clock.now()), LIST_TIMEOUT)
+        await session.store.wait_for(is_ready or is_synced, FIRST_POLL_TIMEOUT)
     except TimeoutError:
-        warn(f"Not everything answered in time{'; ' if otherwise else ''}{otherwise}.")
+        warn(f"Not everything answered in time{'; ' if consequence else ''}{consequence}.")
 
 
-async def current(session: Session, answered: Iterable[str] = ()) -> ClusterView:
-    """A view with news of every member that has answered before; if none comes in time, the view as it is.
+async def wait_for_fresh_view(session: Session, responded: Iterable[str] = ()) -> ClusterView:
+    """Return a view with a fresh report from every member that has responded, or the current view on a timeout.
 
-    `answered`: UIDs of pods that did so earlier, and may be out of reach for a moment.
+    `responded` holds the UIDs of pods that responded earlier and may be briefly unreachable.
     """
-    wanted = set(answered)
+    expected = set(responded)
 
-    def renewed(view: ClusterView) -> bool:
-        wanted.update(_answering(view))
+    def is_refreshed(view: ClusterView) -> bool:
+        expected.update(_find_responding_uids(view))
         if not view.is_settled(session.clock.now()):
             return False
-        if not wanted:  # the first questions may all have met one stall; a refusal comes at once
-            return not any(_refused(m) and m.report.duration >= STALLED for e in view.ensembles for m in e.members)
-        return settled(view) and all(
-            is_conclusive(m.report, view.at) for e in view.ensembles for m in e.members if m.pod.uid in wanted
+        if not expected:  # one stall may have hit all the first requests, whereas a rejection is immediate
+            return not any(
+                _has_transport_error(m) and m.report.duration >= STALL_THRESHOLD
+                for e in view.ensembles
+                for m in e.members
+            )
+        return is_synced(view) and all(
+            is_conclusive(m.report, view.at) for e in view.ensembles for m in e.members if m.pod.uid in expected
         )
 
-    with suppress(TimeoutError):  # a list may have been answered, and its watch told to come back later
-        await session.store.wait_for(lambda view: view.is_settled(session.clock.now()), LISTED)
-    session.store.rebuild_view()  # the kept view judges ages as of the last change
+    with suppress(TimeoutError):  # a list may have succeeded while its watch was told to retry later
+        await session.store.wait_for(lambda view: view.is_settled(session.clock.now()), LIST_TIMEOUT)
+    session.store.rebuild_view()  # the cached view computes ages as of its last change
     try:
-        return await session.store.wait_for(renewed, RENEWED)
+        return await session.store.wait_for(is_refreshed, REFRESH_TIMEOUT)
     except TimeoutError:
         return session.store.rebuild_view()
 
 
-def _answering(view: ClusterView) -> set[str]:
+def _find_responding_uids(view: ClusterView) -> set[str]:
     return {
         m.pod.uid
         for e in view.ensembles
@@ -192,36 +200,36 @@ def _answering(view: ClusterView) -> set[str]:
     }
 
 
-def settled(view: ClusterView) -> bool:
-    """Every source has spoken, and every running member has been asked once."""
+def is_synced(view: ClusterView) -> bool:
+    """Return whether every source has reported, and every running member has been polled once."""
     if not view.is_loaded or SourceKind.OTHER_PODS not in view.sources or view.unresolved_groups:
         return False
-    return all(_asked(ensemble) for ensemble in view.ensembles)
+    return all(_is_polled(ensemble) for ensemble in view.ensembles)
 
 
-def _led(view: ClusterView) -> bool:
-    """No member follows without a leader."""
-    roles = ({m.role for m in e.members} for e in view.ensembles if e.quorum.health is not QuorumHealth.QUORUM)
-    return not any({ServerMode.FOLLOWER, ServerMode.LOOKING} <= each for each in roles)
+def _is_leader_settled(view: ClusterView) -> bool:
+    """Return False while an ensemble without a quorum has both a follower and a member looking for a leader."""
+    role_sets = ({m.role for m in e.members} for e in view.ensembles if e.quorum.health is not QuorumHealth.QUORUM)
+    return not any({ServerMode.FOLLOWER, ServerMode.LOOKING} <= roles for roles in role_sets)
 
 
-def _asked(ensemble: EnsembleView) -> bool:
+def _is_polled(ensemble: EnsembleView) -> bool:
     running = [m for m in ensemble.members if m.pod.phase == "Running" and not m.pod.is_terminating]
     if any(m.report.mode is ServerMode.UNKNOWN and not m.report.error for m in running):
         return False
-    if all(_refused(member) for member in running):
-        return True  # nobody can tell the configuration either
+    if all(_has_transport_error(member) for member in running):
+        return True  # the configuration cannot be read either
     if ensemble.config is None and not ensemble.config_error:
         return False
     config = ensemble.config
-    serving = (m for m in running if m.role.is_serving)  # anyone who is down is not waited for
-    if ensemble.config_pending:  # of one of its owners' servers, where others have told
+    serving = (m for m in running if m.role.is_serving)  # members that are down are not waited for
+    if ensemble.config_pending:  # one owner group's servers have not reported yet, although others have
         return not any(serving)
     return config is None or not any(resolve_voter_view(member, config).pending for member in serving)
 
 
-def nothing_found(session: Session) -> ZktuiError:
-    """Why there is no ensemble to speak of: not permitted, no answer, or nothing that runs ZooKeeper."""
+def build_no_ensemble_error(session: Session) -> ZktuiError:
+    """Return the error that explains why no ensemble was found: no permission, no response, or no ZooKeeper."""
     context = session.context.context
     for freshness in session.store.get_view().sources.values():
         if freshness.state is SourceState.DENIED:
@@ -233,29 +241,33 @@ def nothing_found(session: Session) -> ZktuiError:
             return ConnectionFailedError(
                 f"The API server does not list the objects: {sanitize(freshness.error)}.", hint
             )
-    where = "any namespace" if session.settings.all_namespaces else f"namespace {session.context.namespace}"
+    scope = "any namespace" if session.settings.all_namespaces else f"namespace {session.context.namespace}"
     named = f' named "{session.settings.ensemble}"' if session.settings.ensemble else ""
     return NoEnsembleError(
-        f"No ZooKeeper ensemble{named} was found in {where} of context {context}.",
+        f"No ZooKeeper ensemble{named} was found in {scope} of context {context}.",
         "Look elsewhere with --namespace or --all-namespaces; zktui status --explain shows what was left out, and why.",
     )
 
 
-def document(view: ClusterView, session: Session) -> Document:
-    """The JSON document of `zktui status -o json`; its keys are stable."""
+def build_status_document(view: ClusterView, session: Session) -> Document:
+    """Return the JSON document of `zktui status -o json`. Its keys are stable."""
     return {
         "apiVersion": "zktui/v1",
         "kind": "Status",
         "context": session.context.context,
-        "ensembles": [_ensemble(e, view) for e in view.ensembles],
-        "nodes": [_node(node) for node in view.nodes] if find_list_failure(view, SourceKind.NODES) is None else None,
+        "ensembles": [_build_ensemble_document(e, view) for e in view.ensembles],
+        "nodes": [_build_node_document(node) for node in view.nodes]
+        if find_list_failure(view, SourceKind.NODES) is None
+        else None,
         "stale": [kind.value for kind in view.list_stale_sources()],
     }
 
 
-def _ensemble(view: EnsembleView, whole: ClusterView) -> Document:
+def _build_ensemble_document(view: EnsembleView, cluster_view: ClusterView) -> Document:
     quorum = view.quorum
-    pods, budgets = (find_list_failure(whole, kind) is None for kind in (SourceKind.PODS, SourceKind.BUDGETS))
+    pods_known, budgets_known = (
+        find_list_failure(cluster_view, kind) is None for kind in (SourceKind.PODS, SourceKind.BUDGETS)
+    )
     return {
         "namespace": view.ensemble.namespace,
         "name": view.ensemble.name,
@@ -272,22 +284,22 @@ def _ensemble(view: EnsembleView, whole: ClusterView) -> Document:
         },
         "warnings": [warning] if (warning := describe_separate_data(view.members)) else [],
         "leader": quorum.leader or None,
-        "members": [_member(m, view.config) for m in view.members] if pods else None,
+        "members": [_build_member_document(m, view.config) for m in view.members] if pods_known else None,
         "creationFailures": [{"name": name, "message": cause} for name, cause in view.creation_failures],
-        "budgets": [_budget(b) for b in view.budgets] if pods and budgets else None,
+        "budgets": [_build_budget_document(b) for b in view.budgets] if pods_known and budgets_known else None,
     }
 
 
-def _member(member: Member, config: EnsembleConfig | None) -> Document:
+def _build_member_document(member: Member, config: EnsembleConfig | None) -> Document:
     pod, report = member.pod, member.report
-    counts = resolve_voter_view(member, config).voters if config is not None else None
+    voters = resolve_voter_view(member, config).voters if config is not None else None
     return {
         "pod": pod.name,
         "uid": pod.uid,
         "node": pod.node or None,
         "role": report.mode.value,
         "myid": member.myid,
-        "countsVoters": [*sorted(counts)] if counts else None,
+        "countsVoters": [*sorted(voters)] if voters else None,
         "ready": pod.ready,
         "status": pod.status,
         "restarts": pod.restarts,
@@ -302,7 +314,7 @@ def _member(member: Member, config: EnsembleConfig | None) -> Document:
     }
 
 
-def _budget(budget: DisruptionBudget) -> Document:
+def _build_budget_document(budget: DisruptionBudget) -> Document:
     return {
         "name": budget.name,
         "disruptionsAllowed": budget.disruptions_allowed,
@@ -316,38 +328,43 @@ def _budget(budget: DisruptionBudget) -> Document:
     }
 
 
-def _node(node: Node) -> Document:
+def _build_node_document(node: Node) -> Document:
     return {"name": node.name, "uid": node.uid, "ready": node.ready, "unschedulable": node.unschedulable}
 
 
-def _text(view: ClusterView, session: Session) -> str:
-    blocks = [_ensemble_text(e, view) for e in view.ensembles]
+def _format_status(view: ClusterView, session: Session) -> str:
+    blocks = [_format_ensemble(e, view) for e in view.ensembles]
     return "\n\n".join([f"context {sanitize(session.context.context)}", *blocks])
 
 
-def _ensemble_text(view: EnsembleView, whole: ClusterView) -> str:
+def _format_ensemble(view: EnsembleView, cluster_view: ClusterView) -> str:
     lines = [f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}   {_format_headline(view)}"]
-    pods, budgets = find_list_failure(whole, SourceKind.PODS), find_list_failure(whole, SourceKind.BUDGETS)
-    lines.append(_format_members(view.members, whole) if pods is None else "? which members it has is not known")
-    if refused := next((member.report.error for member in view.members if _refused(member)), ""):
-        lines.append(f"? who serves is not known: {sanitize(refused)}")
+    pods_error, budgets_error = (
+        find_list_failure(cluster_view, SourceKind.PODS),
+        find_list_failure(cluster_view, SourceKind.BUDGETS),
+    )
+    lines.append(
+        _format_members(view.members, cluster_view) if pods_error is None else "? which members it has is not known"
+    )
+    if transport_error := next((member.report.error for member in view.members if _has_transport_error(member)), ""):
+        lines.append(f"? who serves is not known: {sanitize(transport_error)}")
     if warning := describe_separate_data(view.members):
         lines.append(f"! {sanitize(warning)}")
-    lines += notes(view.members)
+    lines += format_notes(view.members)
     lines += [f"! {sanitize(name)} cannot be created: {cause}" for name, cause in view.creation_failures]
-    lines += [f"! {sanitize(words)}" for words in remote_voters.describe_remote_voters(view.remote_voters)]
+    lines += [f"! {sanitize(message)}" for message in remote_voters.describe_remote_voters(view.remote_voters)]
     if view.voter_conflicts:
         lines.append(f"! members count different voters: {'; '.join(map(sanitize, view.voter_conflicts))}")
-    said_wrong = dict.fromkeys(wrong for member in view.members for wrong in member.pod.override.errors)
-    lines += [f"! {sanitize(wrong)}" for wrong in said_wrong]
+    override_errors = dict.fromkeys(error for member in view.members for error in member.pod.override.errors)
+    lines += [f"! {sanitize(error)}" for error in override_errors]
     for budget in view.budgets:
         counts = f"({budget.current_healthy} healthy, {budget.desired_healthy} needed, {budget.expected_pods} expected)"
         lines.append(f"budget {sanitize(budget.name)} allows {budget.disruptions_allowed} {counts}")
-    if pods is not None or budgets is not None:
+    if pods_error is not None or budgets_error is not None:
         lines.append("? which budgets cover its members is not known")
     elif not view.budgets:
         lines.append("no budget covers its members: the server would grant every eviction")
-    if find_list_failure(whole, SourceKind.NODES) is not None:
+    if find_list_failure(cluster_view, SourceKind.NODES) is not None:
         lines.append("? which of the nodes are cordoned is not known")
     return "\n".join(lines)
 
@@ -361,29 +378,29 @@ def _format_headline(view: EnsembleView) -> str:
     members = (*view.members, *(remote.member for remote in view.remote_voters if remote.member is not None))
     unknown = len({member.myid for member in members if member.role is ServerMode.UNKNOWN} & voters)
     if not quorum.voters:
-        counted = "voters not known"
+        voter_text = "voters not known"
     elif quorum.health is QuorumHealth.UNKNOWN:
-        counted = f"{quorum.voters} voters"
+        voter_text = f"{quorum.voters} voters"
     elif unknown and not quorum.serving:
-        counted = f"{quorum.voters} voters ({unknown} unknown)"
+        voter_text = f"{quorum.voters} voters ({unknown} unknown)"
     else:
-        counted = f"{quorum.serving}/{quorum.voters} voters serve" + (f" ({unknown} unknown)" if unknown else "")
+        voter_text = f"{quorum.serving}/{quorum.voters} voters serve" + (f" ({unknown} unknown)" if unknown else "")
     leader = f", leader {quorum.leader}" if quorum.leader else ""
-    return sanitize(f"{quorum.health.value}, {counted}, {quorum.describe()}{leader}")
+    return sanitize(f"{quorum.health.value}, {voter_text}, {quorum.describe()}{leader}")
 
 
-def notes(members: Sequence[Member]) -> list[str]:
-    """What is unusual about how members serve clients, each once, with who tells of them."""
-    found: dict[str, list[str]] = {}
+def format_notes(members: Sequence[Member]) -> list[str]:
+    """Format each distinct note on how members serve clients, with the members and the source that it comes from."""
+    pods_by_note: dict[str, list[str]] = {}
     for member in members:
         if note := member.report.note:
             is_usual_source = member.report.source in ("", "srvr") and not member.report.tls_only
             text = note if is_usual_source else f"{note}, by {member.report.source}"
-            found.setdefault(text, []).append(member.pod.name)
-    everyone = len(members)
+            pods_by_note.setdefault(text, []).append(member.pod.name)
+    member_count = len(members)
     return [
-        f"! {'' if len(names) == everyone else f'{join_names(names)}: '}{sanitize(note)}"
-        for note, names in found.items()
+        f"! {'' if len(names) == member_count else f'{join_names(names)}: '}{sanitize(note)}"
+        for note, names in pods_by_note.items()
     ]
 
 
@@ -397,20 +414,20 @@ def _format_members(members: Sequence[Member], view: ClusterView) -> str:
     def format_pod_age(member: Member) -> str:
         return "-" if member.pod.created_at is None else format_age(view.timestamp - member.pod.created_at)
 
-    return table(
+    return format_table(
         members,
         TextColumn("MEMBER", lambda member: member.pod.name),
         TextColumn("ROLE", lambda member: member.report.mode.value),
-        TextColumn("ID", lambda member: _or_dash(member.myid), align_right=True),
+        TextColumn("ID", lambda member: _format_optional(member.myid), align_right=True),
         TextColumn("NODE", format_node),
         TextColumn("READY", lambda member: "yes" if member.pod.ready else member.pod.status),
-        TextColumn("ZXID", lambda member: _or_dash(member.report.zxid)),
-        TextColumn("LAG", lambda member: _or_dash(member.lag), align_right=True),
-        TextColumn("CONNS", lambda member: _or_dash(member.report.connections), align_right=True),
+        TextColumn("ZXID", lambda member: _format_optional(member.report.zxid)),
+        TextColumn("LAG", lambda member: _format_optional(member.lag), align_right=True),
+        TextColumn("CONNS", lambda member: _format_optional(member.report.connections), align_right=True),
         TextColumn("RST", lambda member: str(member.pod.restarts), align_right=True),
         TextColumn("AGE", format_pod_age),
     )
 
 
-def _or_dash(value: object | None) -> str:
+def _format_optional(value: object | None) -> str:
     return "-" if value is None else str(value)

@@ -1,6 +1,6 @@
-"""What `zktui status --explain` adds: for each workload what it was taken for, and why.
+"""The details that `zktui status --explain` adds: whether each workload was detected as ZooKeeper, and why.
 
-All pods are read for it, since the store keeps only what runs ZooKeeper.
+This reads all pods, because the store keeps only those that run ZooKeeper.
 """
 
 from __future__ import annotations
@@ -25,83 +25,96 @@ if TYPE_CHECKING:
 
     Document = dict[str, JsonValue]
 
-WIDTH = 80
-_NEAR = re.compile(r"zoo-?keeper|\bzk|\b2181\b", re.IGNORECASE)
+WRAP_WIDTH = 80
+_ZOOKEEPER_HINT_PATTERN = re.compile(r"zoo-?keeper|\bzk|\b2181\b", re.IGNORECASE)
 
 
 class Workload(NamedTuple):
-    """Pods that are made alike."""
+    """A group of pods created from the same workload."""
 
     sample: Pod
-    """What is judged: a StatefulSet's template, else the newest pod."""
+    """The pod that detection is run on: a StatefulSet's template, or otherwise the newest pod."""
     pods: tuple[Pod, ...]
-    found: Detection | None
+    detection: Detection | None
 
     @property
     def title(self) -> str:
-        """As the configuration file names it."""
+        """The workload as `kind/name`, which is how the configuration file refers to it."""
         kind, name = self.sample.workload
         return f"{kind.lower()}/{name}"
 
     @property
-    def is_near(self) -> bool:
-        """Something about it speaks of ZooKeeper, so that somebody may wonder why it is left out."""
+    def resembles_zookeeper(self) -> bool:
+        """Whether anything in the workload suggests ZooKeeper, so that the user may wonder why it is left out."""
         pod = self.sample
-        said = [self.title, *pod.labels.values()]
-        for each in pod.spec.containers:
-            said += [each.image, *each.command, *(str(port) for _, port in each.ports), *(v for _, v in each.env)]
-        return bool(pod.override.sources or pod.override.errors) or any(map(_NEAR.search, said))
+        texts = [self.title, *pod.labels.values()]
+        for container in pod.spec.containers:
+            texts += [
+                container.image,
+                *container.command,
+                *(str(port) for _, port in container.ports),
+                *(v for _, v in container.env),
+            ]
+        return bool(pod.override.sources or pod.override.errors) or any(map(_ZOOKEEPER_HINT_PATTERN.search, texts))
 
 
-class Evidence(NamedTuple):
-    file: str
-    """The user's configuration file, as people know it."""
+class DetectionReport(NamedTuple):
+    """The detection result of every workload in the selected namespaces."""
+
+    config_file: str
+    """The path of the user's configuration file, formatted for display."""
     workloads: tuple[Workload, ...] = ()
-    idle: tuple[str, ...] = ()
-    """The user's own rules that cover none of them, as they were written."""
-    unread: str = ""
-    """Why the pods could not be read."""
+    unused_rules: tuple[str, ...] = ()
+    """The user's rules that match no workload, as they were written."""
+    read_error: str = ""
+    """The reason why the pods could not be read, or ""."""
 
-    def text(self, view: ClusterView) -> str:
-        """Within 80 columns, as far as names allow."""
-        return "\n".join(_lines(self, _seats(view)))
+    def format_text(self, view: ClusterView) -> str:
+        """Format the report within 80 columns, as far as the names allow."""
+        return "\n".join(_format_report(self, _index_members(view)))
 
-    def documents(self, view: ClusterView) -> list[JsonValue] | None:
-        """Of each workload, whatever it was taken for. None: they could not be read."""
-        seats = _seats(view)
-        return None if self.unread else [_document(each, seats) for each in self.workloads]
+    def build_documents(self, view: ClusterView) -> list[JsonValue] | None:
+        """Return a JSON document for every workload, detected or not, or None if the pods could not be read."""
+        members_by_uid = _index_members(view)
+        return (
+            None
+            if self.read_error
+            else [_build_workload_document(workload, members_by_uid) for workload in self.workloads]
+        )
 
 
-async def gather(session: Session) -> Evidence:
-    """Read everything where zktui looks."""
+async def read_detection_report(session: Session) -> DetectionReport:
+    """Read all pods and StatefulSets in the selected namespaces, and run detection on each workload."""
     namespace = "" if session.settings.all_namespaces else session.context.namespace
-    there, sets = await asyncio.gather(
+    pods_reply, sets_reply = await asyncio.gather(
         session.cluster.list_pods(namespace), session.cluster.list_statefulsets(namespace)
     )
-    file = (
+    config_file = (
         format_path(session.settings.config_path) if session.settings.config_path is not None else "zktui/config.toml"
     )
-    if not isinstance(there, Success):
-        why = there.message if isinstance(there, Rejection) else there.error
-        return Evidence(file, unread=f"pods can't be read: {why}")
-    alike: dict[tuple[str, str, str], list[Pod]] = {}
-    for pod in there.value:
+    if not isinstance(pods_reply, Success):
+        reason = pods_reply.message if isinstance(pods_reply, Rejection) else pods_reply.error
+        return DetectionReport(config_file, read_error=f"pods can't be read: {reason}")
+    pods_by_workload: dict[tuple[str, str, str], list[Pod]] = {}
+    for pod in pods_reply.value:
         if not pod.is_finished:
-            alike.setdefault((pod.namespace, *pod.workload), []).append(pod)
-    samples = {key: max(pods, key=lambda pod: pod.created_at or 0.0) for key, pods in alike.items()}
-    for each in sets.value if isinstance(sets, Success) else ():
-        samples[(each.namespace, *each.workload)] = _as_made(each)
-    found = (Workload(pod, tuple(alike.get(key, ())), detect_server(pod)) for key, pod in sorted(samples.items()))
-    idle = (
+            pods_by_workload.setdefault((pod.namespace, *pod.workload), []).append(pod)
+    samples = {key: max(pods, key=lambda pod: pod.created_at or 0.0) for key, pods in pods_by_workload.items()}
+    for statefulset in sets_reply.value if isinstance(sets_reply, Success) else ():
+        samples[(statefulset.namespace, *statefulset.workload)] = _build_template_pod(statefulset)
+    workloads = (
+        Workload(pod, tuple(pods_by_workload.get(key, ())), detect_server(pod)) for key, pod in sorted(samples.items())
+    )
+    unused_rules = (
         rule.override.sources[0]
         for rule in session.config.rules
         if rule.matches_context(session.context.context) and not any(rule.covers(*key) for key in samples)
     )
-    return Evidence(file, tuple(found), tuple(idle))
+    return DetectionReport(config_file, tuple(workloads), tuple(unused_rules))
 
 
-def _as_made(owner: StatefulSet) -> Pod:
-    """As its next pod will be."""
+def _build_template_pod(owner: StatefulSet) -> Pod:
+    """Return a pod like the next one that the StatefulSet will create."""
     return Pod(
         owner.namespace,
         owner.name,
@@ -113,78 +126,94 @@ def _as_made(owner: StatefulSet) -> Pod:
     )
 
 
-def _seats(view: ClusterView) -> Mapping[str, tuple[EnsembleView, Member]]:
+def _index_members(view: ClusterView) -> Mapping[str, tuple[EnsembleView, Member]]:
     return {member.pod.uid: (ensemble, member) for ensemble in view.ensembles for member in ensemble.members}
 
 
-# --- for people -------------------------------------------------------------------------------------------------------
+# --- text output ------------------------------------------------------------------------------------------------------
 
 
-def _lines(evidence: Evidence, seats: Mapping[str, tuple[EnsembleView, Member]]) -> Iterator[str]:
-    if evidence.unread:
-        yield _wrapped(f"What there is can't be explained: {evidence.unread}.")
+def _format_report(report: DetectionReport, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> Iterator[str]:
+    if report.read_error:
+        yield _wrap(f"What there is can't be explained: {report.read_error}.")
         return
-    servers = [each for each in evidence.workloads if each.found is not None]
-    near = [each for each in evidence.workloads if each.found is None and each.is_near]
-    others = [each for each in evidence.workloads if each.found is None and not each.is_near]
+    servers = [workload for workload in report.workloads if workload.detection is not None]
+    near_misses = [
+        workload for workload in report.workloads if workload.detection is None and workload.resembles_zookeeper
+    ]
+    others = [
+        workload for workload in report.workloads if workload.detection is None and not workload.resembles_zookeeper
+    ]
     yield "Recognised as ZooKeeper servers:" if servers else "Nothing is recognised as a ZooKeeper server."
-    for each in servers:
-        yield from _server(each, seats)
-    if near:
+    for workload in servers:
+        yield from _format_server(workload, members_by_uid)
+    if near_misses:
         yield "\nLeft out, though something about them suggests ZooKeeper:"
-        for each in near:
-            yield _wrapped(
-                f"{_name(each)}: {'; '.join((non_detection_reason(each.sample), *each.sample.override.errors))}", 1
+        for workload in near_misses:
+            yield _wrap(
+                f"{_format_name(workload)}: {'; '.join((non_detection_reason(workload.sample), *workload.sample.override.errors))}",
+                1,
             )
     if others:
         yield "\nLeft out, with no sign of ZooKeeper:"
-        yield _wrapped(", ".join(map(_name, others)), 1)
-    if evidence.idle:
+        yield _wrap(", ".join(map(_format_name, others)), 1)
+    if report.unused_rules:
         yield "\nRules of yours that cover nothing here:"
-        yield from (_wrapped(words, 1) for words in evidence.idle)
-    example = next((each.title for each in (*near, *others)), "statefulset/NAME")
-    yield "\n" + _wrapped(f"If this is wrong, say so in {evidence.file}, such as:")
+        yield from (_wrap(rule, 1) for rule in report.unused_rules)
+    example = next((workload.title for workload in (*near_misses, *others)), "statefulset/NAME")
+    yield "\n" + _wrap(f"If this is wrong, say so in {report.config_file}, such as:")
     yield f'  [[workload]]\n  name = "{sanitize(example)}"'
     yield "  zookeeper = true   # or false; also: container, client-port, ensemble"
 
 
-def _server(workload: Workload, seats: Mapping[str, tuple[EnsembleView, Member]]) -> Iterator[str]:
-    assert workload.found is not None
-    shown = next((seats[pod.uid][0].ensemble.get_owner_group(pod) for pod in workload.pods if pod.uid in seats), None)
-    port = f", client port {shown.client_port}" if shown is not None else ""
-    yield _wrapped(f"{_name(workload)}, container {workload.found.container.name}{port}", 1)
-    for words in (*workload.found.evidence, *workload.sample.override.errors):
-        yield _wrapped(words, 2)
+def _format_server(workload: Workload, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> Iterator[str]:
+    assert workload.detection is not None
+    group = next(
+        (
+            members_by_uid[pod.uid][0].ensemble.get_owner_group(pod)
+            for pod in workload.pods
+            if pod.uid in members_by_uid
+        ),
+        None,
+    )
+    port = f", client port {group.client_port}" if group is not None else ""
+    yield _wrap(f"{_format_name(workload)}, container {workload.detection.container.name}{port}", 1)
+    for line in (*workload.detection.evidence, *workload.sample.override.errors):
+        yield _wrap(line, 2)
     for pod in workload.pods:
-        yield _wrapped(f"{pod.name}: {_told(pod, seats)}", 2)
+        yield _wrap(f"{pod.name}: {_describe_member(pod, members_by_uid)}", 2)
     if not workload.pods:
-        yield _wrapped("it has no pods", 2)
+        yield _wrap("it has no pods", 2)
 
 
-def _told(pod: Pod, seats: Mapping[str, tuple[EnsembleView, Member]]) -> str:
-    """What a member answered, and by what it is known which server it is and which voters it counts."""
-    if pod.uid not in seats:
+def _describe_member(pod: Pod, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> str:
+    """Describe the member's response, and how its server id and voter list were determined."""
+    if pod.uid not in members_by_uid:
         return "not among the ensembles that are shown"
-    ensemble, member = seats[pod.uid]
-    report, count = member.report, _count(ensemble, member)
-    answer = f"{report.source or 'srvr'} says {report.mode}"
+    ensemble, member = members_by_uid[pod.uid]
+    report, voter_view = member.report, _get_voter_view(ensemble, member)
+    response = f"{report.source or 'srvr'} says {report.mode}"
     if report.mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN):
-        answer = f"{report.mode}: {report.error or 'it was not asked'}"
-    by = {None: "which server it is is not known", "server": "by its own word", "line": "by the line that names it"}
+        response = f"{report.mode}: {report.error or 'it was not asked'}"
+    id_sources = {
+        None: "which server it is is not known",
+        "server": "by its own word",
+        "line": "by the line that names it",
+    }
     identity = f"server {member.myid} " if member.myid is not None else ""
-    voters = f"counts voters {join_names(map(str, sorted(count.voters)))} by {count.source}"
-    if not count.voters:
-        voters = f"which voters it counts is not known{f': {count.error}' if count.error else ''}"
-    return f"{answer}; {identity}{by[_known_by(ensemble, member)]}; {voters}"
+    voters = f"counts voters {join_names(map(str, sorted(voter_view.voters)))} by {voter_view.source}"
+    if not voter_view.voters:
+        voters = f"which voters it counts is not known{f': {voter_view.error}' if voter_view.error else ''}"
+    return f"{response}; {identity}{id_sources[_get_id_source(ensemble, member)]}; {voters}"
 
 
-def _known_by(ensemble: EnsembleView, member: Member) -> str | None:
+def _get_id_source(ensemble: EnsembleView, member: Member) -> str | None:
     if member.myid is None:
         return None
     return "server" if ensemble.config is not None and member.pod.uid in ensemble.config.server_ids else "line"
 
 
-def _count(ensemble: EnsembleView, member: Member) -> VoterView:
+def _get_voter_view(ensemble: EnsembleView, member: Member) -> VoterView:
     return (
         resolve_voter_view(member, ensemble.config)
         if ensemble.config is not None
@@ -192,54 +221,54 @@ def _count(ensemble: EnsembleView, member: Member) -> VoterView:
     )
 
 
-def _name(workload: Workload) -> str:
+def _format_name(workload: Workload) -> str:
     return f"{workload.sample.namespace} {workload.title}"
 
 
-def _wrapped(words: str, depth: int = 0) -> str:
-    """What goes on in the next line is set in further."""
-    first, rest = "  " * depth, "  " * (depth + 1)
+def _wrap(text: str, depth: int = 0) -> str:
+    """Wrap the text at this indentation depth, with a hanging indent."""
+    indent, hanging_indent = "  " * depth, "  " * (depth + 1)
     lines = textwrap.wrap(
-        sanitize(words),
-        WIDTH,
-        initial_indent=first,
-        subsequent_indent=rest,
+        sanitize(text),
+        WRAP_WIDTH,
+        initial_indent=indent,
+        subsequent_indent=hanging_indent,
         break_long_words=False,
         break_on_hyphens=False,
     )
     return "\n".join(lines)
 
 
-# --- for programs -----------------------------------------------------------------------------------------------------
+# --- JSON output ------------------------------------------------------------------------------------------------------
 
 
-def _document(workload: Workload, seats: Mapping[str, tuple[EnsembleView, Member]]) -> Document:
+def _build_workload_document(workload: Workload, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> Document:
     kind, name = workload.sample.workload
-    found = workload.found
+    detection = workload.detection
     return {
         "namespace": workload.sample.namespace,
         "kind": kind,
         "name": name,
-        "zookeeper": found is not None,
-        "container": found.container.name if found is not None else None,
-        "why": [*(found.evidence if found is not None else (non_detection_reason(workload.sample),))],
+        "zookeeper": detection is not None,
+        "container": detection.container.name if detection is not None else None,
+        "why": [*(detection.evidence if detection is not None else (non_detection_reason(workload.sample),))],
         "notFollowed": [*workload.sample.override.errors],
-        "pods": [_pod(pod, seats) for pod in workload.pods],
+        "pods": [_build_pod_document(pod, members_by_uid) for pod in workload.pods],
     }
 
 
-def _pod(pod: Pod, seats: Mapping[str, tuple[EnsembleView, Member]]) -> Document:
-    """What else is known of a member stands with its ensemble."""
-    ensemble, member = seats.get(pod.uid, (None, None))
+def _build_pod_document(pod: Pod, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> Document:
+    """Return the detection details of a pod. A member's other fields are in its ensemble's document."""
+    ensemble, member = members_by_uid.get(pod.uid, (None, None))
     if ensemble is None or member is None:
         return {"pod": pod.name, "uid": pod.uid, "ensemble": None}
-    count = _count(ensemble, member)
+    voter_view = _get_voter_view(ensemble, member)
     return {
         "pod": pod.name,
         "uid": pod.uid,
         "ensemble": ensemble.ensemble.name,
         "clientPort": ensemble.ensemble.get_owner_group(pod).client_port,
-        "myidKnownBy": _known_by(ensemble, member),
-        "votersKnownBy": count.source or None,
-        "votersUnknown": count.error or None,
+        "myidKnownBy": _get_id_source(ensemble, member),
+        "votersKnownBy": voter_view.source or None,
+        "votersUnknown": voter_view.error or None,
     }

@@ -1,10 +1,10 @@
-"""Everything that is unfinished, as far as it can be seen from here, and what could not be seen."""
+"""Collects the unfinished runs and drills that are visible from this machine, and the reads that failed."""
 
 from __future__ import annotations
 
 from msgspec import Struct
 
-from zktui.cli.handlers.status import settle
+from zktui.cli.handlers.status import wait_for_sync
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
@@ -18,63 +18,63 @@ from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FORBIDDEN, EXIT_OK
 
 
-class Overview(Struct, frozen=True):
-    place: ClusterContext
+class UnfinishedOverview(Struct, frozen=True):
+    context: ClusterContext
     runs: tuple[UnfinishedRun, ...] = ()
-    """By their leases in this cluster."""
-    remembered: tuple[JournaledRun, ...] = ()
-    """By the journals of this machine alone."""
+    """The runs found through their Leases in this cluster."""
+    journal_runs: tuple[JournaledRun, ...] = ()
+    """The runs known only from the journals on this machine."""
     drills: tuple[DrillRecovery, ...] = ()
-    """Storage drills of this machine that were cut off."""
+    """The interrupted storage drills that this machine started in this cluster."""
     drills_elsewhere: tuple[DrillRecovery, ...] = ()
-    """In other clusters."""
+    """The interrupted storage drills in other clusters."""
     cordoned: tuple[Node, ...] | None = ()
-    """None: the nodes could not be read."""
+    """The cordoned nodes, or None if the nodes could not be read."""
     out_of_service: tuple[OutOfServiceNode, ...] = ()
-    """Nodes that zktui took out of service, and that are so still."""
-    unread: tuple[ReadFailure, ...] = ()
+    """The nodes that zktui took out of service and that are still out of service."""
+    read_failures: tuple[ReadFailure, ...] = ()
 
     @property
-    def known(self) -> bool:
-        """Something unfinished is known."""
-        return bool(self.runs or self.remembered or self.drills or self.drills_elsewhere)
+    def has_unfinished(self) -> bool:
+        """Whether any run or drill is known to be unfinished."""
+        return bool(self.runs or self.journal_runs or self.drills or self.drills_elsewhere)
 
     @property
     def exit_code(self) -> int:
-        """3 for what is unfinished, here or elsewhere; else 4 where a right is missing; 0 only if all could be read."""
-        if self.known:
+        """The exit code: 3 if anything is unfinished, otherwise 4 if a read was denied, 3 if one failed, or 0."""
+        if self.has_unfinished:
             return EXIT_BLOCKED
-        if any(each.denied for each in self.unread):
+        if any(failure.denied for failure in self.read_failures):
             return EXIT_FORBIDDEN
-        return EXIT_BLOCKED if self.unread else EXIT_OK
+        return EXIT_BLOCKED if self.read_failures else EXIT_OK
 
 
-async def overview(session: Session) -> Overview:
-    """Look at everything once. Changes nothing in the cluster, and raises nothing."""
-    await ready(session)
+async def read_overview(session: Session) -> UnfinishedOverview:
+    """Scan once for unfinished work. This changes nothing in the cluster and raises no error."""
+    await wait_for_ensembles(session)
     view = session.store.get_view()
-    ensembles = find_list_failure(view, SourceKind.STATEFULSETS)
+    ensembles_failure = find_list_failure(view, SourceKind.STATEFULSETS)
     state = session.settings.state_dir
-    lookout = LeaseObserver(session.cluster, session.clock, state, "", session.context)
-    # A run may be left where no ensemble is, or none can be seen.
+    observer = LeaseObserver(session.cluster, session.clock, state, "", session.context)
+    # A run may remain in a namespace that has no ensemble, or none that is visible.
     namespaces = {e.ensemble.namespace for e in view.ensembles} or {session.context.namespace}
-    seen = await lookout.scan(namespaces)
+    scan = await observer.scan(namespaces)
     runs = await session.maintenance.list_unfinished()
-    known = {each.run_id for each in runs}
-    others = (each for each in seen.runs if needs_attention(each) and each.run_id not in known)
-    return Overview(
+    run_ids = {run.run_id for run in runs}
+    others = (lease for lease in scan.runs if needs_attention(lease) and lease.run_id not in run_ids)
+    return UnfinishedOverview(
         session.context,
-        (*runs, *(to_unfinished_run(each, lookout.get_takeover_status(each), {}) for each in others)),
-        seen.journaled_runs,
+        (*runs, *(to_unfinished_run(lease, observer.get_takeover_status(lease), {}) for lease in others)),
+        scan.journaled_runs,
         list_unfinished_drills(state, session.context),
         list_other_cluster_drills(state, session.context),
-        None if seen.nodes is None else tuple(node for node in seen.nodes if node.unschedulable),
-        list_out_of_service(seen.nodes or ()),
-        # Anyone who does not know which ensembles there are has not looked at their leases.
-        (*((ensembles,) if ensembles is not None else ()), *seen.read_failures),
+        None if scan.nodes is None else tuple(node for node in scan.nodes if node.unschedulable),
+        list_out_of_service(scan.nodes or ()),
+        # If the ensembles could not be listed, their Leases were not read either.
+        (*((ensembles_failure,) if ensembles_failure is not None else ()), *scan.read_failures),
     )
 
 
-async def ready(session: Session) -> None:
-    """Wait until it is known which ensembles there are. None at all is no reason to fail: a run may be left of one."""
-    await settle(session)
+async def wait_for_ensembles(session: Session) -> None:
+    """Wait until the ensembles are known. Finding none is not an error, because a run can outlive its ensemble."""
+    await wait_for_sync(session)

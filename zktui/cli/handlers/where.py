@@ -1,12 +1,12 @@
-"""`zktui where`: for a person in a hurry. What is unfinished, whose it is, what is cordoned, and what to do next."""
+"""`zktui where`: print what is unfinished, who holds it, which nodes are cordoned, and what to do next."""
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable
 
-from zktui.cli.handlers.output import TextColumn, say, say_json, table
-from zktui.cli.handlers.unfinished import Overview, overview
+from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table
+from zktui.cli.handlers.unfinished import UnfinishedOverview, read_overview
 from zktui.core import command_hints
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.read_errors import ReadFailure
@@ -19,39 +19,41 @@ from zktui.util.text import format_age, format_datetime, sanitize
 Document = dict[str, JsonValue]
 
 
-async def where(session: Session, output: str = "text") -> int:
-    """Print it and return the exit code: 0 nothing is unfinished, 3 something is, 4 a right is missing to know it."""
-    found = await overview(session)
+async def run_where(session: Session, output: str = "text") -> int:
+    """Print the overview. Return 0 if nothing is unfinished, 3 if something is, and 4 if a permission is missing."""
+    overview = await read_overview(session)
     if output == "json":
-        say_json(document(found), indent=2)
+        echo_json(build_overview_document(overview), indent=2)
     else:
-        say(text(found, session.clock.timestamp()))
-    return found.exit_code
+        echo(format_overview(overview, session.clock.timestamp()))
+    return overview.exit_code
 
 
-def text(found: Overview, wall: float) -> str:
-    """All of it for people. `wall` is now, in seconds since the epoch."""
-    blocks = [f"context {sanitize(found.place.context)}"]
-    blocks += [left_words(each) for each in found.drills]
-    blocks += [describe(each, wall) for each in found.runs]
-    blocks += [told_by_journal(each, wall) for each in found.remembered]
-    blocks += [_drill_elsewhere(each) for each in found.drills_elsewhere]
-    if not found.known:
-        blocks.append("Nothing is unfinished." if not found.unread else "Whether anything is unfinished is not known.")
-    if found.unread:
-        blocks.append(not_read(found.unread))
-    if found.cordoned:
+def format_overview(overview: UnfinishedOverview, timestamp: float) -> str:
+    """Format the whole overview. `timestamp` is the current time in seconds since the epoch."""
+    blocks = [f"context {sanitize(overview.context.context)}"]
+    blocks += [format_unfinished_drill(drill) for drill in overview.drills]
+    blocks += [describe_run(run, timestamp) for run in overview.runs]
+    blocks += [format_journal_run(run, timestamp) for run in overview.journal_runs]
+    blocks += [_format_remote_drill(drill) for drill in overview.drills_elsewhere]
+    if not overview.has_unfinished:
         blocks.append(
-            table(
-                found.cordoned,
+            "Nothing is unfinished." if not overview.read_failures else "Whether anything is unfinished is not known."
+        )
+    if overview.read_failures:
+        blocks.append(format_read_failures(overview.read_failures))
+    if overview.cordoned:
+        blocks.append(
+            format_table(
+                overview.cordoned,
                 TextColumn("CORDONED", lambda node: node.name),
-                TextColumn("BY", lambda node: _by(node, found)),
+                TextColumn("BY", lambda node: _describe_cordon_owner(node, overview)),
             )
         )
-    if found.out_of_service:
+    if overview.out_of_service:
         blocks.append(
-            table(
-                found.out_of_service,
+            format_table(
+                overview.out_of_service,
                 TextColumn("OUT OF SERVICE", lambda outage: outage.node),
                 TextColumn("BY", lambda outage: outage.tainted_by),
                 TextColumn("READY AGAIN", lambda outage: "yes" if outage.ready else "no"),
@@ -61,28 +63,28 @@ def text(found: Overview, wall: float) -> str:
     return "\n\n".join(blocks)
 
 
-def not_read(unread: Iterable[ReadFailure]) -> str:
-    """What could not be seen, each with the right that is missing, in the server's words."""
-    return "\n".join(["Not everything could be read:", *(f"  ? {sanitize(str(each))}" for each in unread)])
+def format_read_failures(failures: Iterable[ReadFailure]) -> str:
+    """Format the failed reads, each with the server's message, which names any missing permission."""
+    return "\n".join(["Not everything could be read:", *(f"  ? {sanitize(str(failure))}" for failure in failures)])
 
 
-def left_words(which: DrillRecovery) -> str:
-    """What a person needs who finds a drill cut off."""
-    state = "is under way on this machine" if which.is_running else "was interrupted"
+def format_unfinished_drill(drill: DrillRecovery) -> str:
+    """Describe an unfinished storage drill, and how to finish it."""
+    state = "is under way on this machine" if drill.is_running else "was interrupted"
     lines = [
-        f"A storage drill of {sanitize(which.namespace)}/{sanitize(which.name)} {state}.",
-        f"To finish it: {which.finish_command}; or by hand, where the StatefulSet is not there:",
-        *(f"  {sanitize(line)}" for line in which.format_manual_commands()),
-        f"The same, explained: {sanitize(str(which.folder / INSTRUCTIONS_FILE))}",
+        f"A storage drill of {sanitize(drill.namespace)}/{sanitize(drill.name)} {state}.",
+        f"To finish it: {drill.finish_command}; or by hand, where the StatefulSet is not there:",
+        *(f"  {sanitize(line)}" for line in drill.format_manual_commands()),
+        f"The same, explained: {sanitize(str(drill.folder / INSTRUCTIONS_FILE))}",
     ]
     return "\n".join(lines)
 
 
-def told_by_journal(run: JournaledRun, wall: float) -> str:
-    """A run whose lease can't be asked from here: how it stood, and the command that leads to it."""
-    stood = f"{run.status.value}, and {', '.join(run.cordoned) or 'nothing'} cordoned by it"
+def format_journal_run(run: JournaledRun, timestamp: float) -> str:
+    """Describe a run whose Lease cannot be read from here: its last known state, and the command that shows it."""
+    last_state = f"{run.status.value}, and {', '.join(run.cordoned) or 'nothing'} cordoned by it"
     lines = [f"Run {run.run_id}: unfinished, by its journal on this machine"]
-    lines.append(f"  last written {_moment(run.last_event_time, wall)}: {stood}")
+    lines.append(f"  last written {_format_time_and_age(run.last_event_time, timestamp)}: {last_state}")
     if run.in_progress:
         lines.append(f"  it is under way: {run.holder} is alive on this machine")
     if run.in_this_cluster:
@@ -97,46 +99,48 @@ def told_by_journal(run: JournaledRun, wall: float) -> str:
     return "\n".join(sanitize(line) for line in lines)
 
 
-def _drill_elsewhere(which: DrillRecovery) -> str:
-    who = f"{which.namespace}/{which.name}"
-    lines = [f"A storage drill of {who} was interrupted, in another cluster: {which.server}"]
+def _format_remote_drill(drill: DrillRecovery) -> str:
+    name = f"{drill.namespace}/{drill.name}"
+    lines = [f"A storage drill of {name} was interrupted, in another cluster: {drill.server}"]
     lines.append(
-        f"  To finish it: {which.connection_flags.format_zktui('drill', 'storage', '--finish', namespace=which.namespace)}"
+        f"  To finish it: {drill.connection_flags.format_zktui('drill', 'storage', '--finish', namespace=drill.namespace)}"
     )
     return "\n".join(sanitize(line) for line in lines)
 
 
-def _drill(which: DrillRecovery) -> Document:
-    """A storage drill of this machine that was cut off."""
+def _build_drill_document(drill: DrillRecovery) -> Document:
+    """Return the JSON document of an unfinished storage drill of this machine."""
     return {
-        "namespace": which.namespace,
-        "name": which.name,
-        "folder": str(which.folder),
-        "underWay": which.is_running,
-        "byHand": list(which.format_manual_commands()),
+        "namespace": drill.namespace,
+        "name": drill.name,
+        "folder": str(drill.folder),
+        "underWay": drill.is_running,
+        "byHand": list(drill.format_manual_commands()),
     }
 
 
-def _by(node: Node, found: Overview) -> str:
-    run = node.annotations.get(RUN_ANNOTATION, "")
-    if not run:
+def _describe_cordon_owner(node: Node, overview: UnfinishedOverview) -> str:
+    run_id = node.annotations.get(RUN_ANNOTATION, "")
+    if not run_id:
         return "someone else, not by zktui"
-    if any(each.run_id == run for each in (*found.runs, *found.remembered)):
-        return f"run {run}"
-    return f"run {run}, {'which is over' if not found.unread else 'of which nothing else is known'}"
+    if any(run.run_id == run_id for run in (*overview.runs, *overview.journal_runs)):
+        return f"run {run_id}"
+    return f"run {run_id}, {'which is over' if not overview.read_failures else 'of which nothing else is known'}"
 
 
-def describe(run: UnfinishedRun, wall: float) -> str:
-    """One run: whose it is and where it stands, what would come next, and the lines to finish it by hand."""
-    lines = [f"Run {sanitize(run.run_id)}: {headline(run)}"]
-    lines.append(f"  begun {_moment(run.started, wall)} by {sanitize(run.holder) or 'someone who has released it'}")
-    lines.append(f"  {standing(run, wall)}")
+def describe_run(run: UnfinishedRun, timestamp: float) -> str:
+    """Describe a run: its holder, its progress, its next step, and the commands that finish it manually."""
+    lines = [f"Run {sanitize(run.run_id)}: {format_headline(run)}"]
+    lines.append(
+        f"  begun {_format_time_and_age(run.started, timestamp)} by {sanitize(run.holder) or 'someone who has released it'}"
+    )
+    lines.append(f"  {describe_lease(run, timestamp)}")
     if run.note:
         lines.append(f"  note: {sanitize(run.note)}")
     if run.message:
         lines.append(f"  it said: {sanitize(run.message)}")
     if run.nodes:
-        listing = table(
+        listing = format_table(
             run.nodes,
             TextColumn("NODE", lambda node: node.name),
             TextColumn("STEP", lambda node: node.step.value),
@@ -145,24 +149,24 @@ def describe(run: UnfinishedRun, wall: float) -> str:
         lines += ["", *(f"  {line}" for line in listing.splitlines())]
     if run.members_down:
         lines += ["", f"  Not known to be back: {sanitize(', '.join(run.members_down))}"]
-    lines += ["", *(f"  {line}" for line in what_to_do(run))]
+    lines += ["", *(f"  {line}" for line in format_next_steps(run))]
     lines += ["  By hand:", *(f"    {sanitize(line)}" for line in run.manual_commands)]
     return "\n".join(lines)
 
 
-def headline(run: UnfinishedRun) -> str:
-    """How it stands, in a few words."""
+def format_headline(run: UnfinishedRun) -> str:
+    """Summarize the run's state in a few words."""
     if run.status in (RunStatus.FAILED, RunStatus.ABORTED):
         return f"{run.status.value}, and {sanitize(', '.join(run.cordoned))} is left cordoned"
     if not run.nodes:
         return "unfinished, and what it has written can't be used"
-    at = next((node for node in run.nodes if not node.step.is_finished), None)
-    if at is None:
+    current = next((node for node in run.nodes if not node.step.is_finished), None)
+    if current is None:
         return "every node is done, and it was not ended"
-    return f"unfinished, {_WORDS.get(at.step, at.step.value)} {sanitize(at.name)}"
+    return f"unfinished, {_STEP_PHRASES.get(current.step, current.step.value)} {sanitize(current.name)}"
 
 
-_WORDS = {
+_STEP_PHRASES = {
     NodeStep.PENDING: "before",
     NodeStep.ACQUIRE: "before",
     NodeStep.CORDON: "cordoning",
@@ -175,9 +179,9 @@ _WORDS = {
 }
 
 
-def standing(run: UnfinishedRun, wall: float) -> str:
-    """Whether somebody is at it, and since when not."""
-    renewed = f"its lease was renewed {format_age(max(0.0, wall - run.renewed))} ago by its holder's clock"
+def describe_lease(run: UnfinishedRun, timestamp: float) -> str:
+    """Describe whether the run's holder is still active, and when it last renewed the Lease."""
+    renewed = f"its lease was renewed {format_age(max(0.0, timestamp - run.renewed))} ago by its holder's clock"
     if not run.holder:
         return "its lease was released"
     if run.free and not run.confirmation:
@@ -189,65 +193,68 @@ def standing(run: UnfinishedRun, wall: float) -> str:
     return f"checking whether it is still active takes {run.wait:.0f} s: {renewed}"
 
 
-def what_to_do(run: UnfinishedRun) -> list[str]:
-    """The next safe command, and what it would do."""
+def format_next_steps(run: UnfinishedRun) -> list[str]:
+    """Return lines that give the next safe command and its effect."""
     if run.wait is None:
         return ["Go to the terminal where it runs."]
-    take = ("--take-over", run.run_id) if run.confirmation else (run.run_id,)
+    run_args = ("--take-over", run.run_id) if run.confirmation else (run.run_id,)
     lines: list[str] = []
     if run.blocking_reason:
         lines.append(sanitize(run.blocking_reason))
     else:
-        lines += [f"Next: {sanitize(run.next_step)}", f"To continue: {_typed('resume', take, run)}"]
+        lines += [f"Next: {sanitize(run.next_step)}", f"To continue: {_format_command('resume', run_args, run)}"]
     if run.status.has_ended:
         names = sanitize(", ".join(run.cordoned))
         return [*lines, f"It is over. Once uncordoned, as below, it leaves nothing: {names}"]
-    return [*lines, f"To end it:   {_typed('abort', take, run)}"]
+    return [*lines, f"To end it:   {_format_command('abort', run_args, run)}"]
 
 
-def _typed(verb: str, take: tuple[str, ...], run: UnfinishedRun) -> str:
-    return sanitize(command_hints.format_zktui(verb, *take, namespace=run.namespace))
+def _format_command(verb: str, run_args: tuple[str, ...], run: UnfinishedRun) -> str:
+    return sanitize(command_hints.format_zktui(verb, *run_args, namespace=run.namespace))
 
 
-def _moment(at: float, wall: float) -> str:
-    clock = format_datetime(at)
-    return f"{clock} ({format_age(max(0.0, wall - at))} ago)"
+def _format_time_and_age(then: float, now: float) -> str:
+    time_text = format_datetime(then)
+    return f"{time_text} ({format_age(max(0.0, now - then))} ago)"
 
 
-def document(found: Overview) -> Document:
-    """The JSON document of `zktui where -o json`; its keys are stable."""
-    cordoned = found.cordoned
+def build_overview_document(overview: UnfinishedOverview) -> Document:
+    """Return the JSON document of `zktui where -o json`. Its keys are stable."""
+    cordoned = overview.cordoned
     return {
         "apiVersion": "zktui/v1",
         "kind": "Where",
-        "context": found.place.context,
-        "runs": [_run(run) for run in found.runs],
-        "remembered": [_remembered(run) for run in found.remembered],
+        "context": overview.context.context,
+        "runs": [_build_run_document(run) for run in overview.runs],
+        "remembered": [_build_journal_run_document(run) for run in overview.journal_runs],
         "cordoned": None
         if cordoned is None
         else [{"node": n.name, "uid": n.uid, "run": n.annotations.get(RUN_ANNOTATION)} for n in cordoned],
         "outOfService": [
             {
-                "node": each.node,
-                "uid": each.uid,
-                "by": each.tainted_by,
-                "ready": each.ready,
-                "byHand": each.manual_command,
+                "node": outage.node,
+                "uid": outage.uid,
+                "by": outage.tainted_by,
+                "ready": outage.ready,
+                "byHand": outage.manual_command,
             }
-            for each in found.out_of_service
+            for outage in overview.out_of_service
         ],
-        "notRead": [{"what": each.resource, "message": each.reason, "denied": each.denied} for each in found.unread],
-        "drills": [_drill(each) for each in (*found.drills, *found.drills_elsewhere)],
+        "notRead": [
+            {"what": failure.resource, "message": failure.reason, "denied": failure.denied}
+            for failure in overview.read_failures
+        ],
+        "drills": [_build_drill_document(drill) for drill in (*overview.drills, *overview.drills_elsewhere)],
     }
 
 
-def _remembered(run: JournaledRun) -> Document:
-    place = run.context
+def _build_journal_run_document(run: JournaledRun) -> Document:
+    context = run.context
     return {
         "run": run.run_id,
         "status": run.status.value,
-        "context": place.context if place is not None else None,
-        "server": place.server if place is not None else None,
+        "context": context.context if context is not None else None,
+        "server": context.server if context is not None else None,
         "here": run.in_this_cluster,
         "namespace": run.namespace,
         "cordoned": list(run.cordoned),
@@ -257,7 +264,7 @@ def _remembered(run: JournaledRun) -> Document:
     }
 
 
-def _run(run: UnfinishedRun) -> Document:
+def _build_run_document(run: UnfinishedRun) -> Document:
     return {
         "run": run.run_id,
         "namespace": run.namespace,

@@ -2,7 +2,7 @@ from __future__ import annotations
 
 import pytest
 
-from zktui.cli.handlers.check import chapters_of, document, exit_code, text
+from zktui.cli.handlers.check import build_document, format_report, get_exit_code, parse_chapters
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckReport, CheckResult, SkippedCheck
 from zktui.util.errors import UsageError
 
@@ -33,31 +33,31 @@ def report(*results: CheckResult) -> CheckReport:
     ],
 )
 def test_the_exit_code_is_that_of_the_worst(results: list[CheckResult], code: int) -> None:
-    assert exit_code([report(*results)]) == code
-    assert exit_code([report(CheckResult.PASS), report(*results)]) == code
+    assert get_exit_code([report(*results)]) == code
+    assert get_exit_code([report(CheckResult.PASS), report(*results)]) == code
 
 
 def test_chapters_by_number_by_name_and_by_its_beginning() -> None:
-    assert chapters_of([]) == ()
-    assert chapters_of(["3", "ident", "IDENTITY", "node failure"]) == (
+    assert parse_chapters([]) == ()
+    assert parse_chapters(["3", "ident", "IDENTITY", "node failure"]) == (
         Chapter.DISCOVERY,
         Chapter.IDENTITY,
         Chapter.NODE_FAILURE,
     )
     # The whole name of one, though another begins with it.
-    assert chapters_of(["process"]) == (Chapter.PROCESS,)
-    assert chapters_of(["process-"]) == (Chapter.PROCESS_FAILURE,)
+    assert parse_chapters(["process"]) == (Chapter.PROCESS,)
+    assert parse_chapters(["process-"]) == (Chapter.PROCESS_FAILURE,)
 
 
 @pytest.mark.parametrize("name", ["12", "0", "d", "zk", ""])
 def test_what_is_no_chapter_is_said_with_those_that_are(name: str) -> None:
     with pytest.raises(UsageError, match="There is no chapter") as refused:
-        chapters_of([name])
+        parse_chapters([name])
     assert "10 node-failure" in str(refused.value.hint)
 
 
 def test_for_people() -> None:
-    assert text(CheckReport("default", "zk", (FAILED,))).splitlines() == [
+    assert format_report(CheckReport("default", "zk", (FAILED,))).splitlines() == [
         "default/zk   1 fail",
         "",
         "2. Identity",
@@ -71,11 +71,11 @@ def test_for_people() -> None:
 
 def test_what_passes_is_not_advised() -> None:
     passing = Check("a.b", Chapter.IDENTITY, "a", (CheckEvidence("", CheckResult.PASS, "seen"),), "advice", ("patch",))
-    assert text(CheckReport("default", "zk", (passing,))).splitlines()[-1] == "      seen"
+    assert format_report(CheckReport("default", "zk", (passing,))).splitlines()[-1] == "      seen"
 
 
 def test_for_programs() -> None:
-    found = document(CheckReport("default", "zk", (FAILED,)))
+    found = build_document(CheckReport("default", "zk", (FAILED,)))
     assert found["result"] == "fail"
     assert found["checks"] == [
         {
@@ -99,8 +99,8 @@ def test_what_was_skipped_is_named_and_counts_for_nothing() -> None:
     left = SkippedCheck("sanity.write", Chapter.SANITY, "A write is acknowledged", "it writes")
     passing = Check("identity.a", Chapter.IDENTITY, "a", (CheckEvidence("", CheckResult.PASS, "seen"),))
     found = CheckReport("default", "zk", (passing,), (left,))
-    assert exit_code([found]) == 0
-    assert text(found).splitlines() == [
+    assert get_exit_code([found]) == 0
+    assert format_report(found).splitlines() == [
         "default/zk   1 pass, 1 skipped",
         "",
         "2. Identity",
@@ -111,11 +111,11 @@ def test_what_was_skipped_is_named_and_counts_for_nothing() -> None:
         "  - A write is acknowledged",
         "      skipped: it writes",
     ]
-    assert document(found)["skipped"] == [
+    assert build_document(found)["skipped"] == [
         {"code": "sanity.write", "chapter": 4, "title": "A write is acknowledged", "message": "it writes"}
     ]
     # Nothing but what was skipped has shown nothing.
-    assert exit_code([CheckReport("default", "zk", (), (left,))]) == 3
+    assert get_exit_code([CheckReport("default", "zk", (), (left,))]) == 3
 
 
 def test_what_many_checks_lack_is_told_once() -> None:
@@ -123,7 +123,7 @@ def test_what_many_checks_lack_is_told_once() -> None:
     own = CheckEvidence("zk-0", CheckResult.UNKNOWN, "no answer")
     checks = [Check(f"a.{n}", Chapter.DEPLOY, f"Title {n}", (why,)) for n in range(26)]
     checks.append(Check("b", Chapter.SANITY, "Other", (own,)))
-    shown = text(CheckReport("ns", "zk", tuple(checks)))
+    shown = format_report(CheckReport("ns", "zk", tuple(checks)))
     assert shown.splitlines()[:2] == ["ns/zk   27 unknown", "? pods: not permitted (26 checks)"]
     assert shown.count("not permitted") == 1
     assert shown.endswith("  ? Other\n      ? zk-0: no answer")

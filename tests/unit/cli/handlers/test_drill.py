@@ -8,8 +8,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import statefulset
-from zktui.cli.handlers.drill import outcome_words, review_words, teller
-from zktui.cli.handlers.where import left_words
+from zktui.cli.handlers.drill import build_event_printer, format_process_outcome, format_process_review
+from zktui.cli.handlers.where import format_unfinished_drill
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import Gate, GateName, GateStatus, JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview
@@ -31,7 +31,7 @@ BACK = ProcessOutcome(
 
 
 def test_what_came_of_it() -> None:
-    assert outcome_words(BACK).splitlines() == [
+    assert format_process_outcome(BACK).splitlines() == [
         "",
         "zk-1: silent after 0.2 s, another led after 0.9 s, started again after 1.4 s, Ready after 4.0 s, "
         "rejoined after 5.2 s",
@@ -39,8 +39,8 @@ def test_what_came_of_it() -> None:
         "journal: /state/drills/1-process.jsonl",
     ]
     lost = replace(BACK, rejoined=None, leader="", error="zk-1 did not rejoin within 300 s")
-    assert outcome_words(lost).splitlines()[-2] == "zk-1 did not rejoin within 300 s."
-    assert "leader now: none" in outcome_words(lost)
+    assert format_process_outcome(lost).splitlines()[-2] == "zk-1 did not rejoin within 300 s."
+    assert "leader now: none" in format_process_outcome(lost)
 
 
 def test_what_stands_in_the_way() -> None:
@@ -48,7 +48,7 @@ def test_what_stands_in_the_way() -> None:
         Gate(GateName.QUORUM, GateStatus.BLOCKED, "1 of 3 serve without zk-1, majority is 2", 0.0),
         Gate(GateName.ALONE, GateStatus.OK, "no other disruption of members", 0.0),
     )
-    words = review_words(ProcessReview(ENSEMBLE, "zk-1", None, True, gates, None, ("ps \x1b[31m",)))
+    words = format_process_review(ProcessReview(ENSEMBLE, "zk-1", None, True, gates, None, ("ps \x1b[31m",)))
     assert words.splitlines() == [
         "default/zk: end the server of zk-1 (the leader: an election follows)",
         "  ✗ quorum: 1 of 3 serve without zk-1, majority is 2",
@@ -59,12 +59,12 @@ def test_what_stands_in_the_way() -> None:
 
 def test_events_as_they_happen(capsys: pytest.CaptureFixture[str]) -> None:
     event = JournalEvent(1, 0.0, "rejoined", "zk-1 is \x1b[2J back", data={"seconds": 5.25})
-    teller("text")(event)
-    teller("text")(replace(event, data={}))
+    build_event_printer("text")(event)
+    build_event_printer("text")(replace(event, data={}))
     first, second = capsys.readouterr().out.splitlines()
     assert first.endswith("  zk-1 is ␛[2J back   +5.2 s")
     assert second.endswith("  zk-1 is ␛[2J back")
-    teller("jsonl")(event)
+    build_event_printer("jsonl")(event)
     assert '"kind": "rejoined"' in capsys.readouterr().out
 
 
@@ -74,7 +74,7 @@ def test_a_drill_that_was_cut_off(tmp_path: Path) -> None:
     left = DrillRecovery(
         folder, "default", "zk", "u", "/zktui-drill-1", "d", "zookeeper", "https://prod", kubectl, False, {}
     )
-    lines = left_words(left).splitlines()
+    lines = format_unfinished_drill(left).splitlines()
     assert lines[0] == "A storage drill of default/zk was interrupted."
     assert "zktui drill storage --finish" in lines[1]
     assert f"  kubectl --context 'prod eu' -n default create --save-config=false -f {folder}/statefulset.json" in lines

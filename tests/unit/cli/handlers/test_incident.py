@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.ui.fakes import WALL, World
-from zktui.cli.handlers.incident import IncidentRequest, incident
+from zktui.cli.handlers.incident import IncidentRequest, run_incident
 from zktui.core.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.run import JournalEvent
@@ -40,7 +40,7 @@ async def test_a_timeline_with_the_lines_behind_each_entry(
     journal.append(JournalEvent(0, WALL - 590, "plan", "planned", data=plan))
     journal.append(JournalEvent(0, WALL - 582, "evict", "evicting zk-2", pod="zk-2"))
     journal.close()
-    code = await incident(world.session(tmp_path), IncidentRequest(utc=True, lines=1))
+    code = await run_incident(world.session(tmp_path), IncidentRequest(utc=True, lines=1))
     out, err = capsys.readouterr()
     assert (code, err) == (0, "")
     assert out.splitlines() == [
@@ -60,7 +60,7 @@ async def test_json_and_what_could_not_be_read(
     world: World, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     world.logs.refused["uid-zk-2"] = "not permitted: pods/log is forbidden"
-    code = await incident(world.session(tmp_path), IncidentRequest(output="json"))
+    code = await run_incident(world.session(tmp_path), IncidentRequest(output="json"))
     out, err = capsys.readouterr()
     told = json.loads(out)
     assert code == 4

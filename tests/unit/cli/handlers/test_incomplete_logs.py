@@ -10,9 +10,9 @@ import pytest
 
 from tests.ui.fakes import WALL, FakeLogs, World
 from tests.unit.cli.handlers.test_incident import line
-from zktui.cli.handlers.incident import IncidentRequest, incident
-from zktui.cli.handlers.logs import LogsRequest, logs
-from zktui.cli.handlers.plain import sentences
+from zktui.cli.handlers.incident import IncidentRequest, run_incident
+from zktui.cli.handlers.logs import LogsRequest, run_logs
+from zktui.cli.handlers.plain import describe_cluster
 from zktui.core.deltas import PollResult, SourceKind
 from zktui.core.interfaces import LogBatch, LogRange
 from zktui.core.kube.objects import PodKey
@@ -60,7 +60,7 @@ async def test_incident_counts_a_crash_looping_container_once(
     world: World, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     world.upsert(SourceKind.PODS, world.pod(1, "node-2", restarts=3, reason="CrashLoopBackOff"))
-    assert await incident(world.session(tmp_path), IncidentRequest(output="json")) == 0
+    assert await run_incident(world.session(tmp_path), IncidentRequest(output="json")) == 0
     assert [event["count"] for event in json.loads(capsys.readouterr().out)["events"]] == [7]
 
 
@@ -78,7 +78,7 @@ async def test_incident_reports_a_lost_previous_log_only_if_it_matters(
     assert isinstance(world.logs, KubeletLogs)
     world.logs.previous_error = error
     world.upsert(SourceKind.PODS, world.pod(1, "node-2", restarts=1, start_times=((CONTAINER, WALL - restarted_ago),)))
-    assert await incident(world.session(tmp_path), IncidentRequest()) == code
+    assert await run_incident(world.session(tmp_path), IncidentRequest()) == code
 
 
 async def test_a_rotated_log_is_reported_by_every_command(
@@ -89,9 +89,9 @@ async def test_a_rotated_log_is_reported_by_every_command(
     journal.append(JournalEvent(0, WALL - 3000, "done", "ended before the first line of the log"))
     journal.close()
     session = world.session(tmp_path)
-    assert await incident(session, IncidentRequest()) == 1
-    assert await logs(session, LogsRequest(since="1h")) == 1
-    assert await logs(session, LogsRequest(run="last")) == 1
+    assert await run_incident(session, IncidentRequest()) == 1
+    assert await run_logs(session, LogsRequest(since="1h")) == 1
+    assert await run_logs(session, LogsRequest(run="last")) == 1
     assert capsys.readouterr().err.count("it begins late") == 3
 
 
@@ -99,15 +99,15 @@ async def test_logs_points_to_the_previous_container(
     world: World, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     world.upsert(SourceKind.PODS, world.pod(1, "node-2", restarts=1, start_times=((CONTAINER, WALL - 700),)))
-    await logs(world.session(tmp_path), LogsRequest(since="11m"))
+    await run_logs(world.session(tmp_path), LogsRequest(since="11m"))
     assert capsys.readouterr().err == ""
-    await logs(world.session(tmp_path), LogsRequest(since="1h"))
+    await run_logs(world.session(tmp_path), LogsRequest(since="1h"))
     assert "Add --previous" in capsys.readouterr().err
 
 
 async def test_the_plain_screen_prints_no_count_for_an_unknown_quorum(world: World) -> None:
     world.poll(ServerMode.UNKNOWN, ServerMode.UNKNOWN, ServerMode.UNKNOWN)
-    text = " ".join(sentences(world.store.get_view()))
+    text = " ".join(describe_cluster(world.store.get_view()))
     assert "not known" in text
     assert "0 of 3" not in text
 

@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import WALL, World
 from tests.ui.pane_app import until
-from zktui.cli.handlers.log_format import as_text, coloured
-from zktui.cli.handlers.logs import LogsRequest, logs
+from zktui.cli.handlers.log_format import build_text_formatter, should_use_color
+from zktui.cli.handlers.logs import LogsRequest, run_logs
 from zktui.core.deltas import SourceKind
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.logs.parser import LogLevel
@@ -53,7 +53,7 @@ def line(member: int, second: float, text: str) -> LogLine:
 async def printed(
     session: Session, capsys: pytest.CaptureFixture[str], **request: object
 ) -> tuple[int, list[str], str]:
-    code = await logs(session, LogsRequest(utc=True, **request))  # pyright: ignore[reportArgumentType]  # by name
+    code = await run_logs(session, LogsRequest(utc=True, **request))  # pyright: ignore[reportArgumentType]  # by name
     out, err = capsys.readouterr()
     return code, out.splitlines(), err
 
@@ -87,7 +87,7 @@ async def test_the_last_lines_are_counted_without_health_checks(
     world.logs.past["uid-zk-0"] += [line(0, 30 + n, poll) for n in range(10)]
     _, rows, _ = await printed(session, capsys, tail=2, members=("0",))
     assert [row.split()[3] for row in rows] == ["fsync", "goes"]
-    _, rows, _ = await printed(session, capsys, tail=2, members=("0",), polls=True)
+    _, rows, _ = await printed(session, capsys, tail=2, members=("0",), health_checks=True)
     assert [row.split()[3] for row in rows] == ["Processing"] * 2
 
 
@@ -130,13 +130,13 @@ async def test_nothing_from_a_log_is_obeyed_by_a_terminal(
 )
 async def test_what_can_not_be_followed_is_refused(session: Session, request_: dict[str, object], why: str) -> None:
     with pytest.raises(UsageError) as refused:
-        await logs(session, LogsRequest(**request_))  # pyright: ignore[reportArgumentType]  # by name
+        await run_logs(session, LogsRequest(**request_))  # pyright: ignore[reportArgumentType]  # by name
     assert why in str(refused.value)
 
 
 async def test_previous_containers(world: World, session: Session, capsys: pytest.CaptureFixture[str]) -> None:
     with pytest.raises(ZktuiError, match="No container of these members was restarted"):
-        await logs(session, LogsRequest(previous=True))
+        await run_logs(session, LogsRequest(previous=True))
     pod = world.store.get_view().ensembles[0].members[1].pod
     world.upsert(SourceKind.PODS, replace(pod, restarts=2))
     _, rows, _ = await printed(session, capsys, previous=True)
@@ -160,7 +160,7 @@ async def test_no_ensemble(tmp_path: Path) -> None:
     nothing.ensemble(members=0)
     nothing.remove(SourceKind.STATEFULSETS, nothing.key.uid)
     with pytest.raises(NoEnsembleError):
-        await logs(nothing.session(tmp_path), LogsRequest())
+        await run_logs(nothing.session(tmp_path), LogsRequest())
 
 
 async def test_the_time_of_a_maintenance_with_its_steps(
@@ -188,7 +188,7 @@ async def test_the_time_of_a_maintenance_with_its_steps(
 async def test_it_follows_from_where_the_past_ended_until_it_is_interrupted(
     world: World, session: Session, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    going = asyncio.create_task(logs(session, LogsRequest(follow=True, utc=True)))
+    going = asyncio.create_task(run_logs(session, LogsRequest(follow=True, utc=True)))
     await until(lambda: len(world.logs.followed) == 3)
     assert [cursor.stamp for _, cursor in world.logs.followed if cursor] == [
         format_log_stamp(WALL - 580 + n) for n in range(3)
@@ -206,7 +206,7 @@ async def test_it_follows_from_where_the_past_ended_until_it_is_interrupted(
 
 
 async def test_following_a_member_that_was_silent_begins_now(world: World, session: Session) -> None:
-    going = asyncio.create_task(logs(session, LogsRequest(follow=True, since="1s")))
+    going = asyncio.create_task(run_logs(session, LogsRequest(follow=True, since="1s")))
     await until(lambda: len(world.logs.followed) == 3)
     assert {cursor for _, cursor in world.logs.followed} == {LogCursor(format_log_stamp(WALL), 0)}
     os.kill(os.getpid(), signal.SIGINT)
@@ -224,16 +224,16 @@ async def test_it_ends_without_a_word_when_nobody_reads(
 def test_colours_are_for_a_terminal_that_wants_them(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.delenv("NO_COLOR", raising=False)
-    assert not coloured()
+    assert not should_use_color()
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
-    assert coloured()
+    assert should_use_color()
     monkeypatch.setenv("NO_COLOR", "1")
-    assert not coloured()
+    assert not should_use_color()
 
 
 def test_what_was_looked_for_is_lit_and_nothing_from_outside_is_obeyed() -> None:
-    show = as_text(["zk-0"], SearchQuery("~took"), utc=True, colour=True)
+    show = build_text_formatter(["zk-0"], SearchQuery("~took"), utc=True, use_color=True)
     shown = show(line(0, 0, HEAD.format("WARN ", "fsync took \x1b[5m long")))
     assert "fsync \x1b[0m\x1b[7mtook\x1b[0m\x1b[33m ␛[5m long" in shown
-    plain = as_text(["zk-0"], SearchQuery("~took"), utc=True, colour=False)
+    plain = build_text_formatter(["zk-0"], SearchQuery("~took"), utc=True, use_color=False)
     assert "\x1b" not in plain(line(0, 0, HEAD.format("WARN ", "fsync took \x1b[5m long")))

@@ -24,6 +24,6 @@ async def test_it_names_the_servers_whose_quorum_nobody_guards(
     first, *rest = states.review().nodes
     first = replace(first, others=(PodDrainVerdict(PodKey("a", "zoo", "u"), DrainAction.EVICT, (told,)),))
     plan = replace(states.review(), nodes=(first, *rest))
-    assert await maintain._confirmed(plan) is yes  # pyright: ignore[reportPrivateUsage]  # the question alone
+    assert await maintain._confirm_plan(plan) is yes  # pyright: ignore[reportPrivateUsage]  # the question alone
     asked = capsys.readouterr().out
     assert f"a/zoo {text}." in asked and asked.index("a/zoo") < asked.index("Type yes to begin")

@@ -5,13 +5,13 @@ from operator import itemgetter
 
 import pytest
 
-from zktui.cli.arguments import duration
-from zktui.cli.commands.maintain import request_of
-from zktui.cli.handlers.maintain import exit_code, go_or_no_go, line
-from zktui.cli.handlers.output import TextColumn, table
-from zktui.cli.handlers.plan import document, text
+from zktui.cli.arguments import parse_duration
+from zktui.cli.commands.maintain import build_request
+from zktui.cli.handlers.maintain import format_event, get_exit_code, get_plan_exit_code
+from zktui.cli.handlers.output import TextColumn, format_table
+from zktui.cli.handlers.plan import build_plan_document, format_plan
 from zktui.cli.main import main
-from zktui.cli.parser import as_kubectl, parser
+from zktui.cli.parser import build_parser, normalize_bool_flags
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.run import (
     Finding,
@@ -47,19 +47,19 @@ def run(status: RunStatus, *gates: Gate) -> Run:
     [("0", 0.0), ("90", 90.0), ("1.5", 1.5), ("90s", 90.0), ("5m", 300.0), ("1h30m", 5400.0), ("250ms", 0.25)],
 )
 def test_durations_as_kubectl_takes_them(typed: str, seconds: float) -> None:
-    assert duration(typed) == seconds
+    assert parse_duration(typed) == seconds
 
 
 @pytest.mark.parametrize("typed", ["", "soon", "-5", "5x", "m5", "5m5", "1d"])
 def test_what_is_no_duration(typed: str) -> None:
     with pytest.raises(argparse.ArgumentTypeError):
-        duration(typed)
+        parse_duration(typed)
 
 
 def test_flags_of_where_survive_the_command() -> None:
-    given = parser().parse_args(["--context", "prod", "-A", "status", "-o", "json"])
+    given = build_parser().parse_args(["--context", "prod", "-A", "status", "-o", "json"])
     assert (given.context, given.all_namespaces, given.command, given.output) == ("prod", True, "status", "json")
-    given = parser().parse_args(["status", "--context", "prod"])
+    given = build_parser().parse_args(["status", "--context", "prod"])
     assert given.context == "prod"
 
 
@@ -77,7 +77,7 @@ def test_every_option_of_kubectl_drain_has_its_name_here() -> None:
     typed = ["--chunk-size=250", "--delete-emptydir-data=true", "--disable-eviction=false", "--dry-run=server"]
     typed += ["--force=false", "--grace-period=-1", "--ignore-daemonsets=1", "--pod-selector=app=web", "-l", "pool=zk"]
     typed += ["--skip-wait-for-delete-timeout=5", "--timeout=0s"]
-    given = parser().parse_args(as_kubectl(["maintain", "node-1", *typed]))
+    given = build_parser().parse_args(normalize_bool_flags(["maintain", "node-1", *typed]))
     assert (given.delete_emptydir_data, given.ignore_daemonsets) == (True, True)
     assert (given.force, given.disable_eviction) == (False, False)
     assert (given.dry_run, given.nodes, given.selector) == ("server", ["node-1"], "pool=zk")
@@ -85,8 +85,8 @@ def test_every_option_of_kubectl_drain_has_its_name_here() -> None:
 
 @pytest.mark.parametrize(("dry", "plan"), [("server", True), ("client", True), ("none", False)])
 def test_a_dry_run_is_a_plan(dry: str, plan: bool) -> None:
-    given = parser().parse_args(["maintain", "node-1", f"--dry-run={dry}"])
-    assert request_of(given).plan_only is plan
+    given = build_parser().parse_args(["maintain", "node-1", f"--dry-run={dry}"])
+    assert build_request(given).plan_only is plan
 
 
 def test_deleting_past_a_budget_is_known_and_refused(capsys: pytest.CaptureFixture[str]) -> None:
@@ -108,7 +108,7 @@ def test_maintain_needs_nodes_in_one_way_or_another(capsys: pytest.CaptureFixtur
 
 
 def test_columns_are_as_wide_as_what_is_in_them() -> None:
-    shown = table(
+    shown = format_table(
         [("zk-0", "1"), ("zookeeper-10", "200")],
         TextColumn("NAME", itemgetter(0)),
         TextColumn("N", itemgetter(1), align_right=True),
@@ -118,7 +118,7 @@ def test_columns_are_as_wide_as_what_is_in_them() -> None:
 
 def test_wide_characters_take_two_columns() -> None:
     columns = TextColumn("A", itemgetter(0)), TextColumn("B", itemgetter(1))
-    assert table([("日本", "x"), ("abc", "y")], *columns) == "A      B\n日本   x\nabc    y"
+    assert format_table([("日本", "x"), ("abc", "y")], *columns) == "A      B\n日本   x\nabc    y"
 
 
 @pytest.mark.parametrize(
@@ -127,7 +127,7 @@ def test_wide_characters_take_two_columns() -> None:
 )
 def test_nothing_from_outside_is_obeyed(raw: str, shown: str) -> None:
     assert sanitize(raw) == shown
-    assert table([raw], TextColumn("A", str)).splitlines()[1] == shown
+    assert format_table([raw], TextColumn("A", str)).splitlines()[1] == shown
 
 
 @pytest.mark.parametrize(
@@ -171,7 +171,7 @@ OPEN = Gate(GateName.BUDGET, GateStatus.OK, "allows 1", 0.0)
     ],
 )
 def test_exit_codes_of_a_run(ended: Run, interrupted: bool, code: int) -> None:
-    assert exit_code(ended, interrupted=interrupted) == code
+    assert get_exit_code(ended, interrupted=interrupted) == code
 
 
 STOP = Finding(FindingLevel.STOP, "no quorum", "bring it back", "no-quorum")
@@ -193,12 +193,12 @@ CLOSED = Finding(FindingLevel.WARN, "The run would wait before evicting zk-1", "
 )
 def test_go_or_no_go(findings: tuple[Finding, ...], code: int, last: str) -> None:
     reviewed = plan(*findings)
-    assert go_or_no_go(reviewed) == code
-    assert text(reviewed).splitlines()[-1] == last
-    assert document(reviewed)["go"] is (code == 0)
+    assert get_plan_exit_code(reviewed) == code
+    assert format_plan(reviewed).splitlines()[-1] == last
+    assert build_plan_document(reviewed)["go"] is (code == 0)
 
 
 def test_a_line_of_the_journal_obeys_nothing() -> None:
-    shown = line(JournalEvent(1, 1_700_000_000.0, "note", "pod \x1b[2Jgone"))
+    shown = format_event(JournalEvent(1, 1_700_000_000.0, "note", "pod \x1b[2Jgone"))
     assert shown.endswith("  pod ␛[2Jgone")
     assert len(shown.split("  ")[0]) == len("10:21:02")

@@ -8,12 +8,20 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.operations.rollout.simulator import World
-from zktui.cli.commands.deploy import request_of as deploy_request
-from zktui.cli.commands.rollout import request_of as rollout_request
-from zktui.cli.handlers.deploy import preview_text
-from zktui.cli.handlers.rollout import history_text, status_text, waits_for_nobody
-from zktui.cli.handlers.rollout_common import Changing, confirmed, ended, exit_code, pass_gate, rolled, unread
-from zktui.cli.parser import parser
+from zktui.cli.commands.deploy import build_request as deploy_request
+from zktui.cli.commands.rollout import build_request as rollout_request
+from zktui.cli.handlers.deploy import format_preview
+from zktui.cli.handlers.rollout import format_history, format_status, is_idle
+from zktui.cli.handlers.rollout_common import (
+    ChangeOptions,
+    build_read_error,
+    build_result_fields,
+    check_obstacles,
+    confirm_change,
+    format_result,
+    get_exit_code,
+)
+from zktui.cli.parser import build_parser
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, FieldConflict
 from zktui.operations.rollout.diff import Difference
@@ -27,7 +35,7 @@ NOT_WHOLE = (Obstacle(ObstacleCode.MEMBERS, "2 of 3 voters serve"),)
 
 
 def parse(*words: str) -> Any:
-    return parser().parse_args(words)
+    return build_parser().parse_args(words)
 
 
 def test_deploy_s_options() -> None:
@@ -46,10 +54,10 @@ def test_deploy_s_options() -> None:
         "2Gi",
     )
     request = deploy_request(parse("deploy", *words, "--diff", "-o", "json", "-n", "prod"))
-    wanted = request.wanted
+    wanted = request.spec
     assert (wanted.name, wanted.members, wanted.storage_class, wanted.volume_size) == ("zoo", 5, "fast", "20Gi")
-    assert (request.diff, request.force, request.json, request.changing.yes) == (True, False, True, False)
-    assert deploy_request(parse("deploy")).wanted.members is None
+    assert (request.diff, request.force, request.is_json, request.options.yes) == (True, False, True, False)
+    assert deploy_request(parse("deploy")).spec.members is None
 
 
 @pytest.mark.parametrize("words", [("--members", "4"), ("--members", "0"), ("--members", "x")])
@@ -84,34 +92,34 @@ def test_what_can_not_be_deployed_is_refused_in_words(words: tuple[str, ...], sa
 
 def test_rollout_s_options() -> None:
     undo = rollout_request(parse("rollout", "undo", "zk", "--to-revision", "2", "-y", "--dwell", "3s"), "undo")
-    assert (undo.verb, undo.name, undo.revision, undo.changing) == ("undo", "zk", 2, Changing(yes=True, dwell=3.0))
+    assert (undo.verb, undo.name, undo.revision, undo.options) == ("undo", "zk", 2, ChangeOptions(yes=True, dwell=3.0))
     once = rollout_request(parse("rollout", "status", "--watch=false", "--timeout", "1m"), "status")
-    assert (once.verb, once.watch, once.changing.timeout) == ("status", False, 60.0)
+    assert (once.verb, once.watch, once.options.timeout) == ("status", False, 60.0)
     wish = rollout_request(
         parse("set-resources", "zk", "--requests", "cpu=0.3", "--limits", "memory=1Gi"), "set-resources"
-    ).wish
+    ).resources
     assert (wish.requests, wish.limits) == ({"cpu": "300m"}, {"memory": "1Gi"})
     with pytest.raises(UsageError):
         rollout_request(parse("set-resources", "zk", "--requests", "cpu"), "set-resources")
 
 
 async def test_the_gate() -> None:
-    assert await pass_gate((), "zk", "") == ""
-    assert await pass_gate(NOT_WHOLE, "zk", "zk") == "zk"
+    assert await check_obstacles((), "zk", "") == ""
+    assert await check_obstacles(NOT_WHOLE, "zk", "zk") == "zk"
     with pytest.raises(BlockedError) as caught:
-        await pass_gate(NOT_WHOLE, "zk", "")
+        await check_obstacles(NOT_WHOLE, "zk", "")
     assert "2 of 3 voters serve" in str(caught.value)
     assert "--override zk" in str(caught.value)
     with pytest.raises(UsageError):
-        await pass_gate(NOT_WHOLE, "zk", "yes")
+        await check_obstacles(NOT_WHOLE, "zk", "yes")
     with pytest.raises(UsageError):
-        await pass_gate((), "zk", "zk-0")
+        await check_obstacles((), "zk", "zk-0")
 
 
 async def test_nobody_is_asked_without_a_terminal() -> None:
-    assert await confirmed("Begin?", Changing(yes=True))
+    assert await confirm_change("Begin?", ChangeOptions(yes=True))
     with pytest.raises(UsageError):
-        await confirmed("Begin?", Changing())
+        await confirm_change("Begin?", ChangeOptions())
 
 
 @pytest.mark.parametrize(
@@ -124,28 +132,28 @@ async def test_nobody_is_asked_without_a_terminal() -> None:
     ],
 )
 def test_what_can_t_be_read(reply: Any, error: type[Exception]) -> None:
-    assert isinstance(unread(reply, "StatefulSet zk"), error)
+    assert isinstance(build_read_error(reply, "StatefulSet zk"), error)
 
 
 def test_how_it_ended() -> None:
     done = RolloutResult(RolloutStatus.DONE, "3 members were replaced.", 46.4, ("zk-2", "zk-1", "zk-0"), (), 2, 2)
-    assert ended(done, "zk") == "3 members were replaced. 46 s, 2 elections, 2 voters serving at worst."
-    assert exit_code(done) == 0
+    assert format_result(done, "zk") == "3 members were replaced. 46 s, 2 elections, 2 voters serving at worst."
+    assert get_exit_code(done) == 0
     blocked = RolloutResult(
         RolloutStatus.BLOCKED, "waited 60 s in vain for zk-2 to be back", 61.0, (), ("zk-0", "zk-1")
     )
-    assert "On the old template still: zk-0, zk-1. The update is held" in ended(blocked, "zk")
-    assert "zktui rollout resume zk" in ended(blocked, "zk")
-    assert exit_code(blocked) == 3
-    assert exit_code(RolloutResult(RolloutStatus.FAILED, "no", 0.0, forbidden=True)) == 4
-    assert exit_code(RolloutResult(RolloutStatus.STOPPED, "stopped", 0.0)) == 130
-    assert rolled(blocked)["left"] == ["zk-0", "zk-1"]
+    assert "On the old template still: zk-0, zk-1. The update is held" in format_result(blocked, "zk")
+    assert "zktui rollout resume zk" in format_result(blocked, "zk")
+    assert get_exit_code(blocked) == 3
+    assert get_exit_code(RolloutResult(RolloutStatus.FAILED, "no", 0.0, forbidden=True)) == 4
+    assert get_exit_code(RolloutResult(RolloutStatus.STOPPED, "stopped", 0.0)) == 130
+    assert build_result_fields(blocked)["left"] == ["zk-0", "zk-1"]
 
 
 async def test_status_and_history_for_people() -> None:
     world = World(leader="zk-0", partition=3, newest="zk-new")
     reading = await read_snapshot(world.ensemble(), world.ports())
-    lines = status_text(reading).splitlines()
+    lines = format_status(reading).splitlines()
     assert lines[0] == "default/zk   0 of 3 on zk-new, held below ordinal 3"
     assert lines[1] == "3 of 3 voters serve, leader zk-0"
     assert "zk-2  Running, Ready, follower, old template" in lines[4]
@@ -158,14 +166,14 @@ async def test_status_and_history_for_people() -> None:
         return {"metadata": metadata, "revision": number, "data": {"spec": {"template": template}}}
 
     revisions = parse_revisions([revision(1, "zk-old", "a:1"), revision(2, "zk-new", "a:2\x1b[31m")], "sts-zk")
-    told = history_text(revisions, reading)
+    told = format_history(revisions, reading)
     assert "1   zk-old   2026-01-01T00:00:00Z   zk-0, zk-1, zk-2   <none>" in told
     assert '.spec.containers[name="zk"].image: a:1 -> a:2␛[31m' in told
     caused = replace(revisions[0], cause="because\nof that")
-    lines = history_text((caused, *revisions[1:]), reading).splitlines()
+    lines = format_history((caused, *revisions[1:]), reading).splitlines()
     assert [line.split()[0] for line in lines[:3]] == ["REVISION", "1", "2"], "one table, whatever a cause holds"
     assert lines[3].startswith("    .spec.containers")
-    assert history_text((), reading) == "There is no revision."
+    assert format_history((), reading) == "There is no revision."
 
 
 @pytest.mark.parametrize(
@@ -179,7 +187,7 @@ async def test_status_and_history_for_people() -> None:
 )
 async def test_a_status_does_not_wait_for_what_nobody_replaces(world: World, waits: bool) -> None:
     reading = await read_snapshot(world.ensemble(), world.ports())
-    assert waits_for_nobody(reading) is waits
+    assert is_idle(reading) is waits
 
 
 def test_what_would_be_done_for_people() -> None:
@@ -196,7 +204,7 @@ def test_what_would_be_done_for_people() -> None:
         ),
         ApplyResult("poddisruptionbudget.policy/zk-pdb", {}, ApplyStatus.REFUSED, error="no\x1b[31m"),
     )
-    assert preview_text(outcomes, full=False).splitlines() == [
+    assert format_preview(outcomes, full=False).splitlines() == [
         "+ service/zk-hs",
         "= configmap/zk-scripts",
         "~ statefulset.apps/zk   (its members are replaced)",
@@ -207,4 +215,4 @@ def test_what_would_be_done_for_people() -> None:
         "    .spec.c is set otherwise by an earlier change of zktui",
         "! poddisruptionbudget.policy/zk-pdb: no␛[31m",
     ]
-    assert "    kind: Service" in preview_text(outcomes, full=True).splitlines()
+    assert "    kind: Service" in format_preview(outcomes, full=True).splitlines()

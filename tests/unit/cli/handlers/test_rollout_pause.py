@@ -6,19 +6,19 @@ from typing import Any, cast
 from unittest.mock import Mock
 
 from tests.unit.operations.rollout.simulator import World
-from zktui.cli.commands.rollout import request_of
+from zktui.cli.commands.rollout import build_request
 from zktui.cli.handlers import rollout
-from zktui.cli.parser import parser
+from zktui.cli.parser import build_parser
 from zktui.operations.rollout.service import RolloutService
 from zktui.session import Session
 
 
 async def test_the_patch_names_its_uid(monkeypatch: Any) -> None:
     world = World()
-    monkeypatch.setattr(rollout, "the_ensemble", _answers(world.ensemble()))
+    monkeypatch.setattr(rollout, "select_statefulset", _answers(world.ensemble()))
     session = cast(Session, Mock(workloads=RolloutService(world.ports(), read_only=False)))
-    request = request_of(parser().parse_args(["rollout", "pause", "zk"]), "pause")
-    assert await rollout.rollout(session, request) == 0
+    request = build_request(build_parser().parse_args(["rollout", "pause", "zk"]), "pause")
+    assert await rollout.run_rollout(session, request) == 0
     (patch,) = world.patches
     assert patch["metadata"]["uid"] == "sts-zk" and world.partition == 3
 

@@ -19,7 +19,7 @@ async def paused(tmp_path):
     await table.clock.until(lambda: engine.run.status is RunStatus.PAUSED)
     assert engine.run.message.endswith("Resume when that disruption is over")
     table.world.nodes["node-3"].taints = ()
-    prompting = asyncio.create_task(run_prompts.prompt_operator(engine))
+    prompting = asyncio.create_task(run_prompts.prompt_user(engine))
     yield table, engine
     prompting.cancel()
     await asyncio.wait({prompting})
@@ -29,7 +29,7 @@ async def paused(tmp_path):
 @pytest.fixture
 def terminal(monkeypatch):
     lines = asyncio.Queue()
-    monkeypatch.setattr(run_prompts, "interactive", lambda: True)
+    monkeypatch.setattr(run_prompts, "is_interactive", lambda: True)
     monkeypatch.setattr(run_prompts, "read_line", lines.get)
     return lines
 

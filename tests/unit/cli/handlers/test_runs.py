@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from zktui.cli.handlers.probe import gap_document, gap_line
-from zktui.cli.handlers.runs import RunsRequest, runs
+from zktui.cli.handlers.probe import build_gap_document, format_gap
+from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.core.interfaces import ProbeGap
 from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.journal import FileJournal
@@ -34,7 +34,7 @@ def folder(tmp_path: Path) -> Path:
 
 
 def test_the_list_newest_first(folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert runs(folder, RunsRequest()) == EXIT_OK
+    assert show_runs(folder, RunsRequest()) == EXIT_OK
     printed = capsys.readouterr()
     rows = [line.split() for line in printed.out.splitlines()]
     assert rows[0][:4] == ["RUN", "BEGAN", "TOOK", "STATUS"]
@@ -46,42 +46,42 @@ def test_the_list_newest_first(folder: Path, capsys: pytest.CaptureFixture[str])
 
 
 def test_the_list_for_programs(folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert runs(folder, RunsRequest(output="json")) == EXIT_OK
+    assert show_runs(folder, RunsRequest(output="json")) == EXIT_OK
     document = json.loads(capsys.readouterr().out)
     assert [run["status"] for run in document["runs"]] == ["broken", "failed", "done"]
     assert document["runs"][0]["problem"]
     assert (document["runs"][2]["who"], document["runs"][2]["began"]) == ("ann", T0)
-    assert runs(folder, RunsRequest(output="jsonl")) == EXIT_OK
+    assert show_runs(folder, RunsRequest(output="jsonl")) == EXIT_OK
     assert [json.loads(line)["kind"] for line in capsys.readouterr().out.splitlines()] == ["Run"] * 3
 
 
 def test_one_run_by_the_beginning_of_its_id(folder: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert runs(folder, RunsRequest("20260101")) == EXIT_OK
+    assert show_runs(folder, RunsRequest("20260101")) == EXIT_OK
     assert capsys.readouterr().out.startswith("# Maintenance of node-1: done\n")
-    assert runs(folder, RunsRequest("20260102", "json")) == EXIT_OK
+    assert show_runs(folder, RunsRequest("20260102", "json")) == EXIT_OK
     document = json.loads(capsys.readouterr().out)
     assert (document["kind"], document["status"]) == ("Report", "failed")
-    assert runs(folder, RunsRequest("20260101", "jsonl")) == EXIT_OK
+    assert show_runs(folder, RunsRequest("20260101", "jsonl")) == EXIT_OK
     assert json.loads(capsys.readouterr().out.splitlines()[0])["run"] == "20260101-000000-aaaa"
     with pytest.raises(UsageError, match="may be any of 20260103-000000-cccc, 20260102"):
-        runs(folder, RunsRequest("2026"))
+        show_runs(folder, RunsRequest("2026"))
     with pytest.raises(UsageError, match="There is no run nothing"):
-        runs(folder, RunsRequest("nothing"))
-    assert runs(folder, RunsRequest("last")) == EXIT_FAILED
+        show_runs(folder, RunsRequest("nothing"))
+    assert show_runs(folder, RunsRequest("last")) == EXIT_FAILED
     printed = capsys.readouterr()
     assert (printed.out, "corrupted" in printed.err) == ("", True)
 
 
 def test_where_none_was_made(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert runs(tmp_path, RunsRequest()) == EXIT_OK
+    assert show_runs(tmp_path, RunsRequest()) == EXIT_OK
     assert "No run has been made from here" in capsys.readouterr().out
 
 
 def test_a_gap_in_a_line() -> None:
     gap = ProbeGap(T0, 1.26, "zk-0", "zk-0", "zk-1", "no answer\x1b[2J")
-    assert gap_line(gap).endswith(
+    assert format_gap(gap).endswith(
         "session of zk-0: 1.3 s without an answer from zk-0 (no answer␛[2J), then zk-1 answered"
     )
     lasts = ProbeGap(T0, 3.0, "zk-0", "", "", "connection refused")
-    assert "from any member (connection refused), and it lasts" in gap_line(lasts)
-    assert gap_document(gap)["seconds"] == 1.26
+    assert "from any member (connection refused), and it lasts" in format_gap(lasts)
+    assert build_gap_document(gap)["seconds"] == 1.26

@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import World
-from zktui.cli.handlers.status import settled, status
+from zktui.cli.handlers.status import is_synced, run_status
 from zktui.core.cache.view import ClusterView
 from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind, WatchedObject
 from zktui.core.interfaces import Reply, Success
@@ -41,9 +41,9 @@ def blind(kind: SourceKind) -> Blind:
 
 async def told(world: World, folder: Path, capsys: pytest.CaptureFixture[str]) -> tuple[int, str, str, Any]:
     """Exit code, what was printed, what was warned of, and the ensemble's document."""
-    code = await status(world.session(folder))
+    code = await run_status(world.session(folder))
     out, err = capsys.readouterr()
-    assert await status(world.session(folder), "json") == code
+    assert await run_status(world.session(folder), "json") == code
     return code, out, err, json.loads(capsys.readouterr().out)
 
 
@@ -90,7 +90,7 @@ async def test_who_serves_and_is_still_asked_whom_it_counts_is_waited_for() -> N
     world = World()
     world.ensemble()
     (ensemble,) = world.store.get_view().ensembles
-    assert settled(world.store.get_view()) and ensemble.config is not None
+    assert is_synced(world.store.get_view()) and ensemble.config is not None
 
     def with_count(mode: ServerMode, *, pending: bool) -> ClusterView:
         first, *others = ensemble.members
@@ -99,13 +99,15 @@ async def test_who_serves_and_is_still_asked_whom_it_counts_is_waited_for() -> N
         config = replace(ensemble.config, voter_views=known | {first.pod.uid: VoterView(pending=pending)})
         return replace(world.store.get_view(), ensembles=(replace(ensemble, members=(asked, *others), config=config),))
 
-    assert not settled(with_count(ServerMode.FOLLOWER, pending=True))
-    assert settled(with_count(ServerMode.FOLLOWER, pending=False))
-    assert settled(with_count(ServerMode.UNREACHABLE, pending=True)), "whoever is down is not"
+    assert not is_synced(with_count(ServerMode.FOLLOWER, pending=True))
+    assert is_synced(with_count(ServerMode.FOLLOWER, pending=False))
+    assert is_synced(with_count(ServerMode.UNREACHABLE, pending=True)), "whoever is down is not"
     untold = replace(ensemble, config=None, config_error="no answer yet", config_pending=True)
-    assert not settled(replace(world.store.get_view(), ensembles=(untold,)))
+    assert not is_synced(replace(world.store.get_view(), ensembles=(untold,)))
     partly = replace(untold, config=ensemble.config)
-    assert not settled(replace(world.store.get_view(), ensembles=(partly,))), "one of several owners' servers have told"
+    assert not is_synced(replace(world.store.get_view(), ensembles=(partly,))), (
+        "one of several owners' servers have told"
+    )
 
 
 @pytest.mark.parametrize("answered", [(), (ServerMode.FOLLOWER, ServerMode.LEADER)], ids=["all expired", "one expired"])
@@ -117,7 +119,7 @@ async def test_expired_answers_are_renewed_before_the_verdict(tmp_path, capsys, 
     if answered:
         world.poll(*answered)
     asyncio.get_running_loop().call_later(0.05, world.poll, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
-    assert await status(world.session(tmp_path), "json") == 0
+    assert await run_status(world.session(tmp_path), "json") == 0
     quorum = json.loads(capsys.readouterr().out)["ensembles"][0]["quorum"]
     assert (quorum["serving"], quorum["canLose"]) == (3, 1)
 
@@ -130,7 +132,7 @@ async def test_a_stall_is_waited_out(tmp_path, first, took) -> None:
     (ensemble,) = world.store.get_view().ensembles
     now = world.clock.now()
     stalled = tuple(MemberReport(m.pod.key, now, error="no connection to it", duration=took) for m in ensemble.members)
-    running = asyncio.ensure_future(status(world.session(tmp_path)))
+    running = asyncio.ensure_future(run_status(world.session(tmp_path)))
     await asyncio.sleep(0.02)
     world.store.apply((PollResult(world.key, stalled, now),))
     await asyncio.sleep(0.02)
@@ -139,7 +141,7 @@ async def test_a_stall_is_waited_out(tmp_path, first, took) -> None:
 
 
 async def test_answers_that_stay_expired_are_no_quorum(tmp_path, capsys, monkeypatch) -> None:
-    monkeypatch.setattr("zktui.cli.handlers.status.RENEWED", 0.01)
+    monkeypatch.setattr("zktui.cli.handlers.status.REFRESH_TIMEOUT", 0.01)
     world = World()
     world.ensemble()
     world.clock.advance(2.5)
@@ -175,14 +177,14 @@ async def test_members_that_may_not_be_reached_are_not_silent(
     world.store.apply((PollResult(world.key, tuple(refused), world.clock.now()),))
     view = world.store.get_view()
     unread = replace(view, ensembles=tuple(replace(e, config=None, config_error="") for e in view.ensembles))
-    assert settled(unread), "nobody will tell the configuration: it is not waited for"
+    assert is_synced(unread), "nobody will tell the configuration: it is not waited for"
     session = world.session(tmp_path)
 
     async def allowed(verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
         return Success((verb, subresource) != ("get", "portforward"), 0.0)
 
     session.cluster.check_access = allowed
-    assert await status(session) == 4
+    assert await run_status(session) == 4
     out, err = capsys.readouterr()
     assert "who serves is not known" in out and "silent" not in out
     assert f"Not permitted: {why}" in err
@@ -196,7 +198,7 @@ async def test_an_annotation_that_cannot_be_followed_is_told(
     said = parse_override_annotations({"zktui/client-port": "21x"})
     pods = tuple(replace(pod, override=said) for pod in world.store.get_view().pods)
     world.store.apply((Reset(SourceKind.PODS, pods, world.clock.now()),))
-    await status(world.session(tmp_path))
+    await run_status(world.session(tmp_path))
     assert capsys.readouterr().out.count("! annotation zktui/client-port=21x: expected a port from 1 to 65535") == 1
 
 
@@ -209,6 +211,6 @@ async def test_the_cause_in_the_log_of_a_member_that_is_silent(
     silent = MemberReport(pod.key, world.clock.now(), ServerMode.UNREACHABLE, error="connection refused")
     world.store.apply((PollResult(world.key, (silent,), world.clock.now()),))
     world.logs.write(pod.key, "java.io.IOException: No snapshot found, but there are log entries. Something is broken!")
-    await status(world.session(tmp_path))
+    await run_status(world.session(tmp_path))
     assert "! zk-2: its data has transactions and no snapshot" in capsys.readouterr().out
     assert [followed.name for followed, _ in world.logs.followed] == ["zk-2"], "the others serve"

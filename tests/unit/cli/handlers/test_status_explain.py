@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from tests.ui.fake_cluster import FakeCluster
 from tests.ui.fakes import World
-from zktui.cli.handlers.status import status
+from zktui.cli.handlers.status import run_status
 from zktui.config.settings import UserConfig
 from zktui.core.deltas import Reset, SourceKind
 from zktui.core.interfaces import Rejection, Reply, Success
@@ -77,7 +77,7 @@ async def test_it_says_what_was_taken_for_what(tmp_path: Path, capsys: pytest.Ca
         OverrideRule(("nope",), said, context="another"),
         OverrideRule(("deployment/web",), said),
     )
-    assert await status(session_of(world, tmp_path, *rules), explain=True) == 0
+    assert await run_status(session_of(world, tmp_path, *rules), explain=True) == 0
     out = capsys.readouterr().out
     assert max(map(len, out.partition("Recognised as")[2].splitlines())) <= 80
     servers = section(out, "Recognised as ZooKeeper servers:")
@@ -96,9 +96,9 @@ async def test_its_document_only_adds_to_that_of_status(tmp_path: Path, capsys: 
     world = World()
     world.ensemble()
     session = session_of(world, tmp_path)
-    await status(session, "json")
+    await run_status(session, "json")
     plain = json.loads(capsys.readouterr().out)
-    await status(session, "json", explain=True)
+    await run_status(session, "json", explain=True)
     explained = json.loads(capsys.readouterr().out)
     workloads = {each["name"]: each for each in explained.pop("workloads")}
     assert explained == plain
@@ -111,19 +111,19 @@ async def test_its_document_only_adds_to_that_of_status(tmp_path: Path, capsys: 
 async def test_where_nothing_is_found_it_says_why(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("zktui.cli.handlers.status.SETTLE", 0.05)
+    monkeypatch.setattr("zktui.cli.handlers.status.FIRST_POLL_TIMEOUT", 0.05)
     world = World()
     for kind in (SourceKind.NODES, SourceKind.PODS, SourceKind.STATEFULSETS, SourceKind.BUDGETS):
         world.store.apply((Reset(kind, (), world.clock.now()),))
     with pytest.raises(NoEnsembleError, match="zktui status --explain"):
-        await status(session_of(world, tmp_path), explain=True)
+        await run_status(session_of(world, tmp_path), explain=True)
     assert "deployment/broker: image apache/kafka:3.6 runs" in capsys.readouterr().out
 
 
 async def test_what_may_not_be_read_is_not_explained(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     world = World()
     world.ensemble()
-    await status(session_of(world, tmp_path, refused=True), explain=True)
+    await run_status(session_of(world, tmp_path, refused=True), explain=True)
     assert "can't be explained: pods can't be read: pods is forbidden" in capsys.readouterr().out
-    await status(session_of(world, tmp_path, refused=True), "json", explain=True)
+    await run_status(session_of(world, tmp_path, refused=True), "json", explain=True)
     assert json.loads(capsys.readouterr().out)["workloads"] is None

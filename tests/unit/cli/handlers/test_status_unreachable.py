@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import World
 from tests.unit.cli.handlers.test_status import told
-from zktui.cli.handlers.status import TLS_ATTEMPTS, status
+from zktui.cli.handlers.status import TLS_ATTEMPTS, run_status
 from zktui.core.deltas import ConfigUpdate, PollResult
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.tui.ensemble.alerts import RunActivity, find_worst_alert
@@ -62,7 +62,7 @@ async def test_three_standalone_servers_are_separate_servers(tmp_path: Path, cap
 async def test_unknown_is_not_counted_as_down(
     tmp_path: Path, capsys: Capture, monkeypatch: pytest.MonkeyPatch, modes: tuple[ServerMode, ...], headline: str
 ) -> None:
-    monkeypatch.setattr("zktui.cli.handlers.status.RENEWED", 0.01)
+    monkeypatch.setattr("zktui.cli.handlers.status.REFRESH_TIMEOUT", 0.01)
     world = World()
     world.ensemble()
     now, members = world.clock.now(), world.store.get_view().ensembles[0].members
@@ -87,7 +87,7 @@ async def test_a_slow_first_contact_is_repeated(tmp_path: Path, tls_known: bool,
         )
         world.store.apply((PollResult(world.key, tuple(replace(report, pod=pod) for pod in pods), report.at),))
 
-    running = asyncio.ensure_future(status(world.session(tmp_path)))
+    running = asyncio.ensure_future(run_status(world.session(tmp_path)))
     for _ in range(timeouts):
         time_out()
         await asyncio.sleep(0.02)

@@ -10,14 +10,20 @@ from typing import Any, cast
 import pytest
 from msgspec.structs import replace
 
-from zktui.cli.handlers.resume import Taking, chosen
-from zktui.cli.handlers.resume import _free as free  # pyright: ignore[reportPrivateUsage]
-from zktui.cli.handlers.resume import _not_here as not_here  # pyright: ignore[reportPrivateUsage]
-from zktui.cli.handlers.resume import _refuse as refuse  # pyright: ignore[reportPrivateUsage]  # its table of refusals
-from zktui.cli.handlers.unfinished import Overview
-from zktui.cli.handlers.where import describe, document, headline, standing, text
+from zktui.cli.handlers.resume import ResumeRequest, select_run
+from zktui.cli.handlers.resume import _check_absent_run as not_here  # pyright: ignore[reportPrivateUsage]
+from zktui.cli.handlers.resume import _check_resumable as refuse  # pyright: ignore[reportPrivateUsage]  # its table of refusals
+from zktui.cli.handlers.resume import _wait_until_free as free  # pyright: ignore[reportPrivateUsage]
+from zktui.cli.handlers.unfinished import UnfinishedOverview
+from zktui.cli.handlers.where import (
+    build_overview_document,
+    describe_lease,
+    describe_run,
+    format_headline,
+    format_overview,
+)
 from zktui.cli.main import main
-from zktui.cli.parser import parser
+from zktui.cli.parser import build_parser
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
 from zktui.maintenance.model.read_errors import ReadFailure
@@ -52,7 +58,7 @@ RUN = UnfinishedRun(
 ANOTHERS = replace(RUN, free=False, wait=40.0, confirmation=RUN.run_id)
 ALIVE = replace(RUN, free=False, wait=None, confirmation=RUN.run_id)
 PLACE = ClusterContext("staging", "c", "https://staging:6443", "ann", "default", "/home/ann/.kube/config")
-EMPTY = Overview(PLACE)
+EMPTY = UnfinishedOverview(PLACE)
 LEASE = ReadFailure("the lease default/zktui-maintenance", 'cannot get resource "leases"', denied=True)
 SILENT = ReadFailure("nodes", "no answer in 10 s")
 IN_PROD = JournaledRun(
@@ -71,11 +77,11 @@ IN_PROD = JournaledRun(
 
 @pytest.fixture(autouse=True)
 def no_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zktui.cli.handlers.resume.interactive", lambda: False)
+    monkeypatch.setattr("zktui.cli.handlers.resume.is_interactive", lambda: False)
 
 
 def test_a_person_in_a_hurry_is_told_everything() -> None:
-    assert describe(RUN, NOW).splitlines()[2:] == [
+    assert describe_run(RUN, NOW).splitlines()[2:] == [
         "  its process, on this machine, is gone",
         "  note: new kernel",
         "  it said: zk-1 terminates",
@@ -93,8 +99,8 @@ def test_a_person_in_a_hurry_is_told_everything() -> None:
         "  By hand:",
         "    kubectl uncordon node-2",
     ]
-    assert describe(RUN, NOW).startswith("Run 20261123-210635-ab12: unfinished, draining node-2\n  begun ")
-    assert "(12m ago) by ann@laptop/1" in describe(RUN, NOW)
+    assert describe_run(RUN, NOW).startswith("Run 20261123-210635-ab12: unfinished, draining node-2\n  begun ")
+    assert "(12m ago) by ann@laptop/1" in describe_run(RUN, NOW)
 
 
 @pytest.mark.parametrize(
@@ -111,7 +117,7 @@ def test_a_person_in_a_hurry_is_told_everything() -> None:
     ],
 )
 def test_whose_it_is(run: UnfinishedRun, words: str) -> None:
-    assert standing(run, NOW).startswith(words)
+    assert describe_lease(run, NOW).startswith(words)
 
 
 @pytest.mark.parametrize(
@@ -123,18 +129,18 @@ def test_whose_it_is(run: UnfinishedRun, words: str) -> None:
     ],
 )
 def test_how_it_stands(run: UnfinishedRun, words: str) -> None:
-    assert headline(run) == words
+    assert format_headline(run) == words
 
 
 def test_anothers_run_takes_its_id() -> None:
-    told = describe(ANOTHERS, NOW)
+    told = describe_run(ANOTHERS, NOW)
     assert f"zktui resume --take-over {RUN.run_id}" in told
-    assert "zktui resume" not in describe(ALIVE, NOW), "it goes on where it is"
+    assert "zktui resume" not in describe_run(ALIVE, NOW), "it goes on where it is"
     refused = replace(RUN, blocking_reason="The state of the run is corrupted.")
     over = replace(RUN, status=RunStatus.ABORTED)
-    assert "It is over. Once uncordoned, as below, it leaves nothing: node-2" in describe(over, NOW)
-    assert "To end it" not in describe(over, NOW), "it was ended, and ending it once more changes nothing"
-    assert "To continue" not in describe(refused, NOW) and "To end it" in describe(refused, NOW)
+    assert "It is over. Once uncordoned, as below, it leaves nothing: node-2" in describe_run(over, NOW)
+    assert "To end it" not in describe_run(over, NOW), "it was ended, and ending it once more changes nothing"
+    assert "To continue" not in describe_run(refused, NOW) and "To end it" in describe_run(refused, NOW)
 
 
 def test_every_cordon_is_named_with_whose_it_is() -> None:
@@ -143,67 +149,74 @@ def test_every_cordon_is_named_with_whose_it_is() -> None:
         Node("node-7", "n7", unschedulable=True, annotations={"zktui/run": "20260101-000000-0000"}),
         Node("node-9", "n9", unschedulable=True),
     ]
-    told = text(replace(EMPTY, cordoned=tuple(nodes)), NOW)
+    told = format_overview(replace(EMPTY, cordoned=tuple(nodes)), NOW)
     assert told.startswith("context staging\n\nNothing is unfinished.")
     assert "node-7     run 20260101-000000-0000, which is over" in told
     assert "node-9     someone else, not by zktui" in told
-    assert f"node-2     run {RUN.run_id}\n" in text(replace(EMPTY, runs=(RUN,), cordoned=tuple(nodes)), NOW)
+    assert f"node-2     run {RUN.run_id}\n" in format_overview(replace(EMPTY, runs=(RUN,), cordoned=tuple(nodes)), NOW)
 
 
 @pytest.mark.parametrize(
     ("found", "code"),
     [
         (EMPTY, 0),
-        (replace(EMPTY, unread=(LEASE,)), 4),
-        (replace(EMPTY, unread=(SILENT,), cordoned=None), 3),
-        (replace(EMPTY, unread=(SILENT, LEASE)), 4),
-        (replace(EMPTY, unread=(LEASE,), runs=(RUN,)), 3),
-        (replace(EMPTY, remembered=(IN_PROD,)), 3),
+        (replace(EMPTY, read_failures=(LEASE,)), 4),
+        (replace(EMPTY, read_failures=(SILENT,), cordoned=None), 3),
+        (replace(EMPTY, read_failures=(SILENT, LEASE)), 4),
+        (replace(EMPTY, read_failures=(LEASE,), runs=(RUN,)), 3),
+        (replace(EMPTY, journal_runs=(IN_PROD,)), 3),
     ],
 )
-def test_only_what_could_be_read_is_called_finished(found: Overview, code: int) -> None:
+def test_only_what_could_be_read_is_called_finished(found: UnfinishedOverview, code: int) -> None:
     assert found.exit_code == code
-    told = text(found, NOW)
+    told = format_overview(found, NOW)
     assert ("Nothing is unfinished." in told) is (code == 0)
-    for each in found.unread:
+    for each in found.read_failures:
         assert str(each) in told
 
 
 def test_a_cordon_whose_run_can_not_be_looked_up_is_not_called_over() -> None:
     node = Node("node-2", "n2", unschedulable=True, annotations={"zktui/run": RUN.run_id})
-    told = text(replace(EMPTY, cordoned=(node,), unread=(LEASE,)), NOW)
+    told = format_overview(replace(EMPTY, cordoned=(node,), read_failures=(LEASE,)), NOW)
     assert "which is over" not in told and "of which nothing else is known" in told
-    assert document(replace(EMPTY, cordoned=None))["cordoned"] is None, "unknown is not an empty list"
+    assert build_overview_document(replace(EMPTY, cordoned=None))["cordoned"] is None, "unknown is not an empty list"
 
 
 def test_a_run_of_another_context_is_named_with_the_command_that_leads_there(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/ann")
-    found = replace(EMPTY, remembered=(IN_PROD,))
-    told = text(found, NOW)
+    found = replace(EMPTY, journal_runs=(IN_PROD,))
+    told = format_overview(found, NOW)
     assert "context prod (https://prod:6443)" in told
     assert "zktui --context prod -n zoo where" in told
     with pytest.raises(BlockedError) as refused:
-        not_here(found, Taking())
+        not_here(found, ResumeRequest())
     assert "is of context prod" in str(refused.value)
     assert f"zktui --context prod -n zoo resume {RUN.run_id}" in str(refused.value)
 
 
 def test_resume_does_not_call_finished_what_it_may_not_see() -> None:
     with pytest.raises(NotPermittedError, match=r"Whether anything is unfinished is not known.*cannot get"):
-        not_here(replace(EMPTY, unread=(LEASE,)), Taking())
+        not_here(replace(EMPTY, read_failures=(LEASE,)), ResumeRequest())
     with pytest.raises(BlockedError, match=f"Run {RUN.run_id} can't be resumed"):
-        not_here(replace(EMPTY, unread=(LEASE,), remembered=(replace(IN_PROD, in_this_cluster=True),)), Taking())
-    not_here(EMPTY, Taking())
+        not_here(
+            replace(EMPTY, read_failures=(LEASE,), journal_runs=(replace(IN_PROD, in_this_cluster=True),)),
+            ResumeRequest(),
+        )
+    not_here(EMPTY, ResumeRequest())
 
 
 def test_nothing_in_it_is_obeyed_by_a_terminal() -> None:
     evil = "\x1b[2J\u202e\r"
-    told = describe(replace(RUN, note=evil, message=evil, holder=evil, next_step=evil, manual_commands=(evil,)), NOW)
+    told = describe_run(
+        replace(RUN, note=evil, message=evil, holder=evil, next_step=evil, manual_commands=(evil,)), NOW
+    )
     assert "\x1b" not in told and "\u202e" not in told and "\r" not in told
 
 
 def test_the_document_can_be_read_by_programs() -> None:
-    told = json.loads(json.dumps(document(replace(EMPTY, runs=(RUN, ANOTHERS), remembered=(IN_PROD,)))))
+    told = json.loads(
+        json.dumps(build_overview_document(replace(EMPTY, runs=(RUN, ANOTHERS), journal_runs=(IN_PROD,))))
+    )
     assert (told["kind"], told["context"], told["cordoned"]) == ("Where", "staging", [])
     assert told["remembered"][0]["context"] == "prod"
     first, second = told["runs"]
@@ -214,28 +227,28 @@ def test_the_document_can_be_read_by_programs() -> None:
 
 def test_which_run_is_meant() -> None:
     other = replace(RUN, run_id="20261123-220000-cd34")
-    assert chosen((), Taking()) is None
-    assert chosen((RUN,), Taking()) is RUN
-    assert chosen((RUN, other), Taking(run=other.run_id)) is other
+    assert select_run((), ResumeRequest()) is None
+    assert select_run((RUN,), ResumeRequest()) is RUN
+    assert select_run((RUN, other), ResumeRequest(run=other.run_id)) is other
     with pytest.raises(UsageError, match="Several runs are unfinished"):
-        chosen((RUN, other), Taking())
+        select_run((RUN, other), ResumeRequest())
     with pytest.raises(UsageError, match="no unfinished run nonsense"):
-        chosen((RUN,), Taking(run="nonsense"))
+        select_run((RUN,), ResumeRequest(run="nonsense"))
 
 
 @pytest.mark.parametrize(
     ("run", "taking", "error", "words"),
     [
-        (ALIVE, Taking(typed=RUN.run_id), BlockedError, "under way"),
-        (ANOTHERS, Taking(yes=True), BlockedError, f"zktui resume --take-over {RUN.run_id}"),
-        (ANOTHERS, Taking(yes=True, ending=True), BlockedError, f"zktui abort --take-over {RUN.run_id}"),
-        (RUN, Taking(), UsageError, "no terminal to ask"),
-        (replace(RUN, blocking_reason="It is corrupted."), Taking(yes=True), BlockedError, "It is corrupted."),
-        (replace(RUN, options=Options()), Taking(yes=True), UsageError, "asks before it uncordons"),
+        (ALIVE, ResumeRequest(confirmation=RUN.run_id), BlockedError, "under way"),
+        (ANOTHERS, ResumeRequest(yes=True), BlockedError, f"zktui resume --take-over {RUN.run_id}"),
+        (ANOTHERS, ResumeRequest(yes=True, abort=True), BlockedError, f"zktui abort --take-over {RUN.run_id}"),
+        (RUN, ResumeRequest(), UsageError, "no terminal to ask"),
+        (replace(RUN, blocking_reason="It is corrupted."), ResumeRequest(yes=True), BlockedError, "It is corrupted."),
+        (replace(RUN, options=Options()), ResumeRequest(yes=True), UsageError, "asks before it uncordons"),
     ],
 )
 def test_what_is_refused_without_a_terminal(
-    run: UnfinishedRun, taking: Taking, error: type[Exception], words: str
+    run: UnfinishedRun, taking: ResumeRequest, error: type[Exception], words: str
 ) -> None:
     """--yes answers the question whether to begin, and nothing else."""
     with pytest.raises(error) as refused:
@@ -246,18 +259,18 @@ def test_what_is_refused_without_a_terminal(
 @pytest.mark.parametrize(
     ("run", "taking"),
     [
-        (RUN, Taking(yes=True)),
-        (ANOTHERS, Taking(typed=RUN.run_id)),
-        (replace(RUN, options=Options()), Taking(yes=True, hold=Hold(HoldKind.SECONDS, 0.0))),
-        (replace(RUN, options=Options(), blocking_reason="It is corrupted."), Taking(yes=True, ending=True)),
+        (RUN, ResumeRequest(yes=True)),
+        (ANOTHERS, ResumeRequest(confirmation=RUN.run_id)),
+        (replace(RUN, options=Options()), ResumeRequest(yes=True, hold=Hold(HoldKind.SECONDS, 0.0))),
+        (replace(RUN, options=Options(), blocking_reason="It is corrupted."), ResumeRequest(yes=True, abort=True)),
     ],
 )
-def test_what_is_not_refused(run: UnfinishedRun, taking: Taking) -> None:
+def test_what_is_not_refused(run: UnfinishedRun, taking: ResumeRequest) -> None:
     refuse(run, taking)
 
 
 def test_flags() -> None:
-    given = parser().parse_args(["resume", "--take-over", "r", "--hold", "30s", "-o", "jsonl", "-n", "kafka"])
+    given = build_parser().parse_args(["resume", "--take-over", "r", "--hold", "30s", "-o", "jsonl", "-n", "kafka"])
     assert (given.command, given.take_over, given.hold, given.output) == (
         "resume",
         "r",
@@ -283,7 +296,7 @@ class Watching:
 async def test_a_lease_that_is_not_read_once_is_watched_on(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr("zktui.cli.handlers.resume.LOOK_EVERY", 0.0)
+    monkeypatch.setattr("zktui.cli.handlers.resume.LEASE_POLL_INTERVAL", 0.0)
     desk: Any = Watching(SILENT, ANOTHERS, SILENT, replace(ANOTHERS, free=True))
     assert (await free(desk, ANOTHERS)).free
     assert capsys.readouterr().err.count("no answer in 10 s") == 1

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.engine.test_runner import QUICK, begun, ended
 from tests.unit.maintenance.engine.test_uncordon import at, cut, held
 from tests.unit.maintenance.sim.fakes import bench
-from zktui.cli.handlers.maintain import exit_code
+from zktui.cli.handlers.maintain import get_exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, RunCommand, RunStatus
@@ -53,7 +53,7 @@ async def test_a_node_that_is_off_stays_cordoned_until_it_is_back(tmp_path):
 async def test_the_timeout_ends_the_wait_with_the_node_cordoned(tmp_path):
     table, _ = await switch_off_during_hold(tmp_path, replace(OPTIONS, timeout=30.0))
     run = await ended(table)
-    assert (exit_code(run), run.cordoned) == (3, ("node-4",))
+    assert (get_exit_code(run), run.cordoned) == (3, ("node-4",))
     assert "node-4 did not come back within --timeout 30 s" in run.message
 
 

@@ -10,7 +10,7 @@ from tests.unit.maintenance.plans import DRAIN, planned, pods, world
 from tests.unit.maintenance.sim.cluster import SPEC, World
 from tests.unit.maintenance.sim.fakes import Bench, FakeMembers
 from tests.unit.maintenance.sim.snapshots import read
-from zktui.cli.handlers.maintain import exit_code
+from zktui.cli.handlers.maintain import get_exit_code
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks
 from zktui.core.zookeeper.types import DataDirs, MemberDetail, ServerMode, Zxid
@@ -147,7 +147,7 @@ def single_server(folder, zxid, znodes):
 async def test_the_replacement_is_compared_with_what_left(tmp_path, zxid, znodes, acknowledged, code, text):
     table = single_server(tmp_path, zxid, znodes)
     engine = await begun(table, ("node-1",), replace(QUICK, accept_outage=True, acknowledged=frozenset(acknowledged)))
-    assert exit_code(await ended(table)) == code
+    assert get_exit_code(await ended(table)) == code
     journal = "\n".join(event.text for event in engine.journal.events)
     assert text in journal
     assert ("has caught up" in journal) == (code == 0)

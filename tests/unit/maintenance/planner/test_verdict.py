@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.plans import ALL, DRAIN, planned, world
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, World
 from tests.unit.maintenance.sim.fakes import Bench
-from zktui.cli.handlers.maintain import go_or_no_go
+from zktui.cli.handlers.maintain import get_plan_exit_code
 from zktui.core.kube.objects import Lease, Taint
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import FindingLevel, GateName, Hold, HoldKind, Options, RunStatus
@@ -59,7 +59,7 @@ async def test_go_completes_and_no_go_evicts_no_member(tmp_path, seed):
     await bench.finish(bench.clock.sleep(5))
     nodes = rng.sample(sorted(bench.world.nodes), rng.choice((1, 1, 2, 3)))
     plan = await bench.finish(bench.desk.review(nodes, OPTIONS))
-    is_go = go_or_no_go(plan) == 0
+    is_go = get_plan_exit_code(plan) == 0
     try:
         engine = bench.desk.start(plan)
     except RunStartError:
@@ -92,18 +92,18 @@ def test_a_broken_members_own_node_is_a_go_and_comes_first():
     cluster = world(ordered=False)
     cluster.crash(cluster.named("zk-2"), math.inf)
     cluster.advance(5)
-    assert go_or_no_go(planned(cluster, ("node-3",))) == 0
-    assert go_or_no_go(planned(cluster, ("node-2",))) == 3
+    assert get_plan_exit_code(planned(cluster, ("node-3",))) == 0
+    assert get_plan_exit_code(planned(cluster, ("node-2",))) == 3
     whole = planned(cluster, ALL)
     assert [node.name for node in whole.nodes] == ["node-4", "node-3", "node-2", "node-1"]
-    assert go_or_no_go(whole) == 0
+    assert get_plan_exit_code(whole) == 0
 
 
 def test_kureds_waiting_taint_is_only_a_note():
     cluster = world()
     cluster.nodes["node-3"].taints = (KURED,)
     plan = planned(cluster, ("node-2",))
-    assert go_or_no_go(plan) == 0
+    assert get_plan_exit_code(plan) == 0
     assert findings(plan)["kured"].level is FindingLevel.INFO
     cluster.nodes["node-3"].taints = (replace(KURED, effect="NoSchedule"),)
     assert "would pause" in findings(planned(cluster, ("node-2",)))["gate-closed"].text
@@ -116,14 +116,14 @@ def test_a_gate_that_is_closed_after_the_first_eviction_must_be_acknowledged():
     assert [finding.code for finding in plan.unacknowledged] == ["later-gate-closed"]
     assert "before evicting zk-2: this drain will also upgrade" in plan.unacknowledged[0].text
     accepted = replace(DRAIN, acknowledged=frozenset({"later-gate-closed"}))
-    assert go_or_no_go(planned(cluster, ("node-2", "node-3"), accepted)) == 0
+    assert get_plan_exit_code(planned(cluster, ("node-2", "node-3"), accepted)) == 0
 
 
 @pytest.mark.parametrize(("renewed", "code"), [(EPOCH, 3), (EPOCH - 60, 0)])
 def test_a_lease_that_is_held_is_a_no_go_until_it_expires(renewed, code):
     cluster = world()
     cluster.leases[NAMESPACE] = Lease(NAMESPACE, "zktui-maintenance", holder="bob", duration=30, renewed_at=renewed)
-    assert go_or_no_go(planned(cluster, ("node-2",))) == code
+    assert get_plan_exit_code(planned(cluster, ("node-2",))) == code
 
 
 def test_the_taint_that_outlasts_an_uncordon_does_not_keep_a_member_away():

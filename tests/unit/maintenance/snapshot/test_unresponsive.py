@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.engine.test_runner import QUICK
 from tests.unit.maintenance.sim.cluster import World
 from tests.unit.maintenance.sim.fakes import Bench, FakeMembers
-from zktui.cli.handlers.maintain import go_or_no_go
+from zktui.cli.handlers.maintain import get_plan_exit_code
 from zktui.core.zookeeper.types import DataDirs, MemberReport, ServerMode
 from zktui.maintenance.model.run import RunStatus
 from zktui.maintenance.snapshot.collect import read_snapshot
@@ -56,7 +56,7 @@ async def break_follower(folder, voters, fault):
 async def test_its_node_can_be_drained(tmp_path, voters, fault):
     bench, pod = await break_follower(tmp_path, voters, fault)
     plan = await bench.finish(bench.desk.review((pod.node,), QUICK))
-    assert go_or_no_go(plan) == 0
+    assert get_plan_exit_code(plan) == 0
     bench.desk.start(plan)
     run = await bench.finish(bench.desk.task, 120)
     assert run.status is RunStatus.DONE, run.message

@@ -8,8 +8,8 @@ import shlex
 import pytest
 from msgspec.structs import replace
 
-from zktui.cli.commands.maintain import request_of
-from zktui.cli.parser import parser
+from zktui.cli.commands.maintain import build_request
+from zktui.cli.parser import build_parser
 from zktui.maintenance.model.run import Hold, HoldKind, Options
 from zktui.maintenance.state.journal_header import format_option_flags, options_to_json
 
@@ -40,7 +40,7 @@ def some(dice: random.Random) -> Options:
 def test_options_can_be_typed_again_as_the_report_names_them(seed: int) -> None:
     options = some(random.Random(seed))
     line = " ".join(format_option_flags(options_to_json(options)))
-    request = request_of(parser(only=["maintain"]).parse_args(["maintain", "node-1", *shlex.split(line)]))
+    request = build_request(build_parser(only=["maintain"]).parse_args(["maintain", "node-1", *shlex.split(line)]))
     assert (request.options, request.hold or Hold()) == (
         replace(options, hold=Hold()),
         options.hold,

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from tests.unit.core.builders import statefulset
 from tests.unit.operations.rollout.simulator import NEW, OLD, World
 from tests.unit.operations.rollout.test_rolling_update import roll
-from zktui.cli.handlers.rollout_common import ended, exit_code
+from zktui.cli.handlers.rollout_common import format_result, get_exit_code
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Container, Node, PodSpec, Taint
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
@@ -136,8 +136,8 @@ async def test_a_failed_undo_repairs_once_and_does_not_recommend_undo() -> None:
     world = create_stuck_rollout(comes_back=False)
     end, _ = await roll(world, UNDO, rollback=True)
     assert (end.status, world.born, end.outdated) == (RolloutStatus.BLOCKED, ["zk-1"], ("zk-2",))
-    assert "rollout resume" in ended(end, "zk")
-    assert "undo" not in ended(end, "zk")
+    assert "rollout resume" in format_result(end, "zk")
+    assert "undo" not in format_result(end, "zk")
     assert (await review(world, UpdateAction.RESUME)).rollback, "nor does the resume that follows it"
     assert "undo" not in " ".join(obstacle.text for obstacle in (await review(world)).obstacles)
 
@@ -180,7 +180,7 @@ async def test_a_single_server_that_returns_with_a_lower_zxid_is_a_data_loss(cod
     world = World(replicas=1)
     world.hooks.append(lambda w: setattr(w, "counter", 0) if w.born else None)
     end = await restart(world, *codes)
-    assert (exit_code(end), "lost data" in end.message) == (code, not codes)
+    assert (get_exit_code(end), "lost data" in end.message) == (code, not codes)
 
 
 async def test_an_expired_certificate_needs_its_own_code(monkeypatch: pytest.MonkeyPatch) -> None:

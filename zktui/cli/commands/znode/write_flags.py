@@ -1,4 +1,4 @@
-"""The flags of the `zktui znode` operations that change data, and the work that they describe."""
+"""The flags of the `zktui znode` operations that change data, and the handlers built from them."""
 
 from __future__ import annotations
 
@@ -8,93 +8,101 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, duration, not_negative
+from zktui.cli.arguments import Parser, parse_duration, parse_non_negative_int
 from zktui.util.errors import UsageError
 
 if TYPE_CHECKING:
-    from zktui.cli.handlers.znode.common import Work
+    from zktui.cli.handlers.znode.common import ZnodeHandler
     from zktui.core.interfaces.znodes import AclEntry, CreateMode
     from zktui.znodes.edit.merge import AclChoice
 
-_ENTRY = "SCHEME:ID:PERMS"
+_ACL_ENTRY_SYNTAX = "SCHEME:ID:PERMS"
 
 
 def add_operations(add: Callable[..., Parser]) -> None:
     write = add("set", "write a znode's data", "/flag on", "/app/config --file app.json --if-version 4")
-    _add_value(write)
-    write.add_argument("--if-version", type=not_negative, metavar="N", help="only if it still has this version")
-    add_confirmation(write, asks=False)
+    _add_value_arguments(write)
+    write.add_argument(
+        "--if-version", type=parse_non_negative_int, metavar="N", help="only if it still has this version"
+    )
+    add_confirmation_flags(write, prompts=False)
 
     create = add("create", "create a znode", "/flag on", "/locks/l- --ephemeral --sequential")
-    _add_value(create)
+    _add_value_arguments(create)
     create.add_argument("--ephemeral", action="store_true", help="hold it until Ctrl-C")
     create.add_argument("--sequential", action="store_true", help="ZooKeeper adds the next number to its name")
     create.add_argument("--container", action="store_true", help="the server deletes it once its last child is gone")
-    create.add_argument("--ttl", type=duration, metavar="DURATION", help="deleted after so long without a change")
-    create.add_argument("--acl", action="append", default=[], metavar="ENTRY", help=f"{_ENTRY}; may be repeated")
+    create.add_argument("--ttl", type=parse_duration, metavar="DURATION", help="deleted after so long without a change")
+    create.add_argument(
+        "--acl", action="append", default=[], metavar="ENTRY", help=f"{_ACL_ENTRY_SYNTAX}; may be repeated"
+    )
     create.add_argument("-p", "--parents", action="store_true", help="create what is missing above it")
-    _add_plan(create)
+    _add_plan_flag(create)
 
     remove = add("rm", "delete a znode", "/flag", "-r /old --plan")
     remove.add_argument("-r", "--recursive", action="store_true", help="with everything below it")
-    remove.add_argument("--if-version", type=not_negative, metavar="N", help="only if PATH still has this version")
-    add_confirmation(remove)
+    remove.add_argument(
+        "--if-version", type=parse_non_negative_int, metavar="N", help="only if PATH still has this version"
+    )
+    add_confirmation_flags(remove)
 
     example = "-r /app --set digest:app:h4sh=:cdrwa --set world:anyone:r"
     acl = add("acl", "show a znode's ACL, or set it", "/app", example)
-    entries = f"{_ENTRY}, with PERMS out of cdrwa; all of them together are the new ACL"
-    acl.add_argument("--set", action="append", default=[], dest="entries", metavar="ENTRY", help=entries)
+    entries_help = f"{_ACL_ENTRY_SYNTAX}, with PERMS out of cdrwa; all of them together are the new ACL"
+    acl.add_argument("--set", action="append", default=[], dest="entries", metavar="ENTRY", help=entries_help)
     acl.add_argument("-r", "--recursive", action="store_true", help="of everything below it too")
-    add_confirmation(acl)
+    add_confirmation_flags(acl)
 
     for name, summary in (("cp", "copy a subtree"), ("mv", "move a subtree")):
-        copy = add(name, summary, "/app /app-old", "/new /app --overwrite --acl source --plan", path="SOURCE")
+        copy = add(name, summary, "/app /app-old", "/new /app --overwrite --acl source --plan", path_metavar="SOURCE")
         copy.add_argument("target", metavar="TARGET", help="the new path")
         copy.add_argument("--overwrite", action="store_true", help="also write over what is there with other data")
-        add_acl_choice(copy)
-        add_confirmation(copy, asks=False)
+        add_acl_flag(copy)
+        add_confirmation_flags(copy, prompts=False)
 
-    undo = add("undo", "restore what a change replaced", "", "--list", "20260131-120000", path="")
+    undo = add("undo", "restore what a change replaced", "", "--list", "20260131-120000", path_metavar="")
     undo.add_argument("change", nargs="?", default="", metavar="ID", help="default: the last one")
     undo.add_argument("--list", action="store_true", help="show what can be undone")
-    masked = f"{_ENTRY} for znodes whose ACL was saved masked; may be repeated"
-    undo.add_argument("--acl", action="append", default=[], metavar="ENTRY", help=masked)
-    add_confirmation(undo)
+    masked_help = f"{_ACL_ENTRY_SYNTAX} for znodes whose ACL was saved masked; may be repeated"
+    undo.add_argument("--acl", action="append", default=[], metavar="ENTRY", help=masked_help)
+    add_confirmation_flags(undo)
 
 
-def add_acl_choice(parser: Parser) -> None:
-    choices = f"source or target: whose ACL an existing znode gets; or {_ENTRY} for every znode (may be repeated)"
-    parser.add_argument("--acl", action="append", default=[], metavar="ACL", help=choices)
+def add_acl_flag(parser: Parser) -> None:
+    acl_help = (
+        f"source or target: whose ACL an existing znode gets; or {_ACL_ENTRY_SYNTAX} for every znode (may be repeated)"
+    )
+    parser.add_argument("--acl", action="append", default=[], metavar="ACL", help=acl_help)
 
 
-def add_confirmation(parser: Parser, *, asks: bool = True) -> None:
-    _add_plan(parser)
-    unprotect = "allow changing this protected znode; may be repeated"
-    parser.add_argument("--unprotect", action="append", default=[], metavar="PATH", help=unprotect)
-    if asks:
+def add_confirmation_flags(parser: Parser, *, prompts: bool = True) -> None:
+    _add_plan_flag(parser)
+    unprotect_help = "allow changing this protected znode; may be repeated"
+    parser.add_argument("--unprotect", action="append", default=[], metavar="PATH", help=unprotect_help)
+    if prompts:
         parser.add_argument("-y", "--yes", action="store_true", help="do not ask; skips no guard")
 
 
-def _add_plan(parser: Parser) -> None:
+def _add_plan_flag(parser: Parser) -> None:
     parser.add_argument("--plan", action="store_true", help="show what would be done, and change nothing")
 
 
-def _add_value(parser: Parser) -> None:
+def _add_value_arguments(parser: Parser) -> None:
     parser.add_argument("value", nargs="?", metavar="VALUE", help="text; else --file, or (for set) standard input")
     parser.add_argument("--file", default="", metavar="FILE", help="its bytes are the value")
     parser.add_argument("--null", action="store_true", help="no data at all, which is other than empty")
 
 
 def is_change(args: argparse.Namespace) -> bool:
-    """Return whether the operation changes data, unless it has --plan."""
+    """Return whether the operation changes data when it runs without --plan."""
     if args.operation == "acl":
         return bool(args.entries)
     return hasattr(args, "plan") and not getattr(args, "list", False)
 
 
-def build_work(args: argparse.Namespace) -> Work:
-    """Return the work of a changing operation. Raises UsageError for invalid flags."""
-    from zktui.cli.handlers.znode import edit as commands
+def build_handler(args: argparse.Namespace) -> ZnodeHandler:
+    """Return the handler of an operation that changes data. Raises UsageError for invalid flags."""
+    from zktui.cli.handlers.znode import edit
     from zktui.cli.handlers.znode.confirm import Confirmation
     from zktui.znodes.acl import OPEN_ACL
     from zktui.znodes.edit.import_tree import ImportOptions
@@ -104,30 +112,32 @@ def build_work(args: argparse.Namespace) -> Work:
     match args.operation:
         case "set":
             data = _read_value(args)
-            return lambda desk: commands.run_set(desk, args.path, data, args.if_version, confirmation)
+            return lambda ctx: edit.run_set(ctx, args.path, data, args.if_version, confirmation)
         case "create":
             ttl = int((args.ttl or 0) * 1000)
-            znode = CreateZnode(args.path, _read_value(args), _parse_acl(args.acl) or OPEN_ACL, _create_mode(args), ttl)
-            return lambda desk: commands.run_create(desk, znode, confirmation, parents=args.parents)
+            znode = CreateZnode(
+                args.path, _read_value(args), _parse_acl(args.acl) or OPEN_ACL, _parse_create_mode(args), ttl
+            )
+            return lambda ctx: edit.run_create(ctx, znode, confirmation, parents=args.parents)
         case "rm":
             version = args.if_version
-            return lambda desk: commands.run_remove(desk, args.path, version, confirmation, recursive=args.recursive)
+            return lambda ctx: edit.run_remove(ctx, args.path, version, confirmation, recursive=args.recursive)
         case "acl":
             acl = _parse_acl(args.entries)
-            return lambda desk: commands.run_set_acl(desk, args.path, acl, confirmation, recursive=args.recursive)
+            return lambda ctx: edit.run_set_acl(ctx, args.path, acl, confirmation, recursive=args.recursive)
         case "import":
             if args.delete and args.only:
                 raise UsageError("--delete and --only contradict each other.", "Give one of them.")
             choice = _parse_acl_choice(args.acl)
             options = ImportOptions(args.overwrite, args.delete, args.parents, tuple(args.only), choice)
-            return lambda desk: commands.run_import(desk, args.path, args.file, options, confirmation)
+            return lambda ctx: edit.run_import(ctx, args.path, args.file, options, confirmation)
         case "undo":
             acl = _parse_acl(args.acl)
-            return lambda desk: commands.run_undo(desk, args.change, acl or None, confirmation)
+            return lambda ctx: edit.run_undo(ctx, args.change, acl or None, confirmation)
         case _:
             choice, move = _parse_acl_choice(args.acl), args.operation == "mv"
-            return lambda desk: commands.run_copy(
-                desk, args.path, args.target, choice, confirmation, move=move, overwrite=args.overwrite
+            return lambda ctx: edit.run_copy(
+                ctx, args.path, args.target, choice, confirmation, move=move, overwrite=args.overwrite
             )
 
 
@@ -168,7 +178,7 @@ def _read_value(args: argparse.Namespace) -> bytes | None:
     return sys.stdin.buffer.read()
 
 
-def _create_mode(args: argparse.Namespace) -> CreateMode:
+def _parse_create_mode(args: argparse.Namespace) -> CreateMode:
     from zktui.core.interfaces.znodes import CreateMode
 
     has_ttl = args.ttl is not None

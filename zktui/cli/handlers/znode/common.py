@@ -1,4 +1,4 @@
-"""What every `zktui znode …` shares: the way to a member, a thread to work in, Ctrl-C, and errors with exit codes."""
+"""The code shared by all `zktui znode` subcommands: sessions, the worker thread, Ctrl-C, and exit codes."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from pathlib import Path
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.cli.handlers.console import interactive, interrupts, read_line
+from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.output import warn
-from zktui.cli.handlers.status import nothing_found, settle
-from zktui.cli.handlers.znode.output import Out
+from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
+from zktui.cli.handlers.znode.output import OutputWriter
 from zktui.core import command_hints
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces.znode_browser import BrowserError
@@ -48,171 +48,171 @@ from zktui.znodes.errors import ChangeRefusedError, InvalidExportError, StorageE
 from zktui.znodes.progress import Progress, StoppedError
 from zktui.znodes.reader import rank_pods
 
-OpenLink = Callable[[str, ClientCredentials], ZnodeClient]
-"""A new session through the member of that name; through any where it is empty. It blocks."""
-PATIENCE = 5.0
-"""Seconds after Ctrl-C for the answer to what was sent last."""
-_PROGRESS = 0.5
+OpenClient = Callable[[str, ClientCredentials], ZnodeClient]
+"""A blocking function that opens a session to the named member, or to any member if the name is empty."""
+INTERRUPT_TIMEOUT = 5.0
+"""Seconds to wait after Ctrl-C for the reply to the last request."""
+_PROGRESS_INTERVAL = 0.5
 
 
-class Request(Struct, frozen=True):
-    """What every subcommand has."""
+class ZnodeRequest(Struct, frozen=True):
+    """The arguments common to all subcommands."""
 
-    state: Path
+    state_folder: Path
     member: str = ""
     json: bool = False
     rate: float | None = None
-    """Znodes a second."""
+    """The rate limit, in znodes per second."""
     read_only_reason: str = ""
     """Empty if changes are allowed."""
-    way: tuple[str, ...] = ()
-    """Flags that lead to the same ensemble as the same user."""
-    access: ClientCredentials = ClientCredentials()
+    connection_flags: tuple[str, ...] = ()
+    """The flags that select the same ensemble and the same user."""
+    credentials: ClientCredentials = ClientCredentials()
 
 
-class Desk:
-    """Where one command works, in a thread of its own."""
+class CommandContext:
+    """The sessions, output and prompts of one command, which runs in its own thread."""
 
-    def __init__(self, open_link: OpenLink, request: Request, loop: asyncio.AbstractEventLoop | None) -> None:
-        self._open = open_link
+    def __init__(self, open_client: OpenClient, request: ZnodeRequest, loop: asyncio.AbstractEventLoop | None) -> None:
+        self._open_client = open_client
         self.request = request
         self.stop = threading.Event()
-        self.out = Out(json=request.json)
-        self.asking = False
+        self.out = OutputWriter(json=request.json)
+        self.prompting = False
         self._loop = loop
-        self._links: list[ZnodeClient] = []
-        self._shown = 0.0
-        self._began = time.monotonic()
+        self._clients: list[ZnodeClient] = []
+        self._progress_shown_at = 0.0
+        self._started_at = time.monotonic()
 
-    def command(self, *words: str) -> str:
-        """A line to be typed, for the same ensemble."""
-        return command_hints.format_zktui("znode", *words, *self.request.way)
+    def format_command(self, *args: str) -> str:
+        """Return a `zktui znode` command line for the same ensemble."""
+        return command_hints.format_zktui("znode", *args, *self.request.connection_flags)
 
-    def link(self, member: str = "") -> ZnodeClient:
-        """A session, closed with the desk. Says so where it reads from the past."""
-        link = self._open(member or self.request.member, self.request.access)
-        self._links.append(link)
-        if link.is_read_only:
-            warn(f"{sanitize(link.member_name)} has no quorum: it answers reads alone, and what it tells may be old.")
-        return link
+    def connect(self, member: str = "") -> ZnodeClient:
+        """Open a session that is closed when the command ends. Warn if its member has no quorum and may be stale."""
+        client = self._open_client(member or self.request.member, self.request.credentials)
+        self._clients.append(client)
+        if client.is_read_only:
+            warn(f"{sanitize(client.member_name)} has no quorum: it answers reads alone, and what it tells may be old.")
+        return client
 
-    def writable_link(self) -> ZnodeClient:
-        """Open a session that can change data, for `execute`. It is closed when the command ends."""
-        link = self._open(self.request.member, replace(self.request.access, writable=True))
-        self._links.append(link)
-        return link
+    def connect_writable(self) -> ZnodeClient:
+        """Open a session that can change data, for `execute_edit`. It is closed when the command ends."""
+        client = self._open_client(self.request.member, replace(self.request.credentials, writable=True))
+        self._clients.append(client)
+        return client
 
-    def pace(self, rate: float, verb: str = "read") -> Progress:
-        """`--rate` goes before that one. Shows how far it is where somebody looks."""
-        pace = Progress(self.request.rate or rate, self.stop)
-        pace.on_progress = partial(self._tell, pace, verb)
-        return pace
+    def start_progress(self, rate: float, verb: str = "read") -> Progress:
+        """Return a progress tracker that reports to a terminal. `--rate` overrides `rate`."""
+        progress = Progress(self.request.rate or rate, self.stop)
+        progress.on_progress = partial(self._show_progress, progress, verb)
+        return progress
 
-    def _tell(self, pace: Progress, verb: str) -> None:
+    def _show_progress(self, progress: Progress, verb: str) -> None:
         self.out.flush()
         now = time.monotonic()
-        shown = sys.stderr.isatty() and not terminal.is_plain() and (verb != "read" or not sys.stdout.isatty())
-        if shown and now - max(self._shown, self._began + 1.0) >= _PROGRESS:
-            self._shown = now
-            terminal.write_stderr(f"\r\x1b[K{pace.znode_count:,} {verb}  {sanitize(pace.last_path)[:60]}")
+        visible = sys.stderr.isatty() and not terminal.is_plain() and (verb != "read" or not sys.stdout.isatty())
+        if visible and now - max(self._progress_shown_at, self._started_at + 1.0) >= _PROGRESS_INTERVAL:
+            self._progress_shown_at = now
+            terminal.write_stderr(f"\r\x1b[K{progress.znode_count:,} {verb}  {sanitize(progress.last_path)[:60]}")
 
-    def ask(self, question: str, yes: bool, answer: str) -> bool:
-        """Whether a person typed just that answer. `yes` skips the question."""
-        self.quiet()
+    def confirm(self, question: str, yes: bool, answer: str) -> bool:
+        """Return whether the user typed exactly `answer`. `yes` skips the prompt."""
+        self.clear_progress()
         if yes:
             return True
-        if self._loop is None or not interactive():
+        if self._loop is None or not is_interactive():
             raise UsageError(
                 "There is no terminal to confirm on. Nothing was changed.", "Use --yes to skip the question."
             )
         self.out.flush()
         terminal.write_stdout(f"{question} ")
-        self.asking = True
-        typed = asyncio.run_coroutine_threadsafe(read_line(), self._loop)
+        self.prompting = True
+        future = asyncio.run_coroutine_threadsafe(read_line(), self._loop)
         try:
-            return (typed.result() or "").strip() == answer
+            return (future.result() or "").strip() == answer
         except CancelledError:
             raise StoppedError from None
         finally:
-            self.asking = False
+            self.prompting = False
 
-    def quiet(self) -> None:
-        """Take the progress off the screen."""
-        if self._shown:
+    def clear_progress(self) -> None:
+        """Erase the progress line."""
+        if self._progress_shown_at:
             terminal.write_stderr("\r\x1b[K")
-            self._shown = 0.0
+            self._progress_shown_at = 0.0
 
     def close(self) -> None:
-        self.quiet()
-        self.out.flush(end=True)
-        for link in self._links:
-            link.close()
+        self.clear_progress()
+        self.out.flush(final=True)
+        for client in self._clients:
+            client.close()
 
 
-Work = Callable[[Desk], int]
-"""Returns the exit code."""
+ZnodeHandler = Callable[[CommandContext], int]
+"""A function that runs a subcommand and returns its exit code."""
 
 
-async def attend(open_link: OpenLink, request: Request, work: Work) -> int:
-    """Carry it out. Ctrl-C and a closed pipe end it between two requests. Raises ZktuiError."""
-    desk = Desk(open_link, request, asyncio.get_running_loop())
+async def run_in_thread(open_client: OpenClient, request: ZnodeRequest, handler: ZnodeHandler) -> int:
+    """Run the handler in a thread. Ctrl-C or a closed pipe stops it between two requests. Raises ZktuiError."""
+    ctx = CommandContext(open_client, request, asyncio.get_running_loop())
     threads = DaemonThreadPool("znode", 1)
-    told = asyncio.Event()
+    interrupted = asyncio.Event()
 
-    def interrupt(_: object) -> None:
-        desk.stop.set()
-        told.set()
+    def on_interrupt(_: object) -> None:
+        ctx.stop.set()
+        interrupted.set()
 
-    with interrupts(interrupt):
-        done = threads.submit(partial(_carry_out, desk, work))
-        threads.close()  # its thread ends after this work
-        waiting = asyncio.ensure_future(told.wait())
-        await asyncio.wait({done, waiting}, return_when=asyncio.FIRST_COMPLETED)
-        if not done.done() and not desk.asking:
-            await asyncio.wait({done}, timeout=PATIENCE)
-        waiting.cancel()
-    if not done.done():
-        if desk.asking:
+    with handle_interrupts(on_interrupt):
+        future = threads.submit(partial(_run_handler, ctx, handler))
+        threads.close()  # the thread exits after this handler
+        interrupt_task = asyncio.ensure_future(interrupted.wait())
+        await asyncio.wait({future, interrupt_task}, return_when=asyncio.FIRST_COMPLETED)
+        if not future.done() and not ctx.prompting:
+            await asyncio.wait({future}, timeout=INTERRUPT_TIMEOUT)
+        interrupt_task.cancel()
+    if not future.done():
+        if ctx.prompting:
             terminal.write_stdout("\n")
         else:
             warn("Interrupted while the ensemble had not answered yet: what was sent last may have been done.")
         return EXIT_INTERRUPTED
-    return done.result()
+    return future.result()
 
 
-def _carry_out(desk: Desk, work: Work) -> int:
+def _run_handler(ctx: CommandContext, handler: ZnodeHandler) -> int:
     try:
-        code = work(desk)
+        code = handler(ctx)
     except StoppedError:
         return EXIT_FAILED if terminal.is_stdout_lost() else EXIT_INTERRUPTED
     except (BrowserError, ChangeRefusedError, InvalidExportError, StorageError) as error:
-        raise failure(error) from error
+        raise to_user_error(error) from error
     except OSError as error:
         raise ZktuiError(f"{error.filename or 'A file'}: {error.strerror or error}.") from error
     else:
         return code
     finally:
-        desk.close()
+        ctx.close()
 
 
-def failure(error: Exception) -> ZktuiError:
-    """For people, with its exit code."""
-    said = f"{sanitize(str(error)).rstrip('.')}."
+def to_user_error(error: Exception) -> ZktuiError:
+    """Convert an error to a ZktuiError with a message for the user and the matching exit code."""
+    message = f"{sanitize(str(error)).rstrip('.')}."
     if isinstance(error, ZnodeError):
         if error.code is ZnodeErrorReason.NO_AUTH:
-            return NotPermittedError(said, "Log in with --auth SCHEME:USER.")
-        return ZktuiError(said) if error.not_found else BlockedError(said)
+            return NotPermittedError(message, "Log in with --auth SCHEME:USER.")
+        return ZktuiError(message) if error.not_found else BlockedError(message)
     if isinstance(error, ConnectionLostError):
         if error.sent:
-            return BlockedError(said, "What was sent last may have been done: look before you try again.")
-        return ConnectionFailedError(said)
+            return BlockedError(message, "What was sent last may have been done: look before you try again.")
+        return ConnectionFailedError(message)
     if isinstance(error, ChangeRefusedError):
-        return BlockedError(said, f"Nothing was changed. {sanitize(error.hint)}")
-    return ZktuiError(said, "Nothing was changed." if isinstance(error, InvalidExportError) else "")
+        return BlockedError(message, f"Nothing was changed. {sanitize(error.hint)}")
+    return ZktuiError(message, "Nothing was changed." if isinstance(error, InvalidExportError) else "")
 
 
-def code_of(error: Exception | None) -> int:
-    """Of an account: EXIT_DONE where there is no error."""
+def get_exit_code(error: Exception | None) -> int:
+    """Return the exit code for the error of an edit's outcome, or EXIT_DONE if there is none."""
     if error is None:
         return 0
     if isinstance(error, StoppedError):
@@ -222,42 +222,44 @@ def code_of(error: Exception | None) -> int:
     return EXIT_BLOCKED
 
 
-async def through(session: Session, request: Request, work: Work) -> int:
-    """Work on the one ensemble that is meant. Raises ZktuiError."""
-    await settle(session, "what is there is used", lambda view: view.is_loaded)
-    found = list(session.store.get_view().ensembles)
-    if not found:
-        raise nothing_found(session)
-    if len(found) > 1:
-        names = join_names(sorted(f"{each.ensemble.namespace}/{each.ensemble.name}" for each in found))
+async def run_on_cluster(session: Session, request: ZnodeRequest, handler: ZnodeHandler) -> int:
+    """Run the handler against the selected ensemble, of which there must be exactly one. Raises ZktuiError."""
+    await wait_for_sync(session, "what is there is used", lambda view: view.is_loaded)
+    ensembles = list(session.store.get_view().ensembles)
+    if not ensembles:
+        raise build_no_ensemble_error(session)
+    if len(ensembles) > 1:
+        names = join_names(sorted(f"{view.ensemble.namespace}/{view.ensemble.name}" for view in ensembles))
         raise UsageError(f"There are several ensembles: {sanitize(names)}.", "Choose one with --ensemble.")
-    links = session.znode_connector
-    if links is None:
+    connector = session.znode_connector
+    if connector is None:
         raise ZktuiError("There is no way to the servers here.")
 
-    def open_link(member: str, access: ClientCredentials) -> ZnodeClient:
-        """As the pods are by then."""
-        now = session.store.get_view().ensembles
-        view = next((each for each in now if each.key == found[0].key), found[0])
-        return links.open(view.ensemble, _pods(view, member), access)
+    def open_client(member: str, credentials: ClientCredentials) -> ZnodeClient:
+        """Open a session, using the ensemble's pods as they are at the time of the call."""
+        latest = session.store.get_view().ensembles
+        view = next((candidate for candidate in latest if candidate.key == ensembles[0].key), ensembles[0])
+        return connector.open(view.ensemble, _select_pods(view, member), credentials)
 
-    # The context may be read-only by the configuration file.
-    return await attend(open_link, replace(request, read_only_reason=session.settings.read_only_reason), work)
+    # The configuration file may make this context read-only.
+    return await run_in_thread(
+        open_client, replace(request, read_only_reason=session.settings.read_only_reason), handler
+    )
 
 
-def offline(request: Request, work: Work) -> int:
-    """What needs no ensemble."""
+def run_offline(request: ZnodeRequest, handler: ZnodeHandler) -> int:
+    """Run a handler that needs no ensemble."""
 
-    def nowhere(_member: str, _access: ClientCredentials) -> ZnodeClient:
+    def fail_to_connect(_member: str, _credentials: ClientCredentials) -> ZnodeClient:
         raise ConnectionLostError("there is no ensemble here")
 
-    return _carry_out(Desk(nowhere, request, None), work)
+    return _run_handler(CommandContext(fail_to_connect, request, None), handler)
 
 
-def _pods(view: EnsembleView, member: str) -> list[Pod]:
+def _select_pods(view: EnsembleView, member: str) -> list[Pod]:
     pods = rank_pods(view)
-    chosen = [pod for pod in pods if member in ("", pod.name)]
-    if member and not chosen:
+    selected = [pod for pod in pods if member in ("", pod.name)]
+    if member and not selected:
         names = join_names([pod.name for pod in pods])
         raise UsageError(f"{sanitize(member)} is no running member of {view.ensemble.name}; these are: {names}.")
-    return chosen
+    return selected

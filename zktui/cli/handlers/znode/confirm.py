@@ -1,4 +1,4 @@
-"""The command line's side of `execute`: it prints the plan, asks, and reports the outcome."""
+"""The command line's side of `execute_edit`: it prints the plan, asks for confirmation, and reports the outcome."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from zktui.cli.handlers.output import warn
-from zktui.cli.handlers.znode.common import Desk, code_of
+from zktui.cli.handlers.znode.common import CommandContext, get_exit_code
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError
 from zktui.util.errors import EXIT_BLOCKED, EXIT_OK, BlockedError
 from zktui.util.text import sanitize
@@ -24,14 +24,14 @@ from zktui.znodes.edit.writer import EditOutcome
 from zktui.znodes.errors import ProtectedZnodesError
 from zktui.znodes.progress import DEFAULT_RATE, Progress
 
-_SHOWN = 20
-"""Entries of each list in text output."""
+_MAX_SHOWN = 20
+"""The maximum number of entries of each list in text output."""
 
 Document = dict[str, object]
 
 
 class Confirmation(NamedTuple):
-    """What the flags have settled beforehand."""
+    """Confirmations given on the command line, so that no prompt is needed."""
 
     yes: bool = False
     """Skips the question, but no guard."""
@@ -54,7 +54,7 @@ class Presentation(Struct, frozen=True):
 
 
 def run_edit(
-    desk: Desk,
+    ctx: CommandContext,
     edit: Edit,
     confirmation: Confirmation,
     presentation: Presentation,
@@ -65,80 +65,82 @@ def run_edit(
     """Execute the edit and return the exit code."""
     access = None
     if not confirmation.plan_only:
-        if desk.request.read_only_reason:
-            raise BlockedError(desk.request.read_only_reason, "Nothing was changed.")
-        access = WriteAccess(desk.writable_link, desk.request.state, hold)
+        if ctx.request.read_only_reason:
+            raise BlockedError(ctx.request.read_only_reason, "Nothing was changed.")
+        access = WriteAccess(ctx.connect_writable, ctx.request.state_folder, hold)
     try:
-        execution = execute_edit(edit, reader or desk.link(), _Terminal(desk, confirmation, presentation), access)
+        execution = execute_edit(
+            edit, reader or ctx.connect(), _TerminalFrontend(ctx, confirmation, presentation), access
+        )
     except ProtectedZnodesError as error:
-        flags = shlex.join(word for path in islice(error.reasons, _SHOWN) for word in ("--unprotect", path))
+        flags = shlex.join(word for path in islice(error.reasons, _MAX_SHOWN) for word in ("--unprotect", path))
         action = "If it really has to go" if error.deletes else "To change it anyway"
         raise BlockedError(str(error), f"Nothing was changed. {action}: {flags}") from None
-    desk.quiet()
-    return _report(desk, execution, confirmation, presentation)
+    ctx.clear_progress()
+    return _report_outcome(ctx, execution, confirmation, presentation)
 
 
-class _Terminal:
-    """Implements `Frontend`."""
+class _TerminalFrontend:
+    """The `EditFrontend` for a plain terminal."""
 
-    def __init__(self, desk: Desk, confirmation: Confirmation, presentation: Presentation) -> None:
-        self._desk = desk
+    def __init__(self, ctx: CommandContext, confirmation: Confirmation, presentation: Presentation) -> None:
+        self._ctx = ctx
         self._confirmation = confirmation
         self._presentation = presentation
 
     def start_planning(self) -> Progress:
-        return self._desk.pace(DEFAULT_RATE)
+        return self._ctx.start_progress(DEFAULT_RATE)
 
     def start_writing(self, total: int, rate: float) -> Progress:
-        self._desk.out.flush()
-        return self._desk.pace(rate, f"of {total:,} changed")
+        self._ctx.out.flush()
+        return self._ctx.start_progress(rate, f"of {total:,} changed")
 
-    def get_unprotected_paths(self, plan: EditPlan) -> Collection[str]:  # noqa: ARG002  # implements Frontend
+    def get_unprotected_paths(self, plan: EditPlan) -> Collection[str]:  # noqa: ARG002  # implements the protocol
         return self._confirmation.unprotected
 
     def show_plan(self, plan: EditPlan) -> None:
-        desk, presentation, plan_only = self._desk, self._presentation, self._confirmation.plan_only
-        desk.quiet()
-        if not desk.out.json and (plan_only or presentation.question):
-            for line in self._plan_lines(plan):
-                desk.out.line(line)
+        ctx, presentation, plan_only = self._ctx, self._presentation, self._confirmation.plan_only
+        ctx.clear_progress()
+        if not ctx.out.json and (plan_only or presentation.question):
+            for line in self._format_plan(plan):
+                ctx.out.write_line(line)
             return
-        wants_document = desk.out.json and (plan_only or presentation.json_plan_always)
+        wants_document = ctx.out.json and (plan_only or presentation.json_plan_always)
         if wants_document and (fields := presentation.json_fields(plan)) is not None:
-            desk.out.document({**fields, **_plan_document(plan)})
+            ctx.out.write_json({**fields, **_build_plan_document(plan)})
         if not plan_only:
-            _warn(describe_warnings(plan, _SHOWN))
+            _warn_lines(describe_warnings(plan, _MAX_SHOWN))
 
-    def confirm(self, plan: EditPlan) -> bool:  # noqa: ARG002  # implements Frontend
+    def confirm(self, plan: EditPlan) -> bool:  # noqa: ARG002  # implements the protocol
         question, answer = self._presentation.question, self._presentation.answer
-        return not question or self._desk.ask(sanitize(question), self._confirmation.yes, answer)
+        return not question or self._ctx.confirm(sanitize(question), self._confirmation.yes, answer)
 
-    def _plan_lines(self, plan: EditPlan) -> Iterable[str]:
+    def _format_plan(self, plan: EditPlan) -> Iterable[str]:
         yield f"Plan for {plan.edit.description}:"
-        for line in describe_plan(plan, _SHOWN):
+        for line in describe_plan(plan, _MAX_SHOWN):
             yield f"  {line.text}"
-        for path, reason in islice(plan.protected.items(), _SHOWN):
+        for path, reason in islice(plan.protected.items(), _MAX_SHOWN):
             yield f"  {'Unprotected' if path in self._confirmation.unprotected else 'Protected'}: {path} ({reason})"
         if self._confirmation.plan_only and plan.total:
             yield "Changes:"
             changes = ((action, op.path) for op in plan.operations for action in get_change_kinds(op))
-            yield from (f"  {action:<6} {path}" for action, path in islice(changes, _SHOWN))
-            if plan.total > _SHOWN:
-                yield f"  and {plan.total - _SHOWN:,} more"
+            yield from (f"  {action:<6} {path}" for action, path in islice(changes, _MAX_SHOWN))
+            if plan.total > _MAX_SHOWN:
+                yield f"  and {plan.total - _MAX_SHOWN:,} more"
 
 
-def deletion_fields(path: str, plan: EditPlan) -> Document:
+def build_deletion_fields(path: str, plan: EditPlan) -> Document:
     """Return the JSON keys that describe what a plan deletes."""
     sessions = {
         session: {"ephemerals": number, "client": plan.clients.get(session)}
         for session, number in plan.sessions.items()
     }
-    unread = plan.blocker.path if isinstance(plan.blocker, ZnodeError) else None
+    unreadable_path = plan.blocker.path if isinstance(plan.blocker, ZnodeError) else None
     totals = {"znodes": plan.counts[ChangeKind.DELETE], "size": plan.sizes[ChangeKind.DELETE]}
-    return {"path": path, **totals, "sessions": sessions, "unread": unread}
+    return {"path": path, **totals, "sessions": sessions, "unread": unreadable_path}
 
 
-def outcome_document(outcome: EditOutcome) -> Document:
+def build_outcome_document(outcome: EditOutcome) -> Document:
     last = outcome.last_result
     return {
         "made": outcome.applied,
@@ -150,8 +152,8 @@ def outcome_document(outcome: EditOutcome) -> Document:
     }
 
 
-def _plan_document(plan: EditPlan) -> Document:
-    changes = (_change_document(action, op) for op in plan.operations for action in get_change_kinds(op))
+def _build_plan_document(plan: EditPlan) -> Document:
+    changes = (_build_change_document(action, op) for op in plan.operations for action in get_change_kinds(op))
     return {
         "counts": {action.value: plan.counts[action] for action in ChangeKind},
         "changes": list(islice(changes, MAX_LISTED)),
@@ -165,7 +167,7 @@ def _plan_document(plan: EditPlan) -> Document:
     }
 
 
-def _change_document(action: ChangeKind, operation: Operation) -> Document:
+def _build_change_document(action: ChangeKind, operation: Operation) -> Document:
     document: Document = {"action": action.value, "path": operation.path}
     if not isinstance(operation, DeleteZnode):
         if action is not ChangeKind.ACL:
@@ -175,30 +177,32 @@ def _change_document(action: ChangeKind, operation: Operation) -> Document:
     return document
 
 
-def _report(desk: Desk, execution: EditResult, confirmation: Confirmation, presentation: Presentation) -> int:
+def _report_outcome(
+    ctx: CommandContext, execution: EditResult, confirmation: Confirmation, presentation: Presentation
+) -> int:
     plan, outcome = execution
     if outcome is None and confirmation.plan_only:
         return EXIT_OK
-    if desk.out.json:
-        desk.out.document(outcome_document(outcome or EditOutcome()))
+    if ctx.out.json:
+        ctx.out.write_json(build_outcome_document(outcome or EditOutcome()))
     if outcome is None:
-        if not desk.out.json:
-            desk.out.line("Nothing was changed.")
+        if not ctx.out.json:
+            ctx.out.write_line("Nothing was changed.")
         return EXIT_OK
-    undo_hint = f" To undo it: {desk.command('undo', outcome.backup_id)}" if outcome.backup_id else ""
-    desk.out.flush(end=True)
-    _warn(describe_leftovers(outcome, _SHOWN))
+    undo_hint = f" To undo it: {ctx.format_command('undo', outcome.backup_id)}" if outcome.backup_id else ""
+    ctx.out.flush(final=True)
+    _warn_lines(describe_leftovers(outcome, _MAX_SHOWN))
     if outcome.error is not None:
-        _warn([describe_failure(outcome, plan.total) + undo_hint])
-        return code_of(outcome.error)
-    if not desk.out.json:
-        desk.out.line(f"{presentation.summarize(plan, outcome)}.{undo_hint}")
+        _warn_lines([describe_failure(outcome, plan.total) + undo_hint])
+        return get_exit_code(outcome.error)
+    if not ctx.out.json:
+        ctx.out.write_line(f"{presentation.summarize(plan, outcome)}.{undo_hint}")
     if plan.edit.undoes is not None and (missed := plan.skipped.count + outcome.skipped.count):
-        _warn([f"Not restored: {missed:,}. To try again: {desk.command('undo', plan.edit.undoes.id)}"])
+        _warn_lines([f"Not restored: {missed:,}. To try again: {ctx.format_command('undo', plan.edit.undoes.id)}"])
         return EXIT_BLOCKED
     return EXIT_OK
 
 
-def _warn(lines: Iterable[str]) -> None:
+def _warn_lines(lines: Iterable[str]) -> None:
     for line in lines:
         warn(sanitize(line))

@@ -1,18 +1,18 @@
-"""`zktui znode set|create|rm|acl|cp|mv|import|undo`: each builds an edit and says how to present it."""
+"""`zktui znode set|create|rm|acl|cp|mv|import|undo`: each builds an edit and defines how to present it."""
 
 from __future__ import annotations
 
 from collections import Counter
 from functools import partial
 
-from zktui.cli.handlers.output import TextColumn, table, warn
-from zktui.cli.handlers.znode.common import Desk
+from zktui.cli.handlers.output import TextColumn, format_table, warn
+from zktui.cli.handlers.znode.common import CommandContext
 from zktui.cli.handlers.znode.confirm import (
     Confirmation,
     Document,
     Presentation,
-    deletion_fields,
-    outcome_document,
+    build_deletion_fields,
+    build_outcome_document,
     run_edit,
 )
 from zktui.core.interfaces.znodes import AclEntry, ZnodeClient
@@ -33,20 +33,20 @@ from zktui.znodes.formats.render import format_size
 from zktui.znodes.progress import Progress
 from zktui.znodes.transfer.export_file import load_export
 
-_CONFLICTS_SHOWN = 20
+_MAX_CONFLICTS_SHOWN = 20
 
 
-def run_set(desk: Desk, path: str, data: bytes | None, version: int | None, confirmation: Confirmation) -> int:
+def run_set(ctx: CommandContext, path: str, data: bytes | None, version: int | None, confirmation: Confirmation) -> int:
     def summarize(_: EditPlan, outcome: EditOutcome) -> str:
         if outcome.last_result is None or outcome.last_result.stat is None:
             return f"{path} already has this value"
         return f"Wrote {path}: version {outcome.last_result.stat.version}, {format_size(len(data or b''))}"
 
     presentation = Presentation(summarize, json_fields=lambda _: {"path": path})
-    return run_edit(desk, basic.build_set_edit(path, data, version=version), confirmation, presentation)
+    return run_edit(ctx, basic.build_set_edit(path, data, version=version), confirmation, presentation)
 
 
-def run_create(desk: Desk, znode: CreateZnode, confirmation: Confirmation, *, parents: bool) -> int:
+def run_create(ctx: CommandContext, znode: CreateZnode, confirmation: Confirmation, *, parents: bool) -> int:
     """Create a znode. An ephemeral one is held until Ctrl-C, because it ends with the session."""
     held: list[ZnodeClient] = []
     presentation = Presentation(
@@ -54,31 +54,33 @@ def run_create(desk: Desk, znode: CreateZnode, confirmation: Confirmation, *, pa
         json_fields=lambda _: {"path": znode.path},
     )
     hold = held.append if znode.mode.is_ephemeral else None
-    code = run_edit(desk, basic.build_create_edit(znode, parents=parents), confirmation, presentation, hold=hold)
+    code = run_edit(ctx, basic.build_create_edit(znode, parents=parents), confirmation, presentation, hold=hold)
     if not held:
         return code
-    desk.out.flush()
+    ctx.out.flush()
     warn("The znode exists until this command ends. Press Ctrl-C to end it.")
-    pace = Progress(stop=desk.stop)
+    progress = Progress(stop=ctx.stop)
     while held[0].is_alive:
-        desk.stop.wait(0.2)
-        pace.raise_if_stopped()
+        ctx.stop.wait(0.2)
+        progress.raise_if_stopped()
     raise BlockedError(f"The session through {held[0].member_name} was lost, so the server will delete the znode.")
 
 
-def run_remove(desk: Desk, path: str, version: int | None, confirmation: Confirmation, *, recursive: bool) -> int:
+def run_remove(
+    ctx: CommandContext, path: str, version: int | None, confirmation: Confirmation, *, recursive: bool
+) -> int:
     presentation = Presentation(
         lambda _, outcome: f"Deleted {format_count(outcome.applied, 'znode') if recursive else path}",
         question=f"Type {path} to delete this:" if recursive else "",
         answer=path,
-        json_fields=partial(deletion_fields, path),
+        json_fields=partial(build_deletion_fields, path),
         json_plan_always=recursive,
     )
-    return run_edit(desk, build_delete_edit(path, recursive=recursive, version=version), confirmation, presentation)
+    return run_edit(ctx, build_delete_edit(path, recursive=recursive, version=version), confirmation, presentation)
 
 
 def run_set_acl(
-    desk: Desk, path: str, acl: tuple[AclEntry, ...], confirmation: Confirmation, *, recursive: bool
+    ctx: CommandContext, path: str, acl: tuple[AclEntry, ...], confirmation: Confirmation, *, recursive: bool
 ) -> int:
     presentation = Presentation(
         lambda _, outcome: f"Changed the ACL of {format_count(outcome.applied, 'znode')}",
@@ -86,11 +88,18 @@ def run_set_acl(
         answer=path,
         json_fields=lambda _: {"path": path},
     )
-    return run_edit(desk, basic.build_acl_edit(path, acl, recursive=recursive), confirmation, presentation)
+    return run_edit(ctx, basic.build_acl_edit(path, acl, recursive=recursive), confirmation, presentation)
 
 
 def run_copy(
-    desk: Desk, source: str, target: str, acl: AclChoice, confirmation: Confirmation, *, move: bool, overwrite: bool
+    ctx: CommandContext,
+    source: str,
+    target: str,
+    acl: AclChoice,
+    confirmation: Confirmation,
+    *,
+    move: bool,
+    overwrite: bool,
 ) -> int:
     def summarize(plan: EditPlan, _: EditOutcome) -> str:
         if move:
@@ -99,24 +108,24 @@ def run_copy(
 
     presentation = Presentation(summarize, json_fields=lambda _: {"path": source, "target": target})
     edit = copy_move.build_copy_edit(source, target, move=move, overwrite=overwrite, acl=acl)
-    return run_edit(desk, edit, confirmation, presentation)
+    return run_edit(ctx, edit, confirmation, presentation)
 
 
-def run_import(desk: Desk, path: str, file: str, options: ImportOptions, confirmation: Confirmation) -> int:
+def run_import(ctx: CommandContext, path: str, file: str, options: ImportOptions, confirmation: Confirmation) -> int:
     verdicts = Counter[MergeVerdict]()
 
     def print_verdict(znode: str, verdict: MergeVerdict) -> None:
         verdicts[verdict] += 1
-        if desk.out.json:
-            desk.out.document({"path": znode, "verdict": verdict.value})
-        elif verdict is MergeVerdict.CONFLICT and verdicts[verdict] <= _CONFLICTS_SHOWN:
-            desk.quiet()
-            desk.out.line(f"conflict: {znode}")
+        if ctx.out.json:
+            ctx.out.write_json({"path": znode, "verdict": verdict.value})
+        elif verdict is MergeVerdict.CONFLICT and verdicts[verdict] <= _MAX_CONFLICTS_SHOWN:
+            ctx.clear_progress()
+            ctx.out.write_line(f"conflict: {znode}")
 
-    def json_fields(plan: EditPlan) -> Document | None:
+    def build_json_fields(plan: EditPlan) -> Document | None:
         # Scripts expect a verdict on every line, so the plan follows only if it adds something that they must see.
         has_notes = plan.has_warnings or plan.counter_steps or plan.denials or plan.temporary_acls
-        return deletion_fields(path, plan) if options.delete or (has_notes and confirmation.plan_only) else None
+        return build_deletion_fields(path, plan) if options.delete or (has_notes and confirmation.plan_only) else None
 
     presentation = Presentation(
         lambda _, outcome: (
@@ -124,16 +133,16 @@ def run_import(desk: Desk, path: str, file: str, options: ImportOptions, confirm
         ),
         question=f"Type {path} to import this:",
         answer=path,
-        json_fields=json_fields,
+        json_fields=build_json_fields,
         json_plan_always=True,
     )
     with load_export(file) as records:
-        return run_edit(desk, build_import_edit(path, records, options, print_verdict), confirmation, presentation)
+        return run_edit(ctx, build_import_edit(path, records, options, print_verdict), confirmation, presentation)
 
 
-def run_undo(desk: Desk, backup_id: str, acl: tuple[AclEntry, ...] | None, confirmation: Confirmation) -> int:
+def run_undo(ctx: CommandContext, backup_id: str, acl: tuple[AclEntry, ...] | None, confirmation: Confirmation) -> int:
     """Undo the change with this id or, without one, the last change of this ensemble that is not undone."""
-    reader, state = desk.link(), desk.request.state
+    reader, state = ctx.connect(), ctx.request.state_folder
     if backup_id:
         backup = next((backup for backup in list_backups(state) if backup.id == backup_id), None)
     else:
@@ -142,25 +151,25 @@ def run_undo(desk: Desk, backup_id: str, acl: tuple[AclEntry, ...] | None, confi
         missing = (
             f"There is no change {backup_id}" if backup_id else f"There is no change to undo on {reader.ensemble_id}"
         )
-        raise UsageError(f"{missing}.", f"See {desk.command('undo', '--list')}")
+        raise UsageError(f"{missing}.", f"See {ctx.format_command('undo', '--list')}")
     presentation = Presentation(
         lambda _, outcome: f"Undid {format_count(outcome.applied, 'change')}",
         question=f"Undo {backup.description} of {format_time(backup.created_at)}? Type yes:",
         answer="yes",
-        json_fields=lambda _: {**outcome_document(EditOutcome()), "id": backup.id},
+        json_fields=lambda _: {**build_outcome_document(EditOutcome()), "id": backup.id},
     )
-    return run_edit(desk, build_undo_edit(backup, acl), confirmation, presentation, reader=reader)
+    return run_edit(ctx, build_undo_edit(backup, acl), confirmation, presentation, reader=reader)
 
 
-def list_changes(desk: Desk, backup_id: str = "") -> int:
+def list_changes(ctx: CommandContext, backup_id: str = "") -> int:
     """List the changes that have a backup, or only the one with this id. This needs no ensemble."""
-    backups = [backup for backup in list_backups(desk.request.state) if backup_id in ("", backup.id)]
-    if desk.out.json:
+    backups = [backup for backup in list_backups(ctx.request.state_folder) if backup_id in ("", backup.id)]
+    if ctx.out.json:
         for backup in backups:
             fields = {"id": backup.id, "ensemble": backup.ensemble_id, "undone": backup.undone}
-            desk.out.document({**fields, "change": backup.description})
+            ctx.out.write_json({**fields, "change": backup.description})
     elif backups:
-        listing = table(
+        listing = format_table(
             backups,
             TextColumn("ID", lambda backup: backup.id),
             TextColumn("ENSEMBLE", lambda backup: backup.ensemble_id),
@@ -168,5 +177,5 @@ def list_changes(desk: Desk, backup_id: str = "") -> int:
             TextColumn("CHANGE", lambda backup: backup.description),
         )
         for line in listing.split("\n"):
-            desk.out.line(line)
+            ctx.out.write_line(line)
     return EXIT_OK

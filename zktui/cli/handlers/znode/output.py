@@ -1,4 +1,4 @@
-"""Standard output of `zktui znode`: raw bytes for programs, nothing that a terminal obeys for people."""
+"""The standard output of `zktui znode`: raw bytes for pipes, and text without control characters for terminals."""
 
 from __future__ import annotations
 
@@ -14,81 +14,89 @@ from zktui.znodes.progress import StoppedError
 from zktui.znodes.stat import get_owner_session
 from zktui.znodes.transfer.export_format import ZnodeRecord, encode_record
 
-_CHUNK = 1 << 16
-_OFTEN = 0.1
-_TAB = 8
+_BUFFER_SIZE = 1 << 16
+_FLUSH_INTERVAL = 0.1
+_TAB_WIDTH = 8
 
 
-class Out:
-    """Lines that come by the thousand are written together, and none waits for long."""
+class OutputWriter:
+    """Buffers output lines, and flushes them when the buffer is full or a short interval has passed."""
 
     def __init__(self, *, json: bool) -> None:
         self.json = json
-        self.terminal = sys.stdout.isatty()
+        self.is_terminal = sys.stdout.isatty()
         self._parts: list[str] = []
         self._size = 0
-        self._due = 0.0
+        self._flush_at = 0.0
 
-    def line(self, text: str) -> None:
-        """Of names, figures and the like."""
-        self._parts.append((sanitize(text, _TAB) if self.terminal else text) + "\n")
+    def write_line(self, text: str) -> None:
+        """Write a line of text, such as names or numbers. On a terminal, control characters are escaped."""
+        self._parts.append((sanitize(text, _TAB_WIDTH) if self.is_terminal else text) + "\n")
         self._size += len(text)
-        if self._size >= _CHUNK or time.monotonic() >= self._due:
+        if self._size >= _BUFFER_SIZE or time.monotonic() >= self._flush_at:
             self.flush()
 
-    def document(self, document: dict[str, object]) -> None:
-        """One JSON object a line."""
-        self._parts.append(dump_json(document, ascii_only=not terminal.supports_unicode()) + "\n")
+    def write_json(self, write_json: dict[str, object]) -> None:
+        """Write one JSON object on its own line."""
+        self._parts.append(dump_json(write_json, ascii_only=not terminal.supports_unicode()) + "\n")
         self._size += 100
-        if self._size >= _CHUNK or time.monotonic() >= self._due:
+        if self._size >= _BUFFER_SIZE or time.monotonic() >= self._flush_at:
             self.flush()
 
-    def data(self, data: bytes) -> None:
-        """A value, just as it is; for a terminal its lines, with whatever else is in it made visible."""
+    def write_data(self, write_data: bytes) -> None:
+        """Write a znode's value unchanged. On a terminal, write it as lines, with unprintable bytes escaped."""
         self.flush()
-        if not self.terminal:
-            terminal.write_stdout_bytes(data)
+        if not self.is_terminal:
+            terminal.write_stdout_bytes(write_data)
             return
-        text = data.decode("utf-8", "backslashreplace")
-        terminal.write_stdout("".join(f"{sanitize(line, _TAB)}\n" for line in text.removesuffix("\n").split("\n")))
+        text = write_data.decode("utf-8", "backslashreplace")
+        terminal.write_stdout(
+            "".join(f"{sanitize(line, _TAB_WIDTH)}\n" for line in text.removesuffix("\n").split("\n"))
+        )
 
-    def flush(self, *, end: bool = False) -> None:
-        """Raises Stopped when nobody reads it any more."""
+    def flush(self, *, final: bool = False) -> None:
+        """Write the buffered output. Raises StoppedError if standard output is closed, unless `final` is set."""
         parts, self._parts, self._size = self._parts, [], 0
-        self._due = time.monotonic() + _OFTEN
+        self._flush_at = time.monotonic() + _FLUSH_INTERVAL
         if parts:
             text = "".join(parts)
-            if self.terminal:
+            if self.is_terminal:
                 terminal.write_stdout(text)
             else:
                 terminal.write_stdout_bytes(text.encode("utf-8", "replace"))
-        if terminal.is_stdout_lost() and not end:
+        if terminal.is_stdout_lost() and not final:
             raise StoppedError
 
 
-def document(record: ZnodeRecord, path: str, *, data: bool) -> dict[str, object]:
-    """A znode; its keys are stable. With `data` also `text`, or `base64` where it is no UTF-8."""
-    known = encode_record(record)
-    found: dict[str, object] = {"path": path, **(stat_document(record.stat) if record.stat is not None else {})}
-    if data:
-        found |= {key: known[key] for key in ("text", "base64") if key in known}
-        found["null"] = record.data is None and not record.read_error
+def build_znode_document(record: ZnodeRecord, path: str, *, with_data: bool) -> dict[str, object]:
+    """Return a znode's JSON document, whose keys are stable.
+
+    `with_data` adds `text`, or `base64` if the data is not UTF-8.
+    """
+    encoded = encode_record(record)
+    document: dict[str, object] = {
+        "path": path,
+        **(build_stat_document(record.stat) if record.stat is not None else {}),
+    }
+    if with_data:
+        document |= {key: encoded[key] for key in ("text", "base64") if key in encoded}
+        document["null"] = record.data is None and not record.read_error
     if record.acl is not None:
-        found["acl"] = [format_entry(entry) for entry in record.acl]
+        document["acl"] = [format_entry(entry) for entry in record.acl]
         if is_masked(record.acl):
-            found["aclMasked"] = True
+            document["aclMasked"] = True
     if record.read_error:
-        found["unread"] = record.read_error
-    return found
+        document["unread"] = record.read_error
+    return document
 
 
-def stat_document(stat: Stat) -> dict[str, object]:
+def build_stat_document(stat: Stat) -> dict[str, object]:
     return {
         "version": stat.version,
         "children": stat.num_children,
         "size": stat.data_length,
-        "created": moment(stat.ctime),
-        "changed": moment(stat.mtime),
+        "created": format_millis(stat.ctime),
+        "changed": format_millis(stat.mtime),
         "czxid": f"0x{stat.czxid:x}",
         "mzxid": f"0x{stat.mzxid:x}",
         "pzxid": f"0x{stat.pzxid:x}",
@@ -98,8 +106,8 @@ def stat_document(stat: Stat) -> dict[str, object]:
     }
 
 
-def moment(millis: int) -> str | None:
-    """In UTC; None for a time that is none."""
+def format_millis(millis: int) -> str | None:
+    """Format epoch milliseconds in UTC, or return None if the time is unset or invalid."""
     try:
         return format_rfc3339(millis / 1000) if millis > 0 else None
     except (ValueError, OverflowError, OSError):

@@ -16,10 +16,10 @@ from pathlib import Path
 import pytest
 
 from tests.unit.znodes.memory_client import SESSION, Memory
-from zktui.cli.commands.znode import _way, work_of
-from zktui.cli.handlers.znode.auth import access_of
-from zktui.cli.handlers.znode.common import Desk, Request, attend
-from zktui.cli.parser import parser
+from zktui.cli.commands.znode import _build_connection_flags, build_handler
+from zktui.cli.handlers.znode.auth import build_credentials
+from zktui.cli.handlers.znode.common import CommandContext, ZnodeRequest, run_in_thread
+from zktui.cli.parser import build_parser
 from zktui.config.settings import Settings
 from zktui.core.interfaces.znodes import AclEntry, CreateMode
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_FORBIDDEN, EXIT_INTERRUPTED, UsageError, ZktuiError
@@ -36,10 +36,12 @@ def memory() -> Memory:
 @pytest.fixture
 def run(memory: Memory, tmp_path: Path) -> Run:
     async def typed(*words: str, read_only: bool = False) -> int:
-        given = parser().parse_args(["znode", *words])
+        given = build_parser().parse_args(["znode", *words])
         settings = Settings(state_dir=tmp_path, read_only=read_only)
-        request = Request(tmp_path, json=given.output == "json", rate=1e9, read_only_reason=settings.read_only_reason)
-        return await attend(memory.reopen, request, work_of(given, settings))
+        request = ZnodeRequest(
+            tmp_path, json=given.output == "json", rate=1e9, read_only_reason=settings.read_only_reason
+        )
+        return await run_in_thread(memory.reopen, request, build_handler(given, settings))
 
     return typed
 
@@ -108,7 +110,7 @@ async def test_a_subtree_goes_when_its_path_is_typed_in_full(
     async def read_line() -> str | None:
         return next(typed)
 
-    monkeypatch.setattr("zktui.cli.handlers.znode.common.interactive", lambda: True)
+    monkeypatch.setattr("zktui.cli.handlers.znode.common.is_interactive", lambda: True)
     monkeypatch.setattr("zktui.cli.handlers.znode.common.read_line", read_line)
     for _ in range(3):
         assert await run("rm", "-r", "/app") == 0
@@ -118,9 +120,9 @@ async def test_a_subtree_goes_when_its_path_is_typed_in_full(
 
 
 def test_a_line_to_be_typed_leads_to_the_same_ensemble() -> None:
-    given = parser().parse_args(["znode", "rm", "/a", "--connect", "a:1/b", "--auth", "digest:ann", "--tls"])
-    desk = Desk(Memory().reopen, Request(Path(), way=_way(given)), None)
-    assert desk.command("undo", "1") == "zktui znode undo 1 --connect a:1/b --auth digest:ann --tls"
+    given = build_parser().parse_args(["znode", "rm", "/a", "--connect", "a:1/b", "--auth", "digest:ann", "--tls"])
+    desk = CommandContext(Memory().reopen, ZnodeRequest(Path(), connection_flags=_build_connection_flags(given)), None)
+    assert desk.format_command("undo", "1") == "zktui znode undo 1 --connect a:1/b --auth digest:ann --tls"
 
 
 async def test_yes_skips_no_guard(run: Run, memory: Memory) -> None:
@@ -284,7 +286,7 @@ async def test_wrong_words_are_told_before_anybody_is_asked(run: Run, memory: Me
 
 def test_passwords_come_from_a_file_or_the_environment(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     def access(auth: str, file: str = "") -> object:
-        return access_of(auth, file, tls=False, ca="", cert="", key="", port=None).login
+        return build_credentials(auth, file, tls=False, ca="", cert="", key="", port=None).login
 
     (tmp_path / "word").write_text("s3cret\nmore")
     login = access("digest:bob", str(tmp_path / "word"))

@@ -10,14 +10,14 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import DEADLINE
-from zktui.cli.handlers.znode.auth import access_of
+from zktui.cli.handlers.znode.auth import build_credentials
 from zktui.util.errors import UsageError
 
 PASSWORD = " pä55 wörd "
 
 
 def read_password(path: Path | str) -> str:
-    login = access_of("digest:ann", str(path), tls=False, ca="", cert="", key="", port=None).login
+    login = build_credentials("digest:ann", str(path), tls=False, ca="", cert="", key="", port=None).login
     assert login is not None
     return login.password
 
