@@ -15,7 +15,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl, urlsplit
 
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
-from zktui.demo.kubelet.container_log import rfc3339_nano
+from zktui.demo.kubelet.container_log import format_rfc3339_nano
 
 MEMBERS, TICK, LONGEST = 3, 0.05, 120
 LINE = "{} 2026-01-01 00:00:00,000 [myid:1] - INFO  [CommitProcessor:1:LeaderSessionTracker@104] - "
@@ -24,7 +24,9 @@ STAMP = 31
 
 
 def lines(count, begin, seconds):
-    return [LINE.format(rfc3339_nano(int((begin + seconds * n / count) * 1e9)), n).encode() for n in range(count)]
+    return [
+        LINE.format(format_rfc3339_nano(int((begin + seconds * n / count) * 1e9)), n).encode() for n in range(count)
+    ]
 
 
 class Handler(BaseHTTPRequestHandler):

@@ -13,7 +13,7 @@ from tests.bench import resource_usage, tools
 from tests.bench.page import Page
 from tests.bench.terminal import Watched
 from tests.scenarios.cluster import Stage, eventually, run
-from zktui.demo.cluster import manifest, with_members
+from zktui.demo.cluster import load_manifest, with_members
 
 SETTLE = 10.0
 """Seconds that the start still costs."""
@@ -63,7 +63,7 @@ def test_rest(small: Stage, beside: tools.Tools, page: Page) -> None:
 @pytest.fixture
 def stuck(small: Stage) -> Generator[None]:
     """Five more members, of another ensemble, that no node can take: nobody makes volumes of their storage class."""
-    objects: Any = json.loads(json.dumps(with_members(manifest(), 5)).replace('"zk', '"zkstuck'))
+    objects: Any = json.loads(json.dumps(with_members(load_manifest(), 5)).replace('"zk', '"zkstuck'))
     for entry in objects:
         if entry["kind"] == "StatefulSet":
             for claim in entry["spec"]["volumeClaimTemplates"]:

@@ -38,7 +38,7 @@ def test_reaction_to_a_death(small: Stage, beside: tools.Tools, page: Page) -> N
         counted = _counted(row(ours.screen(), follower))
         restarts = _restarts(theirs.screen(), follower) if theirs is not None else ""
         begun = time.monotonic()
-        fault_client.ask(small.kubeconfig, {"break": "kill-member", "target": follower})
+        fault_client.call_fault_api(small.kubeconfig, {"break": "kill-member", "target": follower})
 
         def gone(screen: str, pod: str = follower, before: list[str] = counted) -> bool:
             """A first restart can be over between two questions: then its count shows it, as in k9s."""
@@ -55,13 +55,13 @@ def test_reaction_to_a_death(small: Stage, beside: tools.Tools, page: Page) -> N
         whole(ours)
         leader = next(pod for pod in ("zk-0", "zk-1", "zk-2") if "★ leader" in row(ours.screen(), pod))
         begun = time.monotonic()
-        fault_client.ask(small.kubeconfig, {"break": "freeze-member", "target": leader})
+        fault_client.call_fault_api(small.kubeconfig, {"break": "freeze-member", "target": leader})
 
         def silent(screen: str, pod: str = leader) -> bool:
             return bool(found := row(screen, pod)) and "★ leader" not in found
 
         frozen.append(ours.wait("its silence", silent) - begun)
-        fault_client.ask(small.kubeconfig, {"mend": True})
+        fault_client.call_fault_api(small.kubeconfig, {"mend": True})
     ours.close("q")
     if theirs is not None:
         theirs.close(tools.CTRL_C)

@@ -34,12 +34,12 @@ MEMORY = 300
 
 
 @pytest.fixture(scope="module")
-def found() -> zk_distribution.Distribution:
-    return zk_distribution.find(print)
+def found() -> zk_distribution.ZooKeeperDistribution:
+    return zk_distribution.find_distribution(print)
 
 
 @pytest.fixture(scope="module")
-def server(found: zk_distribution.Distribution, tmp_path_factory: pytest.TempPathFactory) -> Generator[str]:
+def server(found: zk_distribution.ZooKeeperDistribution, tmp_path_factory: pytest.TempPathFactory) -> Generator[str]:
     """With a million znodes in /all, and 100,000 in /many."""
     folder = tmp_path_factory.mktemp("znodes")
     (folder / "logback.xml").write_text(QUIET)
@@ -85,7 +85,9 @@ def _filling() -> Generator[CreateOp]:
         yield from (CreateOp(f"/all/{folder:04}/{n:04}", b'{"number": %d}' % n, OPEN_ACL) for n in range(EACH - 1))
 
 
-def test_znodes(server: str, found: zk_distribution.Distribution, zk_shell: str, page: Page, tmp_path: Path) -> None:
+def test_znodes(
+    server: str, found: zk_distribution.ZooKeeperDistribution, zk_shell: str, page: Page, tmp_path: Path
+) -> None:
     where = {**os.environ, "XDG_STATE_HOME": str(tmp_path), "HOME": str(tmp_path)}
 
     def ours(*words: str) -> resource_usage.Cost:

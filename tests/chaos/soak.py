@@ -19,7 +19,7 @@ from tests.scenarios.fault_proxy import Between
 from tests.scenarios.terminal import Terminal
 from tests.scenarios.waits import serving
 from zktui.demo import fault_client
-from zktui.demo.kubelet.container_runner import LONGEST_BACK_OFF
+from zktui.demo.kubelet.container_runner import MAX_BACKOFF
 
 BREAKS = ("cut-member", "freeze-member", "kill-member", "stop-node", "restart-api", "stall-api")
 """What happens to the cluster, by the rehearsal's own names."""
@@ -96,7 +96,7 @@ def soak(folder: Path, seconds: float, seed: int) -> Soaked:
                     for _ in range(3):
                         terminal.press(rng.choice(KEYS))
                         time.sleep(STORM / 3)
-                    fault_client.ask(stage.kubeconfig, {"mend": True})
+                    fault_client.call_fault_api(stage.kubeconfig, {"mend": True})
                     time.sleep(QUIET)
                     took += time.monotonic() - began
                     samples.append(_sample(terminal.pid, took))
@@ -116,12 +116,12 @@ def soak(folder: Path, seconds: float, seed: int) -> Soaked:
 
 def _break(stage: Stage, rng: random.Random) -> None:
     """One thing, of what there is now."""
-    there = fault_client.ask(stage.kubeconfig)
+    there = fault_client.call_fault_api(stage.kubeconfig)
     name = rng.choice(BREAKS)
     targets = {"member": there["members"], "node": there["nodes"], "seconds": ["3"]}
     kind = next(fault["target"] for fault in there["faults"] if fault["name"] == name)
-    with suppress(fault_client.NotARehearsal):  # it has ended by itself meanwhile
-        fault_client.ask(stage.kubeconfig, {"break": name, "target": rng.choice(targets[kind] or [""])})
+    with suppress(fault_client.FaultApiError):  # it has ended by itself meanwhile
+        fault_client.call_fault_api(stage.kubeconfig, {"break": name, "target": rng.choice(targets[kind] or [""])})
 
 
 def _sample(pid: int, seconds: float) -> Sample:
@@ -144,7 +144,7 @@ def _resting(pid: int) -> int:
 def _recovered(stage: Stage, terminal: Terminal) -> Iterator[str]:
     """The trouble is over: the screen tells each member as the cluster does."""
     try:
-        members = serving(stage, LONGEST_BACK_OFF + CLUSTER_DEADLINE)["members"]  # one may be in CrashLoopBackOff
+        members = serving(stage, MAX_BACKOFF + CLUSTER_DEADLINE)["members"]  # one may be in CrashLoopBackOff
     except AssertionError as error:
         yield f"the picture was not judged, as the ensemble did not recover: {error}\n{terminal.screen()}"
         return

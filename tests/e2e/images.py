@@ -27,7 +27,7 @@ HERE = Path(__file__).parent
 SUITE = "bookworm"
 PACKAGES = ("openjdk-17-jre-headless", "netcat-openbsd", "procps", "hostname")
 JAVA_HOME = "/usr/lib/jvm/java-17-openjdk-amd64"
-HOME = f"/apache-zookeeper-{zk_distribution.VERSION}-bin"
+HOME = f"/apache-zookeeper-{zk_distribution.ZOOKEEPER_VERSION}-bin"
 UNUSED = (
     *("usr/share/doc", "usr/share/man", "usr/share/info", "usr/share/locale", "usr/share/i18n"),
     *("var/cache/apt", "var/lib/apt/lists", "var/log", "proc", "sys", "dev", "run"),
@@ -105,11 +105,11 @@ def _debian(root: Path, log: Path) -> None:
 
 def _jars(say: Say) -> Path:
     """ZooKeeper's jars, from the cache that the embedded cluster's members run from as well."""
-    home = zk_distribution.cache_folder()
+    home = zk_distribution.get_cache_dir()
     if not (home / "lib").is_dir():
         try:
             zk_distribution.fill_cache(home, say)
-        except zk_distribution.MissingSoftware as why:
+        except zk_distribution.MissingSoftwareError as why:
             raise BuildFailed(str(why)) from why
     return home / "lib"
 

@@ -21,7 +21,7 @@ from tests.e2e.__main__ import SKIPPED, build, complain, say, tell
 from tests.e2e.cluster import KWOK
 from tests.e2e.record import api_only
 from zktui.demo.storage import schema
-from zktui.demo.storage.resources import Resource, groups
+from zktui.demo.storage.resources import Resource, group_resources
 
 Object = dict[str, Any]
 Read = Callable[[str], Object]
@@ -104,7 +104,7 @@ def _merging(part: Object) -> str:
 def written(read: Read) -> str:
     """The whole file."""
     table = Table()
-    for (group, version), served in groups().items():
+    for (group, version), served in group_resources().items():
         table.add(read(f"apis/{group}/{version}" if group else f"api/{version}"), served)
     wrap = textwrap.TextWrapper(width=WIDTH, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False)
     return "".join(f"{wrap.fill(table.lines[name])}\n" for name in sorted(table.lines))

@@ -245,7 +245,7 @@ class Audit:
     # -- what the API server hears ----------------------------------------------------------------------------------
 
     async def arrives(self, info: RequestInfo, request: web.Request) -> None:
-        if info.verb in ("get", "list") and info.target == "pods":
+        if info.verb in ("get", "list") and info.rbac_resource == "pods":
             request[READ] = time.monotonic()
         heard = await _change(info, request)
         if heard is None:
@@ -345,8 +345,8 @@ class Audit:
 
 async def _change(info: RequestInfo, request: web.Request) -> Heard | None:
     """The change that is asked for, if it is one that a run announces."""
-    if info.verb not in ("create", "update", "patch") or info.target not in (EVICTIONS, NODES, LEASES):
+    if info.verb not in ("create", "update", "patch") or info.rbac_resource not in (EVICTIONS, NODES, LEASES):
         return None
     if info.namespace not in ("", "default"):
         return None
-    return Heard(info.verb, info.target, info.name, json.loads(await request.read() or b"{}"))
+    return Heard(info.verb, info.rbac_resource, info.name, json.loads(await request.read() or b"{}"))

@@ -21,7 +21,7 @@ from tests.status_errors import REFUSALS
 from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.cluster import DemoCluster
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.unstructured import Object
+from zktui.demo.storage.unstructured import JsonObject
 
 READS = frozenset({"get", "list"})
 LOSSES = ("lost", "reply lost", "late", "gateway", "slow")
@@ -64,16 +64,16 @@ class Weather:
         """Before it is carried out."""
         if info.verb in READS and not info.subresource and self.rng.random() < self.unread:
             raise REFUSALS[self.rng.choice(("500", "503", "throttled"))]
-        if info.verb not in ("create", "update", "patch") or info.target not in (EVICTIONS, NODES, LEASES):
+        if info.verb not in ("create", "update", "patch") or info.rbac_resource not in (EVICTIONS, NODES, LEASES):
             return
-        self._count[info.target] += 1
-        happening = self.on.pop((info.target, self._count[info.target]), None)
+        self._count[info.rbac_resource] += 1
+        happening = self.on.pop((info.rbac_resource, self._count[info.rbac_resource]), None)
         if happening is not None:
             happening()
-        fate = self.script[info.target].pop(0) if self.script[info.target] else ""
+        fate = self.script[info.rbac_resource].pop(0) if self.script[info.rbac_resource] else ""
         if fate:
-            self.note(f"{info.target} {info.name}: {fate}")
-            self.seen[f"{info.target}: {fate}"] += 1
+            self.note(f"{info.rbac_resource} {info.name}: {fate}")
+            self.seen[f"{info.rbac_resource}: {fate}"] += 1
             await self._befalls(fate, info, request)
 
     async def _befalls(self, fate: str, info: RequestInfo, request: web.Request) -> None:
@@ -151,7 +151,7 @@ class Weather:
         led = [p["metadata"]["name"] for p in alive if p["metadata"]["uid"] == self.audit.servers.leader]
         names = led if leader and led else sorted(p["metadata"]["name"] for p in alive)
         try:
-            return self.cluster.kubelet.pid("default", self.rng.choice(names)) if names else None
+            return self.cluster.kubelet.get_pid("default", self.rng.choice(names)) if names else None
         except ApiError:
             return None  # between two containers
 
@@ -179,11 +179,11 @@ class Weather:
     def roll(self) -> None:
         """`kubectl rollout restart`."""
 
-        def restart(owner: Object) -> None:
+        def restart(owner: JsonObject) -> None:
             metadata = owner["spec"]["template"].setdefault("metadata", {})
             metadata.setdefault("annotations", {})["example.com/restarted"] = str(self.rng.random())
 
-        self.cluster.store.change("statefulsets.apps", "default", "zk", restart)
+        self.cluster.store.modify("statefulsets.apps", "default", "zk", restart)
 
     def budget(self) -> None:
         """Somebody closes the budget, and opens it again some seconds later."""
@@ -218,13 +218,13 @@ class Weather:
             if any("waiting" in c.get("state", {}) for c in pod["status"].get("containerStatuses", ())):
                 self._delete(pod["metadata"]["name"])  # or its kubelet backs off for longer than anybody wants to wait
 
-    def _alive(self) -> list[Object]:
+    def _alive(self) -> list[JsonObject]:
         return [p for p in self.audit.servers.pods() if "deletionTimestamp" not in p["metadata"]]
 
     def _uid(self, name: str) -> str:
         return next((p["metadata"]["uid"] for p in self.audit.servers.pods() if p["metadata"]["name"] == name), "")
 
-    def _nodes(self) -> list[Object]:
+    def _nodes(self) -> list[JsonObject]:
         return self.cluster.store.list("nodes")[0]
 
     def _delete(self, name: str) -> None:
@@ -232,16 +232,16 @@ class Weather:
             self.cluster.store.delete("pods", "default", name)
 
     def _allow(self, count: int) -> None:
-        change: Callable[[Object], None] = lambda budget: budget["spec"].update({"maxUnavailable": count})  # noqa: E731
-        self.cluster.store.change("poddisruptionbudgets.policy", "default", "zk-pdb", change)
+        change: Callable[[JsonObject], None] = lambda budget: budget["spec"].update({"maxUnavailable": count})  # noqa: E731
+        self.cluster.store.modify("poddisruptionbudgets.policy", "default", "zk-pdb", change)
 
     def _cordon(self, name: str, unschedulable: bool) -> None:
-        def change(node: Object) -> None:
+        def change(node: JsonObject) -> None:
             node["spec"].pop("unschedulable", None)
             if unschedulable:
                 node["spec"]["unschedulable"] = True
 
-        self.cluster.store.change("nodes", "", name, change)
+        self.cluster.store.modify("nodes", "", name, change)
         self.audit.cordoned.pop(name, None)
 
 

@@ -88,10 +88,10 @@ class Schedule:
         self.audit.begin()
         self.began = time.monotonic()
         self.wild_until = self.began + STUCK
-        hears = [(self.audit.arrives, server.intercept), (self.weather.arriving, server.intercept)]
+        hears = [(self.audit.arrives, server.request_hooks), (self.weather.arriving, server.request_hooks)]
         for hear, heard in hears:
             heard.append(hear)
-        server.overhear.append(self.weather.answering)
+        server.response_hooks.append(self.weather.answering)
         try:
             await self._play()
         finally:
@@ -101,7 +101,7 @@ class Schedule:
             self.weather.clear()
             for hear, heard in hears:
                 heard.remove(hear)
-            server.overhear.remove(self.weather.answering)
+            server.response_hooks.remove(self.weather.answering)
             for clock in self.place.clocks:
                 clock.ahead = 0.0
         assert not self.audit.broken, "; ".join(self.audit.broken)

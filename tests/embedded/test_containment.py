@@ -12,10 +12,10 @@ import pytest_asyncio
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.embedded.test_break import SLEEPER
-from zktui.demo.cluster import DemoCluster, NotContained
+from zktui.demo.cluster import DemoCluster, IsolationError
 from zktui.demo.kubelet.runtime import ExecProcess
 from zktui.demo.kubelet.zk_distribution import find_java
-from zktui.demo.storage.unstructured import Object, is_ready
+from zktui.demo.storage.unstructured import JsonObject, is_ready
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
@@ -23,10 +23,10 @@ pytestmark = pytest.mark.asyncio(loop_scope="module")
 @pytest_asyncio.fixture(params=["namespaces", "emulation"], scope="module", loop_scope="module")
 async def cluster(request: pytest.FixtureRequest) -> AsyncGenerator[DemoCluster]:
     """Two members that serve, under each of the two mechanisms, for all tests of this file."""
-    made = DemoCluster(nodes=2, members=2, contain=request.param)
+    made = DemoCluster(nodes=2, members=2, isolation=request.param)
     try:
         await made.__aenter__()
-    except NotContained as why:
+    except IsolationError as why:
         pytest.skip(str(why))
     try:
         await made.wait_ready()
@@ -57,7 +57,7 @@ def restarts(cluster: DemoCluster, name: str) -> int:
     return cluster.store.get("pods", "default", name)["status"]["containerStatuses"][0]["restartCount"]
 
 
-async def restarted(cluster: DemoCluster, name: str, count: int) -> Object:
+async def restarted(cluster: DemoCluster, name: str, count: int) -> JsonObject:
     """The status of the pod's container, once it is Ready again after so many restarts."""
     async with asyncio.timeout(CLUSTER_DEADLINE):
         while True:
@@ -75,12 +75,12 @@ async def test_a_client_in_a_pod_runs_beside_its_server(cluster: DemoCluster) ->
 
 
 async def test_freezing_and_killing_still_reach_the_server(cluster: DemoCluster) -> None:
-    pid, before = cluster.kubelet.pid("default", "zk-1"), restarts(cluster, "zk-1")
-    assert await cluster.faults.break_it("freeze-member", "zk-1") == "zk-1 is frozen"
+    pid, before = cluster.kubelet.get_pid("default", "zk-1"), restarts(cluster, "zk-1")
+    assert await cluster.faults.inject("freeze-member", "zk-1") == "zk-1 is frozen"
     await until(lambda: "\nState:\tT" in Path(f"/proc/{pid}/status").read_text())
-    assert await cluster.faults.break_it("thaw-member", "zk-1") == "zk-1 goes on"
+    assert await cluster.faults.inject("thaw-member", "zk-1") == "zk-1 goes on"
     await until(lambda: "\nState:\tS" in Path(f"/proc/{pid}/status").read_text())
-    assert await cluster.faults.break_it("kill-member", "zk-1") == "zk-1 is killed"
+    assert await cluster.faults.inject("kill-member", "zk-1") == "zk-1 is killed"
     ended = (await restarted(cluster, "zk-1", before + 1))["lastState"]["terminated"]
     assert ended["exitCode"] == 137
     await until(lambda: not Path(f"/proc/{pid}").exists())
@@ -90,7 +90,7 @@ async def test_freezing_and_killing_still_reach_the_server(cluster: DemoCluster)
 async def test_a_pod_can_end_its_own_server_and_nothing_else(
     cluster: DemoCluster, beside: subprocess.Popen[bytes]
 ) -> None:
-    alike = cluster.kubelet.pid("default", "zk-1")
+    alike = cluster.kubelet.get_pid("default", "zk-1")
     out, code = await typed(cluster, "zk-0", "ps", "-efww")
     rows = [line.split(maxsplit=7) for line in out.splitlines()[1:]]
     assert code == 0
@@ -110,7 +110,7 @@ async def test_a_pod_can_end_its_own_server_and_nothing_else(
 
     await until(ended_again)
     assert beside.poll() is None, "a Java of the user's was ended"
-    assert cluster.kubelet.pid("default", "zk-1") == alike, "another pod's server was ended"
+    assert cluster.kubelet.get_pid("default", "zk-1") == alike, "another pod's server was ended"
 
 
 async def until(met: Callable[[], bool]) -> None:

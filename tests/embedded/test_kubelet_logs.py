@@ -22,14 +22,14 @@ NAMES = ("zk-0", "zk-1", "zk-2")
 
 
 def get_log(cluster: DemoCluster, name: str) -> ContainerLog:
-    log = cluster.kubelet._runner("default", name, "").log  # pyright: ignore[reportPrivateUsage]  # no public way
+    log = cluster.kubelet._get_runner("default", name, "").log  # pyright: ignore[reportPrivateUsage]  # no public way
     assert log is not None
     return log
 
 
 async def crash_until_back_off(cluster: DemoCluster, api: Api, name: str) -> None:
     """Kill the server twice. Its second container logs one slow fsync."""
-    await cluster.faults.break_it("kill-member", name)
+    await cluster.faults.inject("kill-member", name)
 
     def has_restarted() -> bool:
         status = container(pod(api, name))
@@ -37,12 +37,12 @@ async def crash_until_back_off(cluster: DemoCluster, api: Api, name: str) -> Non
 
     await asyncio.to_thread(eventually, "a restart", has_restarted)
     get_log(cluster, name).append(b"fsync-ing the write ahead log in SyncThread:1 took 987654ms which will")
-    await cluster.faults.break_it("kill-member", name)
+    await cluster.faults.inject("kill-member", name)
     await asyncio.to_thread(eventually, "CrashLoopBackOff", lambda: "waiting" in container(pod(api, name))["state"])
 
 
 async def test_incomplete_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("zktui.demo.kubelet.container_runner.BACK_OFF", 300.0)
+    monkeypatch.setattr("zktui.demo.kubelet.container_runner.INITIAL_BACKOFF", 300.0)
     kubeconfig = tmp_path / "kubeconfig"
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig)}
 

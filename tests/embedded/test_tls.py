@@ -98,7 +98,7 @@ def mode(address: str, context: ssl.SSLContext) -> str:
 
 def listed(address: str, *properties: str) -> str:
     """What ZooKeeper's own client prints that asks for the root's children."""
-    found = zk_distribution.find(lambda _: None)
+    found = zk_distribution.find_distribution(lambda _: None)
     client = [str(found.java), "-Dzookeeper.fips-mode=false", *properties, "-cp", found.classpath]
     words = ["org.apache.zookeeper.ZooKeeperMain", "-server", f"{address}:2181", "ls", "/"]
     done = subprocess.run([*client, *words], capture_output=True, text=True, timeout=CLUSTER_DEADLINE, check=False)

@@ -33,7 +33,7 @@ def is_write(info: RequestInfo, request: web.Request) -> bool:
         return any("kill" in argument.split() for argument in request.query.getall("command", ()))
     if info.verb in ("get", "list", "watch") or info.subresource == "portforward":
         return False
-    return not info.dry_run and info.target not in REVIEWS
+    return not info.dry_run and info.rbac_resource not in REVIEWS
 
 
 class WitnessedCluster:
@@ -52,12 +52,12 @@ class WitnessedCluster:
             "KUBECONFIG": str(folder / "kubeconfig"),
             "XDG_STATE_HOME": str(folder / "state"),
         }
-        cluster.server.intercept.append(self._record)
+        cluster.server.request_hooks.append(self._record)
 
     async def _record(self, info: RequestInfo, request: web.Request) -> None:
         if not is_write(info, request):
             return
-        write = f"{info.verb} {info.target}"
+        write = f"{info.verb} {info.rbac_resource}"
         self.writes.append(write)
         if write == self._stalls_at:
             await asyncio.Event().wait()  # The server cancels this when the client disconnects.

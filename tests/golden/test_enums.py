@@ -5,7 +5,7 @@ from zktui.core.deltas import SourceKind
 from zktui.core.interfaces.znodes import WatchEventType, ZnodeErrorReason
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
-from zktui.demo.__main__ import State
+from zktui.demo.__main__ import StartupState
 from zktui.logs.parser import LogLevel
 from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.options import HoldKind
@@ -23,7 +23,7 @@ from zktui.znodes.transfer.diff import DifferenceKind
 
 ENUMS = {
     "check result": CheckResult,
-    "demo state": State,
+    "demo state": StartupState,
     "deploy outcome": ApplyVerdict,
     "eviction outcome": EvictionOutcome,
     "finding level": FindingLevel,

@@ -22,7 +22,7 @@ from zktui.clients.kube.codec.structs import AccessReview, ApiResourceList, List
 from zktui.clients.kube.kubeconfig.schema import _Config
 from zktui.clients.zookeeper.membership.data_dirs import _AdminConfiguration
 from zktui.config.loader import read_config
-from zktui.demo.__main__ import parser as build_demo_parser
+from zktui.demo.__main__ import build_parser as build_demo_parser
 from zktui.maintenance.model.plan import Finding
 from zktui.operations.checks.model import Chapter
 from zktui.tui.ensemble.members import EnsemblePane

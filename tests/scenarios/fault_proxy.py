@@ -21,7 +21,7 @@ import yaml
 
 from tests.status_errors import EXPIRED, REFUSALS
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
-from zktui.demo.certificates import Certificate
+from zktui.demo.certificates import KeyPair
 from zktui.demo.storage.errors import ApiError
 
 REPLY_LOST = "reply lost"
@@ -70,8 +70,8 @@ class Between:
     """When each came first."""
 
     def __enter__(self) -> Between:
-        own = Certificate.self_signed("127.0.0.1")
-        self._tls = own.server_context()
+        own = KeyPair.create_self_signed("127.0.0.1")
+        self._tls = own.create_server_context()
         self._access = ApiEndpoint.from_kubeconfig(str(self.server_kubeconfig), None, None)
         self._access.prepare()
         self._lock = threading.Lock()
@@ -80,7 +80,7 @@ class Between:
         config: Any = yaml.safe_load(self.server_kubeconfig.read_text())
         for cluster in config["clusters"]:
             server = f"https://127.0.0.1:{self._listener.getsockname()[1]}"
-            cluster["cluster"] = {"server": server, "certificate-authority-data": own.base64()}
+            cluster["cluster"] = {"server": server, "certificate-authority-data": own.to_base64()}
         self.kubeconfig.write_text(json.dumps(config))
         self.kubeconfig.chmod(0o600)
         return self
@@ -260,7 +260,9 @@ class _Wire:
 
 
 def _refusal(error: ApiError) -> bytes:
-    return _answer(error.code, json.dumps(error.status()).encode(), (error.details or {}).get("retryAfterSeconds", 0))
+    return _answer(
+        error.code, json.dumps(error.to_status()).encode(), (error.details or {}).get("retryAfterSeconds", 0)
+    )
 
 
 def _answer(code: int, body: bytes, retry_after: int = 0) -> bytes:

@@ -101,7 +101,7 @@ class InProcess(Troubled):
         return self._cluster.store.list(kind, *(["default"] if kind == "pods" else []))[0]
 
     def pid(self, pod: str) -> int:
-        found = self._cluster.kubelet.pid("default", pod)
+        found = self._cluster.kubelet.get_pid("default", pod)
         assert found is not None
         return found
 

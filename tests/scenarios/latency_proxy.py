@@ -20,7 +20,7 @@ import yaml
 from tests.deadline import DEADLINE
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.demo.apiserver.listener import TrackingListener
-from zktui.demo.certificates import Certificate
+from zktui.demo.certificates import KeyPair
 
 BLOCK = 65536
 QUEUE = 0.25
@@ -76,7 +76,7 @@ class Distance:
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="distance", daemon=True)
         self._tasks = set[asyncio.Task[None]]()
-        self._own = Certificate.self_signed("127.0.0.1")
+        self._own = KeyPair.create_self_signed("127.0.0.1")
 
     def __enter__(self) -> Distance:
         self._access = ApiEndpoint.from_kubeconfig(str(self._server), None, None)
@@ -86,7 +86,7 @@ class Distance:
         config: Any = yaml.safe_load(self._server.read_text())
         for cluster in config["clusters"]:
             if self.slow:
-                trust = {"certificate-authority-data": self._own.base64()}
+                trust = {"certificate-authority-data": self._own.to_base64()}
                 cluster["cluster"] = {"server": f"https://127.0.0.1:{port}", **trust}
             else:
                 host = urlsplit(str(cluster["cluster"]["server"])).hostname
@@ -106,7 +106,7 @@ class Distance:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result(DEADLINE)
 
     async def _listen(self) -> int:
-        tls = self._own.server_context() if self.slow else None
+        tls = self._own.create_server_context() if self.slow else None
         self._socket = TrackingListener()
         self._listener = await asyncio.start_server(self._accept, sock=self._socket, ssl=tls)
         return self._socket.port

@@ -56,11 +56,11 @@ class DemoFaultInjector:
         return str((await self._request(body))["done"])
 
     async def _request(self, body: dict[str, Any] | None) -> dict[str, Any]:
-        from zktui.demo.fault_client import NotARehearsal, ask  # noqa: PLC0415  # loaded on first use
+        from zktui.demo.fault_client import FaultApiError, call_fault_api  # noqa: PLC0415  # loaded on first use
 
         try:
-            return await asyncio.to_thread(ask, self._kubeconfig, body)
-        except NotARehearsal as error:
+            return await asyncio.to_thread(call_fault_api, self._kubeconfig, body)
+        except FaultApiError as error:
             raise ZktuiError(f"{error}.") from error
 
 

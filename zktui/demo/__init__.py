@@ -1,1 +1,1 @@
-"""The embedded rehearsal cluster; it imports nothing else of zktui."""
+"""The embedded demo cluster, an imitation of Kubernetes. Of zktui, it imports only `util/spdy.py`."""

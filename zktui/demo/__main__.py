@@ -1,4 +1,4 @@
-"""``python -m zktui.demo --serve --write-kubeconfig FILE``: the rehearsal cluster alone, for kubectl and scripts."""
+"""`python -m zktui.demo --serve --write-kubeconfig FILE` runs the demo cluster alone, for kubectl and scripts."""
 
 from __future__ import annotations
 
@@ -14,44 +14,50 @@ from functools import partial
 from pathlib import Path
 from typing import NoReturn
 
-from zktui.demo.cluster import CONTAINMENTS, DemoCluster, NotContained
-from zktui.demo.fault_client import NotARehearsal, ask
+from zktui.demo.cluster import ISOLATION_MODES, DemoCluster, IsolationError
+from zktui.demo.fault_client import FaultApiError, call_fault_api
 from zktui.demo.kubelet import zk_distribution
-from zktui.demo.kubelet.network import NoAddress
-from zktui.demo.kubelet.zk_distribution import MissingSoftware
-from zktui.demo.state_dir import FolderInUse, NotWritable
+from zktui.demo.kubelet.network import NoAddressError
+from zktui.demo.kubelet.zk_distribution import MissingSoftwareError
+from zktui.demo.state_dir import NotWritableError, StateDirInUseError
 
-SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
-INTERRUPTED = 130
+STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+EXIT_INTERRUPTED = 130
 
 
 class _Parser(argparse.ArgumentParser):
-    """Says what is wrong in one sentence, as zktui does."""
+    """An argument parser that reports a usage error in one sentence, as zktui does."""
 
     def error(self, message: str) -> NoReturn:
         self.exit(2, f"{self.prog}: {message}. Try: {self.prog} --help\n")
 
 
-def parser() -> argparse.ArgumentParser:
-    """The options, for ``zktui demo`` too."""
-    made = _Parser(
+def build_parser() -> argparse.ArgumentParser:
+    """Build the argument parser, whose options are also those of `zktui demo`."""
+    parser = _Parser(
         prog="zktui demo", description="A rehearsal Kubernetes with a real ZooKeeper ensemble.", allow_abbrev=False
     )
-    made.add_argument("--serve", action="store_true", help="run the cluster alone until Ctrl-C")
-    made.add_argument("--nodes", type=_between(1, 5000), default=4, metavar="N", help="nodes (default: 4)")
-    made.add_argument(
-        "--members", type=_between(0, 250), default=3, metavar="N", help="members of the ensemble (default: 3)"
+    parser.add_argument("--serve", action="store_true", help="run the cluster alone until Ctrl-C")
+    parser.add_argument("--nodes", type=_make_range_parser(1, 5000), default=4, metavar="N", help="nodes (default: 4)")
+    parser.add_argument(
+        "--members",
+        type=_make_range_parser(0, 250),
+        default=3,
+        metavar="N",
+        help="members of the ensemble (default: 3)",
     )
-    made.add_argument("--sleeping", type=_between(0, 50_000), default=0, metavar="N", help="add N simulated pods")
-    made.add_argument(
+    parser.add_argument(
+        "--sleeping", type=_make_range_parser(0, 50_000), default=0, metavar="N", help="add N simulated pods"
+    )
+    parser.add_argument(
         "--contain",
-        choices=CONTAINMENTS,
+        choices=ISOLATION_MODES,
         default="auto",
         help="what keeps a pod's processes from yours: Linux namespaces, or emulated commands;  "
         "auto (default) takes namespaces where this machine allows them",
     )
-    made.add_argument("--keep", type=Path, metavar="DIR", help="keep the members' disks here")
-    made.add_argument(
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the members' disks here")
+    parser.add_argument(
         "--write-kubeconfig",
         type=Path,
         action="append",
@@ -59,138 +65,154 @@ def parser() -> argparse.ArgumentParser:
         metavar="FILE",
         help="write the cluster's kubeconfig here, until it ends; may be given again",
     )
-    made.add_argument(
+    parser.add_argument(
         "--break",
         dest="breaking",
         metavar="WHAT[=TARGET]",
         help="break something in the running rehearsal of $KUBECONFIG or --write-kubeconfig, such as "
         "kill-member=leader; `list` tells what, `nothing` makes all of it whole again",
     )
-    made.add_argument("--until-eof", action="store_true", help="also end when standard input is closed")
-    made.add_argument("--jsonl", action="store_true", help="report as JSON lines, each with its `state`")
-    made.add_argument("--prepare", action="store_true", help="find or fetch ZooKeeper, and end")
-    return made
+    parser.add_argument("--until-eof", action="store_true", help="also end when standard input is closed")
+    parser.add_argument("--jsonl", action="store_true", help="report as JSON lines, each with its `state`")
+    parser.add_argument("--prepare", action="store_true", help="find or fetch ZooKeeper, and end")
+    return parser
 
 
-def _between(least: int, most: int) -> Callable[[str], int]:
+def _make_range_parser(minimum: int, maximum: int) -> Callable[[str], int]:
     def convert(text: str) -> int:
         value = int(text)
-        if not least <= value <= most:
-            raise argparse.ArgumentTypeError(f"{value} is not between {least} and {most}")
+        if not minimum <= value <= maximum:
+            raise argparse.ArgumentTypeError(f"{value} is not between {minimum} and {maximum}")
         return value
 
     convert.__name__ = "number"
     return convert
 
 
-class State(enum.StrEnum):
-    """What a line of `--jsonl` says."""
+class StartupState(enum.StrEnum):
+    """The `state` field of a `--jsonl` line."""
 
     PROGRESS = "progress"
     KUBECONFIG = "kubeconfig"
-    """`path` was written."""
+    """A kubeconfig was written to `path`."""
     READY = "ready"
-    """Every member serves; with --members 0, too."""
+    """Every member is serving. This is also reported with `--members 0`."""
     LATE = "late"
-    """Not every member does, and nothing more will be said of it."""
+    """Not every member became ready in time. No further state is reported."""
     FAILED = "failed"
-    """The cluster can't be started."""
+    """The cluster cannot be started."""
 
 
-def say(line: str) -> None:
-    """Tell the person at the terminal, also through a pipe at once."""
+def echo(line: str) -> None:
+    """Print a line and flush it, so that it also passes through a pipe at once."""
     sys.stdout.write(f"{line}\n")
     sys.stdout.flush()
 
 
-def report(options: argparse.Namespace, state: State, text: str, **more: str) -> None:
-    """For the person at the terminal, or for the program that has started this one."""
-    say(json.dumps({"state": state, "text": text, **more}) if options.jsonl else text)
+def report_state(args: argparse.Namespace, state: StartupState, text: str, **fields: str) -> None:
+    """Print a startup message as text, or as a JSON line for the parent process if `--jsonl` is set."""
+    echo(json.dumps({"state": state, "text": text, **fields}) if args.jsonl else text)
 
 
-async def serve(options: argparse.Namespace) -> int:
-    """Run until a signal, or until the cluster can't be started; returns the exit code."""
+async def serve(args: argparse.Namespace) -> int:
+    """Run the cluster until a signal arrives or the startup fails, and return the exit code."""
     loop, received = asyncio.get_running_loop(), list[int]()
-    work = asyncio.ensure_future(_run(options))
+    task = asyncio.ensure_future(_run(args))
 
-    def stop(number: int) -> None:
-        if not received:  # a second Ctrl-C must not interrupt the stopping
-            received.append(number)
-            work.cancel()
+    def stop(signum: int) -> None:
+        if not received:  # a second Ctrl-C must not interrupt the shutdown
+            received.append(signum)
+            task.cancel()
 
-    for number in SIGNALS:
-        loop.add_signal_handler(number, stop, number)
-    if options.until_eof:
-        # Whoever started us holds the other end of a pipe, which closes however they end.
+    for signum in STOP_SIGNALS:
+        loop.add_signal_handler(signum, stop, signum)
+    if args.until_eof:
+        # The parent process holds the other end of the pipe, which closes however the parent exits.
         loop.add_reader(sys.stdin.fileno(), lambda: os.read(sys.stdin.fileno(), 4096) or stop(signal.SIGHUP))
     try:
-        await work
+        await task
     except asyncio.CancelledError:
-        say("stopped; nothing is left running")
-    return 0 if received == [signal.SIGTERM] else INTERRUPTED
+        echo("stopped; nothing is left running")
+    return 0 if received == [signal.SIGTERM] else EXIT_INTERRUPTED
 
 
-async def _run(options: argparse.Namespace) -> None:
-    begun = asyncio.get_running_loop().time()
+async def _run(args: argparse.Namespace) -> None:
+    started_at = asyncio.get_running_loop().time()
     cluster = DemoCluster(
-        nodes=options.nodes,
-        members=options.members,
-        sleeping=options.sleeping,
-        contain=options.contain,
-        keep=options.keep,
-        on_progress=partial(report, options, State.PROGRESS),
+        nodes=args.nodes,
+        members=args.members,
+        fake_pods=args.sleeping,
+        isolation=args.contain,
+        keep_dir=args.keep,
+        on_progress=partial(report_state, args, StartupState.PROGRESS),
     )
-    leave = "" if options.jsonl else "; Ctrl-C ends"
+    exit_hint = "" if args.jsonl else "; Ctrl-C ends"
     async with cluster:
-        for path in options.write_kubeconfig:
+        for path in args.write_kubeconfig:
             cluster.write_kubeconfig(path)
-            report(options, State.KUBECONFIG, f"kubectl --kubeconfig {path} get pods -o wide", path=str(path))
+            report_state(args, StartupState.KUBECONFIG, f"kubectl --kubeconfig {path} get pods -o wide", path=str(path))
         try:
             await cluster.wait_ready()
-            serving, took = min(options.members, options.nodes), asyncio.get_running_loop().time() - begun
-            report(options, State.READY, f"{serving} members serve after {took:.1f} s{leave}")
+            serving, elapsed = min(args.members, args.nodes), asyncio.get_running_loop().time() - started_at
+            report_state(args, StartupState.READY, f"{serving} members serve after {elapsed:.1f} s{exit_hint}")
         except TimeoutError:
-            report(options, State.LATE, f"not all members are ready yet; look at their events and logs{leave}")
+            report_state(
+                args, StartupState.LATE, f"not all members are ready yet; look at their events and logs{exit_hint}"
+            )
         await asyncio.Event().wait()
 
 
-def _listed(names: str | list[str]) -> str:
+def _join_names(names: str | list[str]) -> str:
     return names if isinstance(names, str) else ", ".join(names)
 
 
-def breaking(options: argparse.Namespace) -> int:
-    """``--break``: one request to a cluster that runs. Raises NotARehearsal."""
-    named = os.environ.get("KUBECONFIG", "").partition(os.pathsep)[0]
-    kubeconfig = next(iter(options.write_kubeconfig), None) or Path(named or Path.home() / ".kube" / "config")
-    name, _, target = options.breaking.partition("=")
+def run_break_command(args: argparse.Namespace) -> int:
+    """Handle `--break` by sending one request to a running demo cluster. Raise `FaultApiError` if that fails."""
+    targets = os.environ.get("KUBECONFIG", "").partition(os.pathsep)[0]
+    kubeconfig = next(iter(args.write_kubeconfig), None) or Path(targets or Path.home() / ".kube" / "config")
+    name, _, target = args.breaking.partition("=")
     if name == "list":
-        found = ask(kubeconfig)
-        for fault in found["faults"]:
-            say(f"{fault['name'] + '=' + fault['target'].upper():<24}  {fault['words']}")
-        broken = [f"{what} {named}" for what, names in found["broken"].items() if (named := _listed(names))]
-        say(f"now: {'; '.join(broken) or 'all is whole'}")
+        reply = call_fault_api(kubeconfig)
+        for fault in reply["faults"]:
+            echo(f"{fault['name'] + '=' + fault['target'].upper():<24}  {fault['words']}")
+        broken = [
+            f"{fault_kind} {targets}"
+            for fault_kind, names in reply["broken"].items()
+            if (targets := _join_names(names))
+        ]
+        echo(f"now: {'; '.join(broken) or 'all is whole'}")
         return 0
     body = {"mend": True} if name == "nothing" else {"break": name, "target": target}
-    say(ask(kubeconfig, body)["done"])
+    echo(call_fault_api(kubeconfig, body)["done"])
     return 0
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """0 stopped by SIGTERM, 130 by Ctrl-C or a closed terminal, 2 something is missing on this machine."""
-    options = parser().parse_args(argv)
+    """Run the command line and return the exit code.
+
+    The code is 0 after SIGTERM, 130 after Ctrl-C or a closed terminal, and 2 if this machine lacks a prerequisite.
+    """
+    args = build_parser().parse_args(argv)
     try:
-        if options.prepare:
-            found = zk_distribution.find(say)
-            say(f"ZooKeeper {found.version} on {found.java}")
+        if args.prepare:
+            distribution = zk_distribution.find_distribution(echo)
+            echo(f"ZooKeeper {distribution.version} on {distribution.java}")
             return 0
-        if options.breaking:
-            return breaking(options)
-        return asyncio.run(serve(options))
-    except (MissingSoftware, NoAddress, NotContained, FolderInUse, NotWritable, NotARehearsal) as why:
-        if options.jsonl:
-            report(options, State.FAILED, str(why))
+        if args.breaking:
+            return run_break_command(args)
+        return asyncio.run(serve(args))
+    except (
+        MissingSoftwareError,
+        NoAddressError,
+        IsolationError,
+        StateDirInUseError,
+        NotWritableError,
+        FaultApiError,
+    ) as exc:
+        if args.jsonl:
+            report_state(args, StartupState.FAILED, str(exc))
         else:
-            sys.stderr.write(f"zktui demo: {why}\n")
+            sys.stderr.write(f"zktui demo: {exc}\n")
         return 2
 
 

@@ -88,42 +88,42 @@ def read_pkcs12_certificates(store: bytes, password: bytes) -> str:
 
 
 @dataclass(frozen=True)
-class Certificate:
+class KeyPair:
     """A certificate and its key, both as PEM."""
 
     certificate: str
     key: str
 
     @classmethod
-    def self_signed(cls, address: str) -> Certificate:
-        """Create a self-signed certificate for `address` and ``localhost``."""
+    def create_self_signed(cls, address: str) -> KeyPair:
+        """Create a self-signed certificate for `address` and `localhost`."""
         key = _generate_key()
         return cls(_build_certificate(key, [address, "localhost"]), _encode_key(key))
 
-    def base64(self) -> str:
-        """The certificate as a kubeconfig's ``certificate-authority-data``."""
+    def to_base64(self) -> str:
+        """Encode the certificate for a kubeconfig's `certificate-authority-data`."""
         return base64.b64encode(self.certificate.encode()).decode()
 
-    def server_context(self) -> ssl.SSLContext:
-        """A context to serve with."""
+    def create_server_context(self) -> ssl.SSLContext:
+        """Create a server-side TLS context with this certificate and key."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.minimum_version = ssl.TLSVersion.TLSv1_2
-        with tempfile.TemporaryDirectory() as folder:
-            # TemporaryDirectory makes a folder that only its owner can enter.
-            path = Path(folder, "server.pem")
+        with tempfile.TemporaryDirectory() as temp_dir:
+            # TemporaryDirectory creates a directory that only its owner can enter.
+            path = Path(temp_dir, "server.pem")
             path.write_text(self.key + self.certificate)
             context.load_cert_chain(path)
         return context
 
 
-class Authority:
+class CertificateAuthority:
     """A certificate authority for mutual TLS. `certificate` is its own certificate, as PEM."""
 
     def __init__(self) -> None:
         self._key = _generate_key()
         self.certificate = _build_certificate(self._key, ["localhost"])
 
-    def issue(self, hosts: Sequence[str]) -> Certificate:
+    def issue(self, hosts: Sequence[str]) -> KeyPair:
         """Issue a server and client certificate for these DNS names and IP addresses."""
         key = _generate_key()
-        return Certificate(_build_certificate(key, hosts, self._key), _encode_key(key))
+        return KeyPair(_build_certificate(key, hosts, self._key), _encode_key(key))

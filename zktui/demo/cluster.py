@@ -1,4 +1,4 @@
-"""The rehearsal cluster as a whole: everything is started here, and everything started is stopped here."""
+"""The whole demo cluster, which starts and stops all of its components."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from typing import Any
 import yaml
 
 from zktui.demo import fault_api, kubeconfig_file
-from zktui.demo.apiserver.discovery import VERSION
+from zktui.demo.apiserver.discovery import VERSION_INFO
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.custom_sets import CustomSetController
@@ -21,80 +21,82 @@ from zktui.demo.controllers.deployment import DeploymentController
 from zktui.demo.controllers.disruption import DisruptionController
 from zktui.demo.controllers.endpoints import EndpointsController
 from zktui.demo.controllers.garbage_collector import GarbageCollector
-from zktui.demo.controllers.node_lifecycle import LostNodeController
-from zktui.demo.controllers.nodes import LEASE_NAMESPACE, NodeController, create_node
-from zktui.demo.controllers.pv_binder import CLASS, PROVISIONER, ClaimController
+from zktui.demo.controllers.node_lifecycle import NodeLifecycleController
+from zktui.demo.controllers.nodes import LEASE_NAMESPACE, NodeController, register_node
+from zktui.demo.controllers.pv_binder import PROVISIONER, STORAGE_CLASS, PersistentVolumeController
 from zktui.demo.controllers.replicaset import ReplicaSetController
 from zktui.demo.controllers.scheduler import Scheduler
 from zktui.demo.controllers.statefulset import StatefulSetController
-from zktui.demo.fault_client import CONTEXT
-from zktui.demo.faults import Faults
+from zktui.demo.fault_client import CONTEXT_NAME
+from zktui.demo.faults import FaultManager
 from zktui.demo.kubelet import namespaces, zk_distribution
-from zktui.demo.kubelet.container_runner import Host
-from zktui.demo.kubelet.fake_pods import put_to_sleep
+from zktui.demo.kubelet.container_runner import KubeletDeps
+from zktui.demo.kubelet.fake_pods import create_fake_pods
 from zktui.demo.kubelet.kubelet import Kubelet
-from zktui.demo.kubelet.namespaces import Namespaces
-from zktui.demo.kubelet.network import Network
-from zktui.demo.kubelet.process import ProcessGuard
-from zktui.demo.state_dir import NotWritable, StateFolder
+from zktui.demo.kubelet.namespaces import NamespaceSandbox
+from zktui.demo.kubelet.network import ClusterNetwork
+from zktui.demo.kubelet.process import ProcessSupervisor
+from zktui.demo.state_dir import NotWritableError, StateDir
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.field_manager import LAST_APPLIED, Manager
-from zktui.demo.storage.resources import BY_KIND
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import Object, is_ready
+from zktui.demo.storage.field_manager import LAST_APPLIED_ANNOTATION, FieldManager
+from zktui.demo.storage.resources import RESOURCES_BY_KIND
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import JsonObject, is_ready
 
-CLIENT_SIDE = "kubectl-client-side-apply"
-"""How kubectl signs an ``apply`` that is not server-side; it takes such fields over when it applies there."""
+CLIENT_SIDE_APPLY_MANAGER = "kubectl-client-side-apply"
+"""The field manager of a client-side `kubectl apply`. A server-side apply by kubectl takes over its fields."""
 
-CONTAINMENTS = ("auto", "namespaces", "emulation")
-"""How pods are kept from the machine's other processes; ``auto`` takes namespaces where they are allowed."""
+ISOLATION_MODES = ("auto", "namespaces", "emulation")
+"""The ways to isolate pods from the machine's other processes. `auto` uses namespaces where they are allowed."""
 
-NAMESPACES = ("default", "kube-system", "kube-public", LEASE_NAMESPACE)
-
-
-class NotContained(Exception):
-    """Namespaces were asked for and are not to be had; the message says why."""
+INITIAL_NAMESPACES = ("default", "kube-system", "kube-public", LEASE_NAMESPACE)
 
 
-def manifest() -> list[Object]:
-    """The objects of ``manifests/zookeeper.yaml``: a part of the installed package, else of the checkout."""
+class IsolationError(Exception):
+    """Linux namespaces were requested but are unavailable. The message gives the reason."""
+
+
+def load_manifest() -> list[JsonObject]:
+    """Load the objects of `manifests/zookeeper.yaml` from the installed package, or else from the checkout."""
     packaged = importlib.resources.files("zktui") / "manifests" / "zookeeper.yaml"
     if packaged.is_file():
         text = packaged.read_text(encoding="utf-8")
     else:
         text = Path(__file__).parents[2].joinpath("manifests", "zookeeper.yaml").read_text(encoding="utf-8")
-    return [entry for entry in yaml.safe_load_all(text) if entry]
+    return [obj for obj in yaml.safe_load_all(text) if obj]
 
 
-def with_members(objects: list[Object], members: int) -> list[Object]:
-    """The manifest for that many members: the StatefulSet's replicas and the ``--servers`` of its command."""
-    for entry in objects:
-        if entry["kind"] == "StatefulSet":
-            entry["spec"]["replicas"] = members
-            for container in entry["spec"]["template"]["spec"]["containers"]:
+def with_members(objects: list[JsonObject], members: int) -> list[JsonObject]:
+    """Set the StatefulSet's replicas and its command's `--servers` to `members` in place, and return the objects."""
+    for obj in objects:
+        if obj["kind"] == "StatefulSet":
+            obj["spec"]["replicas"] = members
+            for container in obj["spec"]["template"]["spec"]["containers"]:
                 container["command"] = [
-                    word.replace("--servers=3", f"--servers={members}") for word in container.get("command", [])
+                    arg.replace("--servers=3", f"--servers={members}") for arg in container.get("command", [])
                 ]
     return objects
 
 
-def applied(entry: Object) -> Object:
-    """The object as ``kubectl apply`` would send it: with the annotation that the next apply compares with."""
-    metadata: Object = {"annotations": {}, "namespace": "default", **entry["metadata"]}
-    text = json.dumps({**entry, "metadata": metadata}, separators=(",", ":"), sort_keys=True, ensure_ascii=False) + "\n"
-    for sign in "<>&":  # Go's way
-        text = text.replace(sign, f"\\u{ord(sign):04x}")
-    return {**entry, "metadata": {**metadata, "annotations": {LAST_APPLIED: text}}}
+def with_last_applied(obj: JsonObject) -> JsonObject:
+    """Return the object as `kubectl apply` sends it, with the last-applied-configuration annotation."""
+    metadata: JsonObject = {"annotations": {}, "namespace": "default", **obj["metadata"]}
+    text = json.dumps({**obj, "metadata": metadata}, separators=(",", ":"), sort_keys=True, ensure_ascii=False) + "\n"
+    for char in "<>&":  # Go's encoding/json escapes these
+        text = text.replace(char, f"\\u{ord(char):04x}")
+    return {**obj, "metadata": {**metadata, "annotations": {LAST_APPLIED_ANNOTATION: text}}}
 
 
 class DemoCluster:
-    """An async context manager: inside it the cluster serves, after it nothing of it is left.
+    """The demo cluster, as an async context manager that leaves nothing behind on exit.
 
-    ``keep`` is a folder for the members' disks, which then outlive the cluster and are found again by the next
-    one; without it they live in a temporary folder. ``members`` 0 starts an empty cluster; ``sleeping`` pods only seem
-    to run. ``contain`` is one of :data:`CONTAINMENTS`. ``on_progress`` gets lines for people. Entering raises
-    :class:`~.zookeeper.MissingSoftware`, :class:`~.network.NoAddress`, :class:`NotContained`,
-    :class:`~.state_folder.FolderInUse` or :class:`~.state_folder.NotWritable` before anything runs.
+    `keep_dir` holds the members' volumes, which then outlive the cluster and are reused by the next one. Without it,
+    they are in a temporary directory. With `members` at 0, the cluster starts empty. `fake_pods` is the number of
+    simulated pods, which run no process. `isolation` is one of `ISOLATION_MODES`. `on_progress` receives messages for
+    the user.
+
+    Before anything runs, entering may raise `MissingSoftwareError`, `NoAddressError`, `IsolationError`,
+    `StateDirInUseError` or `NotWritableError`.
     """
 
     def __init__(
@@ -102,75 +104,82 @@ class DemoCluster:
         *,
         nodes: int = 4,
         members: int = 3,
-        sleeping: int = 0,
-        contain: str = "auto",
-        keep: Path | None = None,
+        fake_pods: int = 0,
+        isolation: str = "auto",
+        keep_dir: Path | None = None,
         on_progress: Callable[[str], None] | None = None,
     ) -> None:
-        self.store = Store()
-        self._nodes, self._members, self._keep, self._say = nodes, members, keep, on_progress or _quiet
-        self._sleeping, self._contain = sleeping, contain
-        self._loops: list[asyncio.Task[None]] = []
-        self._state: StateFolder | None = None
-        self._guard = ProcessGuard()
-        self._network: Network | None = None
+        self.store = ObjectStore()
+        self._node_count, self._member_count, self._keep_dir, self._on_progress = (
+            nodes,
+            members,
+            keep_dir,
+            on_progress or _ignore_progress,
+        )
+        self._fake_pod_count, self._isolation = fake_pods, isolation
+        self._controller_tasks: list[asyncio.Task[None]] = []
+        self._state_dir: StateDir | None = None
+        self._supervisor = ProcessSupervisor()
+        self._network: ClusterNetwork | None = None
         self._kubelet: Kubelet | None = None
         self._server: ApiServer | None = None
-        self._faults: Faults | None = None
-        self._files: list[tuple[Path, str]] = []
-        """The kubeconfigs that were written, with their text."""
+        self._faults: FaultManager | None = None
+        self._kubeconfigs: list[tuple[Path, str]] = []
+        """The path and text of each kubeconfig that was written."""
 
     @property
     def server(self) -> ApiServer:
-        """The API server (``url``, ``token``, ``deny``, ``intercept``); only inside the context."""
+        """The API server. It is available only while the cluster runs."""
         assert self._server is not None, "the cluster is not running"
         return self._server
 
     @property
     def kubelet(self) -> Kubelet:
-        """The kubelet; ``pid`` tells a member's process. Only inside the context."""
+        """The kubelet. It is available only while the cluster runs."""
         assert self._kubelet is not None, "the cluster is not running"
         return self._kubelet
 
     @property
-    def faults(self) -> Faults:
-        """What can be broken. Only inside the context."""
+    def faults(self) -> FaultManager:
+        """The fault injector. It is available only while the cluster runs."""
         assert self._faults is not None, "the cluster is not running"
         return self._faults
 
     async def __aenter__(self) -> DemoCluster:
         loop = asyncio.get_running_loop()
-        distribution = await asyncio.to_thread(zk_distribution.find, lambda line: _tell(loop, self._say, line))
-        self._say(f"ZooKeeper {distribution.version} on {distribution.java}")
+        distribution = await asyncio.to_thread(
+            zk_distribution.find_distribution, lambda line: _notify_threadsafe(loop, self._on_progress, line)
+        )
+        self._on_progress(f"ZooKeeper {distribution.version} on {distribution.java}")
         try:
             await self._start(distribution)
-        except OSError as why:
+        except OSError as exc:
             await self.stop()
-            raise NotWritable(f"the cluster can't start: {why}") from why
+            raise NotWritableError(f"the cluster can't start: {exc}") from exc
         except BaseException:
             await self.stop()
             raise
         return self
 
     async def __aexit__(
-        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+        self, exc_type: type[BaseException] | None, exc: BaseException | None, traceback: TracebackType | None
     ) -> None:
         await self.stop()
 
-    async def _start(self, distribution: zk_distribution.Distribution) -> None:
-        self._state = StateFolder(self._keep)
-        root = self._state.path
-        self._network = Network(root / "run")
+    async def _start(self, distribution: zk_distribution.ZooKeeperDistribution) -> None:
+        self._state_dir = StateDir(self._keep_dir)
+        root = self._state_dir.path
+        self._network = ClusterNetwork(root / "run")
         events = EventRecorder(self.store)
-        spaces = await self._namespaces(root, distribution)
-        host = Host(self.store, events, self._network, self._guard, distribution, root, spaces)
+        sandbox = await self._select_isolation(root, distribution)
+        host = KubeletDeps(self.store, events, self._network, self._supervisor, distribution, root, sandbox)
         self._kubelet = Kubelet(host)
         self._server = ApiServer(self.store, self._kubelet)
         self._populate(self._network)
         self._kubelet.start()
         controllers: list[Controller] = [
-            kind(self.store, events)
-            for kind in (
+            controller_class(self.store, events)
+            for controller_class in (
                 StatefulSetController,
                 DeploymentController,
                 ReplicaSetController,
@@ -178,97 +187,101 @@ class DemoCluster:
                 Scheduler,
                 DisruptionController,
                 EndpointsController,
-                LostNodeController,
+                NodeLifecycleController,
                 GarbageCollector,
             )
         ]
-        controllers.append(NodeController(self.store, events, self._kubelet.stopped))
-        controllers.append(ClaimController(self.store, events, root))
-        self._loops = [asyncio.ensure_future(controller.run()) for controller in controllers]
-        self._faults = Faults(self.store, self._kubelet, self._server)
-        self._server.control = fault_api.handler(self._faults)
+        controllers.append(NodeController(self.store, events, self._kubelet.stopped_nodes))
+        controllers.append(PersistentVolumeController(self.store, events, root))
+        self._controller_tasks = [asyncio.ensure_future(controller.run()) for controller in controllers]
+        self._faults = FaultManager(self.store, self._kubelet, self._server)
+        self._server.control_handler = fault_api.make_handler(self._faults)
         await self._server.start()
-        self._say(f"Kubernetes API on {self._server.url}, {self._nodes} nodes")
+        self._on_progress(f"Kubernetes API on {self._server.url}, {self._node_count} nodes")
 
-    async def _namespaces(self, root: Path, distribution: zk_distribution.Distribution) -> Namespaces | None:
-        """What pods are contained by, told to the person who starts the cluster; None for emulation."""
-        found: Namespaces | str = "as asked for"
-        if self._contain != "emulation":
-            needed = [distribution.java, Path(distribution.classpath.removesuffix("*"))]
-            found = await namespaces.find(self._guard, root, needed)
-        if isinstance(found, Namespaces):
-            self._say("pods are contained by Linux namespaces")
-            return found
-        if self._contain == "namespaces":
-            raise NotContained(f"this machine does not let pods run in namespaces of their own: {found}")
-        self._say(f"pods are contained by emulation of their commands ({found})")
+    async def _select_isolation(
+        self, root: Path, distribution: zk_distribution.ZooKeeperDistribution
+    ) -> NamespaceSandbox | None:
+        """Choose how pods are isolated and report the choice. Return None for emulation."""
+        sandbox_or_reason: NamespaceSandbox | str = "as asked for"
+        if self._isolation != "emulation":
+            required_paths = [distribution.java, Path(distribution.classpath.removesuffix("*"))]
+            sandbox_or_reason = await namespaces.detect_sandbox(self._supervisor, root, required_paths)
+        if isinstance(sandbox_or_reason, NamespaceSandbox):
+            self._on_progress("pods are contained by Linux namespaces")
+            return sandbox_or_reason
+        if self._isolation == "namespaces":
+            raise IsolationError(f"this machine does not let pods run in namespaces of their own: {sandbox_or_reason}")
+        self._on_progress(f"pods are contained by emulation of their commands ({sandbox_or_reason})")
         return None
 
-    def _populate(self, network: Network) -> None:
-        """What a fresh cluster holds, and the ensemble."""
-        for name in NAMESPACES:
+    def _populate(self, network: ClusterNetwork) -> None:
+        """Create the namespaces, nodes, storage class, fake pods and ensemble of a new cluster."""
+        for name in INITIAL_NAMESPACES:
             self.store.create("namespaces", {"metadata": {"name": name}})
-        for number in range(1, self._nodes + 1):
-            create_node(self.store, network, number, str(VERSION["gitVersion"]))
+        for number in range(1, self._node_count + 1):
+            register_node(self.store, network, number, str(VERSION_INFO["gitVersion"]))
         annotations = {"storageclass.kubernetes.io/is-default-class": "true"}
         body = {"provisioner": PROVISIONER, "reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"}
         self.store.create(
-            "storageclasses.storage.k8s.io", {"metadata": {"name": CLASS, "annotations": annotations}, **body}
+            "storageclasses.storage.k8s.io", {"metadata": {"name": STORAGE_CLASS, "annotations": annotations}, **body}
         )
-        if self._sleeping:
-            put_to_sleep(self.store, self._nodes, self._sleeping)
-        if self._members:
-            for entry in with_members(manifest(), self._members):
+        if self._fake_pod_count:
+            create_fake_pods(self.store, self._node_count, self._fake_pod_count)
+        if self._member_count:
+            for obj in with_members(load_manifest(), self._member_count):
                 self.store.create(
-                    BY_KIND[(entry["apiVersion"], entry["kind"])].key, applied(entry), manager=Manager(CLIENT_SIDE)
+                    RESOURCES_BY_KIND[(obj["apiVersion"], obj["kind"])].key,
+                    with_last_applied(obj),
+                    manager=FieldManager(CLIENT_SIDE_APPLY_MANAGER),
                 )
 
     async def stop(self) -> None:
-        """Stop everything; may be called more than once."""
-        for path, text in self._files:
+        """Stop every component. This is idempotent."""
+        for path, text in self._kubeconfigs:
             kubeconfig_file.remove(path, text)
         if self._faults is not None:
             await self._faults.close()
         if self._server is not None:
             await self._server.stop()
-        for loop in self._loops:
-            loop.cancel()
-        await asyncio.gather(*self._loops, return_exceptions=True)
+        for task in self._controller_tasks:
+            task.cancel()
+        await asyncio.gather(*self._controller_tasks, return_exceptions=True)
         if self._kubelet is not None:
             await self._kubelet.stop()
-        await self._guard.close()
+        await self._supervisor.close()
         if self._network is not None:
             self._network.close()
-        if self._state is not None:
-            self._state.close()
-        self._loops, self._server, self._kubelet, self._network, self._state = [], None, None, None, None
-        self._files = []
+        if self._state_dir is not None:
+            self._state_dir.close()
+        self._controller_tasks, self._server, self._kubelet, self._network, self._state_dir = [], None, None, None, None
+        self._kubeconfigs = []
 
-    # -- for those who use it ------------------------------------------------------------------------------
+    # -- public helpers --------------------------------------------------------------------------------
 
-    def kubeconfig(self) -> dict[str, Any]:
-        """A kubeconfig whose only context is ``zktui-demo``, in namespace default."""
-        return self.server.kubeconfig(CONTEXT)
+    def build_kubeconfig(self) -> dict[str, Any]:
+        """Build a kubeconfig whose only context is `zktui-demo`, in the default namespace."""
+        return self.server.build_kubeconfig(CONTEXT_NAME)
 
     def write_kubeconfig(self, path: Path) -> None:
-        """Until the cluster stops. Raises :class:`~zktui.demo.state_dir.NotWritable`."""
-        self._files.append((path, kubeconfig_file.write(path, self.kubeconfig())))
+        """Write a kubeconfig that is removed when the cluster stops. Raise `NotWritableError` on failure."""
+        self._kubeconfigs.append((path, kubeconfig_file.write(path, self.build_kubeconfig())))
 
     async def wait_ready(self, seconds: float = 90) -> None:
-        """Until every member that has a node is Ready, which here means that it serves; raises TimeoutError.
+        """Wait until every schedulable member is Ready, which means that it is serving. Raise `TimeoutError` otherwise.
 
-        Anti-affinity keeps members apart: with fewer nodes than members the rest stays Pending.
+        Anti-affinity allows one member per node, so with fewer nodes than members the rest stay Pending.
         """
-        wanted = min(self._members, self._nodes)
+        expected = min(self._member_count, self._node_count)
         async with asyncio.timeout(seconds):
             version = self.store.version
             ready = self._count_ready()
             changes = self.store.subscribe("pods", since_rv=version)
-            while ready < wanted:
+            while ready < expected:
                 await anext(changes)
                 now_ready = self._count_ready()
                 if now_ready != ready:
-                    self._say(f"{now_ready} of {self._members} members are ready")
+                    self._on_progress(f"{now_ready} of {self._member_count} members are ready")
                 ready = now_ready
             await changes.aclose()
 
@@ -276,10 +289,9 @@ class DemoCluster:
         return sum(1 for pod in self.store.list("pods", "default", "app=zk")[0] if is_ready(pod))
 
 
-def _quiet(_line: str) -> None:
-    """Progress that nobody wants to hear."""
+def _ignore_progress(_line: str) -> None: ...
 
 
-def _tell(loop: asyncio.AbstractEventLoop, say: Callable[[str], None], line: str) -> None:
-    """Progress from a thread; raises once the loop is closed, which ends that thread's work."""
-    loop.call_soon_threadsafe(say, line)
+def _notify_threadsafe(loop: asyncio.AbstractEventLoop, on_progress: Callable[[str], None], line: str) -> None:
+    """Report progress from another thread. This raises once the loop is closed, which ends that thread's work."""
+    loop.call_soon_threadsafe(on_progress, line)

@@ -1,7 +1,7 @@
-"""The rehearsal's own requests, beside Kubernetes': what can be broken, and breaking it.
+"""The fault injection API, which the demo cluster serves next to the Kubernetes API.
 
-``GET /rehearsal`` tells what there is and what is broken; ``POST`` takes ``{"break": NAME, "target": TARGET}`` or
-``{"mend": true}`` and answers ``{"done": WORDS}``. Both with the cluster's token.
+`GET /rehearsal` lists the available and the active faults. `POST` takes `{"break": NAME, "target": TARGET}` or
+`{"mend": true}`, and returns `{"done": MESSAGE}`. Both need the cluster's token.
 """
 
 from __future__ import annotations
@@ -10,27 +10,27 @@ from typing import Any, cast
 
 from aiohttp import web
 
-from zktui.demo.faults import Faults
-from zktui.demo.storage.errors import bad_request, method_not_allowed
-from zktui.demo.storage.unstructured import Object
+from zktui.demo.faults import FaultManager
+from zktui.demo.storage.errors import new_bad_request, new_method_not_allowed
+from zktui.demo.storage.unstructured import JsonObject
 
 
-def handler(faults: Faults) -> Any:
-    """The coroutine function that answers."""
+def make_handler(faults: FaultManager) -> Any:
+    """Return the request handler of the fault injection API."""
 
     async def handle(request: web.Request) -> web.StreamResponse:
         if request.method == "GET":
-            return web.json_response(faults.present())
+            return web.json_response(faults.build_status())
         if request.method != "POST":
-            raise method_not_allowed()
+            raise new_method_not_allowed()
         body: Any = await request.json()
         if not isinstance(body, dict):
-            raise bad_request("the body is not an object")
-        wanted = cast("Object", body)
-        if wanted.get("mend"):
-            await faults.mend()
+            raise new_bad_request("the body is not an object")
+        params = cast("JsonObject", body)
+        if params.get("mend"):
+            await faults.heal_all()
             return web.json_response({"done": "all is whole again"})
-        done = await faults.break_it(str(wanted.get("break", "")), str(wanted.get("target") or ""))
-        return web.json_response({"done": done})
+        message = await faults.inject(str(params.get("break", "")), str(params.get("target") or ""))
+        return web.json_response({"done": message})
 
     return handle

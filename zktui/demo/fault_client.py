@@ -1,6 +1,6 @@
 """The client of the demo cluster's fault injection API, which `fault_api.py` serves.
 
-The screen's process imports this module, so it must not import the server or the libraries that the server needs.
+The TUI process imports this module, so it must not import the server or the libraries that the server needs.
 """
 
 from __future__ import annotations
@@ -15,42 +15,45 @@ from typing import Any
 
 import yaml
 
-from zktui.demo.storage.unstructured import Object
+from zktui.demo.storage.unstructured import JsonObject
 
-CONTEXT = "zktui-demo"
-CONTROL = "/rehearsal"
+CONTEXT_NAME = "zktui-demo"
+CONTROL_PATH = "/rehearsal"
 """The URL path of the fault injection API. Kubernetes does not use it."""
-ADVICE = "say with --write-kubeconfig which file `zktui demo --serve --write-kubeconfig FILE` wrote"
+KUBECONFIG_HINT = "say with --write-kubeconfig which file `zktui demo --serve --write-kubeconfig FILE` wrote"
 
 
-class NotARehearsal(Exception):
-    """The kubeconfig does not lead to a rehearsal cluster, or it refused; the message says what."""
+class FaultApiError(Exception):
+    """The kubeconfig does not point to a running demo cluster, or the cluster rejected the request."""
 
 
-def ask(kubeconfig: Path, body: Object | None = None) -> Object:
-    """One such request to the cluster of a kubeconfig, by anyone who has the file. Raises :class:`NotARehearsal`."""
+def call_fault_api(kubeconfig: Path, body: JsonObject | None = None) -> JsonObject:
+    """Send one request to the cluster that a kubeconfig points to: a POST with `body`, or else a GET.
+
+    The kubeconfig is the only credential needed. Raise `FaultApiError` on failure.
+    """
     try:
         config: Any = yaml.safe_load(kubeconfig.read_text())
-        cluster = next(one["cluster"] for one in config["clusters"] if one["name"] == CONTEXT)
-        token = next(one["user"]["token"] for one in config["users"] if one["name"] == CONTEXT)
-        authority = base64.b64decode(cluster["certificate-authority-data"]).decode()
-    except OSError as why:
-        raise NotARehearsal(f"{kubeconfig} can't be read: {why.strerror}; {ADVICE}") from why
-    except (KeyError, TypeError, ValueError, StopIteration, yaml.YAMLError) as why:
-        raise NotARehearsal(f"{kubeconfig} is no rehearsal cluster's kubeconfig; {ADVICE}") from why
+        cluster = next(entry["cluster"] for entry in config["clusters"] if entry["name"] == CONTEXT_NAME)
+        token = next(entry["user"]["token"] for entry in config["users"] if entry["name"] == CONTEXT_NAME)
+        ca_pem = base64.b64decode(cluster["certificate-authority-data"]).decode()
+    except OSError as exc:
+        raise FaultApiError(f"{kubeconfig} can't be read: {exc.strerror}; {KUBECONFIG_HINT}") from exc
+    except (KeyError, TypeError, ValueError, StopIteration, yaml.YAMLError) as exc:
+        raise FaultApiError(f"{kubeconfig} is no rehearsal cluster's kubeconfig; {KUBECONFIG_HINT}") from exc
     data = None if body is None else json.dumps(body).encode()
     headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-    request = urllib.request.Request(cluster["server"] + CONTROL, data=data, headers=headers)  # noqa: S310 - its own https
-    context = ssl.create_default_context(cadata=authority)
+    request = urllib.request.Request(cluster["server"] + CONTROL_PATH, data=data, headers=headers)  # noqa: S310
+    context = ssl.create_default_context(cadata=ca_pem)
     try:
-        with urllib.request.urlopen(request, timeout=30, context=context) as reply:  # noqa: S310 - as above
+        with urllib.request.urlopen(request, timeout=30, context=context) as reply:  # noqa: S310 - the demo's HTTPS URL
             return json.load(reply)
-    except urllib.error.HTTPError as why:
-        status: Any = json.load(why)
-        raise NotARehearsal(str(status.get("message", why))) from why
-    except OSError as why:
-        reason = getattr(why, "reason", why)
-        words = getattr(reason, "strerror", None) or reason
-        raise NotARehearsal(
-            f"the rehearsal cluster at {cluster['server']} does not answer: {words}; it may have ended"
-        ) from why
+    except urllib.error.HTTPError as exc:
+        status: Any = json.load(exc)
+        raise FaultApiError(str(status.get("message", exc))) from exc
+    except OSError as exc:
+        reason = getattr(exc, "reason", exc)
+        detail = getattr(reason, "strerror", None) or reason
+        raise FaultApiError(
+            f"the rehearsal cluster at {cluster['server']} does not answer: {detail}; it may have ended"
+        ) from exc

@@ -1,4 +1,4 @@
-"""What can be broken in a rehearsal cluster: nodes, members and the API server, and how each is made whole again."""
+"""Fault injection for the demo cluster's nodes, members and API server, and recovery from each fault."""
 
 from __future__ import annotations
 
@@ -12,185 +12,189 @@ from dataclasses import dataclass
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.kubelet import four_letter, network_partition
 from zktui.demo.kubelet.kubelet import Kubelet
-from zktui.demo.storage.errors import ApiError, bad_request
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import Object, name_of
+from zktui.demo.storage.errors import ApiError, new_bad_request
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import JsonObject, get_name
 
 LEADER = "leader"
-SECONDS = 20.0
-"""How long the API server is in trouble where nothing else is said."""
-LONGEST = 600.0
+DEFAULT_API_FAULT_SECONDS = 20.0
+"""The duration of an API server fault if none is given."""
+MAX_API_FAULT_SECONDS = 600.0
 
 
 @dataclass(frozen=True)
-class Fault:
-    """``target``: a ``node``, a ``member`` (its pod in namespace default, or ``leader``), or ``seconds``."""
+class FaultSpec:
+    """A kind of fault. `target` is `node`, `member` (a pod in the default namespace, or `leader`) or `seconds`."""
 
     name: str
     target: str
-    words: str
+    description: str
 
 
 FAULTS = (
-    Fault("stop-node", "node", "Stop a node: its kubelet falls silent and all its pods' processes end"),
-    Fault("start-node", "node", "Start a stopped node again"),
-    Fault("cut-member", "member", "Cut a member off from everybody else's network"),
-    Fault("join-member", "member", "Join a cut-off member to the network again"),
-    Fault("freeze-member", "member", "Freeze a member's process; it keeps its connections and says nothing"),
-    Fault("thaw-member", "member", "Let a frozen member go on"),
-    Fault("kill-member", "member", "Kill a member's process; its kubelet starts it again"),
-    Fault("fail-api", "seconds", "Let the API server answer 500 to everything"),
-    Fault("stall-api", "seconds", "Let the API server accept requests and say nothing"),
-    Fault("restart-api", "seconds", "Restart the API server: every watch is cut, and what they knew is too old"),
+    FaultSpec("stop-node", "node", "Stop a node: its kubelet falls silent and all its pods' processes end"),
+    FaultSpec("start-node", "node", "Start a stopped node again"),
+    FaultSpec("cut-member", "member", "Cut a member off from everybody else's network"),
+    FaultSpec("join-member", "member", "Join a cut-off member to the network again"),
+    FaultSpec("freeze-member", "member", "Freeze a member's process; it keeps its connections and says nothing"),
+    FaultSpec("thaw-member", "member", "Let a frozen member go on"),
+    FaultSpec("kill-member", "member", "Kill a member's process; its kubelet starts it again"),
+    FaultSpec("fail-api", "seconds", "Let the API server answer 500 to everything"),
+    FaultSpec("stall-api", "seconds", "Let the API server accept requests and say nothing"),
+    FaultSpec("restart-api", "seconds", "Restart the API server: every watch is cut, and what they knew is too old"),
 )
 
 
-class Faults:
-    """Breaks things, and knows what is broken. :meth:`mend` makes all of it whole."""
+class FaultManager:
+    """Injects faults and tracks the active ones. `heal_all` reverts them."""
 
-    def __init__(self, store: Store, kubelet: Kubelet, server: ApiServer) -> None:
+    def __init__(self, store: ObjectStore, kubelet: Kubelet, server: ApiServer) -> None:
         self._store, self._kubelet, self._server = store, kubelet, server
-        self._cuts: dict[str, tuple[asyncio.Task[None], Object]] = {}
-        """By pod, with the pod as it was then: it may be gone when it is joined again."""
+        self._partitions: dict[str, tuple[asyncio.Task[None], JsonObject]] = {}
+        """The task and the pod object of each partition, by pod name. The pod may be deleted before it is healed."""
         self._frozen: set[str] = set()
-        self._restarting: asyncio.Task[None] | None = None
+        self._restart_task: asyncio.Task[None] | None = None
 
-    def present(self) -> Object:
-        """What can be broken, and what is, as JSON."""
+    def build_status(self) -> JsonObject:
+        """Return the available and the active faults as a JSON object."""
         return {
-            "faults": [{"name": one.name, "target": one.target, "words": one.words} for one in FAULTS],
-            "nodes": [name_of(node) for node in self._store.list("nodes")[0]],
-            "members": self._members(),
+            "faults": [{"name": spec.name, "target": spec.target, "words": spec.description} for spec in FAULTS],
+            "nodes": [get_name(node) for node in self._store.list("nodes")[0]],
+            "members": self._list_members(),
             "broken": {
-                "stopped": sorted(self._kubelet.stopped),
-                "cut": sorted(self._cuts),
+                "stopped": sorted(self._kubelet.stopped_nodes),
+                "cut": sorted(self._partitions),
                 "frozen": sorted(self._frozen),
-                "api": self._server.trouble,
+                "api": self._server.active_fault,
             },
         }
 
-    def _members(self) -> list[str]:
-        return [name_of(pod) for pod in self._store.list("pods", "default")[0] if self._kubelet.serves("default", pod)]
+    def _list_members(self) -> list[str]:
+        return [
+            get_name(pod)
+            for pod in self._store.list("pods", "default")[0]
+            if self._kubelet.runs_zookeeper("default", pod)
+        ]
 
-    async def break_it(self, name: str, target: str = "") -> str:
-        """Do what :data:`FAULTS` says of that name; returns what was done. 400 for what there is not."""
-        fault = next((one for one in FAULTS if one.name == name), None)
+    async def inject(self, name: str, target: str = "") -> str:
+        """Inject the named fault from `FAULTS` and describe what was done. Raise a 400 for an invalid request."""
+        fault = next((spec for spec in FAULTS if spec.name == name), None)
         if fault is None:
-            raise bad_request(f"{name} is no fault of the rehearsal: {', '.join(one.name for one in FAULTS)}")
+            raise new_bad_request(f"{name} is no fault of the rehearsal: {', '.join(spec.name for spec in FAULTS)}")
         if fault.target == "seconds":
-            return self._api(name, _seconds(target))
+            return self._inject_api_fault(name, _parse_seconds(target))
         if fault.target == "node":
-            return self._node(name, target)
-        pod = await self._leader() if target == LEADER else target
-        ways: dict[str, Callable[[str], Awaitable[str] | str]] = {
-            "cut-member": self._cut,
-            "join-member": self._join,
+            return self._inject_node_fault(name, target)
+        pod = await self._find_leader() if target == LEADER else target
+        actions: dict[str, Callable[[str], Awaitable[str] | str]] = {
+            "cut-member": self._partition,
+            "join-member": self._heal_partition,
             "freeze-member": self._freeze,
             "thaw-member": self._thaw,
             "kill-member": self._kill,
         }
-        done = ways[name](pod)
-        return done if isinstance(done, str) else await done
+        result = actions[name](pod)
+        return result if isinstance(result, str) else await result
 
-    async def mend(self) -> None:
-        """Everything whole again, as far as it was broken here."""
-        for node in list(self._kubelet.stopped):
-            self._kubelet.power(node, on=True)
-        for pod in list(self._cuts):
-            await self._join(pod)
+    async def heal_all(self) -> None:
+        """Revert every fault that was injected through this manager."""
+        for node in list(self._kubelet.stopped_nodes):
+            self._kubelet.set_node_power(node, on=True)
+        for pod in list(self._partitions):
+            await self._heal_partition(pod)
         for pod in list(self._frozen):
             self._thaw(pod)
-        self._server.be_well()
+        self._server.clear_fault()
 
     async def close(self) -> None:
-        """End what goes on by itself."""
-        for pod in list(self._cuts):
-            await self._join(pod)
-        if self._restarting is not None:
-            self._restarting.cancel()
-            await asyncio.wait({self._restarting})
+        """Stop the background tasks of the active faults."""
+        for pod in list(self._partitions):
+            await self._heal_partition(pod)
+        if self._restart_task is not None:
+            self._restart_task.cancel()
+            await asyncio.wait({self._restart_task})
 
     # -- nodes -----------------------------------------------------------------------------------------
 
-    def _node(self, name: str, node: str) -> str:
+    def _inject_node_fault(self, name: str, node: str) -> str:
         self._store.get("nodes", "", node)
         on = name == "start-node"
-        if on != (node in self._kubelet.stopped):
-            raise bad_request(f"{node} {'runs' if on else 'is stopped already'}")
-        self._kubelet.power(node, on=on)
+        if on != (node in self._kubelet.stopped_nodes):
+            raise new_bad_request(f"{node} {'runs' if on else 'is stopped already'}")
+        self._kubelet.set_node_power(node, on=on)
         return f"{node} is started" if on else f"{node} is stopped: Unknown in 50 s, its pods evicted 5 min later"
 
     # -- members ---------------------------------------------------------------------------------------
 
-    async def _leader(self) -> str:
-        for pod in self._members():
-            running = self._kubelet.container("default", pod)
+    async def _find_leader(self) -> str:
+        for pod in self._list_members():
+            container = self._kubelet.get_main_container("default", pod)
             try:
                 async with asyncio.timeout(2):
-                    answer = await four_letter.ask(running.ip, running.client_port, "srvr")
+                    reply = await four_letter.send_command(container.ip, container.client_port, "srvr")
             except (OSError, TimeoutError):
                 continue
-            if four_letter.mode(answer) == LEADER:
+            if four_letter.parse_mode(reply) == LEADER:
                 return pod
-        raise bad_request("no member leads now")
+        raise new_bad_request("no member leads now")
 
     def _freeze(self, pod: str) -> str:
-        self._kubelet.container("default", pod).main.signal(signal.SIGSTOP)
+        self._kubelet.get_main_container("default", pod).main_process.send_signal(signal.SIGSTOP)
         self._frozen.add(pod)
         return f"{pod} is frozen"
 
     def _thaw(self, pod: str) -> str:
         self._frozen.discard(pod)
-        self._kubelet.container("default", pod).main.signal(signal.SIGCONT)
+        self._kubelet.get_main_container("default", pod).main_process.send_signal(signal.SIGCONT)
         return f"{pod} goes on"
 
     def _kill(self, pod: str) -> str:
         self._frozen.discard(pod)
-        self._kubelet.container("default", pod).main.signal(signal.SIGKILL)
+        self._kubelet.get_main_container("default", pod).main_process.send_signal(signal.SIGKILL)
         return f"{pod} is killed"
 
-    def _cut(self, pod: str) -> str:
-        if not network_partition.possible():
-            raise bad_request(f"a member can be cut off only on Linux 5.6 and later, not on {sys.platform}")
-        self._kubelet.container("default", pod)
-        if pod in self._cuts:
-            raise bad_request(f"{pod} is cut off already")
-        found = self._store.get("pods", "default", pod)
-        self._kubelet.keep_apart(found, apart=True)
-        self._cuts[pod] = (asyncio.create_task(self._hold_apart(pod)), found)
+    def _partition(self, pod: str) -> str:
+        if not network_partition.is_supported():
+            raise new_bad_request(f"a member can be cut off only on Linux 5.6 and later, not on {sys.platform}")
+        self._kubelet.get_main_container("default", pod)
+        if pod in self._partitions:
+            raise new_bad_request(f"{pod} is cut off already")
+        pod_obj = self._store.get("pods", "default", pod)
+        self._kubelet.set_dns_isolated(pod_obj, isolated=True)
+        self._partitions[pod] = (asyncio.create_task(self._maintain_partition(pod)), pod_obj)
         return f"{pod} is cut off"
 
-    async def _hold_apart(self, pod: str) -> None:
-        """Whatever is connected still, also after its process was started again, is cut again."""
+    async def _maintain_partition(self, pod: str) -> None:
+        """Keep cutting the member's remaining connections, also after its process restarts."""
         while True:
-            with contextlib.suppress(ApiError, OSError):  # it may not run just now
-                network_partition.cut(self._kubelet.container("default", pod).main.pid)
-            await asyncio.sleep(network_partition.EVERY)
+            with contextlib.suppress(ApiError, OSError):  # the container may not be running
+                network_partition.cut_connections(self._kubelet.get_main_container("default", pod).main_process.pid)
+            await asyncio.sleep(network_partition.CUT_INTERVAL)
 
-    async def _join(self, pod: str) -> str:
-        if pod not in self._cuts:
-            raise bad_request(f"{pod} is not cut off")
-        task, found = self._cuts.pop(pod)
+    async def _heal_partition(self, pod: str) -> str:
+        if pod not in self._partitions:
+            raise new_bad_request(f"{pod} is not cut off")
+        task, pod_obj = self._partitions.pop(pod)
         task.cancel()
         await asyncio.wait({task})
-        self._kubelet.keep_apart(found, apart=False)
+        self._kubelet.set_dns_isolated(pod_obj, isolated=False)
         return f"{pod} is joined again"
 
     # -- the API server ----------------------------------------------------------------------------------
 
-    def _api(self, name: str, seconds: float) -> str:
+    def _inject_api_fault(self, name: str, seconds: float) -> str:
         if name == "restart-api":
-            self._restarting = asyncio.create_task(self._server.restart(min(seconds, LONGEST)))
+            self._restart_task = asyncio.create_task(self._server.restart(min(seconds, MAX_API_FAULT_SECONDS)))
             return f"the API server is away for {seconds:g} s"
-        self._server.be_unwell("fail" if name == "fail-api" else "stall", seconds)
+        self._server.inject_fault("fail" if name == "fail-api" else "stall", seconds)
         return f"the API server {'fails' if name == 'fail-api' else 'stalls'} for {seconds:g} s"
 
 
-def _seconds(text: str) -> float:
+def _parse_seconds(text: str) -> float:
     try:
-        seconds = float(text or SECONDS)
+        seconds = float(text or DEFAULT_API_FAULT_SECONDS)
     except ValueError:
-        raise bad_request(f"{text} is no number of seconds") from None
-    if not 0 < seconds <= LONGEST:
-        raise bad_request(f"{text} is not between 0 and {LONGEST:g} seconds")
+        raise new_bad_request(f"{text} is no number of seconds") from None
+    if not 0 < seconds <= MAX_API_FAULT_SECONDS:
+        raise new_bad_request(f"{text} is not between 0 and {MAX_API_FAULT_SECONDS:g} seconds")
     return seconds

@@ -1,4 +1,4 @@
-"""The way to a rehearsal cluster as a file: for its user alone, gone with the cluster, never in another's place."""
+"""The demo cluster's kubeconfig file. It is private, is removed with the cluster, and never replaces a real one."""
 
 from __future__ import annotations
 
@@ -8,46 +8,48 @@ from typing import Any, cast
 
 import yaml
 
-from zktui.demo.fault_client import CONTEXT
-from zktui.demo.state_dir import NotWritable
-from zktui.demo.storage.unstructured import Object
+from zktui.demo.fault_client import CONTEXT_NAME
+from zktui.demo.state_dir import NotWritableError
+from zktui.demo.storage.unstructured import JsonObject
 
-ADVICE = "choose another with --write-kubeconfig"
+PATH_HINT = "choose another with --write-kubeconfig"
 
 
-def write(path: Path, kubeconfig: Object) -> str:
-    """Write it by a rename, so that who waits for the file never reads half of it; the text that was written.
+def write(path: Path, kubeconfig: JsonObject) -> str:
+    """Write the kubeconfig atomically, so that a reader never sees a partial file, and return its text.
 
-    Raises :class:`~zktui.demo.state_dir.NotWritable`, also where the file is there and leads to another cluster.
+    Raise `NotWritableError` on failure, or if the file exists and points to another cluster.
     """
-    fresh, text = path.parent / f".{path.name}.new", yaml.safe_dump(kubeconfig, sort_keys=False)
+    temp_path, text = path.parent / f".{path.name}.new", yaml.safe_dump(kubeconfig, sort_keys=False)
     try:
-        if path.exists() and not _may_go(path.read_text()):
-            raise NotWritable(f"{path} is there, and is no rehearsal cluster's kubeconfig; {ADVICE}")
+        if path.exists() and not _can_overwrite(path.read_text()):
+            raise NotWritableError(f"{path} is there, and is no rehearsal cluster's kubeconfig; {PATH_HINT}")
         path.parent.mkdir(parents=True, exist_ok=True)
-        fresh.unlink(missing_ok=True)
-        fresh.touch(mode=0o600)
-        fresh.write_text(text)
-        fresh.replace(path)
-    except (OSError, UnicodeDecodeError) as why:
+        temp_path.unlink(missing_ok=True)
+        temp_path.touch(mode=0o600)
+        temp_path.write_text(text)
+        temp_path.replace(path)
+    except (OSError, UnicodeDecodeError) as exc:
         with contextlib.suppress(OSError):
-            fresh.unlink(missing_ok=True)
-        words = why.strerror if isinstance(why, OSError) else "it is there, and no text"
-        raise NotWritable(f"the kubeconfig can't be written to {path}: {words}; {ADVICE}") from why
+            temp_path.unlink(missing_ok=True)
+        reason = exc.strerror if isinstance(exc, OSError) else "it is there, and no text"
+        raise NotWritableError(f"the kubeconfig can't be written to {path}: {reason}; {PATH_HINT}") from exc
     return text
 
 
 def remove(path: Path, text: str) -> None:
-    """Where it still is what was written: it leads nowhere any more."""
+    """Remove the kubeconfig if it still holds `text`, because it points to a cluster that has stopped."""
     with contextlib.suppress(OSError, UnicodeDecodeError):
         if path.read_text() == text:
             path.unlink()
 
 
-def _may_go(text: str) -> bool:
-    """Nothing, or the way to a rehearsal cluster."""
+def _can_overwrite(text: str) -> bool:
+    """Return whether the text is empty or is a demo cluster's kubeconfig."""
     try:
-        found: Any = yaml.safe_load(text)
+        config: Any = yaml.safe_load(text)
     except yaml.YAMLError:
         return False
-    return found is None or (isinstance(found, dict) and cast("Object", found).get("current-context") == CONTEXT)
+    return config is None or (
+        isinstance(config, dict) and cast("JsonObject", config).get("current-context") == CONTEXT_NAME
+    )

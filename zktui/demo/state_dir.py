@@ -1,4 +1,4 @@
-"""The folder with the members' disks, held by one rehearsal cluster at a time."""
+"""The state directory, which holds the members' volumes and is locked by one demo cluster at a time."""
 
 from __future__ import annotations
 
@@ -9,44 +9,46 @@ import tempfile
 from pathlib import Path
 from typing import IO
 
-PREFIX = "zktui-demo-"
-LOCK = "lock"
+TEMP_DIR_PREFIX = "zktui-demo-"
+LOCK_FILE = "lock"
 
 
-class FolderInUse(Exception):
-    """Another rehearsal cluster runs on the kept folder."""
+class StateDirInUseError(Exception):
+    """Another demo cluster is running on the state directory."""
 
 
-class NotWritable(Exception):
-    """A file or folder of the rehearsal cluster can't be made; the message says which, why, and what to do."""
+class NotWritableError(Exception):
+    """A file or directory of the demo cluster cannot be created. The message names it, the cause and a remedy."""
 
 
-class StateFolder:
-    """``keep``, or a temporary folder that is removed by :meth:`close`.
+class StateDir:
+    """The directory `keep_dir`, or else a temporary directory that `close` removes.
 
-    Temporary folders of clusters that were killed are removed on the way: nobody holds their lock any more.
+    Creating a temporary directory also removes those left by killed clusters, whose locks are free.
     """
 
-    def __init__(self, keep: Path | None) -> None:
-        self._temporary = keep is None
+    def __init__(self, keep_dir: Path | None) -> None:
+        self._temporary = keep_dir is None
         try:
-            if keep is None:
-                _sweep()
-                self.path, lock = _temporary()
+            if keep_dir is None:
+                _remove_stale_dirs()
+                self.path, lock = _create_temp_dir()
             else:
-                keep.mkdir(parents=True, exist_ok=True)
-                self.path = keep.resolve()
-                lock = _lock(self.path)
-        except OSError as why:
-            advice = "choose another folder with --keep" if keep else "set TMPDIR to a folder with room"
-            where = keep or tempfile.gettempdir()
-            raise NotWritable(f"the members' disks can't be made in {where}: {why.strerror}; {advice}") from why
+                keep_dir.mkdir(parents=True, exist_ok=True)
+                self.path = keep_dir.resolve()
+                lock = _try_lock(self.path)
+        except OSError as exc:
+            advice = "choose another folder with --keep" if keep_dir else "set TMPDIR to a folder with room"
+            location = keep_dir or tempfile.gettempdir()
+            raise NotWritableError(f"the members' disks can't be made in {location}: {exc.strerror}; {advice}") from exc
         if lock is None:
-            raise FolderInUse(f"another rehearsal cluster runs on {self.path}; end it, or keep this one elsewhere")
+            raise StateDirInUseError(
+                f"another rehearsal cluster runs on {self.path}; end it, or keep this one elsewhere"
+            )
         self._lock = lock
 
     def close(self) -> None:
-        """Give the folder back, and remove what need not be kept."""
+        """Release the lock, and remove everything that need not be kept."""
         if self._temporary:
             shutil.rmtree(self.path, ignore_errors=True)
         else:
@@ -55,18 +57,18 @@ class StateFolder:
         self._lock.close()
 
 
-def _temporary() -> tuple[Path, IO[str]]:
-    """A new folder and its lock; another one when a sweep of somebody else's took it before we could."""
+def _create_temp_dir() -> tuple[Path, IO[str]]:
+    """Create and lock a temporary directory. Retry if another process's cleanup takes the lock first."""
     while True:
-        folder = Path(tempfile.mkdtemp(prefix=PREFIX))
-        lock = _lock(folder)
+        directory = Path(tempfile.mkdtemp(prefix=TEMP_DIR_PREFIX))
+        lock = _try_lock(directory)
         if lock is not None:
-            return folder, lock
+            return directory, lock
 
 
-def _lock(folder: Path) -> IO[str] | None:
-    """The folder's lock, held until it is closed or we end; None when somebody else holds it."""
-    file = (folder / LOCK).open("w")
+def _try_lock(directory: Path) -> IO[str] | None:
+    """Lock the directory until the returned file is closed or the process exits. Return None if it is locked."""
+    file = (directory / LOCK_FILE).open("w")
     try:
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -75,13 +77,13 @@ def _lock(folder: Path) -> IO[str] | None:
     return file
 
 
-def _sweep() -> None:
-    for left in Path(tempfile.gettempdir()).glob(f"{PREFIX}*"):
-        # One that is not ours, or that is being made right now, has no lock that we could take.
+def _remove_stale_dirs() -> None:
+    for candidate in Path(tempfile.gettempdir()).glob(f"{TEMP_DIR_PREFIX}*"):
+        # Skip a directory that belongs to another user or is still being created: it has no lock to take.
         with contextlib.suppress(OSError):
-            if not (left / LOCK).exists():
+            if not (candidate / LOCK_FILE).exists():
                 continue
-            lock = _lock(left)
+            lock = _try_lock(candidate)
             if lock is not None:
-                shutil.rmtree(left, ignore_errors=True)
+                shutil.rmtree(candidate, ignore_errors=True)
                 lock.close()

@@ -10,7 +10,7 @@ import pytest
 
 from zktui.cli import parser as flags
 from zktui.cli.main import main
-from zktui.demo.__main__ import parser as demo_parser
+from zktui.demo.__main__ import build_parser as demo_parser
 
 
 def walk(parser: argparse.ArgumentParser) -> Iterator[argparse.ArgumentParser]:

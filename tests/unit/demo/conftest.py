@@ -13,10 +13,10 @@ import aiohttp
 import pytest
 
 from zktui.demo.apiserver.server import ApiServer
-from zktui.demo.certificates import Certificate
-from zktui.demo.kubelet.runtime import ExecProcess, LogOptions
-from zktui.demo.storage.errors import bad_request
-from zktui.demo.storage.store import Store
+from zktui.demo.certificates import KeyPair
+from zktui.demo.kubelet.runtime import ExecProcess, PodLogOptions
+from zktui.demo.storage.errors import new_bad_request
+from zktui.demo.storage.store import ObjectStore
 
 Object = dict[str, Any]
 PDB = "poddisruptionbudgets.policy"
@@ -53,15 +53,15 @@ class FakeRuntime:
     """Logs of a hundred lines; ``echo``, ``false``, ``both`` and ``cat``; dials 127.0.0.1 for every pod."""
 
     def __init__(self) -> None:
-        self.asked: list[LogOptions] = []
+        self.asked: list[PodLogOptions] = []
         self.more: asyncio.Queue[bytes | None] = asyncio.Queue()
         self.closed = asyncio.Event()
 
-    async def logs(self, namespace: str, pod: str, options: LogOptions) -> AsyncIterator[bytes]:
+    async def stream_logs(self, namespace: str, pod: str, options: PodLogOptions) -> AsyncIterator[bytes]:
         self.asked.append(options)
         if options.previous:
             words = f'previous terminated container "{options.container}" in pod "{pod}" not found'
-            raise bad_request(words)
+            raise new_bad_request(words)
         lines = [f"line {number}\n".encode() for number in range(100)]
         for line in lines if options.tail is None else lines[len(lines) - options.tail :]:
             yield line
@@ -107,13 +107,13 @@ def member(name: str, node: str = "", *, ready: bool = True, phase: str = "Runni
     }
 
 
-def set_budget(store: Store, name: str = "zk-pdb", **status: Any) -> None:
+def set_budget(store: ObjectStore, name: str = "zk-pdb", **status: Any) -> None:
     """Write a budget's status as the disruption controller would."""
 
     def write(budget: Object) -> None:
         budget["status"].update(status)
 
-    store.change(PDB, "default", name, write, status=True)
+    store.modify(PDB, "default", name, write, status=True)
 
 
 @pytest.fixture
@@ -127,9 +127,9 @@ def budget_status() -> Callable[..., None]:
 
 
 @pytest.fixture
-def store() -> Store:
+def store() -> ObjectStore:
     """Four nodes, three members on the first three, and their budget with one disruption allowed."""
-    store = Store()
+    store = ObjectStore()
     for name in ("default", "kube-system"):
         store.create("namespaces", {"metadata": {"name": name}})
     for number in range(1, 5):
@@ -149,7 +149,7 @@ def runtime() -> FakeRuntime:
 
 
 @pytest.fixture
-async def server(store: Store, runtime: FakeRuntime) -> AsyncIterator[ApiServer]:
+async def server(store: ObjectStore, runtime: FakeRuntime) -> AsyncIterator[ApiServer]:
     server = ApiServer(store, runtime, bookmark_seconds=0.2)
     await server.start()
     yield server
@@ -168,7 +168,7 @@ async def http(server: ApiServer) -> AsyncIterator[aiohttp.ClientSession]:
 @pytest.fixture
 def kubeconfig(server: ApiServer, tmp_path: Path) -> Path:
     path = tmp_path / "kubeconfig"
-    path.write_text(json.dumps(server.kubeconfig()))
+    path.write_text(json.dumps(server.build_kubeconfig()))
     return path
 
 
@@ -183,6 +183,6 @@ def call(http: aiohttp.ClientSession) -> Callable[..., Awaitable[tuple[int, Obje
     return call
 
 
-def create_client_context(certificate: Certificate) -> ssl.SSLContext:
+def create_client_context(certificate: KeyPair) -> ssl.SSLContext:
     """Create a TLS context that trusts this certificate and no other."""
     return ssl.create_default_context(cadata=certificate.certificate)

@@ -20,11 +20,11 @@ from zktui.cli.demo_launcher import launch_demo
 from zktui.demo import __main__ as program
 from zktui.demo.apiserver.eviction import evict
 from zktui.demo.apiserver.request_info import DeleteOptions
-from zktui.demo.cluster import DemoCluster, manifest
+from zktui.demo.cluster import DemoCluster, load_manifest
 from zktui.demo.kubelet import zk_distribution
-from zktui.demo.kubelet.zk_distribution import Distribution
-from zktui.demo.state_dir import NotWritable
-from zktui.demo.storage.resources import BY_KIND
+from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.state_dir import NotWritableError
+from zktui.demo.storage.resources import RESOURCES_BY_KIND
 from zktui.demo.storage.unstructured import is_ready
 from zktui.util import terminal
 
@@ -33,10 +33,10 @@ CONTAINER = {"containers": [{"name": "c", "image": "busybox:1", "command": ["sle
 
 @pytest.fixture(autouse=True)
 def no_java(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    def find(_progress: zk_distribution.Progress) -> Distribution:
-        return Distribution(Path("/bin/false"), "", "3.9.4")
+    def find(_progress: zk_distribution.ProgressCallback) -> ZooKeeperDistribution:
+        return ZooKeeperDistribution(Path("/bin/false"), "", "3.9.4")
 
-    monkeypatch.setattr(zk_distribution, "find", find)
+    monkeypatch.setattr(zk_distribution, "find_distribution", find)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
 
 
@@ -59,7 +59,7 @@ async def test_a_cluster_serves_inside_its_context_and_nothing_is_left_after_it(
     assert any(line.startswith("Kubernetes API on https://127.0.0.1:") for line in told)
     assert _clusters(tmp_path) == []
     with pytest.raises(AssertionError, match="not running"):
-        cluster.kubeconfig()
+        cluster.build_kubeconfig()
 
 
 async def test_another_clusters_kubeconfig_is_never_overwritten_nor_removed(tmp_path: Path):
@@ -70,7 +70,7 @@ async def test_another_clusters_kubeconfig_is_never_overwritten_nor_removed(tmp_
     empty.touch()
     async with DemoCluster(nodes=1, members=0) as cluster:
         for path in (mine, notes):
-            with pytest.raises(NotWritable, match=f"{path}.*choose another with --write-kubeconfig"):
+            with pytest.raises(NotWritableError, match=f"{path}.*choose another with --write-kubeconfig"):
                 cluster.write_kubeconfig(path)
         for path in (old, empty):
             cluster.write_kubeconfig(path)
@@ -96,7 +96,7 @@ async def test_a_failure_while_starting_leaves_nothing_behind(tmp_path: Path, mo
     def broken() -> None:
         raise RuntimeError("no manifest")
 
-    monkeypatch.setattr("zktui.demo.cluster.manifest", broken)
+    monkeypatch.setattr("zktui.demo.cluster.load_manifest", broken)
     with pytest.raises(RuntimeError, match="no manifest"):
         async with DemoCluster():
             pass
@@ -104,7 +104,7 @@ async def test_a_failure_while_starting_leaves_nothing_behind(tmp_path: Path, mo
 
 
 async def test_pods_asleep_are_looked_at_drained_and_have_no_processes():
-    async with DemoCluster(nodes=260, members=0, sleeping=1000) as cluster:
+    async with DemoCluster(nodes=260, members=0, fake_pods=1000) as cluster:
         pods = cluster.store.list("pods", "sleeping")[0]
         assert len(pods) == 1000 and all(map(is_ready, pods))
         on_nodes = Counter(pod["spec"]["nodeName"] for pod in pods)
@@ -128,9 +128,9 @@ def _clusters(folder: Path) -> list[Path]:
 
 
 def test_every_object_of_the_manifest_is_served():
-    kinds = [entry["kind"] for entry in manifest()]
+    kinds = [entry["kind"] for entry in load_manifest()]
     assert kinds == ["Service", "Service", "PodDisruptionBudget", "ConfigMap", "StatefulSet"]
-    assert all((entry["apiVersion"], entry["kind"]) in BY_KIND for entry in manifest())
+    assert all((entry["apiVersion"], entry["kind"]) in RESOURCES_BY_KIND for entry in load_manifest())
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGTERM, 0), (signal.SIGINT, 130), (signal.SIGHUP, 130)])
@@ -140,7 +140,7 @@ def test_the_program_ends_by_a_signal_with_its_exit_code(tmp_path: Path, number:
     java.parent.mkdir()
     java.write_text("#!/bin/sh\necho 'openjdk version \"17\"' >&2\n")
     java.chmod(0o755)
-    (tmp_path / "cache/zktui" / f"zookeeper-{zk_distribution.VERSION}" / "lib").mkdir(parents=True)
+    (tmp_path / "cache/zktui" / f"zookeeper-{zk_distribution.ZOOKEEPER_VERSION}" / "lib").mkdir(parents=True)
     environ = {
         **os.environ,
         "JAVA_HOME": str(tmp_path),
@@ -211,7 +211,7 @@ def test_options_that_make_no_sense_are_one_sentence(capsys: pytest.CaptureFixtu
 
 
 def test_what_the_cluster_s_own_program_takes_zktui_demo_takes_too(monkeypatch: pytest.MonkeyPatch):
-    theirs = {action.dest for action in program.parser()._actions} - {"help", "until_eof", "jsonl", "prepare"}
+    theirs = {action.dest for action in program.build_parser()._actions} - {"help", "until_eof", "jsonl", "prepare"}
     given = parser.build_parser().parse_args(["demo", "--contain", "emulation"])
     assert theirs <= set(vars(given))
     passed: list[str] = []

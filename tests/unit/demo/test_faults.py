@@ -21,16 +21,16 @@ from zktui.cli.demo_launcher import DemoFaultInjector
 from zktui.demo import __main__ as program
 from zktui.demo import fault_api, fault_client
 from zktui.demo.apiserver.server import ApiServer
-from zktui.demo.controllers.node_lifecycle import OUT_OF_SERVICE, LostNodeController
+from zktui.demo.controllers.node_lifecycle import OUT_OF_SERVICE_TAINT, NodeLifecycleController
 from zktui.demo.controllers.nodes import LEASE_NAMESPACE, LEASES
-from zktui.demo.fault_client import CONTROL
-from zktui.demo.faults import Faults
+from zktui.demo.fault_client import CONTROL_PATH
+from zktui.demo.faults import FaultManager
 from zktui.demo.kubelet import network_partition
-from zktui.demo.kubelet.process import ProcessGuard
+from zktui.demo.kubelet.process import ProcessSupervisor
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import children, condition
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import find_condition, get_list
 from zktui.util.errors import ZktuiError
 
 # -- a cut network -----------------------------------------------------------------------------------------
@@ -50,23 +50,27 @@ print("cut" if connection.recv(1) == b"" else "data", flush=True)
 """
 
 
-@pytest.mark.skipif(not network_partition.possible(), reason="only Linux 5.6 and later lets us have a child's sockets")
+@pytest.mark.skipif(
+    not network_partition.is_supported(), reason="only Linux 5.6 and later lets us have a child's sockets"
+)
 async def test_a_cut_process_loses_its_connections_to_others_and_keeps_those_to_us() -> None:
-    guard = ProcessGuard()
+    guard = ProcessSupervisor()
     ours = socket.create_server(("127.0.0.1", 0))
     try:
-        other = await guard.start([sys.executable, "-c", JUDGE])
-        said = aiter(other.lines())
+        other = await guard.spawn([sys.executable, "-c", JUDGE])
+        said = aiter(other.iter_lines())
         port = (await anext(said)).decode()
-        peer = await guard.start([sys.executable, "-c", PEER, port, str(ours.getsockname()[1])])
-        assert await anext(aiter(peer.lines())) == b"connected"
+        peer = await guard.spawn([sys.executable, "-c", PEER, port, str(ours.getsockname()[1])])
+        assert await anext(aiter(peer.iter_lines())) == b"connected"
         mine, _ = ours.accept()
-        assert network_partition.cut(peer.pid) == 1
+        assert network_partition.cut_connections(peer.pid) == 1
         assert await asyncio.wait_for(anext(said), DEADLINE) == b"cut"
         mine.setblocking(False)
         with pytest.raises(BlockingIOError):
             mine.recv(1)
-        assert network_partition.cut(peer.pid) in (0, 1), "what is shut already counts no more once it is gone"
+        assert network_partition.cut_connections(peer.pid) in (0, 1), (
+            "what is shut already counts no more once it is gone"
+        )
         mine.close()
     finally:
         ours.close()
@@ -74,44 +78,46 @@ async def test_a_cut_process_loses_its_connections_to_others_and_keeps_those_to_
 
 
 async def test_a_process_that_is_gone_can_t_be_cut() -> None:
-    guard = ProcessGuard()
-    child = await guard.start(["true"])
+    guard = ProcessSupervisor()
+    child = await guard.spawn(["true"])
     await child.wait()
     with pytest.raises(OSError):
-        network_partition.cut(child.pid)
+        network_partition.cut_connections(child.pid)
     await guard.close()
 
 
 # -- lost nodes ----------------------------------------------------------------------------------------------
 
 
-def renewed(store: Store, seconds_ago: float) -> None:
+def renewed(store: ObjectStore, seconds_ago: float) -> None:
     when = (datetime.now(UTC) - timedelta(seconds=seconds_ago)).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
     spec = {"holderIdentity": "node-1", "renewTime": when, "leaseDurationSeconds": 40}
     if store.find(LEASES, LEASE_NAMESPACE, "node-1") is None:
         metadata = {"name": "node-1", "namespace": LEASE_NAMESPACE}
         store.create(LEASES, {"metadata": metadata, "spec": spec})
     else:
-        store.change(LEASES, LEASE_NAMESPACE, "node-1", lambda lease: lease.update(spec=spec))
+        store.modify(LEASES, LEASE_NAMESPACE, "node-1", lambda lease: lease.update(spec=spec))
 
 
 @pytest.fixture
-def watched(store: Store) -> LostNodeController:
+def watched(store: ObjectStore) -> NodeLifecycleController:
     store.create("namespaces", {"metadata": {"name": LEASE_NAMESPACE}})
-    return LostNodeController(store, EventRecorder(store))
+    return NodeLifecycleController(store, EventRecorder(store))
 
 
-def taints(store: Store) -> set[tuple[str, str]]:
-    return {(one["key"], one["effect"]) for one in children(store.get("nodes", "", "node-1"), "spec", "taints")}
+def taints(store: ObjectStore) -> set[tuple[str, str]]:
+    return {(one["key"], one["effect"]) for one in get_list(store.get("nodes", "", "node-1"), "spec", "taints")}
 
 
-def ready(store: Store, resource: str, namespace: str, name: str) -> str:
-    found = condition(store.get(resource, namespace, name), "Ready")
+def ready(store: ObjectStore, resource: str, namespace: str, name: str) -> str:
+    found = find_condition(store.get(resource, namespace, name), "Ready")
     assert found is not None
     return found["status"]
 
 
-async def test_a_silent_node_is_unknown_and_its_pods_are_not_ready(store: Store, watched: LostNodeController) -> None:
+async def test_a_silent_node_is_unknown_and_its_pods_are_not_ready(
+    store: ObjectStore, watched: NodeLifecycleController
+) -> None:
     renewed(store, 49)
     watched.reconcile()
     assert ready(store, "nodes", "", "node-1") == "True"
@@ -130,7 +136,7 @@ async def test_a_silent_node_is_unknown_and_its_pods_are_not_ready(store: Store,
 
 
 async def test_after_five_minutes_its_pods_are_deleted_and_wait_for_their_kubelet(
-    store: Store, watched: LostNodeController
+    store: ObjectStore, watched: NodeLifecycleController
 ) -> None:
     renewed(store, 400)
     watched.reconcile()
@@ -140,17 +146,17 @@ async def test_after_five_minutes_its_pods_are_deleted_and_wait_for_their_kubele
         for taint in node["spec"]["taints"]:
             taint["timeAdded"] = old
 
-    store.change("nodes", "", "node-1", age)
+    store.modify("nodes", "", "node-1", age)
     watched.reconcile()
     assert "deletionTimestamp" in store.get("pods", "default", "zk-0")["metadata"]
     told = [event["reason"] for event in store.list("events", "default")[0]]
     assert told.count("TaintManagerEviction") == 1
     # Whoever knows that the machine is off may say so.
-    store.change(
+    store.modify(
         "nodes",
         "",
         "node-1",
-        lambda node: node["spec"]["taints"].append({"key": OUT_OF_SERVICE, "value": "x", "effect": "NoExecute"}),
+        lambda node: node["spec"]["taints"].append({"key": OUT_OF_SERVICE_TAINT, "value": "x", "effect": "NoExecute"}),
     )
     watched.reconcile()
     assert store.find("pods", "default", "zk-0") is None
@@ -163,41 +169,41 @@ class NoKubelet:
     """Runs nothing."""
 
     def __init__(self) -> None:
-        self.stopped: set[str] = set()
+        self.stopped_nodes: set[str] = set()
 
-    def power(self, node: str, *, on: bool) -> None:
-        (self.stopped.discard if on else self.stopped.add)(node)
+    def set_node_power(self, node: str, *, on: bool) -> None:
+        (self.stopped_nodes.discard if on else self.stopped_nodes.add)(node)
 
-    def serves(self, _namespace: str, _pod: Any) -> bool:
+    def runs_zookeeper(self, _namespace: str, _pod: Any) -> bool:
         return False
 
 
 @pytest.fixture
-async def faults(store: Store, server: ApiServer) -> Faults:
-    made = Faults(store, NoKubelet(), server)  # pyright: ignore[reportArgumentType] - as much of one as it takes here
-    server.control = fault_api.handler(made)
+async def faults(store: ObjectStore, server: ApiServer) -> FaultManager:
+    made = FaultManager(store, NoKubelet(), server)  # pyright: ignore[reportArgumentType] - as much of one as it takes here
+    server.control_handler = fault_api.make_handler(made)
     return made
 
 
 async def test_an_api_server_that_fails_and_one_that_stalls(
-    faults: Faults, call: Callable[..., Any], http: aiohttp.ClientSession
+    faults: FaultManager, call: Callable[..., Any], http: aiohttp.ClientSession
 ) -> None:
-    assert await faults.break_it("fail-api", "60") == "the API server fails for 60 s"
+    assert await faults.inject("fail-api", "60") == "the API server fails for 60 s"
     code, status = await call("GET", "/api/v1/nodes")
     assert (code, status["reason"]) == (500, "InternalError")
-    await faults.break_it("stall-api", "60")
+    await faults.inject("stall-api", "60")
     with pytest.raises(TimeoutError):
         async with asyncio.timeout(0.3):
             await call("GET", "/api/v1/nodes")
-    async with http.post(CONTROL, json={"mend": True}) as reply:
+    async with http.post(CONTROL_PATH, json={"mend": True}) as reply:
         assert await reply.json() == {"done": "all is whole again"}
     assert (await call("GET", "/api/v1/nodes"))[0] == 200
 
 
-async def test_an_api_server_that_restarts(faults: Faults, call: Callable[..., Any], store: Store) -> None:
+async def test_an_api_server_that_restarts(faults: FaultManager, call: Callable[..., Any], store: ObjectStore) -> None:
     before = store.version
-    store.change("nodes", "", "node-1", lambda node: node["metadata"].update(labels={"a": "b"}))
-    await faults.break_it("restart-api", "0.2")
+    store.modify("nodes", "", "node-1", lambda node: node["metadata"].update(labels={"a": "b"}))
+    await faults.inject("restart-api", "0.2")
     await asyncio.sleep(0)
     with pytest.raises(aiohttp.ClientError):
         while True:
@@ -216,14 +222,14 @@ async def test_an_api_server_that_restarts(faults: Faults, call: Callable[..., A
     await faults.close()
 
 
-async def test_asked_over_http_and_refused(faults: Faults, http: aiohttp.ClientSession) -> None:
-    async with http.get(CONTROL) as reply:
+async def test_asked_over_http_and_refused(faults: FaultManager, http: aiohttp.ClientSession) -> None:
+    async with http.get(CONTROL_PATH) as reply:
         told = await reply.json()
     assert told["nodes"] == ["node-1", "node-2", "node-3", "node-4"]
     assert {one["name"] for one in told["faults"]} >= {"stop-node", "cut-member", "kill-member", "restart-api"}
-    async with http.post(CONTROL, json={"break": "stop-node", "target": "node-1"}) as reply:
+    async with http.post(CONTROL_PATH, json={"break": "stop-node", "target": "node-1"}) as reply:
         assert "node-1 is stopped" in (await reply.json())["done"]
-    async with http.get(CONTROL) as reply:
+    async with http.get(CONTROL_PATH) as reply:
         assert (await reply.json())["broken"]["stopped"] == ["node-1"]
     for body, words in (
         ({"break": "stop-node", "target": "node-1"}, "stopped already"),
@@ -232,40 +238,40 @@ async def test_asked_over_http_and_refused(faults: Faults, http: aiohttp.ClientS
         ({"break": "fail-api", "target": "long"}, "no number of seconds"),
         ({"break": "kill-member", "target": "leader"}, "no member leads now"),
     ):
-        async with http.post(CONTROL, json=body) as reply:
+        async with http.post(CONTROL_PATH, json=body) as reply:
             assert reply.status == 400
             assert words in (await reply.json())["message"]
     with pytest.raises(ApiError, match="not found"):
-        await faults.break_it("stop-node", "node-9")
-    async with http.get(CONTROL, headers={"Authorization": "Bearer wrong"}) as reply:
+        await faults.inject("stop-node", "node-9")
+    async with http.get(CONTROL_PATH, headers={"Authorization": "Bearer wrong"}) as reply:
         assert reply.status == 401
 
 
 async def test_asked_by_its_kubeconfig(
-    faults: Faults, kubeconfig: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    faults: FaultManager, kubeconfig: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    assert faults.present()["broken"]["api"] == ""
-    found = await asyncio.to_thread(fault_client.ask, kubeconfig)
+    assert faults.build_status()["broken"]["api"] == ""
+    found = await asyncio.to_thread(fault_client.call_fault_api, kubeconfig)
     assert found["nodes"][0] == "node-1"
-    with pytest.raises(fault_client.NotARehearsal, match="nonsense is no fault"):
-        await asyncio.to_thread(fault_client.ask, kubeconfig, {"break": "nonsense"})
+    with pytest.raises(fault_client.FaultApiError, match="nonsense is no fault"):
+        await asyncio.to_thread(fault_client.call_fault_api, kubeconfig, {"break": "nonsense"})
     other = tmp_path / "other"
     other.write_text(json.dumps({"clusters": [], "users": []}))
-    with pytest.raises(fault_client.NotARehearsal, match="other is no rehearsal cluster's kubeconfig; say with"):
-        fault_client.ask(other)
-    with pytest.raises(fault_client.NotARehearsal, match="gone can't be read: No such file or directory; say with"):
-        fault_client.ask(tmp_path / "gone")
+    with pytest.raises(fault_client.FaultApiError, match="other is no rehearsal cluster's kubeconfig; say with"):
+        fault_client.call_fault_api(other)
+    with pytest.raises(fault_client.FaultApiError, match="gone can't be read: No such file or directory; say with"):
+        fault_client.call_fault_api(tmp_path / "gone")
     ended = yaml.safe_load(await asyncio.to_thread(kubeconfig.read_text))
     ended["clusters"][0]["cluster"]["server"] = "https://127.0.0.1:1"
     other.write_text(json.dumps(ended))
-    with pytest.raises(fault_client.NotARehearsal, match="does not answer: Connection refused; it may have ended"):
-        fault_client.ask(other)
+    with pytest.raises(fault_client.FaultApiError, match="does not answer: Connection refused; it may have ended"):
+        fault_client.call_fault_api(other)
     assert os.environ.get("KUBECONFIG") != str(other)
     monkeypatch.setenv("KUBECONFIG", f"{kubeconfig}{os.pathsep}{other}")
     assert await asyncio.to_thread(program.main, ["--break", "list"]) == 0, "the first of several files"
 
 
-async def test_as_the_program_s_menu_has_it(faults: Faults, kubeconfig: Path) -> None:
+async def test_as_the_program_s_menu_has_it(faults: FaultManager, kubeconfig: Path) -> None:
     demo = DemoFaultInjector(kubeconfig)
     found, broken = await demo.list_choices()
     assert broken == ""
@@ -280,4 +286,4 @@ async def test_as_the_program_s_menu_has_it(faults: Faults, kubeconfig: Path) ->
         await demo.apply(stop)
     whole = next(one for one in found if one.name == "nothing")
     assert await demo.apply(whole) == "all is whole again"
-    assert faults.present()["broken"]["stopped"] == []
+    assert faults.build_status()["broken"]["stopped"] == []

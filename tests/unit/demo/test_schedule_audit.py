@@ -18,7 +18,7 @@ from tests.embedded.audit import EVICTIONS, LEASE, Audit, Servers
 from tests.embedded.cluster import until
 from tests.embedded.faults import Weather
 from zktui.demo.apiserver.server import ApiServer
-from zktui.demo.storage.store import Store
+from zktui.demo.storage.store import ObjectStore
 
 RUN = "20260101-120000-ab12"
 
@@ -26,7 +26,7 @@ RUN = "20260101-120000-ab12"
 class Court:
     """A run that announces evictions in its journal and on its lease, as the program does, and sends them."""
 
-    def __init__(self, http: aiohttp.ClientSession, server: ApiServer, store: Store, folder: Path) -> None:
+    def __init__(self, http: aiohttp.ClientSession, server: ApiServer, store: ObjectStore, folder: Path) -> None:
         cluster: Any = SimpleNamespace(store=store)
         self.http, self.store, self.journal = http, store, folder / f"runs/{RUN}.jsonl"
         self.audit = Audit(cluster, Servers(cluster), [folder])
@@ -34,8 +34,8 @@ class Court:
         for pod in self.audit.servers.pods():
             self.audit.servers.served[pod["metadata"]["uid"]] = (pod["metadata"]["name"], time.monotonic() + 600)
         self.weather = Weather(random.Random(1), cluster, self.audit, lambda _: None)
-        server.intercept += [self.audit.arrives, self.weather.arriving]
-        server.overhear.append(self.weather.answering)
+        server.request_hooks += [self.audit.arrives, self.weather.arriving]
+        server.response_hooks.append(self.weather.answering)
         self.journal.parent.mkdir()
         annotations = {"zktui/state": "{}"}
         metadata = {"name": LEASE[2], "namespace": "default", "annotations": annotations}
@@ -52,7 +52,7 @@ class Court:
         with self.journal.open("a") as journal:
             journal.write(json.dumps({"kind": "evict", "text": f"evict {pod}", "uid": uid}) + "\n")
         state = {"zktui/state": json.dumps({"doing": ["evict", uid]})}
-        self.store.change(*LEASE, lambda lease: lease["metadata"]["annotations"].update(state))
+        self.store.modify(*LEASE, lambda lease: lease["metadata"]["annotations"].update(state))
         body = {"metadata": {"name": pod}, "deleteOptions": {"preconditions": {"uid": uid}}}
         async with self.http.post(f"/api/v1/namespaces/default/pods/{pod}/eviction", json=body) as reply:
             return reply.status
@@ -63,7 +63,7 @@ class Court:
 
 
 @pytest.fixture
-def court(http: aiohttp.ClientSession, server: ApiServer, store: Store, tmp_path: Path) -> Court:
+def court(http: aiohttp.ClientSession, server: ApiServer, store: ObjectStore, tmp_path: Path) -> Court:
     return Court(http, server, store, tmp_path)
 
 

@@ -1,1 +1,1 @@
-"""The Kubernetes API over HTTP: requests, watches, evictions, and the ways into pods."""
+"""The Kubernetes API over HTTP: requests, watches, evictions, logs, exec and port-forward."""

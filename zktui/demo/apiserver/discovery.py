@@ -1,12 +1,12 @@
-"""Discovery: which groups, versions and resources there are, in the legacy and the aggregated form."""
+"""API discovery of groups, versions and resources, in the legacy and the aggregated format."""
 
 from __future__ import annotations
 
-from zktui.demo.storage.resources import Resource, groups
-from zktui.demo.storage.unstructured import Object
+from zktui.demo.storage.resources import Resource, group_resources
+from zktui.demo.storage.unstructured import JsonObject
 
-AGGREGATED = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
-VERSION: Object = {
+AGGREGATED_MEDIA_TYPE = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"
+VERSION_INFO: JsonObject = {
     "major": "1",
     "minor": "37",
     "gitVersion": "v1.37.2",
@@ -17,85 +17,85 @@ VERSION: Object = {
     "compiler": "",
     "platform": "linux/amd64",
 }
-"""The Kubernetes version whose behaviour is rehearsed."""
+"""The Kubernetes version that the demo cluster imitates."""
 
 
-def wants_aggregated(accept: str) -> bool:
-    """Does the client ask for the aggregated form (kubectl does; the Python client doesn't)?"""
-    choices = [choice.replace(" ", "").split(";") for choice in accept.split(",")]
-    return any({"g=apidiscovery.k8s.io", "v=v2", "as=APIGroupDiscoveryList"} <= set(parts) for parts in choices)
+def accepts_aggregated(accept: str) -> bool:
+    """Return whether the Accept header asks for aggregated discovery. kubectl does; the Python client does not."""
+    clauses = [clause.replace(" ", "").split(";") for clause in accept.split(",")]
+    return any({"g=apidiscovery.k8s.io", "v=v2", "as=APIGroupDiscoveryList"} <= set(parts) for parts in clauses)
 
 
-def api_versions(address: str) -> Object:
-    """``/api``."""
+def build_api_versions(address: str) -> JsonObject:
+    """Build the response to `/api`."""
     clients = [{"clientCIDR": "0.0.0.0/0", "serverAddress": address}]
     return {"kind": "APIVersions", "versions": ["v1"], "serverAddressByClientCIDRs": clients}
 
 
-def _group(group: str, version: str) -> Object:
+def _build_group_entry(group: str, version: str) -> JsonObject:
     entry = {"groupVersion": f"{group}/{version}", "version": version}
     return {"name": group, "versions": [entry], "preferredVersion": entry}
 
 
-def api_groups() -> Object:
-    """``/apis``."""
-    found = [_group(group, version) for group, version in groups() if group]
-    return {"kind": "APIGroupList", "apiVersion": "v1", "groups": found}
+def build_api_group_list() -> JsonObject:
+    """Build the response to `/apis`."""
+    entries = [_build_group_entry(group, version) for group, version in group_resources() if group]
+    return {"kind": "APIGroupList", "apiVersion": "v1", "groups": entries}
 
 
-def api_group(name: str) -> Object | None:
-    """``/apis/GROUP``; None for an unknown group."""
-    version = next((version for group, version in groups() if group == name), None)
+def build_api_group(name: str) -> JsonObject | None:
+    """Build the response to `/apis/GROUP`, or return None for an unknown group."""
+    version = next((version for group, version in group_resources() if group == name), None)
     if not name or version is None:
         return None
-    return {"kind": "APIGroup", "apiVersion": "v1", **_group(name, version)}
+    return {"kind": "APIGroup", "apiVersion": "v1", **_build_group_entry(name, version)}
 
 
-def api_resources(group: str, version: str) -> Object | None:
-    """``/api/v1`` or ``/apis/GROUP/VERSION``; None for what isn't served."""
-    served = groups().get((group, version))
-    if served is None:
+def build_api_resource_list(group: str, version: str) -> JsonObject | None:
+    """Build the response to `/api/v1` or `/apis/GROUP/VERSION`, or return None if that version is not served."""
+    resources = group_resources().get((group, version))
+    if resources is None:
         return None
-    entries = [entry for resource in served for entry in _legacy_entries(resource)]
-    name = f"{group}/{version}" if group else version
-    return {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": name, "resources": entries}
+    entries = [entry for resource in resources for entry in _build_legacy_entries(resource)]
+    group_version = f"{group}/{version}" if group else version
+    return {"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": group_version, "resources": entries}
 
 
-def _legacy_entries(resource: Resource) -> list[Object]:
-    main: Object = {
+def _build_legacy_entries(resource: Resource) -> list[JsonObject]:
+    main_entry: JsonObject = {
         "name": resource.plural,
         "singularName": resource.singular,
         "namespaced": resource.namespaced,
         "kind": resource.kind,
         "verbs": list(resource.verbs),
     }
-    if resource.short:
-        main["shortNames"] = list(resource.short)
+    if resource.short_names:
+        main_entry["shortNames"] = list(resource.short_names)
     if resource.categories:
-        main["categories"] = list(resource.categories)
-    entries = [main]
-    for sub in resource.subresources:
-        entry: Object = {
-            "name": f"{resource.plural}/{sub.name}",
+        main_entry["categories"] = list(resource.categories)
+    entries = [main_entry]
+    for subresource in resource.subresources:
+        entry: JsonObject = {
+            "name": f"{resource.plural}/{subresource.name}",
             "singularName": "",
             "namespaced": resource.namespaced,
-            "kind": sub.kind or resource.kind,
-            "verbs": list(sub.verbs),
+            "kind": subresource.kind or resource.kind,
+            "verbs": list(subresource.verbs),
         }
-        if sub.version:
-            entry.update(group=sub.group, version=sub.version)
+        if subresource.version:
+            entry.update(group=subresource.group, version=subresource.version)
         entries.append(entry)
     return entries
 
 
-def aggregated(*, core: bool) -> Object:
-    """``/api`` (core) or ``/apis`` as an APIGroupDiscoveryList."""
-    items: list[Object] = []
-    for (group, version), served in groups().items():
+def build_aggregated_discovery(*, core: bool) -> JsonObject:
+    """Build the APIGroupDiscoveryList for `/api` (if `core` is set) or `/apis`."""
+    items: list[JsonObject] = []
+    for (group, version), resources in group_resources().items():
         if bool(group) == core:
             continue
-        entries = [_aggregated_entry(resource) for resource in served]
-        metadata: Object = {"creationTimestamp": None, **({"name": group} if group else {})}
+        entries = [_build_aggregated_entry(resource) for resource in resources]
+        metadata: JsonObject = {"creationTimestamp": None, **({"name": group} if group else {})}
         items.append(
             {
                 "metadata": metadata,
@@ -110,29 +110,31 @@ def aggregated(*, core: bool) -> Object:
     }
 
 
-def _aggregated_entry(resource: Resource) -> Object:
-    def kind(group: str, version: str, name: str) -> Object:
-        return {"group": group, "version": version, "kind": name}
+def _build_aggregated_entry(resource: Resource) -> JsonObject:
+    def build_gvk(group: str, version: str, kind: str) -> JsonObject:
+        return {"group": group, "version": version, "kind": kind}
 
-    own = kind(resource.group, resource.version, resource.kind)
-    entry: Object = {
+    resource_gvk = build_gvk(resource.group, resource.version, resource.kind)
+    entry: JsonObject = {
         "resource": resource.plural,
-        "responseKind": own,
+        "responseKind": resource_gvk,
         "scope": "Namespaced" if resource.namespaced else "Cluster",
         "singularResource": resource.singular,
         "verbs": list(resource.verbs),
     }
-    if resource.short:
-        entry["shortNames"] = list(resource.short)
+    if resource.short_names:
+        entry["shortNames"] = list(resource.short_names)
     if resource.categories:
         entry["categories"] = list(resource.categories)
     if resource.subresources:
         entry["subresources"] = [
             {
-                "subresource": sub.name,
-                "responseKind": kind(sub.group, sub.version or "v1", sub.kind) if sub.kind else own,
-                "verbs": list(sub.verbs),
+                "subresource": subresource.name,
+                "responseKind": build_gvk(subresource.group, subresource.version or "v1", subresource.kind)
+                if subresource.kind
+                else resource_gvk,
+                "verbs": list(subresource.verbs),
             }
-            for sub in resource.subresources
+            for subresource in resource.subresources
         ]
     return entry

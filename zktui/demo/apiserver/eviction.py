@@ -1,8 +1,7 @@
-"""``pods/eviction``: whether a budget lets a pod go, and every reply of the real handler.
+"""The `pods/eviction` subresource, with every response of the real handler.
 
-Follows the behaviour of Kubernetes' eviction REST storage, in its order: pods that need no budget first, then
-the number of budgets, then the unready pod, then the budget's own state, and the preconditions only at the
-deletion itself, after the budget was spent.
+The checks follow Kubernetes' eviction REST storage, in the same order: pods that can ignore PDBs, the number of PDBs,
+unready pods, and the PDB's status. Preconditions are checked only at the deletion, after the PDB was decremented.
 """
 
 from __future__ import annotations
@@ -11,152 +10,173 @@ from zktui.demo.apiserver.request_info import DeleteOptions
 from zktui.demo.storage import errors
 from zktui.demo.storage.deletion import check_preconditions
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.names import now
-from zktui.demo.storage.resources import BY_KEY
+from zktui.demo.storage.names import format_now
+from zktui.demo.storage.resources import RESOURCES_BY_KEY
 from zktui.demo.storage.selectors import matches_selector
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import Object, child, condition, is_ready, labels_of, meta, name_of, namespace_of
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import (
+    JsonObject,
+    find_condition,
+    get_labels,
+    get_map,
+    get_meta,
+    get_name,
+    get_namespace,
+    is_ready,
+)
 
-PDB = "poddisruptionbudgets.policy"
+PDB_RESOURCE = "poddisruptionbudgets.policy"
 MAX_DISRUPTED_PODS = 2000
-REFUSED = "Cannot evict pod as it would violate the pod's disruption budget."
-TWO_BUDGETS = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
+PDB_VIOLATION_MESSAGE = "Cannot evict pod as it would violate the pod's disruption budget."
+MULTIPLE_PDBS_MESSAGE = (
+    "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
+)
 
 
-def evict(store: Store, namespace: str, name: str, options: DeleteOptions) -> Object:
-    """Evict the pod and return the Status of success (201); every refusal is an :class:`ApiError`.
+def evict(store: ObjectStore, namespace: str, name: str, options: DeleteOptions) -> JsonObject:
+    """Evict the pod and return the success Status (201). A dry run checks everything and changes nothing.
 
-    404 no such pod; 409 a precondition does not hold; 429 with the cause DisruptionBudget; 403 a budget whose
-    numbers make no sense; 500 two budgets. A dry run checks everything and changes nothing.
+    Every rejection raises an `ApiError`:
+    - 403 if the PDB's status is invalid
+    - 404 if the pod does not exist
+    - 409 if a precondition fails
+    - 429, with the cause DisruptionBudget, if the PDB does not allow the eviction
+    - 500 if more than one PDB selects the pod
     """
     pod = store.get("pods", namespace, name)
-    if needs_no_budget(pod):
+    if can_ignore_pdb(pod):
         _mark_and_delete(store, pod, options)
-        return errors.success(code=201)
-    budget = _budget_of(store, pod)
+        return errors.build_success_status(code=201)
+    budget = _find_pdb(store, pod)
     if budget is None:
         _mark_and_delete(store, pod, options)
-        return errors.success(code=201)
-    if not _goes_unready(pod, budget):
-        _spend(store, pod, budget, dry_run=options.dry_run)
+        return errors.build_success_status(code=201)
+    if not _can_evict_unhealthy(pod, budget):
+        _check_and_decrement(store, pod, budget, dry_run=options.dry_run)
     _mark_and_delete(store, pod, options)
-    return errors.success(code=201)
+    return errors.build_success_status(code=201)
 
 
-def needs_no_budget(pod: Object) -> bool:
-    """Pending, finished and terminating pods are deleted without asking a budget."""
-    phase = child(pod, "status").get("phase")
-    return phase in ("Succeeded", "Failed", "Pending") or bool(meta(pod).get("deletionTimestamp"))
+def can_ignore_pdb(pod: JsonObject) -> bool:
+    """Return whether the pod is pending, finished or terminating, and so is deleted without a PDB check."""
+    phase = get_map(pod, "status").get("phase")
+    return phase in ("Succeeded", "Failed", "Pending") or bool(get_meta(pod).get("deletionTimestamp"))
 
 
-def _budget_of(store: Store, pod: Object) -> Object | None:
-    """The one budget that selects the pod. An empty selector selects every pod, none selects nothing."""
-    found = [
+def _find_pdb(store: ObjectStore, pod: JsonObject) -> JsonObject | None:
+    """Return the only PDB that selects the pod, or None. Raise a 500 if there are several.
+
+    An empty selector matches every pod, and a missing selector matches none.
+    """
+    budgets = [
         budget
-        for budget in store.list(PDB, namespace_of(pod))[0]
-        if matches_selector(child(budget, "spec").get("selector"), labels_of(pod))
+        for budget in store.list(PDB_RESOURCE, get_namespace(pod))[0]
+        if matches_selector(get_map(budget, "spec").get("selector"), get_labels(pod))
     ]
-    if len(found) > 1:
-        raise ApiError(500, "", TWO_BUDGETS)
-    return found[0] if found else None
+    if len(budgets) > 1:
+        raise ApiError(500, "", MULTIPLE_PDBS_MESSAGE)
+    return budgets[0] if budgets else None
 
 
-def _goes_unready(pod: Object, budget: Object) -> bool:
-    """An unready pod goes without spending the budget: always, or while the others are enough."""
+def _can_evict_unhealthy(pod: JsonObject, budget: JsonObject) -> bool:
+    """Return whether the pod is unready and can be evicted without decrementing the PDB.
+
+    This holds under the AlwaysAllow policy, or while enough other pods are healthy.
+    """
     if is_ready(pod):
         return False
-    if child(budget, "spec").get("unhealthyPodEvictionPolicy") == "AlwaysAllow":
+    if get_map(budget, "spec").get("unhealthyPodEvictionPolicy") == "AlwaysAllow":
         return True
-    status = child(budget, "status")
+    status = get_map(budget, "status")
     desired = int(status.get("desiredHealthy") or 0)
     return int(status.get("currentHealthy") or 0) >= desired > 0
 
 
-def _refused(cause: str, retry_after: int) -> ApiError:
-    causes: list[Object] = [{"reason": "DisruptionBudget", "message": cause}]
-    return errors.too_many_requests(REFUSED, retry_after, causes)
+def _build_pdb_violation_error(cause: str, retry_after: int) -> ApiError:
+    causes: list[JsonObject] = [{"reason": "DisruptionBudget", "message": cause}]
+    return errors.new_too_many_requests(PDB_VIOLATION_MESSAGE, retry_after, causes)
 
 
-def _spend(store: Store, pod: Object, budget: Object, *, dry_run: bool) -> None:
-    """Check the budget, take one disruption off it and write down the pod; raises the 429 or 403."""
-    name, status = name_of(budget), child(budget, "status")
+def _check_and_decrement(store: ObjectStore, pod: JsonObject, budget: JsonObject, *, dry_run: bool) -> None:
+    """Check the PDB, decrement its allowed disruptions and add the pod to `disruptedPods`. Raise a 429 or 403."""
+    name, status = get_name(budget), get_map(budget, "status")
     allowed = int(status.get("disruptionsAllowed") or 0)
-    if int(status.get("observedGeneration") or 0) < int(meta(budget).get("generation") or 0):
-        raise _refused(f"The disruption budget {name} is still being processed by the server.", 10)
+    if int(status.get("observedGeneration") or 0) < int(get_meta(budget).get("generation") or 0):
+        raise _build_pdb_violation_error(f"The disruption budget {name} is still being processed by the server.", 10)
     if allowed < 0:
-        raise errors.forbidden("poddisruptionbudget.policy", name, "pdb disruptions allowed is negative")
-    if len(child(status, "disruptedPods")) > MAX_DISRUPTED_PODS:
-        why = "DisruptedPods map too big - too many evictions not confirmed by PDB controller"
-        raise errors.forbidden("poddisruptionbudget.policy", name, why)
+        raise errors.new_forbidden("poddisruptionbudget.policy", name, "pdb disruptions allowed is negative")
+    if len(get_map(status, "disruptedPods")) > MAX_DISRUPTED_PODS:
+        reason = "DisruptedPods map too big - too many evictions not confirmed by PDB controller"
+        raise errors.new_forbidden("poddisruptionbudget.policy", name, reason)
     if allowed == 0:
-        raise _refused(_closed(budget), 0)
+        raise _build_pdb_violation_error(_describe_exhausted_pdb(budget), 0)
     if dry_run:
         return
 
-    def spend(fresh: Object) -> None:
-        fresh["status"]["disruptionsAllowed"] = allowed - 1
-        fresh["status"]["disruptedPods"] = {**child(status, "disruptedPods"), name_of(pod): now()}
+    def decrement(latest: JsonObject) -> None:
+        latest["status"]["disruptionsAllowed"] = allowed - 1
+        latest["status"]["disruptedPods"] = {**get_map(status, "disruptedPods"), get_name(pod): format_now()}
         if allowed == 1:
-            set_disruption_allowed(fresh)
+            update_disruption_allowed_condition(latest)
 
-    store.change(PDB, namespace_of(budget), name, spend, status=True)
+    store.modify(PDB_RESOURCE, get_namespace(budget), name, decrement, status=True)
 
 
-def _closed(budget: Object) -> str:
-    """The cause's words when the budget allows nothing."""
-    name, status = name_of(budget), child(budget, "status")
-    found = condition(budget, "DisruptionAllowed") or {}
-    says = found.get("status") == "False" and found.get("message")
-    if says and found.get("reason") == "SyncFailed":
-        return f"The disruption budget {name} does not allow evicting pods currently because it failed sync: {says}"
+def _describe_exhausted_pdb(budget: JsonObject) -> str:
+    """Return the message of the 429 cause for a PDB that allows no disruptions."""
+    name, status = get_name(budget), get_map(budget, "status")
+    allowed_condition = find_condition(budget, "DisruptionAllowed") or {}
+    message = allowed_condition.get("status") == "False" and allowed_condition.get("message")
+    if message and allowed_condition.get("reason") == "SyncFailed":
+        return f"The disruption budget {name} does not allow evicting pods currently because it failed sync: {message}"
     current, desired = int(status.get("currentHealthy") or 0), int(status.get("desiredHealthy") or 0)
     if current <= desired:
         return f"The disruption budget {name} needs {desired} healthy pods and has {current} currently"
-    if says:
-        reason = found.get("reason", "")
-        return f"The disruption budget {name} does not allow evicting pods currently ({reason}): {says}"
+    if message:
+        reason = allowed_condition.get("reason", "")
+        return f"The disruption budget {name} does not allow evicting pods currently ({reason}): {message}"
     return f"The disruption budget {name} does not allow evicting pods currently"
 
 
-def set_disruption_allowed(budget: Object) -> None:
-    """Set the condition DisruptionAllowed of a budget (in place) from its disruptionsAllowed."""
-    enough = int(budget["status"].get("disruptionsAllowed") or 0) > 0
-    held = budget["status"].setdefault("conditions", [])
-    wanted: Object = {
+def update_disruption_allowed_condition(budget: JsonObject) -> None:
+    """Set the PDB's DisruptionAllowed condition in place, from its `disruptionsAllowed`."""
+    sufficient = int(budget["status"].get("disruptionsAllowed") or 0) > 0
+    conditions = budget["status"].setdefault("conditions", [])
+    desired: JsonObject = {
         "type": "DisruptionAllowed",
-        "status": "True" if enough else "False",
-        "reason": "SufficientPods" if enough else "InsufficientPods",
+        "status": "True" if sufficient else "False",
+        "reason": "SufficientPods" if sufficient else "InsufficientPods",
         "message": "",
         "observedGeneration": int(budget["status"].get("observedGeneration") or 0),
     }
-    old = next((entry for entry in held if entry.get("type") == "DisruptionAllowed"), None)
-    if old is None:
-        held.append({**wanted, "lastTransitionTime": now()})
+    existing = next((entry for entry in conditions if entry.get("type") == "DisruptionAllowed"), None)
+    if existing is None:
+        conditions.append({**desired, "lastTransitionTime": format_now()})
         return
-    if old.get("status") != wanted["status"]:
-        old["lastTransitionTime"] = now()
-    old.update(wanted)
+    if existing.get("status") != desired["status"]:
+        existing["lastTransitionTime"] = format_now()
+    existing.update(desired)
 
 
-def _mark_and_delete(store: Store, pod: Object, options: DeleteOptions) -> None:
-    """Give the pod the condition DisruptionTarget, then delete it; 409 where a precondition does not hold."""
-    space, name = namespace_of(pod), name_of(pod)
-    check_preconditions(BY_KEY["pods"], pod, options.preconditions)
+def _mark_and_delete(store: ObjectStore, pod: JsonObject, options: DeleteOptions) -> None:
+    """Add the DisruptionTarget condition to the pod and delete the pod. Raise a 409 if a precondition fails."""
+    namespace, name = get_namespace(pod), get_name(pod)
+    check_preconditions(RESOURCES_BY_KEY["pods"], pod, options.preconditions)
     if options.dry_run:
         return
-    target = {
+    target_condition = {
         "type": "DisruptionTarget",
         "status": "True",
         "reason": "EvictionByEvictionAPI",
         "message": "Eviction API: evicting",
         "lastProbeTime": None,
-        "lastTransitionTime": now(),
+        "lastTransitionTime": format_now(),
     }
 
-    def mark(fresh: Object) -> None:
-        conditions = fresh["status"].setdefault("conditions", [])
+    def add_condition(latest: JsonObject) -> None:
+        conditions = latest["status"].setdefault("conditions", [])
         if not any(entry["type"] == "DisruptionTarget" for entry in conditions):
-            conditions.append(target)
+            conditions.append(target_condition)
 
-    store.change("pods", space, name, mark, status=True)
-    store.delete("pods", space, name, grace_seconds=options.grace_seconds, propagation=options.propagation)
+    store.modify("pods", namespace, name, add_condition, status=True)
+    store.delete("pods", namespace, name, grace_seconds=options.grace_seconds, propagation=options.propagation)

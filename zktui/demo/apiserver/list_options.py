@@ -1,74 +1,78 @@
-"""Which options of a list or a watch go together: the refusals of ``metav1.ListOptions`` (422), and its versions."""
+"""Validation of `metav1.ListOptions` for lists and watches: option combinations (422) and the resourceVersion."""
 
 from __future__ import annotations
 
 from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.storage import errors
-from zktui.demo.storage.errors import Cause, forbid_field
+from zktui.demo.storage.errors import FieldCause, forbid_field
 
-KIND = "ListOptions.meta.k8s.io"
-EXACT, NOT_OLDER = "Exact", "NotOlderThan"
+LIST_OPTIONS_KIND = "ListOptions.meta.k8s.io"
+MATCH_EXACT, MATCH_NOT_OLDER_THAN = "Exact", "NotOlderThan"
 
 
-def check_list(info: RequestInfo) -> None:
-    """Raise what a real server says of a list's options; nothing for those that make sense."""
+def validate_list_options(info: RequestInfo) -> None:
+    """Raise the error that a real API server returns for invalid list options."""
     match, version = info.query.get("resourceVersionMatch", ""), info.query.get("resourceVersion", "")
-    causes: list[Cause] = []
+    causes: list[FieldCause] = []
     if match:
         if not version:
-            causes.append(_forbidden("resourceVersionMatch is forbidden unless resourceVersion is provided"))
-        if info.query.get("continue"):
-            causes.append(_forbidden("resourceVersionMatch is forbidden when continue is provided"))
-        if match not in (EXACT, NOT_OLDER):
-            causes.append(_unsupported(match, f'"{EXACT}", "{NOT_OLDER}", ""'))
-        if match == EXACT and version == "0":
-            causes.append(_forbidden('resourceVersionMatch "exact" is forbidden for resourceVersion "0"'))
-    if info.query.get("sendInitialEvents"):
-        causes.append(_forbidden("sendInitialEvents is forbidden for list", "sendInitialEvents"))
-    _refuse(causes)
-    if info.query.get("continue") and version not in ("", "0"):
-        raise errors.bad_request("specifying resource version is not allowed when using continue")
-    if not _is_version(version):
-        raise errors.bad_request(f"invalid resource version: {_no_version(version)}")
-
-
-def check_watch(info: RequestInfo) -> None:
-    """As :func:`check_list`, of a watch's options."""
-    match, version = info.query.get("resourceVersionMatch", ""), info.query.get("resourceVersion", "")
-    initial = bool(info.query.get("sendInitialEvents"))
-    causes: list[Cause] = []
-    if initial and match != NOT_OLDER:
-        causes.append(_forbidden("sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"))
-    if match:
-        if not initial:
             causes.append(
-                _forbidden("resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided")
+                _build_forbidden_cause("resourceVersionMatch is forbidden unless resourceVersion is provided")
             )
-        if match != NOT_OLDER:
-            causes.append(_unsupported(match, f'"{NOT_OLDER}"'))
-    _refuse(causes)
-    if not _is_version(version):
-        # Not a good answer, but the real one.
-        raise errors.ApiError(500, "", _no_version(version))
+        if info.query.get("continue"):
+            causes.append(_build_forbidden_cause("resourceVersionMatch is forbidden when continue is provided"))
+        if match not in (MATCH_EXACT, MATCH_NOT_OLDER_THAN):
+            causes.append(_build_unsupported_cause(match, f'"{MATCH_EXACT}", "{MATCH_NOT_OLDER_THAN}", ""'))
+        if match == MATCH_EXACT and version == "0":
+            causes.append(_build_forbidden_cause('resourceVersionMatch "exact" is forbidden for resourceVersion "0"'))
+    if info.query.get("sendInitialEvents"):
+        causes.append(_build_forbidden_cause("sendInitialEvents is forbidden for list", "sendInitialEvents"))
+    _raise_if_invalid(causes)
+    if info.query.get("continue") and version not in ("", "0"):
+        raise errors.new_bad_request("specifying resource version is not allowed when using continue")
+    if not _is_valid_version(version):
+        raise errors.new_bad_request(f"invalid resource version: {_describe_invalid_version(version)}")
 
 
-def _refuse(causes: list[Cause]) -> None:
+def validate_watch_options(info: RequestInfo) -> None:
+    """Raise the error that a real API server returns for invalid watch options."""
+    match, version = info.query.get("resourceVersionMatch", ""), info.query.get("resourceVersion", "")
+    send_initial_events = bool(info.query.get("sendInitialEvents"))
+    causes: list[FieldCause] = []
+    if send_initial_events and match != MATCH_NOT_OLDER_THAN:
+        causes.append(_build_forbidden_cause("sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"))
+    if match:
+        if not send_initial_events:
+            causes.append(
+                _build_forbidden_cause(
+                    "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided"
+                )
+            )
+        if match != MATCH_NOT_OLDER_THAN:
+            causes.append(_build_unsupported_cause(match, f'"{MATCH_NOT_OLDER_THAN}"'))
+    _raise_if_invalid(causes)
+    if not _is_valid_version(version):
+        # A 400 would fit better, but the real API server returns a 500.
+        raise errors.ApiError(500, "", _describe_invalid_version(version))
+
+
+def _raise_if_invalid(causes: list[FieldCause]) -> None:
     if causes:
-        raise errors.invalid(KIND, "", causes)
+        raise errors.new_invalid(LIST_OPTIONS_KIND, "", causes)
 
 
-def _forbidden(words: str, field: str = "resourceVersionMatch") -> Cause:
-    return forbid_field(field, words)
+def _build_forbidden_cause(message: str, field: str = "resourceVersionMatch") -> FieldCause:
+    return forbid_field(field, message)
 
 
-def _unsupported(match: str, supported: str) -> Cause:
-    words = f'Unsupported value: "{match}": supported values: {supported}'
-    return "resourceVersionMatch", "FieldValueNotSupported", words
+def _build_unsupported_cause(match: str, supported: str) -> FieldCause:
+    message = f'Unsupported value: "{match}": supported values: {supported}'
+    return "resourceVersionMatch", "FieldValueNotSupported", message
 
 
-def _is_version(text: str) -> bool:
+def _is_valid_version(text: str) -> bool:
     return not text or (text.isascii() and text.isdigit())
 
 
-def _no_version(text: str) -> str:
+def _describe_invalid_version(text: str) -> str:
     return f'resourceVersion: Invalid value: "{text}": strconv.ParseUint: parsing "{text}": invalid syntax'

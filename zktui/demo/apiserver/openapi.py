@@ -1,8 +1,8 @@
-"""OpenAPI, as far as kubectl reads it: the types of the served kinds, and which of them may be patched how.
+"""The parts of OpenAPI that kubectl reads: the schemas of the served kinds, and their patch support.
 
-``kubectl apply`` looks for ``fieldValidation`` among the parameters of a kind's PATCH, ``kubectl explain`` for the
-types. Neither is told what a field is for: there is no prose in the table of types. The second version is asked for
-where an object is a List, which no server knows; without definitions kubectl has nothing against it.
+`kubectl apply` looks for `fieldValidation` among the parameters of a kind's PATCH operation, and `kubectl explain`
+reads the schemas. Fields have no descriptions, because the type table has none. kubectl requests OpenAPI v2 when an
+object is a List, a kind that no server defines. It accepts the List if the document has no definitions.
 """
 
 from __future__ import annotations
@@ -10,14 +10,14 @@ from __future__ import annotations
 from typing import Any
 
 from zktui.demo.storage import schema
-from zktui.demo.storage.patch import TYPES
-from zktui.demo.storage.resources import Resource, groups
-from zktui.demo.storage.schema import Type
-from zktui.demo.storage.unstructured import Object
+from zktui.demo.storage.patch import PATCH_TYPES
+from zktui.demo.storage.resources import Resource, group_resources
+from zktui.demo.storage.schema import SchemaType
+from zktui.demo.storage.unstructured import JsonObject
 
-V2_TYPE = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
-REF = "#/components/schemas/"
-SCALARS: dict[str, Object] = {
+V2_MEDIA_TYPE = "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
+SCHEMA_REF_PREFIX = "#/components/schemas/"
+SCALAR_SCHEMAS: dict[str, JsonObject] = {
     "string": {"type": "string"},
     "time": {"type": "string", "format": "date-time"},
     "boolean": {"type": "boolean"},
@@ -29,111 +29,123 @@ SCALARS: dict[str, Object] = {
 }
 
 
-def index() -> Object:
-    """``/openapi/v3``."""
-    paths = [_path(group, version) for group, version in groups()]
+def build_v3_index() -> JsonObject:
+    """Build the response to `/openapi/v3`."""
+    paths = [_format_group_path(group, version) for group, version in group_resources()]
     return {"paths": {path: {"serverRelativeURL": f"/openapi/v3/{path}?hash=demo"} for path in paths}}
 
 
-def v2() -> bytes:
-    """``/openapi/v2``: a document without definitions, in protobuf (gnostic's ``openapi_v2.Document``)."""
-    info = _field(1, b"zktui demo") + _field(2, b"v1")
-    return _field(1, b"2.0") + _field(2, info) + _field(8, b"")
+def build_v2_document() -> bytes:
+    """Build the response to `/openapi/v2`: gnostic's `openapi_v2.Document` in protobuf, without definitions."""
+    info = _encode_field(1, b"zktui demo") + _encode_field(2, b"v1")
+    return _encode_field(1, b"2.0") + _encode_field(2, info) + _encode_field(8, b"")
 
 
-def _field(number: int, value: bytes) -> bytes:
-    """A length-delimited field; all of them are short here."""
+def _encode_field(number: int, value: bytes) -> bytes:
+    """Encode a length-delimited protobuf field. The length must fit in one byte."""
     return bytes([number << 3 | 2, len(value)]) + value
 
 
-def _path(group: str, version: str) -> str:
+def _format_group_path(group: str, version: str) -> str:
     return f"apis/{group}/{version}" if group else f"api/{version}"
 
 
-def document(path: str) -> Object | None:
-    """``/openapi/v3/PATH``; None for a group that isn't served."""
-    for (group, version), served in groups().items():
-        if _path(group, version) == path:
-            paths: Object = {}
-            for resource in served:
-                space = "namespaces/{namespace}/" if resource.namespaced else ""
-                all_of = f"/{path}/{space}{resource.plural}"
-                paths[all_of] = {"get": _operation("list", resource)}
-                paths[all_of + "/{name}"] = {"get": _operation("get", resource), "patch": _patch(resource)}
+def build_v3_document(path: str) -> JsonObject | None:
+    """Build the response to `/openapi/v3/PATH`, or return None for a group that is not served."""
+    for (group, version), resources in group_resources().items():
+        if _format_group_path(group, version) == path:
+            paths: JsonObject = {}
+            for resource in resources:
+                namespace_prefix = "namespaces/{namespace}/" if resource.namespaced else ""
+                collection_path = f"/{path}/{namespace_prefix}{resource.plural}"
+                paths[collection_path] = {"get": _build_operation("list", resource)}
+                paths[collection_path + "/{name}"] = {
+                    "get": _build_operation("get", resource),
+                    "patch": _build_patch_operation(resource),
+                }
             info = {"title": "zktui demo", "version": version}
-            return {"openapi": "3.0.0", "info": info, "paths": paths, "components": {"schemas": _schemas(served)}}
+            return {
+                "openapi": "3.0.0",
+                "info": info,
+                "paths": paths,
+                "components": {"schemas": _build_schemas(resources)},
+            }
     return None
 
 
-def _kind(resource: Resource) -> Object:
+def _build_gvk(resource: Resource) -> JsonObject:
     return {"group": resource.group, "version": resource.version, "kind": resource.kind}
 
 
-def _operation(action: str, resource: Resource) -> Object:
+def _build_operation(action: str, resource: Resource) -> JsonObject:
     return {
         "operationId": f"{action}{resource.kind}",
         "responses": {"200": {"description": "OK"}},
         "x-kubernetes-action": action,
-        "x-kubernetes-group-version-kind": _kind(resource),
+        "x-kubernetes-group-version-kind": _build_gvk(resource),
     }
 
 
-def _patch(resource: Resource) -> Object:
-    string = {"type": "string", "uniqueItems": True}
+def _build_patch_operation(resource: Resource) -> JsonObject:
+    string_schema = {"type": "string", "uniqueItems": True}
     parameters = [
-        {"name": name, "in": "query", "schema": string}
+        {"name": name, "in": "query", "schema": string_schema}
         for name in ("dryRun", "fieldManager", "fieldValidation", "force")
     ]
-    content = {media: {"schema": {"type": "object"}} for media in TYPES}
-    return {**_operation("patch", resource), "parameters": parameters, "requestBody": {"content": content}}
+    content = {media_type: {"schema": {"type": "object"}} for media_type in PATCH_TYPES}
+    return {**_build_operation("patch", resource), "parameters": parameters, "requestBody": {"content": content}}
 
 
 # -- types ---------------------------------------------------------------------------------------------
 
 
-def _schemas(served: list[Resource]) -> Object:
-    """The types of these resources, and all that they are made of."""
-    found: Object = {}
-    for resource in served:
-        kind = schema.of(resource)
-        if kind.kind == "object":
-            _add(kind, found)
-            found[kind.name]["x-kubernetes-group-version-kind"] = [_kind(resource)]
-    return found
+def _build_schemas(resources: list[Resource]) -> JsonObject:
+    """Return the schemas of the resources and of every type that they refer to."""
+    schemas: JsonObject = {}
+    for resource in resources:
+        type_def = schema.get_resource_type(resource)
+        if type_def.kind == "object":
+            _add_schema(type_def, schemas)
+            schemas[type_def.name]["x-kubernetes-group-version-kind"] = [_build_gvk(resource)]
+    return schemas
 
 
-def _add(kind: Type, found: Object) -> None:
-    if kind.name in found:
+def _add_schema(type_def: SchemaType, schemas: JsonObject) -> None:
+    if type_def.name in schemas:
         return
-    entry: Object = {"type": "object"}
-    found[kind.name] = entry
-    entry["properties"] = {name: _written(part, found) for name, part in kind.fields.items()}
-    if required := [name for name, part in kind.fields.items() if part.required]:
+    entry: JsonObject = {"type": "object"}
+    schemas[type_def.name] = entry
+    entry["properties"] = {
+        name: _build_field_schema(field_type, schemas) for name, field_type in type_def.fields.items()
+    }
+    if required := [name for name, field_type in type_def.fields.items() if field_type.required]:
         entry["required"] = required
-    if kind.atomic:
+    if type_def.atomic:
         entry["x-kubernetes-map-type"] = "atomic"
 
 
-def _written(kind: Type, found: Object) -> Object:
-    if kind.kind == "scalar":
-        return SCALARS[kind.name]
-    if kind.kind == "object":
-        _add(kind, found)
-        strategy: Object = {"x-kubernetes-patch-strategy": "replace"} if kind.replaced else {}
-        return {"allOf": [{"$ref": REF + kind.name}], "default": {}, **strategy}
-    assert kind.item is not None
-    if kind.kind == "map":
-        atomic: Object = {"x-kubernetes-map-type": "atomic"} if kind.atomic else {}
-        return {"type": "object", "additionalProperties": _written(kind.item, found), **atomic}
-    return {"type": "array", "items": _written(kind.item, found), **_list(kind)}
+def _build_field_schema(type_def: SchemaType, schemas: JsonObject) -> JsonObject:
+    if type_def.kind == "scalar":
+        return SCALAR_SCHEMAS[type_def.name]
+    if type_def.kind == "object":
+        _add_schema(type_def, schemas)
+        strategy: JsonObject = {"x-kubernetes-patch-strategy": "replace"} if type_def.patch_replaced else {}
+        return {"allOf": [{"$ref": SCHEMA_REF_PREFIX + type_def.name}], "default": {}, **strategy}
+    assert type_def.item is not None
+    if type_def.kind == "map":
+        atomic: JsonObject = {"x-kubernetes-map-type": "atomic"} if type_def.atomic else {}
+        return {"type": "object", "additionalProperties": _build_field_schema(type_def.item, schemas), **atomic}
+    return {"type": "array", "items": _build_field_schema(type_def.item, schemas), **_build_list_extensions(type_def)}
 
 
-def _list(kind: Type) -> dict[str, Any]:
-    how: Object = {"x-kubernetes-list-type": "atomic" if kind.atomic else "set" if kind.is_set else "map"}
-    if kind.keys and not kind.atomic:
-        how["x-kubernetes-list-map-keys"] = list(kind.keys)
-    if kind.merged:
-        how["x-kubernetes-patch-strategy"] = "merge"
-        if kind.keys:
-            how["x-kubernetes-patch-merge-key"] = kind.keys[0]
-    return how
+def _build_list_extensions(type_def: SchemaType) -> dict[str, Any]:
+    extensions: JsonObject = {
+        "x-kubernetes-list-type": "atomic" if type_def.atomic else "set" if type_def.is_set else "map"
+    }
+    if type_def.keys and not type_def.atomic:
+        extensions["x-kubernetes-list-map-keys"] = list(type_def.keys)
+    if type_def.patch_merged:
+        extensions["x-kubernetes-patch-strategy"] = "merge"
+        if type_def.keys:
+            extensions["x-kubernetes-patch-merge-key"] = type_def.keys[0]
+    return extensions

@@ -1,7 +1,7 @@
-"""``pods/exec`` over a WebSocket (the v5 and v4 channel protocols) and over SPDY, as kubectl spoke before 1.30.
+"""The `pods/exec` subresource, over WebSocket (channel protocols v5 and v4) and SPDY (kubectl before 1.30).
 
-Over SPDY each channel is a stream that the client opens. Over a WebSocket each binary message starts with its
-channel: 0 stdin, 1 stdout, 2 stderr, 3 the Status at the end, 4 the size of the terminal; in v5 also 255, which
+Over SPDY, each channel is a stream that the client opens. Over a WebSocket, each binary message starts with its channel
+number: 0 for stdin, 1 for stdout, 2 for stderr, 3 for the final Status and 4 for the terminal size. v5 adds 255, which
 closes the channel named by the next byte.
 """
 
@@ -16,26 +16,29 @@ from typing import Protocol
 from aiohttp import WSMsgType, web
 
 from zktui.demo.apiserver import spdy
-from zktui.demo.apiserver.pod_logs import check_host, resolve_container_name
+from zktui.demo.apiserver.pod_logs import check_host_assigned, resolve_container_name
 from zktui.demo.apiserver.request_info import RequestInfo
-from zktui.demo.kubelet.runtime import CannotStart, ExecProcess, PodRuntime
-from zktui.demo.storage.errors import bad_request
-from zktui.demo.storage.unstructured import Object
+from zktui.demo.kubelet.runtime import ExecProcess, ExecStartError, PodRuntime
+from zktui.demo.storage.errors import new_bad_request
+from zktui.demo.storage.unstructured import JsonObject
 
-PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io")
+WEBSOCKET_PROTOCOLS = ("v5.channel.k8s.io", "v4.channel.k8s.io")
 STDIN, STDOUT, STDERR, ERROR, CLOSE = 0, 1, 2, 3, 255
 SPDY_PROTOCOLS = ("v4.channel.k8s.io",)
-STREAMS = {STDIN: "stdin", STDOUT: "stdout", STDERR: "stderr", ERROR: "error"}
-SPDY_SECONDS = 30.0
-"""For a client to open its streams."""
+STREAM_TYPES = {STDIN: "stdin", STDOUT: "stdout", STDERR: "stderr", ERROR: "error"}
+STREAM_CREATION_TIMEOUT = 30.0
+"""The seconds that a SPDY client has to open its streams."""
 
-HEAD_START = 0.1
-"""Seconds before the first message. kubectl 1.30 to 1.33 reads before its streams are made and drops what comes for
-them (kubernetes/kubernetes#131189); a real container takes about as long to start a command."""
+FIRST_MESSAGE_DELAY = 0.1
+"""The seconds to wait before the first message.
+
+kubectl 1.30 to 1.33 starts reading before it has created its streams, and drops messages for them
+(kubernetes/kubernetes#131189). A real container takes about as long to start a command.
+"""
 
 
-class _Stdin:
-    """What the client types, as an async iterator that ends when it closes its side."""
+class _StdinStream:
+    """The client's stdin, as an async iterator that ends when the client closes it."""
 
     def __init__(self) -> None:
         self._chunks: asyncio.Queue[bytes | None] = asyncio.Queue()
@@ -48,8 +51,8 @@ class _Stdin:
             yield chunk
 
 
-def exit_status(code: int) -> Object:
-    """The Status on the error channel when the command has ended."""
+def build_exit_status(code: int) -> JsonObject:
+    """Build the Status that is sent on the error channel after the command exits."""
     if code == 0:
         return {"metadata": {}, "status": "Success"}
     return {
@@ -61,32 +64,32 @@ def exit_status(code: int) -> Object:
     }
 
 
-def failure(why: str) -> Object:
-    """The Status on the error channel when the command could not be started: no exit code."""
+def build_failure_status(reason: str) -> JsonObject:
+    """Build the Status for a command that could not be started. It has no exit code."""
     return {
         "metadata": {},
         "status": "Failure",
-        "message": f"Internal error occurred: {why}",
+        "message": f"Internal error occurred: {reason}",
         "reason": "InternalError",
-        "details": {"causes": [{"message": why}]},
+        "details": {"causes": [{"message": reason}]},
         "code": 500,
     }
 
 
 class _Channels(Protocol):
-    """The way to a client, whatever it speaks."""
+    """The exec channels to a client, independent of the transport."""
 
     async def send(self, channel: int, data: bytes) -> None: ...
 
-    async def read(self, stdin: _Stdin | None) -> None:
-        """Until the client goes away: what it types, and the closing of that."""
+    async def read(self, stdin: _StdinStream | None) -> None:
+        """Forward the client's input and its EOF to `stdin`, and return when the client disconnects."""
         ...
 
     async def close(self) -> None: ...
 
 
-class _Socket:
-    """Channels in the messages of a WebSocket."""
+class _WebSocketChannels:
+    """Exec channels multiplexed in WebSocket messages."""
 
     def __init__(self, socket: web.WebSocketResponse) -> None:
         self._socket = socket
@@ -94,7 +97,7 @@ class _Socket:
     async def send(self, channel: int, data: bytes) -> None:
         await self._socket.send_bytes(bytes([channel]) + data)
 
-    async def read(self, stdin: _Stdin | None) -> None:
+    async def read(self, stdin: _StdinStream | None) -> None:
         async for message in self._socket:
             if message.type not in (WSMsgType.BINARY, WSMsgType.TEXT) or not message.data or stdin is None:
                 continue
@@ -108,118 +111,122 @@ class _Socket:
         await self._socket.close()
 
 
-class _Streams:
-    """Channels as SPDY streams. :meth:`opened` waits for those that the client announces in its query."""
+class _SpdyChannels:
+    """Exec channels carried as SPDY streams."""
 
-    def __init__(self, taken: spdy.Taken) -> None:
-        self._taken = taken
-        self._connection = spdy.Connection(taken.write)
-        self._pumping = asyncio.create_task(spdy.pump(self._connection, taken.read))
-        self._streams: dict[str, spdy.Stream] = {}
+    def __init__(self, hijacked: spdy.HijackedConnection) -> None:
+        self._hijacked = hijacked
+        self._connection = spdy.SpdyConnection(hijacked.write)
+        self._pump_task = asyncio.create_task(spdy.pump_frames(self._connection, hijacked.read))
+        self._streams: dict[str, spdy.SpdyStream] = {}
 
-    async def opened(self, kinds: set[str]) -> bool:
-        """False when the client went away before."""
-        while not kinds <= self._streams.keys():
-            stream = await self._connection.opened.get()
+    async def wait_for_streams(self, stream_types: set[str]) -> bool:
+        """Wait until the client has opened these streams. Return False if it disconnects first."""
+        while not stream_types <= self._streams.keys():
+            stream = await self._connection.new_streams.get()
             if stream is None:
                 return False
             self._streams[stream.headers.get("streamtype", "")] = stream
         return True
 
     async def send(self, channel: int, data: bytes) -> None:
-        stream = self._streams.get(STREAMS[channel])
+        stream = self._streams.get(STREAM_TYPES[channel])
         if stream is not None:
             await stream.write(data)
 
-    async def read(self, stdin: _Stdin | None) -> None:
+    async def read(self, stdin: _StdinStream | None) -> None:
         if stdin is not None:
-            async for chunk in self._streams["stdin"].chunks():
+            async for chunk in self._streams["stdin"].iter_chunks():
                 stdin.put(chunk)
             stdin.put(None)
-        await asyncio.wait({self._pumping})
+        await asyncio.wait({self._pump_task})
 
     async def close(self) -> None:
         with contextlib.suppress(ConnectionResetError):
             for stream in self._streams.values():
                 await stream.close()
-        self._pumping.cancel()
-        await asyncio.wait({self._pumping})
-        self._taken.close()
+        self._pump_task.cancel()
+        await asyncio.wait({self._pump_task})
+        self._hijacked.close()
 
 
-async def _connect(request: web.Request, info: RequestInfo) -> tuple[web.StreamResponse, _Channels]:
+async def _open_channels(request: web.Request, info: RequestInfo) -> tuple[web.StreamResponse, _Channels]:
     if request.headers.get("Upgrade", "").lower() != "spdy/3.1":
-        socket = web.WebSocketResponse(protocols=PROTOCOLS)
+        socket = web.WebSocketResponse(protocols=WEBSOCKET_PROTOCOLS)
         await socket.prepare(request)
-        await asyncio.sleep(HEAD_START)
-        return socket, _Socket(socket)
-    streams = _Streams(await spdy.take_over(request, *SPDY_PROTOCOLS))
-    kinds = {kind for kind in ("stdin", "stdout", "stderr") if info.flag(kind)} | {"error"}
-    async with asyncio.timeout(SPDY_SECONDS):
-        if not await streams.opened(kinds - ({"stderr"} if info.flag("tty") else set())):
+        await asyncio.sleep(FIRST_MESSAGE_DELAY)
+        return socket, _WebSocketChannels(socket)
+    streams = _SpdyChannels(await spdy.upgrade_connection(request, *SPDY_PROTOCOLS))
+    stream_types = {
+        stream_type for stream_type in ("stdin", "stdout", "stderr") if info.get_bool_param(stream_type)
+    } | {"error"}
+    async with asyncio.timeout(STREAM_CREATION_TIMEOUT):
+        if not await streams.wait_for_streams(stream_types - ({"stderr"} if info.get_bool_param("tty") else set())):
             raise ConnectionResetError("the client is gone")
     return web.Response(), streams
 
 
-async def serve_exec(request: web.Request, info: RequestInfo, pod: Object, runtime: PodRuntime) -> web.StreamResponse:
-    """Run the command and join it to the client; it is killed when the client goes away."""
+async def serve_exec(
+    request: web.Request, info: RequestInfo, pod: JsonObject, runtime: PodRuntime
+) -> web.StreamResponse:
+    """Run the command and connect its streams to the client. The command is killed if the client disconnects."""
     command = request.query.getall("command", [])
     if not command:
-        raise bad_request("you must specify at least one command for the container")
+        raise new_bad_request("you must specify at least one command for the container")
     container = resolve_container_name(pod, info.query.get("container", ""))
-    check_host(pod)
+    check_host_assigned(pod)
     if request.headers.get("Upgrade", "").lower() not in ("websocket", "spdy/3.1"):
-        raise bad_request("Upgrade request required")
-    stdin = _Stdin() if info.flag("stdin") else None
+        raise new_bad_request("Upgrade request required")
+    stdin = _StdinStream() if info.get_bool_param("stdin") else None
     try:
         process = await runtime.exec(
             info.namespace, info.name, container, command, aiter(stdin) if stdin is not None else None
         )
-    except CannotStart as why:
-        response, channels = await _connect(request, info)
-        # The kubelet says so of the runtime, and the API server of the kubelet.
-        status = failure(f"Internal error occurred: error executing command in container: {why}")
+    except ExecStartError as exc:
+        response, channels = await _open_channels(request, info)
+        # The prefix appears twice: the kubelet wraps the runtime's error, and the API server wraps the kubelet's.
+        status = build_failure_status(f"Internal error occurred: error executing command in container: {exc}")
         await channels.send(ERROR, json.dumps(status).encode())
         await channels.close()
         return response
     try:
-        response, channels = await _connect(request, info)
-        await _join(channels, process, stdin, merged=info.flag("tty"))
+        response, channels = await _open_channels(request, info)
+        await _stream_process(channels, process, stdin, tty=info.get_bool_param("tty"))
     finally:
         process.kill()
     return response
 
 
-async def _join(channels: _Channels, process: ExecProcess, stdin: _Stdin | None, *, merged: bool) -> None:
+async def _stream_process(channels: _Channels, process: ExecProcess, stdin: _StdinStream | None, *, tty: bool) -> None:
     reader = asyncio.create_task(channels.read(stdin))
-    writer = asyncio.create_task(_write(channels, process, merged=merged))
+    writer = asyncio.create_task(_copy_output(channels, process, tty=tty))
     try:
         await asyncio.wait({reader, writer}, return_when=asyncio.FIRST_COMPLETED)
         if writer.done():
             writer.result()
-            await channels.send(ERROR, json.dumps(exit_status(await process.wait())).encode())
-            # The client answers the close frame; without the reader out of the way nobody would read that.
+            await channels.send(ERROR, json.dumps(build_exit_status(await process.wait())).encode())
+            # Cancel the reader first, so that `close` can receive the client's reply to the close frame.
             reader.cancel()
             await asyncio.wait({reader})
             await channels.close()
     except ConnectionResetError:
-        pass  # the client is gone: what is left to do is below
+        pass  # the client disconnected; the cleanup follows below
     finally:
         for task in (reader, writer):
             task.cancel()
         await asyncio.wait({reader, writer})
 
 
-async def _write(channels: _Channels, process: ExecProcess, *, merged: bool) -> None:
-    """stdout and stderr until both end; a terminal knows only stdout."""
+async def _copy_output(channels: _Channels, process: ExecProcess, *, tty: bool) -> None:
+    """Copy stdout and stderr to the client until both end. With a TTY, both go to the stdout channel."""
 
     async def pump(channel: int, chunks: AsyncIterator[bytes]) -> None:
         try:
             async for chunk in chunks:
                 await channels.send(channel, chunk)
         except ConnectionResetError:
-            pass  # the client is gone; the reader sees that too
+            pass  # the client disconnected, which the reader also notices
 
     async with asyncio.TaskGroup() as tasks:
         tasks.create_task(pump(STDOUT, process.stdout))
-        tasks.create_task(pump(STDOUT if merged else STDERR, process.stderr))
+        tasks.create_task(pump(STDOUT if tty else STDERR, process.stderr))

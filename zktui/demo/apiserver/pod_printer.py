@@ -1,44 +1,44 @@
-"""The STATUS and RESTARTS columns of a pod, by the rules of Kubernetes' own pod printer."""
+"""The STATUS, RESTARTS and READINESS GATES columns of a pod, computed as in Kubernetes' pod printer."""
 
 from __future__ import annotations
 
-from zktui.demo.storage.quantity import age
-from zktui.demo.storage.unstructured import Object, child, children, is_ready, meta
+from zktui.demo.storage.quantity import format_age
+from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, is_ready
 
 
-def container_statuses(pod: Object) -> list[Object]:
-    return children(pod, "status", "containerStatuses")
+def get_container_statuses(pod: JsonObject) -> list[JsonObject]:
+    return get_list(pod, "status", "containerStatuses")
 
 
-def pod_status(pod: Object) -> str:
-    """Running, Pending, Terminating, CrashLoopBackOff, Error, Completed, Init:0/1 …"""
-    status = child(pod, "status")
-    words = str(status.get("reason") or status.get("phase") or "")
-    words = _init_status(pod) or _container_words(pod, words)
-    if meta(pod).get("deletionTimestamp"):
+def format_pod_status(pod: JsonObject) -> str:
+    """Return the STATUS column, such as Running, Pending, Terminating, CrashLoopBackOff, Completed or Init:0/1."""
+    status = get_map(pod, "status")
+    reason = str(status.get("reason") or status.get("phase") or "")
+    reason = _format_init_status(pod) or _format_container_status(pod, reason)
+    if get_meta(pod).get("deletionTimestamp"):
         if status.get("reason") == "NodeLost":
             return "Unknown"
         if status.get("phase") not in ("Succeeded", "Failed"):
             return "Terminating"
-    return words
+    return reason
 
 
-def _container_words(pod: Object, words: str) -> str:
+def _format_container_status(pod: JsonObject, reason: str) -> str:
     running = False
-    for entry in reversed(container_statuses(pod)):
-        waiting, terminated = child(entry, "state", "waiting"), child(entry, "state", "terminated")
+    for entry in reversed(get_container_statuses(pod)):
+        waiting, terminated = get_map(entry, "state", "waiting"), get_map(entry, "state", "terminated")
         if waiting.get("reason"):
-            words = waiting["reason"]
+            reason = waiting["reason"]
         elif terminated:
-            words = _terminated_words(terminated)
-        elif entry.get("ready") and "running" in child(entry, "state"):
+            reason = _format_terminated_state(terminated)
+        elif entry.get("ready") and "running" in get_map(entry, "state"):
             running = True
-    if words == "Completed" and running:
+    if reason == "Completed" and running:
         return "Running" if is_ready(pod) else "NotReady"
-    return words
+    return reason
 
 
-def _terminated_words(terminated: Object) -> str:
+def _format_terminated_state(terminated: JsonObject) -> str:
     if terminated.get("reason"):
         return terminated["reason"]
     if terminated.get("signal"):
@@ -46,30 +46,32 @@ def _terminated_words(terminated: Object) -> str:
     return f"ExitCode:{terminated.get('exitCode', 0)}"
 
 
-def _init_status(pod: Object) -> str:
-    statuses = children(pod, "status", "initContainerStatuses")
-    for place, entry in enumerate(statuses):
-        waiting, terminated = child(entry, "state", "waiting"), child(entry, "state", "terminated")
+def _format_init_status(pod: JsonObject) -> str:
+    statuses = get_list(pod, "status", "initContainerStatuses")
+    for index, entry in enumerate(statuses):
+        waiting, terminated = get_map(entry, "state", "waiting"), get_map(entry, "state", "terminated")
         if terminated and not terminated.get("exitCode"):
             continue
         if terminated:
-            return f"Init:{_terminated_words(terminated)}"
+            return f"Init:{_format_terminated_state(terminated)}"
         if waiting.get("reason") and waiting["reason"] != "PodInitializing":
             return f"Init:{waiting['reason']}"
-        return f"Init:{place}/{len(children(pod, 'spec', 'initContainers'))}"
+        return f"Init:{index}/{len(get_list(pod, 'spec', 'initContainers'))}"
     return ""
 
 
-def pod_restarts(pod: Object) -> str:
-    """The number of restarts, and how long ago the last one was."""
-    statuses = container_statuses(pod)
+def format_pod_restarts(pod: JsonObject) -> str:
+    """Return the RESTARTS column: the restart count, and the time since the last restart."""
+    statuses = get_container_statuses(pod)
     count = sum(int(entry.get("restartCount") or 0) for entry in statuses)
-    ends = [child(entry, "lastState", "terminated").get("finishedAt") for entry in statuses]
-    last = max(filter(None, ends), default=None)
-    return f"{count} ({age(last)} ago)" if count and last else str(count)
+    finish_times = [get_map(entry, "lastState", "terminated").get("finishedAt") for entry in statuses]
+    last = max(filter(None, finish_times), default=None)
+    return f"{count} ({format_age(last)} ago)" if count and last else str(count)
 
 
-def readiness_gates(pod: Object) -> str:
-    gates = [gate["conditionType"] for gate in children(pod, "spec", "readinessGates")]
-    met = {entry["type"] for entry in children(pod, "status", "conditions") if entry.get("status") == "True"}
-    return f"{sum(gate in met for gate in gates)}/{len(gates)}" if gates else "<none>"
+def format_readiness_gates(pod: JsonObject) -> str:
+    gates = [gate["conditionType"] for gate in get_list(pod, "spec", "readinessGates")]
+    true_conditions = {
+        entry["type"] for entry in get_list(pod, "status", "conditions") if entry.get("status") == "True"
+    }
+    return f"{sum(gate in true_conditions for gate in gates)}/{len(gates)}" if gates else "<none>"

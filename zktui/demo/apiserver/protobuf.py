@@ -1,7 +1,7 @@
-"""Bodies in Kubernetes' protobuf, for the few kinds that kubectl's typed clients send in it.
+"""Decoding of Kubernetes protobuf bodies, for the few kinds that kubectl's typed clients send in that format.
 
-The envelope is the magic number and a ``runtime.Unknown``; fields have the numbers of the ``generated.proto``
-files of Kubernetes' API. Replies are always JSON, which every client accepts.
+The envelope is the magic number followed by a `runtime.Unknown`. Field numbers come from the `generated.proto` files of
+the Kubernetes API. Responses are always JSON, which every client accepts.
 """
 
 from __future__ import annotations
@@ -9,14 +9,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
-from zktui.demo.storage.errors import bad_request, unsupported_media_type
-from zktui.demo.storage.unstructured import Object
+from zktui.demo.storage.errors import new_bad_request, new_unsupported_media_type
+from zktui.demo.storage.unstructured import JsonObject
 
 MAGIC = b"k8s\x00"
-Field = tuple[str, str]
-"""(JSON name, type): str, int, bool, IntOrString, a message's name, or any of these after ``list `` or ``map ``."""
+FieldSpec = tuple[str, str]
+"""A field's JSON name and type.
 
-MESSAGES: dict[str, dict[int, Field]] = {
+The type is str, int, bool, IntOrString or a message name, optionally prefixed with `list ` or `map `.
+"""
+
+MESSAGE_FIELDS: dict[str, dict[int, FieldSpec]] = {
     "TypeMeta": {1: ("apiVersion", "str"), 2: ("kind", "str")},
     "ObjectMeta": {
         1: ("name", "str"),
@@ -78,7 +81,7 @@ MESSAGES: dict[str, dict[int, Field]] = {
     },
     "NonResourceAttributes": {1: ("path", "str"), 2: ("verb", "str")},
 }
-KINDS = frozenset(
+SUPPORTED_KINDS = frozenset(
     {
         "ConfigMap",
         "DeleteOptions",
@@ -93,78 +96,80 @@ KINDS = frozenset(
 )
 
 
-def decode(raw: bytes) -> Object:
-    """The object in a protobuf body; 415 for a kind that isn't known here, 400 for a broken body."""
+def decode(raw: bytes) -> JsonObject:
+    """Decode the object in a protobuf body. Raise a 415 for an unsupported kind, or a 400 for a malformed body."""
     if not raw.startswith(MAGIC):
-        raise bad_request("provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]")
+        raise new_bad_request("provided data does not appear to be a protobuf message, expected prefix [107 56 115 0]")
     try:
-        envelope = dict(_fields(raw[len(MAGIC) :]))
-        head = _message("TypeMeta", envelope[1])
-        if head.get("kind") not in KINDS:
-            raise unsupported_media_type(["application/json", "application/yaml"])
-        return {**head, **_message(head["kind"], envelope.get(2, b""))}
-    except (IndexError, KeyError, UnicodeDecodeError, TypeError) as why:
-        raise bad_request(f"the protobuf body can't be decoded: {why!r}") from why
+        envelope = dict(_iter_fields(raw[len(MAGIC) :]))
+        type_meta = _decode_message("TypeMeta", envelope[1])
+        if type_meta.get("kind") not in SUPPORTED_KINDS:
+            raise new_unsupported_media_type(["application/json", "application/yaml"])
+        return {**type_meta, **_decode_message(type_meta["kind"], envelope.get(2, b""))}
+    except (IndexError, KeyError, UnicodeDecodeError, TypeError) as exc:
+        raise new_bad_request(f"the protobuf body can't be decoded: {exc!r}") from exc
 
 
-def _fields(raw: bytes) -> Iterator[tuple[int, Any]]:
-    """(number, value) of each field: an int, or the bytes of a string or a message."""
-    place = 0
-    while place < len(raw):
-        tag, place = _varint(raw, place)
-        number, wire = tag >> 3, tag & 7
-        if wire == 0:
-            value, place = _varint(raw, place)
+def _iter_fields(raw: bytes) -> Iterator[tuple[int, Any]]:
+    """Yield the number and value of each field. A value is an int, or the bytes of a string or message."""
+    offset = 0
+    while offset < len(raw):
+        tag, offset = _read_varint(raw, offset)
+        number, wire_type = tag >> 3, tag & 7
+        if wire_type == 0:
+            value, offset = _read_varint(raw, offset)
             yield number, value
-        elif wire == 2:
-            size, place = _varint(raw, place)
-            if place + size > len(raw):
+        elif wire_type == 2:
+            size, offset = _read_varint(raw, offset)
+            if offset + size > len(raw):
                 raise IndexError("a field is longer than its message")
-            yield number, raw[place : place + size]
-            place += size
+            yield number, raw[offset : offset + size]
+            offset += size
         else:
-            raise TypeError(f"wire type {wire}")
+            raise TypeError(f"wire type {wire_type}")
 
 
-def _varint(raw: bytes, place: int) -> tuple[int, int]:
+def _read_varint(raw: bytes, offset: int) -> tuple[int, int]:
     value = shift = 0
     while True:
-        byte = raw[place]
+        byte = raw[offset]
         value |= (byte & 127) << shift
-        place, shift = place + 1, shift + 7
+        offset, shift = offset + 1, shift + 7
         if byte < 128:
-            return value, place
+            return value, offset
 
 
-def _message(name: str, raw: bytes) -> Object:
-    found: Object = {}
-    for number, value in _fields(raw):
-        field = MESSAGES[name].get(number)
+def _decode_message(name: str, raw: bytes) -> JsonObject:
+    message: JsonObject = {}
+    for number, value in _iter_fields(raw):
+        field = MESSAGE_FIELDS[name].get(number)
         if field is None:
             continue
-        key, kind = field
-        if kind.startswith("list "):
-            found.setdefault(key, []).append(_value(kind[5:], value))
-        elif kind.startswith("map "):
-            entry = dict(_fields(value))
-            found.setdefault(key, {})[_value("str", entry.get(1, b""))] = _value(kind[4:], entry.get(2, b""))
-        elif value != b"" or kind != "str":  # a string that is not set comes as an empty one
-            found[key] = _value(kind, value)
-    return found
+        key, field_type = field
+        if field_type.startswith("list "):
+            message.setdefault(key, []).append(_decode_value(field_type[5:], value))
+        elif field_type.startswith("map "):
+            entry = dict(_iter_fields(value))
+            message.setdefault(key, {})[_decode_value("str", entry.get(1, b""))] = _decode_value(
+                field_type[4:], entry.get(2, b"")
+            )
+        elif value != b"" or field_type != "str":  # an unset string is sent as an empty one
+            message[key] = _decode_value(field_type, value)
+    return message
 
 
-def _value(kind: str, value: Any) -> Any:
-    if kind == "str":
+def _decode_value(field_type: str, value: Any) -> Any:
+    if field_type == "str":
         return value.decode()
-    if kind == "int":
-        # An int64 below zero is sent as its two's complement.
+    if field_type == "int":
+        # A negative int64 is sent as its two's complement.
         return value - (1 << 64) if value >> 63 else value
-    if kind == "IntOrString":
-        return _int_or_string(value)
-    return bool(value) if kind == "bool" else _message(kind, value)
+    if field_type == "IntOrString":
+        return _decode_int_or_string(value)
+    return bool(value) if field_type == "bool" else _decode_message(field_type, value)
 
 
-def _int_or_string(raw: bytes) -> int | str:
-    """``util/intstr``: a type (0 a number, 1 a string), and both."""
-    fields = dict(_fields(raw))
-    return _value("str", fields.get(3, b"")) if fields.get(1) == 1 else _value("int", fields.get(2, 0))
+def _decode_int_or_string(raw: bytes) -> int | str:
+    """Decode a `util/intstr` message, which holds a type (0 for an int, 1 for a string) and both values."""
+    fields = dict(_iter_fields(raw))
+    return _decode_value("str", fields.get(3, b"")) if fields.get(1) == 1 else _decode_value("int", fields.get(2, 0))

@@ -1,7 +1,7 @@
-"""The server's side of ``kubectl get``: objects as rows of a ``meta.k8s.io/v1`` Table.
+"""Server-side printing for `kubectl get`: converts objects to the rows of a `meta.k8s.io/v1` Table.
 
-A column is (name, priority, cell); columns of priority 1 are those of ``-o wide``. Names, order and contents
-are those of Kubernetes' own printers.
+A column is a tuple of name, priority and cell function. Columns of priority 1 appear with `-o wide`. Names, order and
+contents match Kubernetes' printers.
 """
 
 from __future__ import annotations
@@ -9,197 +9,216 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from zktui.demo.apiserver.pod_printer import container_statuses, pod_restarts, pod_status, readiness_gates
-from zktui.demo.storage.errors import bad_request
-from zktui.demo.storage.quantity import age
+from zktui.demo.apiserver.pod_printer import (
+    format_pod_restarts,
+    format_pod_status,
+    format_readiness_gates,
+    get_container_statuses,
+)
+from zktui.demo.storage.errors import new_bad_request
+from zktui.demo.storage.quantity import format_age
 from zktui.demo.storage.resources import Resource
-from zktui.demo.storage.unstructured import Object, child, children, labels_of, meta
+from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_map, get_meta
 
-Cell = Callable[[Object], Any]
-Column = tuple[str, int, Cell]
+CellFunc = Callable[[JsonObject], Any]
+Column = tuple[str, int, CellFunc]
 NONE = "<none>"
 UNSET = "<unset>"
 UNKNOWN = "<unknown>"
 
 
-def table(
+def build_table(
     resource: Resource,
-    objects: list[Object],
-    metadata: Object,
+    objects: list[JsonObject],
+    metadata: JsonObject,
     *,
-    include: str = "Metadata",
-    header: bool = True,
-) -> Object:
-    """A Table of the objects; ``metadata`` is a list's or an object's, ``include`` as :func:`included` gives it."""
-    columns = COLUMNS.get(resource.key, DEFAULT)
-    kept = {key: metadata[key] for key in ("resourceVersion", "continue", "remainingItemCount") if key in metadata}
-    rows = [{"cells": [cell(obj) for _, _, cell in columns], **_row_object(obj, include)} for obj in objects]
+    include_object: str = "Metadata",
+    with_header: bool = True,
+) -> JsonObject:
+    """Build a Table of the objects.
+
+    `metadata` is that of a list or of one object. `include_object` comes from `parse_include_object`.
+    """
+    columns = COLUMNS.get(resource.key, DEFAULT_COLUMNS)
+    list_meta = {key: metadata[key] for key in ("resourceVersion", "continue", "remainingItemCount") if key in metadata}
+    rows = [
+        {"cells": [cell(obj) for _, _, cell in columns], **_build_row_object(obj, include_object)} for obj in objects
+    ]
     return {
         "kind": "Table",
         "apiVersion": "meta.k8s.io/v1",
-        "metadata": kept,
-        "columnDefinitions": [_definition(resource, *column[:2]) for column in columns] if header else None,
+        "metadata": list_meta,
+        "columnDefinitions": [_build_column_definition(resource, *column[:2]) for column in columns]
+        if with_header
+        else None,
         "rows": rows,
     }
 
 
-def included(query: Mapping[str, str]) -> str:
-    """The query's includeObject: None, Metadata or Object; 400 for anything else."""
-    wanted = query.get("includeObject") or "Metadata"
-    if wanted not in ("None", "Metadata", "Object"):
-        words = f"includeObject: Invalid value: \"{wanted}\": must be 'Metadata', 'Object', 'None', or empty"
-        raise bad_request(f"Unable to convert to Table as requested: {words}")
-    return wanted
+def parse_include_object(query: Mapping[str, str]) -> str:
+    """Return the query's includeObject: None, Metadata or Object. Raise a 400 for any other value."""
+    policy = query.get("includeObject") or "Metadata"
+    if policy not in ("None", "Metadata", "Object"):
+        message = f"includeObject: Invalid value: \"{policy}\": must be 'Metadata', 'Object', 'None', or empty"
+        raise new_bad_request(f"Unable to convert to Table as requested: {message}")
+    return policy
 
 
-def _definition(resource: Resource, name: str, priority: int) -> Object:
-    kind = "integer" if name in INTEGERS.get(resource.key, ()) else "string"
-    shown = "name" if name == "Name" else ""
-    return {"name": name, "type": kind, "format": shown, "description": "", "priority": priority}
+def _build_column_definition(resource: Resource, name: str, priority: int) -> JsonObject:
+    column_type = "integer" if name in INTEGER_COLUMNS.get(resource.key, ()) else "string"
+    column_format = "name" if name == "Name" else ""
+    return {"name": name, "type": column_type, "format": column_format, "description": "", "priority": priority}
 
 
-def _row_object(obj: Object, include: str) -> Object:
-    if include == "None":
+def _build_row_object(obj: JsonObject, include_object: str) -> JsonObject:
+    if include_object == "None":
         return {"object": None}
-    return {"object": obj if include == "Object" else partial_metadata(obj)}
+    return {"object": obj if include_object == "Object" else to_partial_metadata(obj)}
 
 
-def partial_metadata(obj: Object) -> Object:
-    """The object's metadata alone, as ``PartialObjectMetadata``."""
+def to_partial_metadata(obj: JsonObject) -> JsonObject:
+    """Return only the object's metadata, as a `PartialObjectMetadata`."""
     return {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": obj["metadata"]}
 
 
 # -- cells ---------------------------------------------------------------------------------------------
 
 
-def _name(obj: Object) -> str:
+def _format_name(obj: JsonObject) -> str:
     return obj["metadata"].get("name", "")
 
 
-def _age(obj: Object) -> str:
-    return age(meta(obj).get("creationTimestamp"))
+def _format_creation_age(obj: JsonObject) -> str:
+    return format_age(get_meta(obj).get("creationTimestamp"))
 
 
-def _at(*path: str, default: Any = "") -> Cell:
-    """The value at that path."""
+def _make_field_cell(*path: str, default: Any = "") -> CellFunc:
+    """Return a cell function that reads the field at `path`."""
 
-    def cell(obj: Object) -> Any:
-        value = child(obj, *path[:-1]).get(path[-1])
+    def read_field(obj: JsonObject) -> Any:
+        value = get_map(obj, *path[:-1]).get(path[-1])
         return default if value in (None, "") else value
 
-    return cell
+    return read_field
 
 
-def selector_text(selector: Object) -> str:
-    """A LabelSelector, or a plain map of labels, as text."""
+def format_selector(selector: JsonObject) -> str:
+    """Format a LabelSelector, or a plain map of labels, as text."""
     structured = "matchLabels" in selector or "matchExpressions" in selector
-    labels = child(selector, "matchLabels") if structured else selector
+    labels = get_map(selector, "matchLabels") if structured else selector
     terms = [f"{key}={value}" for key, value in sorted(labels.items())]
-    for rule in children(selector, "matchExpressions"):
-        values = ",".join(rule.get("values") or [])
-        text = {
-            "In": f"{rule['key']} in ({values})",
-            "NotIn": f"{rule['key']} notin ({values})",
-            "Exists": rule["key"],
-            "DoesNotExist": f"!{rule['key']}",
+    for requirement in get_list(selector, "matchExpressions"):
+        values = ",".join(requirement.get("values") or [])
+        by_operator = {
+            "In": f"{requirement['key']} in ({values})",
+            "NotIn": f"{requirement['key']} notin ({values})",
+            "Exists": requirement["key"],
+            "DoesNotExist": f"!{requirement['key']}",
         }
-        terms.append(text.get(rule["operator"], rule["key"]))
+        terms.append(by_operator.get(requirement["operator"], requirement["key"]))
     return ",".join(terms) or NONE
 
 
-def _selector(obj: Object) -> str:
-    return selector_text(child(obj, "spec", "selector"))
+def _format_spec_selector(obj: JsonObject) -> str:
+    return format_selector(get_map(obj, "spec", "selector"))
 
 
-def _containers(obj: Object) -> list[Object]:
-    return children(obj, "spec", "template", "spec", "containers")
+def _get_containers(obj: JsonObject) -> list[JsonObject]:
+    return get_list(obj, "spec", "template", "spec", "containers")
 
 
-def _container_names(obj: Object) -> str:
-    return ",".join(container["name"] for container in _containers(obj))
+def _format_container_names(obj: JsonObject) -> str:
+    return ",".join(container["name"] for container in _get_containers(obj))
 
 
-def _images(obj: Object) -> str:
-    return ",".join(container.get("image", "") for container in _containers(obj))
+def _format_images(obj: JsonObject) -> str:
+    return ",".join(container.get("image", "") for container in _get_containers(obj))
 
 
-def _counts(ready: str, wanted: Cell) -> Cell:
-    return lambda obj: f"{child(obj, 'status').get(ready) or 0}/{wanted(obj)}"
+def _make_ratio_cell(status_field: str, get_desired: CellFunc) -> CellFunc:
+    return lambda obj: f"{get_map(obj, 'status').get(status_field) or 0}/{get_desired(obj)}"
 
 
-_replicas = _at("spec", "replicas", default=0)
+_get_replicas = _make_field_cell("spec", "replicas", default=0)
 
 
-def _pod_ready(obj: Object) -> str:
-    statuses = container_statuses(obj)
-    return f"{sum(bool(entry.get('ready')) for entry in statuses)}/{len(children(obj, 'spec', 'containers'))}"
+def _format_pod_ready(obj: JsonObject) -> str:
+    statuses = get_container_statuses(obj)
+    return f"{sum(bool(entry.get('ready')) for entry in statuses)}/{len(get_list(obj, 'spec', 'containers'))}"
 
 
-def _node_status(obj: Object) -> str:
-    ready = [entry for entry in children(obj, "status", "conditions") if entry.get("type") == "Ready"]
-    words = [("Ready" if entry.get("status") == "True" else "NotReady") for entry in ready] or ["Unknown"]
-    if child(obj, "spec").get("unschedulable"):
-        words.append("SchedulingDisabled")
-    return ",".join(words)
+def _format_node_status(obj: JsonObject) -> str:
+    ready = [entry for entry in get_list(obj, "status", "conditions") if entry.get("type") == "Ready"]
+    statuses = [("Ready" if entry.get("status") == "True" else "NotReady") for entry in ready] or ["Unknown"]
+    if get_map(obj, "spec").get("unschedulable"):
+        statuses.append("SchedulingDisabled")
+    return ",".join(statuses)
 
 
-def _node_roles(obj: Object) -> str:
+def _format_node_roles(obj: JsonObject) -> str:
     prefix = "node-role.kubernetes.io/"
-    roles = sorted(key.removeprefix(prefix) for key in labels_of(obj) if key.startswith(prefix))
+    roles = sorted(key.removeprefix(prefix) for key in get_labels(obj) if key.startswith(prefix))
     return ",".join(roles) or NONE
 
 
-def _address(kind: str) -> Cell:
-    def cell(obj: Object) -> str:
-        found = (entry["address"] for entry in children(obj, "status", "addresses") if entry["type"] == kind)
-        return next(found, NONE)
+def _make_address_cell(address_type: str) -> CellFunc:
+    def find_address(obj: JsonObject) -> str:
+        addresses = (
+            entry["address"] for entry in get_list(obj, "status", "addresses") if entry["type"] == address_type
+        )
+        return next(addresses, NONE)
 
-    return cell
-
-
-def _budget_bound(field: str) -> Cell:
-    return lambda obj: str(child(obj, "spec").get(field, "N/A"))
+    return find_address
 
 
-def _service_ports(obj: Object) -> str:
-    ports = [f"{port['port']}/{port.get('protocol', 'TCP')}" for port in children(obj, "spec", "ports")]
+def _make_pdb_limit_cell(field: str) -> CellFunc:
+    return lambda obj: str(get_map(obj, "spec").get(field, "N/A"))
+
+
+def _format_service_ports(obj: JsonObject) -> str:
+    ports = [f"{port['port']}/{port.get('protocol', 'TCP')}" for port in get_list(obj, "spec", "ports")]
     return ",".join(ports) or NONE
 
 
-def _claim_status(obj: Object) -> str:
-    return "Terminating" if meta(obj).get("deletionTimestamp") else child(obj, "status").get("phase", "")
+def _format_volume_phase(obj: JsonObject) -> str:
+    return "Terminating" if get_meta(obj).get("deletionTimestamp") else get_map(obj, "status").get("phase", "")
 
 
-def _claim_capacity(obj: Object) -> str:
-    return child(obj, "status", "capacity").get("storage", "")
+def _format_claim_capacity(obj: JsonObject) -> str:
+    return get_map(obj, "status", "capacity").get("storage", "")
 
 
-_MODES = {"ReadWriteOnce": "RWO", "ReadOnlyMany": "ROX", "ReadWriteMany": "RWX", "ReadWriteOncePod": "RWOP"}
+_ACCESS_MODE_ABBREVIATIONS = {
+    "ReadWriteOnce": "RWO",
+    "ReadOnlyMany": "ROX",
+    "ReadWriteMany": "RWX",
+    "ReadWriteOncePod": "RWOP",
+}
 
 
-def _modes(obj: Object) -> str:
-    held = children(obj, "status", "accessModes") or children(obj, "spec", "accessModes")
-    return ",".join(_MODES.get(mode, str(mode)) for mode in held)
+def _format_access_modes(obj: JsonObject) -> str:
+    modes = get_list(obj, "status", "accessModes") or get_list(obj, "spec", "accessModes")
+    return ",".join(_ACCESS_MODE_ABBREVIATIONS.get(mode, str(mode)) for mode in modes)
 
 
-def _claim_of(obj: Object) -> str:
-    claim = child(obj, "spec", "claimRef")
+def _format_claim_ref(obj: JsonObject) -> str:
+    claim = get_map(obj, "spec", "claimRef")
     return f"{claim.get('namespace', '')}/{claim.get('name', '')}" if claim else ""
 
 
-def _last_seen(obj: Object) -> str:
-    series = child(obj, "series")
+def _format_last_seen(obj: JsonObject) -> str:
+    series = get_map(obj, "series")
     last = series.get("lastObservedTime") or obj.get("lastTimestamp") or obj.get("eventTime")
-    return age(last or meta(obj).get("creationTimestamp"))
+    return format_age(last or get_meta(obj).get("creationTimestamp"))
 
 
-def _involved(obj: Object) -> str:
-    target = child(obj, "involvedObject")
+def _format_involved_object(obj: JsonObject) -> str:
+    target = get_map(obj, "involvedObject")
     return "/".join(filter(None, [target.get("kind", "").lower(), target.get("name", "")]))
 
 
-def _event_source(obj: Object) -> str:
-    source = child(obj, "source")
+def _format_event_source(obj: JsonObject) -> str:
+    source = get_map(obj, "source")
     return ", ".join(filter(None, [source.get("component", ""), source.get("host", "")]))
 
 
@@ -208,27 +227,29 @@ def _join_first_three(addresses: list[str]) -> str:
     return ",".join(addresses[:3]) + more
 
 
-def _endpoints(obj: Object) -> str:
-    found = [
+def _format_endpoints(obj: JsonObject) -> str:
+    addresses = [
         f"{address['ip']}:{port['port']}"
-        for subset in children(obj, "subsets")
-        for port in children(subset, "ports")
-        for address in children(subset, "addresses")
+        for subset in get_list(obj, "subsets")
+        for port in get_list(subset, "ports")
+        for address in get_list(subset, "addresses")
     ]
-    return _join_first_three(found) or NONE
+    return _join_first_three(addresses) or NONE
 
 
-def _slice_ports(obj: Object) -> str:
-    return ",".join(str(port.get("port")) for port in children(obj, "ports")) or UNSET
+def _format_slice_ports(obj: JsonObject) -> str:
+    return ",".join(str(port.get("port")) for port in get_list(obj, "ports")) or UNSET
 
 
-def _slice_addresses(obj: Object) -> str:
-    found = [address for entry in children(obj, "endpoints") for address in children(entry, "addresses")]
-    return _join_first_three(found) or UNSET
+def _format_slice_addresses(obj: JsonObject) -> str:
+    addresses = [address for entry in get_list(obj, "endpoints") for address in get_list(entry, "addresses")]
+    return _join_first_three(addresses) or UNSET
 
 
-def _controller(obj: Object) -> str:
-    owners: list[Object] = [entry for entry in children(obj, "metadata", "ownerReferences") if entry.get("controller")]
+def _format_controller(obj: JsonObject) -> str:
+    owners: list[JsonObject] = [
+        entry for entry in get_list(obj, "metadata", "ownerReferences") if entry.get("controller")
+    ]
     if not owners:
         return NONE
     group, slash, _ = str(owners[0]["apiVersion"]).partition("/")
@@ -236,156 +257,165 @@ def _controller(obj: Object) -> str:
     return f"{kind}/{owners[0]['name']}"
 
 
-NAME: Column = ("Name", 0, _name)
-AGE: Column = ("Age", 0, _age)
-DEFAULT: list[Column] = [NAME, ("Created At", 0, _at("metadata", "creationTimestamp"))]
-WORKLOAD: list[Column] = [("Containers", 1, _container_names), ("Images", 1, _images)]
-SELECTOR: Column = ("Selector", 1, _selector)
+NAME_COLUMN: Column = ("Name", 0, _format_name)
+AGE_COLUMN: Column = ("Age", 0, _format_creation_age)
+DEFAULT_COLUMNS: list[Column] = [NAME_COLUMN, ("Created At", 0, _make_field_cell("metadata", "creationTimestamp"))]
+WORKLOAD_COLUMNS: list[Column] = [("Containers", 1, _format_container_names), ("Images", 1, _format_images)]
+SELECTOR_COLUMN: Column = ("Selector", 1, _format_spec_selector)
 
-INTEGERS = {
+INTEGER_COLUMNS = {
     "daemonsets.apps": ("Desired", "Current", "Ready", "Up-to-date", "Available"),
     "replicasets.apps": ("Desired", "Current", "Ready"),
     "poddisruptionbudgets.policy": ("Allowed Disruptions",),
 }
-"""Columns that are said to hold numbers. Others may hold some all the same."""
+"""The columns that are declared as integers. Other columns may hold numbers too."""
 
 COLUMNS: dict[str, list[Column]] = {
     "pods": [
-        NAME,
-        ("Ready", 0, _pod_ready),
-        ("Status", 0, pod_status),
-        ("Restarts", 0, pod_restarts),
-        AGE,
-        ("IP", 1, _at("status", "podIP", default=NONE)),
-        ("Node", 1, _at("spec", "nodeName", default=NONE)),
-        ("Nominated Node", 1, _at("status", "nominatedNodeName", default=NONE)),
-        ("Readiness Gates", 1, readiness_gates),
+        NAME_COLUMN,
+        ("Ready", 0, _format_pod_ready),
+        ("Status", 0, format_pod_status),
+        ("Restarts", 0, format_pod_restarts),
+        AGE_COLUMN,
+        ("IP", 1, _make_field_cell("status", "podIP", default=NONE)),
+        ("Node", 1, _make_field_cell("spec", "nodeName", default=NONE)),
+        ("Nominated Node", 1, _make_field_cell("status", "nominatedNodeName", default=NONE)),
+        ("Readiness Gates", 1, format_readiness_gates),
     ],
     "nodes": [
-        NAME,
-        ("Status", 0, _node_status),
-        ("Roles", 0, _node_roles),
-        AGE,
-        ("Version", 0, _at("status", "nodeInfo", "kubeletVersion")),
-        ("Internal-IP", 1, _address("InternalIP")),
-        ("External-IP", 1, _address("ExternalIP")),
-        ("OS-Image", 1, _at("status", "nodeInfo", "osImage", default=UNKNOWN)),
-        ("Kernel-Version", 1, _at("status", "nodeInfo", "kernelVersion", default=UNKNOWN)),
-        ("Container-Runtime", 1, _at("status", "nodeInfo", "containerRuntimeVersion", default=UNKNOWN)),
+        NAME_COLUMN,
+        ("Status", 0, _format_node_status),
+        ("Roles", 0, _format_node_roles),
+        AGE_COLUMN,
+        ("Version", 0, _make_field_cell("status", "nodeInfo", "kubeletVersion")),
+        ("Internal-IP", 1, _make_address_cell("InternalIP")),
+        ("External-IP", 1, _make_address_cell("ExternalIP")),
+        ("OS-Image", 1, _make_field_cell("status", "nodeInfo", "osImage", default=UNKNOWN)),
+        ("Kernel-Version", 1, _make_field_cell("status", "nodeInfo", "kernelVersion", default=UNKNOWN)),
+        ("Container-Runtime", 1, _make_field_cell("status", "nodeInfo", "containerRuntimeVersion", default=UNKNOWN)),
     ],
-    "namespaces": [NAME, ("Status", 0, _at("status", "phase")), AGE],
+    "namespaces": [NAME_COLUMN, ("Status", 0, _make_field_cell("status", "phase")), AGE_COLUMN],
     "services": [
-        NAME,
-        ("Type", 0, _at("spec", "type")),
-        ("Cluster-IP", 0, _at("spec", "clusterIP", default=NONE)),
-        ("External-IP", 0, lambda obj: NONE if child(obj, "spec").get("type") else UNKNOWN),
-        ("Port(s)", 0, _service_ports),
-        AGE,
-        SELECTOR,
+        NAME_COLUMN,
+        ("Type", 0, _make_field_cell("spec", "type")),
+        ("Cluster-IP", 0, _make_field_cell("spec", "clusterIP", default=NONE)),
+        ("External-IP", 0, lambda obj: NONE if get_map(obj, "spec").get("type") else UNKNOWN),
+        ("Port(s)", 0, _format_service_ports),
+        AGE_COLUMN,
+        SELECTOR_COLUMN,
     ],
-    "endpoints": [NAME, ("Endpoints", 0, _endpoints), AGE],
+    "endpoints": [NAME_COLUMN, ("Endpoints", 0, _format_endpoints), AGE_COLUMN],
     "events": [
-        ("Last Seen", 0, _last_seen),
-        ("Type", 0, _at("type")),
-        ("Reason", 0, _at("reason")),
-        ("Object", 0, _involved),
-        ("Subobject", 1, _at("involvedObject", "fieldPath")),
-        ("Source", 1, _event_source),
+        ("Last Seen", 0, _format_last_seen),
+        ("Type", 0, _make_field_cell("type")),
+        ("Reason", 0, _make_field_cell("reason")),
+        ("Object", 0, _format_involved_object),
+        ("Subobject", 1, _make_field_cell("involvedObject", "fieldPath")),
+        ("Source", 1, _format_event_source),
         ("Message", 0, lambda obj: str(obj.get("message", "")).strip()),
-        ("First Seen", 1, lambda obj: age(obj.get("firstTimestamp") or obj.get("eventTime"))),
+        ("First Seen", 1, lambda obj: format_age(obj.get("firstTimestamp") or obj.get("eventTime"))),
         ("Count", 1, lambda obj: obj.get("count", 1)),
-        ("Name", 1, _name),
+        ("Name", 1, _format_name),
     ],
-    "configmaps": [NAME, ("Data", 0, lambda obj: len(child(obj, "data")) + len(child(obj, "binaryData"))), AGE],
+    "configmaps": [
+        NAME_COLUMN,
+        ("Data", 0, lambda obj: len(get_map(obj, "data")) + len(get_map(obj, "binaryData"))),
+        AGE_COLUMN,
+    ],
     "secrets": [
-        NAME,
-        ("Type", 0, _at("type")),
-        ("Data", 0, lambda obj: len(child(obj, "data"))),
-        AGE,
+        NAME_COLUMN,
+        ("Type", 0, _make_field_cell("type")),
+        ("Data", 0, lambda obj: len(get_map(obj, "data"))),
+        AGE_COLUMN,
     ],
-    "serviceaccounts": [NAME, AGE],
+    "serviceaccounts": [NAME_COLUMN, AGE_COLUMN],
     "persistentvolumeclaims": [
-        NAME,
-        ("Status", 0, _claim_status),
-        ("Volume", 0, _at("spec", "volumeName")),
-        ("Capacity", 0, _claim_capacity),
-        ("Access Modes", 0, _modes),
-        ("StorageClass", 0, _at("spec", "storageClassName")),
+        NAME_COLUMN,
+        ("Status", 0, _format_volume_phase),
+        ("Volume", 0, _make_field_cell("spec", "volumeName")),
+        ("Capacity", 0, _format_claim_capacity),
+        ("Access Modes", 0, _format_access_modes),
+        ("StorageClass", 0, _make_field_cell("spec", "storageClassName")),
         ("VolumeAttributesClass", 0, lambda _: UNSET),
-        AGE,
-        ("VolumeMode", 1, _at("spec", "volumeMode", default=UNSET)),
+        AGE_COLUMN,
+        ("VolumeMode", 1, _make_field_cell("spec", "volumeMode", default=UNSET)),
     ],
     "persistentvolumes": [
-        NAME,
-        ("Capacity", 0, _at("spec", "capacity", "storage", default="0")),
-        ("Access Modes", 0, _modes),
-        ("Reclaim Policy", 0, _at("spec", "persistentVolumeReclaimPolicy")),
-        ("Status", 0, _claim_status),
-        ("Claim", 0, _claim_of),
-        ("StorageClass", 0, _at("spec", "storageClassName")),
+        NAME_COLUMN,
+        ("Capacity", 0, _make_field_cell("spec", "capacity", "storage", default="0")),
+        ("Access Modes", 0, _format_access_modes),
+        ("Reclaim Policy", 0, _make_field_cell("spec", "persistentVolumeReclaimPolicy")),
+        ("Status", 0, _format_volume_phase),
+        ("Claim", 0, _format_claim_ref),
+        ("StorageClass", 0, _make_field_cell("spec", "storageClassName")),
         ("VolumeAttributesClass", 0, lambda _: UNSET),
-        ("Reason", 0, _at("status", "reason")),
-        AGE,
-        ("VolumeMode", 1, _at("spec", "volumeMode", default=UNSET)),
+        ("Reason", 0, _make_field_cell("status", "reason")),
+        AGE_COLUMN,
+        ("VolumeMode", 1, _make_field_cell("spec", "volumeMode", default=UNSET)),
     ],
-    "statefulsets.apps": [NAME, ("Ready", 0, _counts("readyReplicas", _replicas)), AGE, *WORKLOAD],
+    "statefulsets.apps": [
+        NAME_COLUMN,
+        ("Ready", 0, _make_ratio_cell("readyReplicas", _get_replicas)),
+        AGE_COLUMN,
+        *WORKLOAD_COLUMNS,
+    ],
     "deployments.apps": [
-        NAME,
-        ("Ready", 0, _counts("readyReplicas", _replicas)),
-        ("Up-to-date", 0, _at("status", "updatedReplicas", default=0)),
-        ("Available", 0, _at("status", "availableReplicas", default=0)),
-        AGE,
-        *WORKLOAD,
-        ("Selector", 1, lambda obj: _selector(obj) if child(obj, "spec").get("selector") else ""),
+        NAME_COLUMN,
+        ("Ready", 0, _make_ratio_cell("readyReplicas", _get_replicas)),
+        ("Up-to-date", 0, _make_field_cell("status", "updatedReplicas", default=0)),
+        ("Available", 0, _make_field_cell("status", "availableReplicas", default=0)),
+        AGE_COLUMN,
+        *WORKLOAD_COLUMNS,
+        ("Selector", 1, lambda obj: _format_spec_selector(obj) if get_map(obj, "spec").get("selector") else ""),
     ],
     "replicasets.apps": [
-        NAME,
-        ("Desired", 0, _replicas),
-        ("Current", 0, _at("status", "replicas", default=0)),
-        ("Ready", 0, _at("status", "readyReplicas", default=0)),
-        AGE,
-        *WORKLOAD,
-        SELECTOR,
+        NAME_COLUMN,
+        ("Desired", 0, _get_replicas),
+        ("Current", 0, _make_field_cell("status", "replicas", default=0)),
+        ("Ready", 0, _make_field_cell("status", "readyReplicas", default=0)),
+        AGE_COLUMN,
+        *WORKLOAD_COLUMNS,
+        SELECTOR_COLUMN,
     ],
     "daemonsets.apps": [
-        NAME,
-        ("Desired", 0, _at("status", "desiredNumberScheduled", default=0)),
-        ("Current", 0, _at("status", "currentNumberScheduled", default=0)),
-        ("Ready", 0, _at("status", "numberReady", default=0)),
-        ("Up-to-date", 0, _at("status", "updatedNumberScheduled", default=0)),
-        ("Available", 0, _at("status", "numberAvailable", default=0)),
-        ("Node Selector", 0, lambda obj: selector_text(child(obj, "spec", "template", "spec", "nodeSelector"))),
-        AGE,
-        *WORKLOAD,
-        SELECTOR,
+        NAME_COLUMN,
+        ("Desired", 0, _make_field_cell("status", "desiredNumberScheduled", default=0)),
+        ("Current", 0, _make_field_cell("status", "currentNumberScheduled", default=0)),
+        ("Ready", 0, _make_field_cell("status", "numberReady", default=0)),
+        ("Up-to-date", 0, _make_field_cell("status", "updatedNumberScheduled", default=0)),
+        ("Available", 0, _make_field_cell("status", "numberAvailable", default=0)),
+        ("Node Selector", 0, lambda obj: format_selector(get_map(obj, "spec", "template", "spec", "nodeSelector"))),
+        AGE_COLUMN,
+        *WORKLOAD_COLUMNS,
+        SELECTOR_COLUMN,
     ],
     "controllerrevisions.apps": [
-        NAME,
-        ("Controller", 0, _controller),
-        ("Revision", 0, _at("revision", default=0)),
-        AGE,
+        NAME_COLUMN,
+        ("Controller", 0, _format_controller),
+        ("Revision", 0, _make_field_cell("revision", default=0)),
+        AGE_COLUMN,
     ],
     "poddisruptionbudgets.policy": [
-        NAME,
-        ("Min Available", 0, _budget_bound("minAvailable")),
-        ("Max Unavailable", 0, _budget_bound("maxUnavailable")),
-        ("Allowed Disruptions", 0, _at("status", "disruptionsAllowed", default=0)),
-        AGE,
+        NAME_COLUMN,
+        ("Min Available", 0, _make_pdb_limit_cell("minAvailable")),
+        ("Max Unavailable", 0, _make_pdb_limit_cell("maxUnavailable")),
+        ("Allowed Disruptions", 0, _make_field_cell("status", "disruptionsAllowed", default=0)),
+        AGE_COLUMN,
     ],
-    "leases.coordination.k8s.io": [NAME, ("Holder", 0, _at("spec", "holderIdentity")), AGE],
+    "leases.coordination.k8s.io": [NAME_COLUMN, ("Holder", 0, _make_field_cell("spec", "holderIdentity")), AGE_COLUMN],
     "endpointslices.discovery.k8s.io": [
-        NAME,
-        ("AddressType", 0, _at("addressType")),
-        ("Ports", 0, _slice_ports),
-        ("Endpoints", 0, _slice_addresses),
-        AGE,
+        NAME_COLUMN,
+        ("AddressType", 0, _make_field_cell("addressType")),
+        ("Ports", 0, _format_slice_ports),
+        ("Endpoints", 0, _format_slice_addresses),
+        AGE_COLUMN,
     ],
     "storageclasses.storage.k8s.io": [
-        NAME,
-        ("Provisioner", 0, _at("provisioner")),
-        ("ReclaimPolicy", 0, _at("reclaimPolicy", default="Delete")),
-        ("VolumeBindingMode", 0, _at("volumeBindingMode", default="Immediate")),
+        NAME_COLUMN,
+        ("Provisioner", 0, _make_field_cell("provisioner")),
+        ("ReclaimPolicy", 0, _make_field_cell("reclaimPolicy", default="Delete")),
+        ("VolumeBindingMode", 0, _make_field_cell("volumeBindingMode", default="Immediate")),
         ("AllowVolumeExpansion", 0, lambda obj: bool(obj.get("allowVolumeExpansion"))),
-        AGE,
+        AGE_COLUMN,
     ],
 }

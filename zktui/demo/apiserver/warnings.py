@@ -1,53 +1,53 @@
-"""What the API server does and warns of: the header ``Warning`` of a reply (RFC 7234, code 299)."""
+"""The warnings that the API server returns in the `Warning` header (RFC 7234, code 299)."""
 
 from __future__ import annotations
 
 from zktui.demo.storage.resources import Resource
-from zktui.demo.storage.unstructured import Object, child, children, name_of
+from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_name
 
-OLD_LABELS = {"beta.kubernetes.io/os": "kubernetes.io/os", "beta.kubernetes.io/arch": "kubernetes.io/arch"}
+DEPRECATED_NODE_LABELS = {"beta.kubernetes.io/os": "kubernetes.io/os", "beta.kubernetes.io/arch": "kubernetes.io/arch"}
 
 
-def of_request(resource: Resource) -> list[str]:
-    """Warnings that every request for a resource gets."""
+def get_resource_warnings(resource: Resource) -> list[str]:
+    """Return the warnings that every request for the resource receives."""
     if resource.key == "endpoints":
         return ["v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice"]
     return []
 
 
-def of_object(resource: Resource, obj: Object) -> list[str]:
-    """Warnings of an object that was just written: of a pod, or of the pods that it makes."""
+def get_object_warnings(resource: Resource, obj: JsonObject) -> list[str]:
+    """Return the warnings for an object that was just written, about its pod spec or pod template."""
     if resource.key == "daemonsets.apps":
         return ["no controller of DaemonSets runs in the rehearsal cluster: their pods are not made"]
     if resource.key == "pods":
-        found: list[str] = []
-        if "." in name_of(obj):
-            found.append(
+        messages: list[str] = []
+        if "." in get_name(obj):
+            messages.append(
                 "metadata.name: this is used in the Pod's hostname, which can result in surprising behavior; "
                 "a DNS label is recommended: [must not contain dots]"
             )
-        return [*found, *_of_pod(child(obj, "spec"), "spec")]
-    return _of_pod(child(obj, "spec", "template", "spec"), "spec.template.spec")
+        return [*messages, *_get_pod_spec_warnings(get_map(obj, "spec"), "spec")]
+    return _get_pod_spec_warnings(get_map(obj, "spec", "template", "spec"), "spec.template.spec")
 
 
-def header(warnings: list[str]) -> dict[str, str]:
-    """The reply's header."""
+def build_header(warnings: list[str]) -> dict[str, str]:
+    """Build the `Warning` header, or return an empty dict if there are no warnings."""
     quoted = [text.replace("\\", "\\\\").replace('"', '\\"') for text in warnings]
     return {"Warning": ", ".join(f'299 - "{text}"' for text in quoted)} if quoted else {}
 
 
-def _of_pod(spec: Object, path: str) -> list[str]:
-    found = [
+def _get_pod_spec_warnings(spec: JsonObject, path: str) -> list[str]:
+    messages = [
         f'{path}.nodeSelector[{old}]: deprecated since v1.14; use "{new}" instead'
-        for old, new in OLD_LABELS.items()
-        if old in child(spec, "nodeSelector")
+        for old, new in DEPRECATED_NODE_LABELS.items()
+        if old in get_map(spec, "nodeSelector")
     ]
-    for place, container in enumerate(children(spec, "containers")):
+    for container_index, container in enumerate(get_list(spec, "containers")):
         seen: set[str] = set()
-        for index, variable in enumerate(children(container, "env")):
+        for env_index, variable in enumerate(get_list(container, "env")):
             if variable["name"] in seen:
-                where = f"{path}.containers[{place}].env[{index}]"
-                words = f'hides previous definition of "{variable["name"]}", which may be dropped when using apply'
-                found.append(f"{where}: {words}")
+                field_path = f"{path}.containers[{container_index}].env[{env_index}]"
+                message = f'hides previous definition of "{variable["name"]}", which may be dropped when using apply'
+                messages.append(f"{field_path}: {message}")
             seen.add(variable["name"])
-    return found
+    return messages

@@ -1,7 +1,7 @@
-"""Watches: a stream of JSON events, one a line, from a resource version on.
+"""Watch requests, which stream one JSON event per line starting from a resourceVersion.
 
-Follows the watch cache of a real server: a version that is no longer known is told by an ERROR event inside
-a reply of 200; an object that a selector no longer matches is told as DELETED.
+As with the real watch cache, an expired version is reported by an ERROR event in a 200 response, and an object that
+stops matching the selectors is reported as DELETED.
 """
 
 from __future__ import annotations
@@ -15,137 +15,142 @@ from collections.abc import Callable
 from aiohttp import web
 
 from zktui.demo.apiserver import warnings
-from zktui.demo.apiserver.list_options import check_watch
-from zktui.demo.apiserver.request_info import METADATA, TABLE, RequestInfo
-from zktui.demo.apiserver.tables import included, partial_metadata, table
+from zktui.demo.apiserver.list_options import validate_watch_options
+from zktui.demo.apiserver.request_info import PARTIAL_METADATA_KIND, TABLE_KIND, RequestInfo
+from zktui.demo.apiserver.tables import build_table, parse_include_object, to_partial_metadata
 from zktui.demo.storage import selectors
-from zktui.demo.storage.defaults import EMPTY
+from zktui.demo.storage.defaults import EMPTY_OBJECTS
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import Object, labels_of, meta, namespace_of
-from zktui.demo.storage.watch_history import Change
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import JsonObject, get_labels, get_meta, get_namespace
+from zktui.demo.storage.watch_history import StoreChange
 
-LAST_BOOKMARK = 2.0
-"""Seconds before the end of a watch."""
+FINAL_BOOKMARK_LEAD_SECONDS = 2.0
+"""How long before the watch times out the final bookmark is sent."""
 
-INITIAL_END = "k8s.io/initial-events-end"
-Event = tuple[str, Object]
+INITIAL_EVENTS_END_ANNOTATION = "k8s.io/initial-events-end"
+WatchEvent = tuple[str, JsonObject]
 
 
-class Watch:
-    """One watch request. ``form`` is the answer's form; bookmarks come every ``bookmark_seconds``."""
+class WatchServer:
+    """Serves one watch request in the negotiated `response_kind`, with a bookmark every `bookmark_seconds`."""
 
-    def __init__(self, store: Store, info: RequestInfo, form: str, bookmark_seconds: float) -> None:
-        check_watch(info)
+    def __init__(self, store: ObjectStore, info: RequestInfo, response_kind: str, bookmark_seconds: float) -> None:
+        validate_watch_options(info)
         self._store = store
         self._info = info
-        self._form = form
+        self._response_kind = response_kind
         self._bookmark_seconds = bookmark_seconds
-        self._header = True
-        self._match = _matcher(info)
-        self._bookmarks = info.flag("allowWatchBookmarks")
-        self._since = info.integer("resourceVersion") or 0
-        self._version = self._since or store.version
+        self._needs_header = True
+        self._matches = _build_predicate(info)
+        self._allow_bookmarks = info.get_bool_param("allowWatchBookmarks")
+        self._requested_version = info.get_int_param("resourceVersion") or 0
+        self._version = self._requested_version or store.version
 
     async def serve(self, request: web.Request) -> web.StreamResponse:
-        """Send events until the client leaves, ``timeoutSeconds`` is over, or the history is lost."""
-        seconds = self._info.integer("timeoutSeconds") or random.randint(1800, 3600)  # noqa: S311 - no secret
+        """Send events until the client disconnects, `timeoutSeconds` elapses, or the version expires."""
+        timeout = self._info.get_int_param("timeoutSeconds") or random.randint(1800, 3600)  # noqa: S311 - only jitter
         loop = asyncio.get_running_loop()
-        ends = loop.time() + seconds
-        initial = self._initial_events()
-        warned = warnings.header(warnings.of_request(self._info.resource))
-        response = web.StreamResponse(headers={"Content-Type": "application/json", **warned})
+        deadline = loop.time() + timeout
+        initial_events = self._build_initial_events()
+        warning_header = warnings.build_header(warnings.get_resource_warnings(self._info.resource))
+        response = web.StreamResponse(headers={"Content-Type": "application/json", **warning_header})
         await response.prepare(request)
-        await self._send(response, initial)
+        await self._send(response, initial_events)
         try:
-            start = self._version
-            bookmark = self._next_bookmark(loop.time(), ends)
-            while (left := ends - loop.time()) > 0:
-                pause = max(min(left, bookmark - loop.time()), 0)
-                changes = await self._store.history.wait(self._version, pause)
-                events = [event for change in changes if (event := self._event(change)) is not None]
+            start_version = self._version
+            bookmark_at = self._next_bookmark_time(loop.time(), deadline)
+            while (remaining := deadline - loop.time()) > 0:
+                wait_seconds = max(min(remaining, bookmark_at - loop.time()), 0)
+                changes = await self._store.history.wait_for_changes(self._version, wait_seconds)
+                events = [event for change in changes if (event := self._convert_change(change)) is not None]
                 if changes:
                     self._version = changes[-1].version
-                if loop.time() >= bookmark:
-                    # As long as nothing at all has changed there is nothing to tell.
-                    events += [self._bookmark()] if self._version > start else []
-                    bookmark = self._next_bookmark(loop.time(), ends)
+                if loop.time() >= bookmark_at:
+                    # Send no bookmark if the store has not changed since the watch began.
+                    events += [self._build_bookmark()] if self._version > start_version else []
+                    bookmark_at = self._next_bookmark_time(loop.time(), deadline)
                 await self._send(response, events)
-        except ApiError as why:
-            await self._send(response, [("ERROR", why.status())])
+        except ApiError as exc:
+            await self._send(response, [("ERROR", exc.to_status())])
         except ConnectionResetError:
-            pass  # the client left between two events, which is how most watches end
+            pass  # the client disconnected between events, which is how most watches end
         return response
 
-    def _next_bookmark(self, now: float, ends: float) -> float:
-        """When the next bookmark is due: after a while, or shortly before the end, as a real watch cache has it."""
-        due = min(now + self._bookmark_seconds, ends - LAST_BOOKMARK)
-        return due if self._bookmarks and due > now else math.inf
+    def _next_bookmark_time(self, now: float, deadline: float) -> float:
+        """Return when the next bookmark is due: after the interval or, as in Kubernetes, just before the deadline."""
+        due = min(now + self._bookmark_seconds, deadline - FINAL_BOOKMARK_LEAD_SECONDS)
+        return due if self._allow_bookmarks and due > now else math.inf
 
-    def _initial_events(self) -> list[Event]:
-        """The present state as ADDED events, when the watch starts without a version or asks for it."""
-        asked = self._info.flag("sendInitialEvents")
-        if self._since and not asked:
+    def _build_initial_events(self) -> list[WatchEvent]:
+        """Return the current objects as ADDED events, if the watch has no version or sets `sendInitialEvents`."""
+        requested = self._info.get_bool_param("sendInitialEvents")
+        if self._requested_version and not requested:
             return []
         self._version = self._store.version
         objects, _ = self._store.list(self._info.resource.key, self._info.namespace)
-        events: list[Event] = [("ADDED", obj) for obj in objects if self._match(obj)]
-        if asked and self._bookmarks:
-            events.append(self._bookmark({INITIAL_END: "true"}))
+        events: list[WatchEvent] = [("ADDED", obj) for obj in objects if self._matches(obj)]
+        if requested and self._allow_bookmarks:
+            events.append(self._build_bookmark({INITIAL_EVENTS_END_ANNOTATION: "true"}))
         return events
 
-    def _bookmark(self, annotations: dict[str, str] | None = None) -> Event:
-        metadata: Object = {"resourceVersion": str(self._version)}
+    def _build_bookmark(self, annotations: dict[str, str] | None = None) -> WatchEvent:
+        metadata: JsonObject = {"resourceVersion": str(self._version)}
         if annotations:
             metadata["annotations"] = annotations
         resource = self._info.resource
-        empty = EMPTY.get(resource.key, {})
+        empty = EMPTY_OBJECTS.get(resource.key, {})
         return "BOOKMARK", {"kind": resource.kind, "apiVersion": resource.api_version, "metadata": metadata, **empty}
 
-    def _event(self, change: Change) -> Event | None:
-        """The change as this watch's selectors see it."""
+    def _convert_change(self, change: StoreChange) -> WatchEvent | None:
+        """Convert a change to an event under this watch's selectors, or return None if the change is filtered out."""
         if change.resource != self._info.resource.key:
             return None
-        was = change.previous is not None and self._match(change.previous)
-        now = change.type != "DELETED" and self._match(change.obj)
-        if now:
-            return ("MODIFIED" if was else "ADDED"), change.obj
-        if not was:
+        matched_before = change.previous is not None and self._matches(change.previous)
+        matches_now = change.type != "DELETED" and self._matches(change.obj)
+        if matches_now:
+            return ("MODIFIED" if matched_before else "ADDED"), change.obj
+        if not matched_before:
             return None
         if change.type == "DELETED" or change.previous is None:
             return "DELETED", change.obj
-        left = {**change.previous, "metadata": {**meta(change.previous)}}
-        meta(left)["resourceVersion"] = str(change.version)
-        return "DELETED", left
+        last_matching = {**change.previous, "metadata": {**get_meta(change.previous)}}
+        get_meta(last_matching)["resourceVersion"] = str(change.version)
+        return "DELETED", last_matching
 
-    async def _send(self, response: web.StreamResponse, events: list[Event]) -> None:
+    async def _send(self, response: web.StreamResponse, events: list[WatchEvent]) -> None:
         if events:
-            lines = [json.dumps({"type": kind, "object": self._shape(kind, obj)}) + "\n" for kind, obj in events]
+            lines = [
+                json.dumps({"type": event_type, "object": self._transform_object(event_type, obj)}) + "\n"
+                for event_type, obj in events
+            ]
             await response.write("".join(lines).encode())
 
-    def _shape(self, kind: str, obj: Object) -> Object:
-        """The object in the form the client asked for; the columns of a table come with its first event."""
-        if kind == "ERROR" or not self._form:
+    def _transform_object(self, event_type: str, obj: JsonObject) -> JsonObject:
+        """Convert the object to the negotiated form. Only the first Table event carries the column definitions."""
+        if event_type == "ERROR" or not self._response_kind:
             return obj
-        if self._form == METADATA:
-            return partial_metadata(obj)
-        assert self._form == TABLE
-        include = included(self._info.query)
-        shaped = table(self._info.resource, [obj], meta(obj), include=include, header=self._header)
-        self._header = False
-        return shaped
+        if self._response_kind == PARTIAL_METADATA_KIND:
+            return to_partial_metadata(obj)
+        assert self._response_kind == TABLE_KIND
+        include = parse_include_object(self._info.query)
+        converted = build_table(
+            self._info.resource, [obj], get_meta(obj), include_object=include, with_header=self._needs_header
+        )
+        self._needs_header = False
+        return converted
 
 
-def _matcher(info: RequestInfo) -> Callable[[Object], bool]:
-    """Namespace, name and selectors of a watch; 400 for selectors that aren't."""
-    by_label = selectors.label_selector(info.query.get("labelSelector", ""))
-    by_field = selectors.field_selector(info.resource.key, info.query.get("fieldSelector", ""))
+def _build_predicate(info: RequestInfo) -> Callable[[JsonObject], bool]:
+    """Build the filter for a watch's namespace, name and selectors. Raise a 400 for an invalid selector."""
+    matches_labels = selectors.parse_label_selector(info.query.get("labelSelector", ""))
+    matches_fields = selectors.parse_field_selector(info.resource.key, info.query.get("fieldSelector", ""))
 
-    def match(obj: Object) -> bool:
-        if info.namespace and namespace_of(obj) != info.namespace:
+    def matches(obj: JsonObject) -> bool:
+        if info.namespace and get_namespace(obj) != info.namespace:
             return False
-        if info.name and meta(obj)["name"] != info.name:
+        if info.name and get_meta(obj)["name"] != info.name:
             return False
-        return by_label(labels_of(obj)) and by_field(obj)
+        return matches_labels(get_labels(obj)) and matches_fields(obj)
 
-    return match
+    return matches

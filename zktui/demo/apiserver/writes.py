@@ -1,4 +1,4 @@
-"""Create, update, patch and apply: what a request's body becomes before it is stored."""
+"""The create, update, patch and apply verbs, which decode and check a request's body before storing it."""
 
 from __future__ import annotations
 
@@ -6,79 +6,81 @@ import json
 from dataclasses import dataclass, replace
 from typing import Any, cast
 
-from zktui.demo.apiserver.request_info import RequestInfo, typed, without_nulls
-from zktui.demo.apiserver.tables import selector_text
+from zktui.demo.apiserver.request_info import RequestInfo, decode_as, drop_nulls
+from zktui.demo.apiserver.tables import format_selector
 from zktui.demo.storage import errors, schema
-from zktui.demo.storage.field_manager import Manager, not_declared
+from zktui.demo.storage.field_manager import FieldManager, build_undeclared_field_error
 from zktui.demo.storage.patch import APPLY_PATCH, apply_patch
-from zktui.demo.storage.resources import BY_KIND
-from zktui.demo.storage.store import Store, thaw
-from zktui.demo.storage.unstructured import Object, child, meta
+from zktui.demo.storage.resources import RESOURCES_BY_KIND
+from zktui.demo.storage.store import ObjectStore, deep_copy
+from zktui.demo.storage.unstructured import JsonObject, get_map, get_meta
 
-LEASES = "leases.coordination.k8s.io"
-"""A resource whose updates may create, and must name the version that they change."""
+LEASE_RESOURCE = "leases.coordination.k8s.io"
+"""An update of a Lease creates it if it is missing, and must otherwise specify the resourceVersion."""
 
-PATCH_OPTIONS = "PatchOptions.meta.k8s.io"
+PATCH_OPTIONS_KIND = "PatchOptions.meta.k8s.io"
 
 
 @dataclass(frozen=True)
-class Written:
-    """The HTTP code, the object as it is now, and what the decoder had to say of the body."""
+class WriteResult:
+    """The HTTP status of a write, the stored object, and the decoder's warnings about the body."""
 
     code: int
-    obj: Object
+    obj: JsonObject
     warnings: list[str]
 
 
-def manager_of(info: RequestInfo) -> Manager:
-    """Who writes: the query's fieldManager, else the program's name (User-Agent up to its version)."""
-    name = info.query.get("fieldManager") or info.agent.partition("/")[0]
-    return Manager(name, subresource=info.subresource)
+def get_field_manager(info: RequestInfo) -> FieldManager:
+    """Return the request's field manager: the query's fieldManager, or else the product name in the User-Agent."""
+    name = info.query.get("fieldManager") or info.user_agent.partition("/")[0]
+    return FieldManager(name, subresource=info.subresource)
 
 
-def strictness(info: RequestInfo) -> str:
-    """The query's fieldValidation: Ignore, Warn (which is the default) or Strict; 422 for anything else."""
-    wanted = info.query.get("fieldValidation") or "Warn"
-    if wanted not in ("Ignore", "Warn", "Strict"):
-        options = {"create": "CreateOptions", "update": "UpdateOptions"}.get(info.verb, "PatchOptions")
-        words = f'Unsupported value: "{wanted}": supported values: "Ignore", "Strict", "Warn"'
-        raise errors.invalid(f"{options}.meta.k8s.io", "", [("fieldValidation", "FieldValueNotSupported", words)])
-    return wanted
+def parse_field_validation(info: RequestInfo) -> str:
+    """Return the query's fieldValidation: Ignore, Warn (the default) or Strict. Raise a 422 for any other value."""
+    directive = info.query.get("fieldValidation") or "Warn"
+    if directive not in ("Ignore", "Warn", "Strict"):
+        options_kind = {"create": "CreateOptions", "update": "UpdateOptions"}.get(info.verb, "PatchOptions")
+        message = f'Unsupported value: "{directive}": supported values: "Ignore", "Strict", "Warn"'
+        raise errors.new_invalid(
+            f"{options_kind}.meta.k8s.io", "", [("fieldValidation", "FieldValueNotSupported", message)]
+        )
+    return directive
 
 
-class Writes:
-    """The writing verbs over one store."""
+class ResourceWriter:
+    """Implements the write verbs on one store."""
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: ObjectStore) -> None:
         self._store = store
 
-    def create(self, info: RequestInfo, body: Any) -> Written:
-        given, warnings = _decoded(info, body)
-        if meta(given).get("resourceVersion"):
+    def create(self, info: RequestInfo, body: Any) -> WriteResult:
+        decoded, warnings = _decode_body(info, body)
+        if get_meta(decoded).get("resourceVersion"):
             raise errors.ApiError(500, "", "resourceVersion should not be set on objects to be created")
         if info.resource.has_status:
-            given.pop("status", None)
-        meta(given).pop("managedFields", None)
-        made = self._store.create(info.resource.key, given, dry_run=info.dry_run, manager=manager_of(info))
-        return Written(201, made, warnings)
+            decoded.pop("status", None)
+        get_meta(decoded).pop("managedFields", None)
+        created = self._store.create(info.resource.key, decoded, dry_run=info.dry_run, manager=get_field_manager(info))
+        return WriteResult(201, created, warnings)
 
-    def update(self, info: RequestInfo, body: Any) -> Written:
+    def update(self, info: RequestInfo, body: Any) -> WriteResult:
         key = info.resource.key
-        if key == LEASES and not child(cast("Object", body), "metadata").get("resourceVersion"):
+        if key == LEASE_RESOURCE and not get_map(cast("JsonObject", body), "metadata").get("resourceVersion"):
             if self._store.find(key, info.namespace, info.name) is None:
                 return self.create(replace(info, name=""), body)
-            words = "Invalid value: 0: must be specified for an update"
-            raise errors.invalid(key, info.name, [("metadata.resourceVersion", "FieldValueInvalid", words)])
-        given, warnings = _decoded(info, body)
+            message = "Invalid value: 0: must be specified for an update"
+            raise errors.new_invalid(key, info.name, [("metadata.resourceVersion", "FieldValueInvalid", message)])
+        decoded, warnings = _decode_body(info, body)
         write = self._store.update_status if info.subresource == "status" else self._store.update
-        return Written(200, write(key, given, dry_run=info.dry_run, manager=manager_of(info)), warnings)
+        return WriteResult(200, write(key, decoded, dry_run=info.dry_run, manager=get_field_manager(info)), warnings)
 
-    def patch(self, info: RequestInfo, body: Any, content_type: str) -> Written:
+    def patch(self, info: RequestInfo, body: Any, content_type: str) -> WriteResult:
         if content_type == APPLY_PATCH:
             return self._apply(info, body)
         if "force" in info.query:
-            words = "Forbidden: may not be specified for non-apply patch"
-            raise errors.invalid(PATCH_OPTIONS, "", [("force", "FieldValueForbidden", words)])
+            message = "Forbidden: may not be specified for non-apply patch"
+            raise errors.new_invalid(PATCH_OPTIONS_KIND, "", [("force", "FieldValueForbidden", message)])
         warnings: list[str] = []
         changed = self._store.patch(
             info.resource.key,
@@ -88,63 +90,63 @@ class Writes:
             patch_type=content_type,
             subresource=info.subresource or None,
             dry_run=info.dry_run,
-            manager=manager_of(info),
+            manager=get_field_manager(info),
             decode=lambda patched: _decode_patched(info, patched, warnings),
         )
-        return Written(200, changed, warnings)
+        return WriteResult(200, changed, warnings)
 
-    def _apply(self, info: RequestInfo, body: Any) -> Written:
+    def _apply(self, info: RequestInfo, body: Any) -> WriteResult:
         if not info.query.get("fieldManager"):
-            words = "Required value: is required for apply patch"
-            raise errors.invalid(PATCH_OPTIONS, "", [("fieldManager", "FieldValueRequired", words)])
-        config = _configuration(info, body)
-        given, unknown = _types(info, config)
-        if unknown:
-            raise not_declared(info.resource, config, unknown[0])
+            message = "Required value: is required for apply patch"
+            raise errors.new_invalid(PATCH_OPTIONS_KIND, "", [("fieldManager", "FieldValueRequired", message)])
+        config = _parse_apply_config(info, body)
+        decoded, unknown_fields = _decode_with_schema(info, config)
+        if unknown_fields:
+            raise build_undeclared_field_error(info.resource, config, unknown_fields[0])
         if info.subresource == "status":
-            given = {key: part for key, part in given.items() if key != "spec"}
+            decoded = {key: part for key, part in decoded.items() if key != "spec"}
         elif info.resource.has_status:
-            given.pop("status", None)
-        obj, fresh = self._store.apply(
+            decoded.pop("status", None)
+        obj, created = self._store.apply(
             info.resource.key,
-            given,
-            manager=manager_of(info)._replace(operation="Apply"),
-            force=info.flag("force"),
+            decoded,
+            manager=get_field_manager(info)._replace(operation="Apply"),
+            force=info.get_bool_param("force"),
             dry_run=info.dry_run,
         )
-        return Written(201 if fresh else 200, obj, [])
+        return WriteResult(201 if created else 200, obj, [])
 
-    def scale(self, info: RequestInfo, body: Any, content_type: str) -> Object:
-        """Set the replicas by a Scale, or by a patch of one; returns the scaled object."""
-        held = self._store.get(info.resource.key, info.namespace, info.name)
-        wanted = scale_of(held)
+    def scale(self, info: RequestInfo, body: Any, content_type: str) -> JsonObject:
+        """Set the replicas from a Scale or a patch of a Scale, and return the scaled workload."""
+        current = self._store.get(info.resource.key, info.namespace, info.name)
+        current_scale = to_scale(current)
         if info.verb == "patch":
-            shape = next(found for found in BY_KIND.values() if found.key == info.resource.key)
-            body = apply_patch(shape, wanted, content_type, body)
-        body = typed(body, "Scale")
-        replicas, version = child(body, "spec").get("replicas") or 0, child(body, "metadata").get("resourceVersion")
+            resource = next(candidate for candidate in RESOURCES_BY_KIND.values() if candidate.key == info.resource.key)
+            body = apply_patch(resource, current_scale, content_type, body)
+        body = decode_as(body, "Scale")
+        replicas, version = get_map(body, "spec").get("replicas") or 0, get_map(body, "metadata").get("resourceVersion")
         if replicas < 0:
-            words = f"Invalid value: {replicas}: must be greater than or equal to 0"
-            raise errors.invalid("Scale.autoscaling", info.name, [("spec.replicas", "FieldValueInvalid", words)])
-        fresh = thaw(held)
-        fresh["spec"]["replicas"] = replicas
+            message = f"Invalid value: {replicas}: must be greater than or equal to 0"
+            raise errors.new_invalid("Scale.autoscaling", info.name, [("spec.replicas", "FieldValueInvalid", message)])
+        updated = deep_copy(current)
+        updated["spec"]["replicas"] = replicas
         if version:
-            meta(fresh)["resourceVersion"] = version
-        return self._store.update(info.resource.key, fresh, dry_run=info.dry_run, manager=manager_of(info))
+            get_meta(updated)["resourceVersion"] = version
+        return self._store.update(info.resource.key, updated, dry_run=info.dry_run, manager=get_field_manager(info))
 
 
-def scale_of(obj: Object) -> Object:
-    """A workload as a Scale."""
-    copied = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
+def to_scale(obj: JsonObject) -> JsonObject:
+    """Return the Scale subresource of a workload."""
+    metadata_fields = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
     status = {
-        "replicas": child(obj, "status").get("replicas") or 0,
-        "selector": selector_text(child(obj, "spec", "selector")),
+        "replicas": get_map(obj, "status").get("replicas") or 0,
+        "selector": format_selector(get_map(obj, "spec", "selector")),
     }
     return {
         "kind": "Scale",
         "apiVersion": "autoscaling/v1",
-        "metadata": {field: meta(obj)[field] for field in copied},
-        "spec": {"replicas": child(obj, "spec").get("replicas") or 0},
+        "metadata": {field: get_meta(obj)[field] for field in metadata_fields},
+        "spec": {"replicas": get_map(obj, "spec").get("replicas") or 0},
         "status": status,
     }
 
@@ -152,67 +154,71 @@ def scale_of(obj: Object) -> Object:
 # -- bodies --------------------------------------------------------------------------------------------
 
 
-def _configuration(info: RequestInfo, body: Any) -> Object:
-    """What is applied, with the URL's name and namespace; 400 where it says something else."""
+def _parse_apply_config(info: RequestInfo, body: Any) -> JsonObject:
+    """Return the applied configuration, with the URL's name and namespace. Raise a 400 if it contradicts the URL."""
     if not isinstance(body, dict):
-        raise errors.bad_request("error decoding YAML: the configuration is not an object")
-    config: Object = without_nulls(cast("Object", body))
+        raise errors.new_bad_request("error decoding YAML: the configuration is not an object")
+    config: JsonObject = drop_nulls(cast("JsonObject", body))
     kind, version = config.get("kind"), config.get("apiVersion")
     if not kind or not version:
         missing = "kind" if not kind else "apiVersion"
-        raise errors.bad_request(f"Object '{missing.title()}' is missing in '{json.dumps(config)}'")
+        raise errors.new_bad_request(f"Object '{missing.title()}' is missing in '{json.dumps(config)}'")
     if kind != info.resource.kind or version != info.resource.api_version:
-        wanted = info.resource.api_version
-        words = f"Incorrect version specified in apply patch. Specified patch version: {version}, expected: {wanted}"
-        raise errors.bad_request(words)
-    metadata = config["metadata"] = {**child(config, "metadata")}
+        expected = info.resource.api_version
+        message = (
+            f"Incorrect version specified in apply patch. Specified patch version: {version}, expected: {expected}"
+        )
+        raise errors.new_bad_request(message)
+    metadata = config["metadata"] = {**get_map(config, "metadata")}
     if "managedFields" in metadata:
-        raise errors.bad_request("metadata.managedFields must be nil")
-    for field, wanted in (("name", info.name), ("namespace", info.namespace)):
-        if wanted and metadata.setdefault(field, wanted) != wanted:
-            words = f"the {field} of the object ({metadata[field]}) does not match the {field} on the URL ({wanted})"
-            raise errors.bad_request(words)
+        raise errors.new_bad_request("metadata.managedFields must be nil")
+    for field, expected in (("name", info.name), ("namespace", info.namespace)):
+        if expected and metadata.setdefault(field, expected) != expected:
+            message = (
+                f"the {field} of the object ({metadata[field]}) does not match the {field} on the URL ({expected})"
+            )
+            raise errors.new_bad_request(message)
     return config
 
 
-def _types(info: RequestInfo, obj: Object) -> tuple[Object, list[str]]:
-    """The object by its type, and its unknown fields; 400 for a value of a wrong type."""
+def _decode_with_schema(info: RequestInfo, obj: JsonObject) -> tuple[JsonObject, list[str]]:
+    """Return the decoded object and the paths of its unknown fields. Raise a 400 for a value of the wrong type."""
     try:
-        return schema.decode(obj, schema.of(info.resource))
-    except schema.WrongType as why:
-        raise errors.bad_request(f"{_cannot(info)}: {why}") from why
+        return schema.decode(obj, schema.get_resource_type(info.resource))
+    except schema.DecodeError as exc:
+        raise errors.new_bad_request(f"{_describe_decode_failure(info)}: {exc}") from exc
 
 
-def _cannot(info: RequestInfo) -> str:
+def _describe_decode_failure(info: RequestInfo) -> str:
     kind = info.resource.kind
     return f'{kind} in version "{info.resource.version}" cannot be handled as a {kind}'
 
 
-def _decoded(info: RequestInfo, obj: Object) -> tuple[Object, list[str]]:
-    """The object without fields that its type does not have, and a warning for each of them."""
-    given, unknown = _types(info, obj)
-    told = [f'unknown field "{path}"' for path in unknown]
-    wanted = strictness(info)
-    if told and wanted == "Strict":
-        raise errors.bad_request(f"{_cannot(info)}: strict decoding error: {', '.join(told)}")
-    return given, told if wanted == "Warn" else []
+def _decode_body(info: RequestInfo, obj: JsonObject) -> tuple[JsonObject, list[str]]:
+    """Return the object without its unknown fields, and the warnings for them that fieldValidation asks for."""
+    decoded, unknown_fields = _decode_with_schema(info, obj)
+    messages = [f'unknown field "{path}"' for path in unknown_fields]
+    directive = parse_field_validation(info)
+    if messages and directive == "Strict":
+        raise errors.new_bad_request(f"{_describe_decode_failure(info)}: strict decoding error: {', '.join(messages)}")
+    return decoded, messages if directive == "Warn" else []
 
 
-def _decode_patched(info: RequestInfo, patched: Object, warnings: list[str]) -> Object:
-    """The patched object by its type; 422 where the patch made something else of it."""
+def _decode_patched(info: RequestInfo, patched: JsonObject, warnings: list[str]) -> JsonObject:
+    """Decode the patched object and append to `warnings`. Raise a 422 if the patch made the object invalid."""
     try:
-        given, unknown = schema.decode(patched, schema.of(info.resource))
-    except schema.WrongType as why:
-        raise _bad_patch(patched, str(why)) from why
-    told = [f'unknown field "{path}"' for path in unknown]
-    wanted = strictness(info)
-    if told and wanted == "Strict":
-        raise _bad_patch(patched, f"strict decoding error: {', '.join(told)}")
-    warnings += told if wanted == "Warn" else []
-    return without_nulls(given)
+        decoded, unknown_fields = schema.decode(patched, schema.get_resource_type(info.resource))
+    except schema.DecodeError as exc:
+        raise _build_invalid_patch_error(patched, str(exc)) from exc
+    messages = [f'unknown field "{path}"' for path in unknown_fields]
+    directive = parse_field_validation(info)
+    if messages and directive == "Strict":
+        raise _build_invalid_patch_error(patched, f"strict decoding error: {', '.join(messages)}")
+    warnings += messages if directive == "Warn" else []
+    return drop_nulls(decoded)
 
 
-def _bad_patch(patched: Object, why: str) -> errors.ApiError:
-    kept = {**patched, "metadata": {k: v for k, v in child(patched, "metadata").items() if k != "managedFields"}}
-    dump = json.dumps(json.dumps(kept, separators=(",", ":")))
-    return errors.invalid("", "", [("patch", "FieldValueInvalid", f"Invalid value: {dump}: {why}")])
+def _build_invalid_patch_error(patched: JsonObject, reason: str) -> errors.ApiError:
+    stripped = {**patched, "metadata": {k: v for k, v in get_map(patched, "metadata").items() if k != "managedFields"}}
+    dump = json.dumps(json.dumps(stripped, separators=(",", ":")))
+    return errors.new_invalid("", "", [("patch", "FieldValueInvalid", f"Invalid value: {dump}: {reason}")])

@@ -1,1 +1,1 @@
-"""The controllers: each brings one kind of object to what its spec says, from whatever state it finds."""
+"""The controllers, each of which reconciles one kind of object with its spec from any starting state."""

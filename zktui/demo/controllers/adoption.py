@@ -1,36 +1,50 @@
-"""What a new workload takes over: what its selector matches and nobody controls any more.
+"""Adoption of orphans: objects that match a workload's selector and have no controller.
 
-As Kubernetes' controllers do (claimPods and the like of their ControllerRefManager) after a deletion with
-``--cascade=orphan``.
+Kubernetes' controllers do this with their ControllerRefManager (claimPods and the like) after a deletion with
+`--cascade=orphan`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 
-from zktui.demo.controllers.revisions import REVISIONS
-from zktui.demo.storage.names import ordinal
+from zktui.demo.controllers.revisions import CONTROLLER_REVISIONS
+from zktui.demo.storage.names import parse_ordinal
 from zktui.demo.storage.selectors import matches_selector
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import Object, child, controller_of, labels_of, meta, name_of, namespace_of
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import (
+    JsonObject,
+    get_controller_ref,
+    get_labels,
+    get_map,
+    get_meta,
+    get_name,
+    get_namespace,
+)
 
 
-def adopt(store: Store, stateful_set: Object, owner: Object) -> None:
-    """Let a StatefulSet have its revisions, and the pods that are named as its own."""
-    adopt_orphans(store, REVISIONS, stateful_set, owner)
-    adopt_orphans(store, "pods", stateful_set, owner, lambda pod: ordinal(name_of(stateful_set), name_of(pod)) >= 0)
+def adopt_for_statefulset(store: ObjectStore, stateful_set: JsonObject, owner_ref: JsonObject) -> None:
+    """Adopt a StatefulSet's orphaned revisions, and the orphaned pods that have its pod names."""
+    adopt_orphans(store, CONTROLLER_REVISIONS, stateful_set, owner_ref)
+    adopt_orphans(
+        store, "pods", stateful_set, owner_ref, lambda pod: parse_ordinal(get_name(stateful_set), get_name(pod)) >= 0
+    )
 
 
 def adopt_orphans(
-    store: Store, resource: str, workload: Object, owner: Object, fits: Callable[[Object], bool] = lambda _: True
+    store: ObjectStore,
+    resource: str,
+    workload: JsonObject,
+    owner_ref: JsonObject,
+    predicate: Callable[[JsonObject], bool] = lambda _: True,
 ) -> None:
-    """Give those of a resource ``owner`` as their controller; the rest of their references stay."""
-    space, selector = namespace_of(workload), child(workload, "spec").get("selector")
+    """Make `owner_ref` the controller of the matching orphans of a resource, keeping their other owner references."""
+    namespace, selector = get_namespace(workload), get_map(workload, "spec").get("selector")
 
-    def take(obj: Object) -> None:
-        meta(obj)["ownerReferences"] = [*(meta(obj).get("ownerReferences") or []), owner]
+    def add_owner_ref(obj: JsonObject) -> None:
+        get_meta(obj)["ownerReferences"] = [*(get_meta(obj).get("ownerReferences") or []), owner_ref]
 
-    for obj in store.list(resource, space)[0]:
-        free = controller_of(obj) is None and not meta(obj).get("deletionTimestamp")
-        if free and fits(obj) and matches_selector(selector, labels_of(obj)):
-            store.change(resource, space, name_of(obj), take)
+    for obj in store.list(resource, namespace)[0]:
+        orphaned = get_controller_ref(obj) is None and not get_meta(obj).get("deletionTimestamp")
+        if orphaned and predicate(obj) and matches_selector(selector, get_labels(obj)):
+            store.modify(resource, namespace, get_name(obj), add_owner_ref)

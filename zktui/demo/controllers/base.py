@@ -1,4 +1,4 @@
-"""What all controllers share: they look at the whole store, and look again when something changed."""
+"""The base class of the controllers, which reconcile the whole store after every relevant change."""
 
 from __future__ import annotations
 
@@ -9,61 +9,61 @@ from typing import ClassVar
 
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import Object, meta
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import JsonObject, get_meta
 
 log = logging.getLogger(__name__)
-RETRY = 1.0
-"""Seconds until a refused reconciliation is tried again."""
+RETRY_SECONDS = 1.0
+"""The delay before a failed reconciliation is retried."""
 
 
 class Controller:
-    """Level-triggered: :meth:`reconcile` is synchronous, may be called at any time and any number of times."""
+    """A level-triggered controller. `reconcile` is synchronous, and may be called at any time and repeatedly."""
 
-    watches: ClassVar[frozenset[str]] = frozenset()
-    """Resources whose changes wake the controller."""
+    watched_resources: ClassVar[frozenset[str]] = frozenset()
+    """The resources whose changes wake the controller."""
 
-    def __init__(self, store: Store, events: EventRecorder) -> None:
+    def __init__(self, store: ObjectStore, events: EventRecorder) -> None:
         self.store = store
         self.events = events
         self._wake = asyncio.Event()
 
     def reconcile(self) -> float | None:
-        """Do what is to be done now; returns seconds until it wants to look again without a change."""
+        """Reconcile the store. Return the seconds after which to run again, or None to wait for a change."""
         raise NotImplementedError
 
     async def run(self) -> None:
-        """Reconcile now and after changes, until cancelled. Changes in between are taken together."""
-        undo = self.store.on_change(self._changed)
+        """Reconcile at once and after changes, until canceled. Changes between two runs are coalesced."""
+        unsubscribe = self.store.add_listener(self._on_store_change)
         try:
             while True:
                 self._wake.clear()
                 try:
-                    again = self.reconcile()
-                except ApiError as why:
-                    # A refusal of the store (a namespace that ends, a name that is taken): others go on.
-                    log.info("%s: %s", type(self).__name__, why)
-                    again = RETRY
-                except Exception:  # one that ended would take the cluster with it, in silence
+                    requeue_after = self.reconcile()
+                except ApiError as exc:
+                    # The store rejected a write (a terminating namespace, a name in use). Keep running.
+                    log.info("%s: %s", type(self).__name__, exc)
+                    requeue_after = RETRY_SECONDS
+                except Exception:  # a controller that exited would silently break the cluster
                     log.exception("%s", type(self).__name__)
-                    again = RETRY
+                    requeue_after = RETRY_SECONDS
                 with contextlib.suppress(TimeoutError):
-                    await asyncio.wait_for(self._wake.wait(), again)
+                    await asyncio.wait_for(self._wake.wait(), requeue_after)
         finally:
-            undo()
+            unsubscribe()
 
-    def _changed(self, kind: str, resource: str, obj: Object) -> None:  # noqa: ARG002  # for subclasses
-        if resource in self.watches:
+    def _on_store_change(self, event_type: str, resource: str, obj: JsonObject) -> None:  # noqa: ARG002  # for subclasses
+        if resource in self.watched_resources:
             self._wake.set()
 
-    def set_status(self, resource: str, obj: Object, status: Object) -> None:
-        """Store a status if it differs."""
+    def set_status(self, resource: str, obj: JsonObject, status: JsonObject) -> None:
+        """Update the object's status if it has changed."""
         if obj.get("status") != status:
-            names = {key: meta(obj)[key] for key in ("name", "namespace", "uid") if key in meta(obj)}
-            self.store.update_status(resource, {"metadata": names, "status": status})
+            identity = {key: get_meta(obj)[key] for key in ("name", "namespace", "uid") if key in get_meta(obj)}
+            self.store.update_status(resource, {"metadata": identity, "status": status})
 
 
-def owned_by(kind: str, owner: Object) -> Object:
-    """The owner reference by which an object of group apps controls what it makes."""
-    name = {"apiVersion": "apps/v1", "kind": kind, "name": meta(owner)["name"], "uid": meta(owner)["uid"]}
-    return {**name, "controller": True, "blockOwnerDeletion": True}
+def build_controller_ref(kind: str, owner: JsonObject) -> JsonObject:
+    """Build a controller owner reference to an object of the apps group."""
+    reference = {"apiVersion": "apps/v1", "kind": kind, "name": get_meta(owner)["name"], "uid": get_meta(owner)["uid"]}
+    return {**reference, "controller": True, "blockOwnerDeletion": True}

@@ -1,7 +1,7 @@
-"""Pods of custom sets, such as Strimzi's: what their operator would do, with no operator and no object of the set.
+"""Recreates the pods of custom sets such as a StrimziPodSet, without the operator or the set object.
 
-Such a pod is applied as its operator would have made it, with the set as its controller. Once it has gone it is made
-again under its name, for as long as its namespace is there. Take its owner out of its references, and it is let be.
+Apply such a pod as its operator would create it, with the set as its controller. After a deletion, the pod is recreated
+under the same name for as long as its namespace exists. Removing the owner reference stops that.
 """
 
 from __future__ import annotations
@@ -10,48 +10,61 @@ from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.resources import BY_KIND
-from zktui.demo.storage.store import Store, thaw
-from zktui.demo.storage.unstructured import Object, child, controller_of, meta, name_of, namespace_of
+from zktui.demo.storage.resources import RESOURCES_BY_KIND
+from zktui.demo.storage.store import ObjectStore, deep_copy
+from zktui.demo.storage.unstructured import JsonObject, get_controller_ref, get_map, get_meta, get_name, get_namespace
 
-KEPT = ("name", "generateName", "namespace", "labels", "annotations", "ownerReferences", "finalizers")
+PRESERVED_METADATA_FIELDS = (
+    "name",
+    "generateName",
+    "namespace",
+    "labels",
+    "annotations",
+    "ownerReferences",
+    "finalizers",
+)
 
 
 class CustomSetController(Controller):
-    """Remembers every pod whose controller is of a kind that is not served here, and brings it back."""
+    """Remembers and recreates every pod whose controller is of a kind that this API server does not serve."""
 
-    watches: ClassVar[frozenset[str]] = frozenset({"pods", "namespaces"})
+    watched_resources: ClassVar[frozenset[str]] = frozenset({"pods", "namespaces"})
 
-    def __init__(self, store: Store, events: EventRecorder) -> None:
+    def __init__(self, store: ObjectStore, events: EventRecorder) -> None:
         super().__init__(store, events)
-        self._known: dict[tuple[str, str], Object] = {}
+        self._tracked_pods: dict[tuple[str, str], JsonObject] = {}
 
     def reconcile(self) -> float | None:
-        there = {(namespace_of(pod), name_of(pod)): pod for pod in self.store.list("pods")[0]}
-        for (space, name), pod in there.items():
-            if not is_custom(controller_of(pod)):
-                self._known.pop((space, name), None)
+        existing = {(get_namespace(pod), get_name(pod)): pod for pod in self.store.list("pods")[0]}
+        for (namespace, name), pod in existing.items():
+            if not is_custom_owner(get_controller_ref(pod)):
+                self._tracked_pods.pop((namespace, name), None)
                 continue
-            self._known[space, name] = pod
-            ended = child(pod, "status").get("phase") in ("Succeeded", "Failed")
-            if ended and not meta(pod).get("deletionTimestamp"):
-                self.store.delete("pods", space, name, preconditions={"uid": meta(pod)["uid"]})
-        for space, name in self._known.keys() - there.keys():
-            found = self.store.find("namespaces", "", space)
-            if found is None or meta(found).get("deletionTimestamp"):
-                del self._known[space, name]
+            self._tracked_pods[namespace, name] = pod
+            finished = get_map(pod, "status").get("phase") in ("Succeeded", "Failed")
+            if finished and not get_meta(pod).get("deletionTimestamp"):
+                self.store.delete("pods", namespace, name, preconditions={"uid": get_meta(pod)["uid"]})
+        for namespace, name in self._tracked_pods.keys() - existing.keys():
+            namespace_obj = self.store.find("namespaces", "", namespace)
+            if namespace_obj is None or get_meta(namespace_obj).get("deletionTimestamp"):
+                del self._tracked_pods[namespace, name]
             else:
-                self._known[space, name] = self.store.create("pods", _again(self._known[space, name]))
+                self._tracked_pods[namespace, name] = self.store.create(
+                    "pods", _build_replacement(self._tracked_pods[namespace, name])
+                )
         return None
 
 
-def is_custom(owner: Object | None) -> bool:
-    """Is the owner of a kind that this API server does not serve?"""
-    return owner is not None and (owner["apiVersion"], owner["kind"]) not in BY_KIND
+def is_custom_owner(owner: JsonObject | None) -> bool:
+    """Return whether the owner is of a kind that this API server does not serve."""
+    return owner is not None and (owner["apiVersion"], owner["kind"]) not in RESOURCES_BY_KIND
 
 
-def _again(pod: Object) -> Object:
-    """The pod as it was written, for any node."""
-    fresh = thaw(pod)
-    spec = {key: part for key, part in fresh["spec"].items() if key != "nodeName"}
-    return {"metadata": {key: part for key, part in meta(fresh).items() if key in KEPT}, "spec": spec}
+def _build_replacement(pod: JsonObject) -> JsonObject:
+    """Build an unscheduled copy of the pod, without its status and server-set metadata."""
+    pod_copy = deep_copy(pod)
+    spec = {key: part for key, part in pod_copy["spec"].items() if key != "nodeName"}
+    return {
+        "metadata": {key: part for key, part in get_meta(pod_copy).items() if key in PRESERVED_METADATA_FIELDS},
+        "spec": spec,
+    }

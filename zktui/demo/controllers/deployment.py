@@ -1,6 +1,6 @@
-"""Deployments: a ReplicaSet for each template, and the way from one to the next.
+"""The Deployment controller, which keeps one ReplicaSet per template and rolls out from one to the next.
 
-The arithmetic is that of Kubernetes' deployment controller (``util.NewRSNewReplicas``, ``reconcileOldReplicaSets``).
+The arithmetic follows Kubernetes' deployment controller (`util.NewRSNewReplicas`, `reconcileOldReplicaSets`).
 """
 
 from __future__ import annotations
@@ -12,233 +12,275 @@ import math
 from typing import Any, ClassVar, cast
 
 from zktui.demo.controllers.adoption import adopt_orphans
-from zktui.demo.controllers.base import Controller, owned_by
-from zktui.demo.storage.names import ALPHABET, now
+from zktui.demo.controllers.base import Controller, build_controller_ref
+from zktui.demo.storage.names import NAME_ALPHABET, format_now
 from zktui.demo.storage.quantity import resolve_percentage
-from zktui.demo.storage.unstructured import Object, child, condition, controller_of, meta, name_of, namespace_of
+from zktui.demo.storage.unstructured import (
+    JsonObject,
+    find_condition,
+    get_controller_ref,
+    get_map,
+    get_meta,
+    get_name,
+    get_namespace,
+)
 
-DEPLOYMENTS, SETS = "deployments.apps", "replicasets.apps"
-NAME = "deployment-controller"
-HASH_LABEL = "pod-template-hash"
-REVISION = "deployment.kubernetes.io/revision"
+DEPLOYMENTS, REPLICA_SETS = "deployments.apps", "replicasets.apps"
+COMPONENT = "deployment-controller"
+TEMPLATE_HASH_LABEL = "pod-template-hash"
+REVISION_ANNOTATION = "deployment.kubernetes.io/revision"
 
 
 class DeploymentController(Controller):
-    """Keeps ReplicaSets and status of every Deployment."""
+    """Reconciles the ReplicaSets and the status of every Deployment."""
 
-    watches: ClassVar[frozenset[str]] = frozenset({DEPLOYMENTS, SETS, "pods"})
+    watched_resources: ClassVar[frozenset[str]] = frozenset({DEPLOYMENTS, REPLICA_SETS, "pods"})
 
     def reconcile(self) -> float | None:
         for deployment in self.store.list(DEPLOYMENTS)[0]:
-            if not meta(deployment).get("deletionTimestamp"):
-                self._reconcile(deployment)
+            if not get_meta(deployment).get("deletionTimestamp"):
+                self._sync_deployment(deployment)
         return None
 
-    def _reconcile(self, deployment: Object) -> None:
-        spec = child(deployment, "spec")
-        adopt_orphans(self.store, SETS, deployment, owned_by("Deployment", deployment))
+    def _sync_deployment(self, deployment: JsonObject) -> None:
+        spec = get_map(deployment, "spec")
+        adopt_orphans(self.store, REPLICA_SETS, deployment, build_controller_ref("Deployment", deployment))
         if spec.get("paused"):
-            held = [one for one in self._sets(deployment) if _wanted(one)] or self._sets(deployment)[-1:]
-            if len(held) == 1:
-                self._scale(deployment, held[0], int(spec["replicas"]))
+            active = [
+                rs for rs in self._list_replica_sets(deployment) if _get_desired_replicas(rs)
+            ] or self._list_replica_sets(deployment)[-1:]
+            if len(active) == 1:
+                self._scale(deployment, active[0], int(spec["replicas"]))
         else:
-            new = self._newest(deployment)
-            if child(spec, "strategy").get("type") == "Recreate":
-                self._recreate(deployment, new)
+            new_rs = self._ensure_new_replica_set(deployment)
+            if get_map(spec, "strategy").get("type") == "Recreate":
+                self._rollout_recreate(deployment, new_rs)
             else:
-                self._roll(deployment, new)
-            self._forget(deployment, new)
-        self._write_status(deployment)
+                self._rollout_rolling(deployment, new_rs)
+            self._truncate_history(deployment, new_rs)
+        self._sync_status(deployment)
 
-    def _sets(self, deployment: Object) -> list[Object]:
-        """Its ReplicaSets, the oldest revision first."""
-        uid = meta(deployment)["uid"]
-        held = self.store.list(SETS, namespace_of(deployment))[0]
-        return sorted((one for one in held if (controller_of(one) or {}).get("uid") == uid), key=_revision)
+    def _list_replica_sets(self, deployment: JsonObject) -> list[JsonObject]:
+        """Return the Deployment's ReplicaSets, oldest revision first."""
+        uid = get_meta(deployment)["uid"]
+        candidates = self.store.list(REPLICA_SETS, get_namespace(deployment))[0]
+        return sorted((rs for rs in candidates if (get_controller_ref(rs) or {}).get("uid") == uid), key=_get_revision)
 
-    # -- the set of the template ---------------------------------------------------------------------------
+    # -- the new ReplicaSet ----------------------------------------------------------------------------
 
-    def _newest(self, deployment: Object) -> Object:
-        """The ReplicaSet of the template as it is now, with the highest revision; made where there is none."""
-        sets, template = self._sets(deployment), child(deployment, "spec", "template")
-        revision = max(map(_revision, sets), default=0)
-        new = next((one for one in sets if _plain(child(one, "spec", "template")) == _plain(template)), None)
-        if new is None:
-            revision += 1
-            new = self.store.create(SETS, _new_set(deployment, revision))
-        elif _revision(new) < revision:
-            revision += 1
-            new = self._revise(SETS, new, revision)
-        if _revision(deployment) != revision:
-            self._revise(DEPLOYMENTS, deployment, revision)
-        return new
-
-    def _revise(self, resource: str, obj: Object, revision: int) -> Object:
-        def write(fresh: Object) -> None:
-            meta(fresh)["annotations"] = {**child(meta(fresh), "annotations"), REVISION: str(revision)}
-
-        return self.store.change(resource, namespace_of(obj), name_of(obj), write)
-
-    def _forget(self, deployment: Object, new: Object) -> None:
-        """Remove the oldest sets without pods, beyond revisionHistoryLimit."""
-        idle = [
-            one
-            for one in self._sets(deployment)
-            if name_of(one) != name_of(new) and not _wanted(one) and not _count(one, "replicas")
-        ]
-        limit = int(child(deployment, "spec")["revisionHistoryLimit"])
-        for one in idle[: max(len(idle) - limit, 0)]:
-            self.store.delete(SETS, namespace_of(one), name_of(one))
-
-    # -- from the old to the new ---------------------------------------------------------------------------
-
-    def _recreate(self, deployment: Object, new: Object) -> None:
-        """The new pods only once the last of the old is gone."""
-        old = [one for one in self._sets(deployment) if name_of(one) != name_of(new)]
-        for one in old:
-            self._scale(deployment, one, 0)
-        owners = {meta(one)["uid"] for one in old}
-        left = [
-            pod
-            for pod in self.store.list("pods", namespace_of(deployment))[0]
-            if (controller_of(pod) or {}).get("uid") in owners
-            and child(pod, "status").get("phase") not in ("Succeeded", "Failed")
-        ]
-        if not left:
-            self._scale(deployment, new, int(child(deployment, "spec")["replicas"]))
-
-    def _roll(self, deployment: Object, new: Object) -> None:
-        """New pods up to maxSurge beyond the replicas, old ones away as far as maxUnavailable lets them."""
-        spec = child(deployment, "spec")
-        replicas, rolling = int(spec["replicas"]), child(spec, "strategy", "rollingUpdate")
-        surge = resolve_percentage(rolling.get("maxSurge") or 0, replicas, math.ceil)
-        unavailable = resolve_percentage(rolling.get("maxUnavailable") or 0, replicas, math.floor) or (
-            0 if surge else 1
+    def _ensure_new_replica_set(self, deployment: JsonObject) -> JsonObject:
+        """Return the ReplicaSet of the current template, creating it if needed and giving it the highest revision."""
+        replica_sets, template = self._list_replica_sets(deployment), get_map(deployment, "spec", "template")
+        revision = max(map(_get_revision, replica_sets), default=0)
+        new_rs = next(
+            (
+                rs
+                for rs in replica_sets
+                if _normalize_template(get_map(rs, "spec", "template")) == _normalize_template(template)
+            ),
+            None,
         )
-        room = replicas + surge - sum(map(_wanted, self._sets(deployment)))
-        if _wanted(new) > replicas:
-            new = self._scale(deployment, new, replicas)
-        elif room > 0:
-            new = self._scale(deployment, new, min(_wanted(new) + room, replicas))
-        old = [one for one in self._sets(deployment) if name_of(one) != name_of(new) and _wanted(one)]
-        missing = _wanted(new) - _count(new, "availableReplicas")
-        spare = sum(map(_wanted, [*old, new])) - (replicas - unavailable) - missing
-        # Those that are not available go first: nobody misses them.
-        for healthy in (False, True):
-            for held in old:
-                one = self.store.get(SETS, namespace_of(held), name_of(held))
-                may = _wanted(one) if healthy else max(_wanted(one) - _count(one, "availableReplicas"), 0)
-                fewer = max(min(spare, may), 0)
-                self._scale(deployment, one, _wanted(one) - fewer)
-                spare -= fewer
+        if new_rs is None:
+            revision += 1
+            new_rs = self.store.create(REPLICA_SETS, _build_replica_set(deployment, revision))
+        elif _get_revision(new_rs) < revision:
+            revision += 1
+            new_rs = self._set_revision(REPLICA_SETS, new_rs, revision)
+        if _get_revision(deployment) != revision:
+            self._set_revision(DEPLOYMENTS, deployment, revision)
+        return new_rs
 
-    def _scale(self, deployment: Object, one: Object, replicas: int) -> Object:
-        before = _wanted(one)
+    def _set_revision(self, resource: str, obj: JsonObject, revision: int) -> JsonObject:
+        def annotate(latest: JsonObject) -> None:
+            get_meta(latest)["annotations"] = {
+                **get_map(get_meta(latest), "annotations"),
+                REVISION_ANNOTATION: str(revision),
+            }
+
+        return self.store.modify(resource, get_namespace(obj), get_name(obj), annotate)
+
+    def _truncate_history(self, deployment: JsonObject, new_rs: JsonObject) -> None:
+        """Delete the oldest empty ReplicaSets beyond revisionHistoryLimit."""
+        idle = [
+            rs
+            for rs in self._list_replica_sets(deployment)
+            if get_name(rs) != get_name(new_rs)
+            and not _get_desired_replicas(rs)
+            and not _get_status_count(rs, "replicas")
+        ]
+        limit = int(get_map(deployment, "spec")["revisionHistoryLimit"])
+        for rs in idle[: max(len(idle) - limit, 0)]:
+            self.store.delete(REPLICA_SETS, get_namespace(rs), get_name(rs))
+
+    # -- rollout strategies ----------------------------------------------------------------------------
+
+    def _rollout_recreate(self, deployment: JsonObject, new_rs: JsonObject) -> None:
+        """Scale the old ReplicaSets to zero, and scale up the new one only after all old pods have stopped."""
+        old_sets = [rs for rs in self._list_replica_sets(deployment) if get_name(rs) != get_name(new_rs)]
+        for rs in old_sets:
+            self._scale(deployment, rs, 0)
+        owners = {get_meta(rs)["uid"] for rs in old_sets}
+        old_pods = [
+            pod
+            for pod in self.store.list("pods", get_namespace(deployment))[0]
+            if (get_controller_ref(pod) or {}).get("uid") in owners
+            and get_map(pod, "status").get("phase") not in ("Succeeded", "Failed")
+        ]
+        if not old_pods:
+            self._scale(deployment, new_rs, int(get_map(deployment, "spec")["replicas"]))
+
+    def _rollout_rolling(self, deployment: JsonObject, new_rs: JsonObject) -> None:
+        """Scale up the new ReplicaSet within maxSurge, and scale down the old ones within maxUnavailable."""
+        spec = get_map(deployment, "spec")
+        replicas, rolling = int(spec["replicas"]), get_map(spec, "strategy", "rollingUpdate")
+        max_surge = resolve_percentage(rolling.get("maxSurge") or 0, replicas, math.ceil)
+        max_unavailable = resolve_percentage(rolling.get("maxUnavailable") or 0, replicas, math.floor) or (
+            0 if max_surge else 1
+        )
+        scale_up_count = replicas + max_surge - sum(map(_get_desired_replicas, self._list_replica_sets(deployment)))
+        if _get_desired_replicas(new_rs) > replicas:
+            new_rs = self._scale(deployment, new_rs, replicas)
+        elif scale_up_count > 0:
+            new_rs = self._scale(deployment, new_rs, min(_get_desired_replicas(new_rs) + scale_up_count, replicas))
+        old_sets = [
+            rs
+            for rs in self._list_replica_sets(deployment)
+            if get_name(rs) != get_name(new_rs) and _get_desired_replicas(rs)
+        ]
+        new_unavailable = _get_desired_replicas(new_rs) - _get_status_count(new_rs, "availableReplicas")
+        max_scale_down = (
+            sum(map(_get_desired_replicas, [*old_sets, new_rs])) - (replicas - max_unavailable) - new_unavailable
+        )
+        # Scale down unavailable replicas first, because that does not reduce availability.
+        for healthy in (False, True):
+            for old_rs in old_sets:
+                rs = self.store.get(REPLICA_SETS, get_namespace(old_rs), get_name(old_rs))
+                removable = (
+                    _get_desired_replicas(rs)
+                    if healthy
+                    else max(_get_desired_replicas(rs) - _get_status_count(rs, "availableReplicas"), 0)
+                )
+                scale_down_count = max(min(max_scale_down, removable), 0)
+                self._scale(deployment, rs, _get_desired_replicas(rs) - scale_down_count)
+                max_scale_down -= scale_down_count
+
+    def _scale(self, deployment: JsonObject, rs: JsonObject, replicas: int) -> JsonObject:
+        before = _get_desired_replicas(rs)
         if before == replicas:
-            return one
-        way = "up" if replicas > before else "down"
-        words = f"Scaled {way} replica set {name_of(one)} from {before} to {replicas}"
-        self.events.record(deployment, "Normal", "ScalingReplicaSet", words, component=NAME)
-        write = {"replicas": replicas}
-        return self.store.change(SETS, namespace_of(one), name_of(one), lambda fresh: fresh["spec"].update(write))
+            return rs
+        direction = "up" if replicas > before else "down"
+        message = f"Scaled {direction} replica set {get_name(rs)} from {before} to {replicas}"
+        self.events.record(deployment, "Normal", "ScalingReplicaSet", message, component=COMPONENT)
+        spec_update = {"replicas": replicas}
+        return self.store.modify(
+            REPLICA_SETS, get_namespace(rs), get_name(rs), lambda latest: latest["spec"].update(spec_update)
+        )
 
     # -- status --------------------------------------------------------------------------------------------
 
-    def _write_status(self, deployment: Object) -> None:
-        deployment = self.store.get(DEPLOYMENTS, namespace_of(deployment), name_of(deployment))
-        spec, sets = child(deployment, "spec"), self._sets(deployment)
-        template = _plain(child(spec, "template"))
-        new = [one for one in sets if _plain(child(one, "spec", "template")) == template]
-        total, available = (sum(_count(one, key) for one in sets) for key in ("replicas", "availableReplicas"))
-        replicas, updated = int(spec["replicas"]), sum(_count(one, "replicas") for one in new)
-        rolling = child(spec, "strategy", "rollingUpdate")
-        least = replicas - resolve_percentage(rolling.get("maxUnavailable") or 0, replicas, math.floor)
-        enough, done = available >= least, updated == replicas == total == available
+    def _sync_status(self, deployment: JsonObject) -> None:
+        deployment = self.store.get(DEPLOYMENTS, get_namespace(deployment), get_name(deployment))
+        spec, replica_sets = get_map(deployment, "spec"), self._list_replica_sets(deployment)
+        template = _normalize_template(get_map(spec, "template"))
+        new_sets = [rs for rs in replica_sets if _normalize_template(get_map(rs, "spec", "template")) == template]
+        total, available = (
+            sum(_get_status_count(rs, key) for rs in replica_sets) for key in ("replicas", "availableReplicas")
+        )
+        replicas, updated = int(spec["replicas"]), sum(_get_status_count(rs, "replicas") for rs in new_sets)
+        rolling = get_map(spec, "strategy", "rollingUpdate")
+        min_available = replicas - resolve_percentage(rolling.get("maxUnavailable") or 0, replicas, math.floor)
+        is_available, complete = available >= min_available, updated == replicas == total == available
         counts = {
-            "observedGeneration": meta(deployment)["generation"],
+            "observedGeneration": get_meta(deployment)["generation"],
             "replicas": total,
             "updatedReplicas": updated,
-            "readyReplicas": sum(_count(one, "readyReplicas") for one in sets),
+            "readyReplicas": sum(_get_status_count(rs, "readyReplicas") for rs in replica_sets),
             "availableReplicas": available,
             "unavailableReplicas": max(replicas - available, 0),
         }
-        shown = name_of(new[-1]) if new else ""
-        progress = "has successfully progressed" if done else "is progressing"
-        has = "has" if enough else "does not have"
+        new_rs_name = get_name(new_sets[-1]) if new_sets else ""
+        progress = "has successfully progressed" if complete else "is progressing"
+        verb = "has" if is_available else "does not have"
         conditions = [
-            _condition(
+            _build_condition(
                 deployment,
                 "Available",
-                enough,
-                f"MinimumReplicas{'Available' if enough else 'Unavailable'}",
-                f"Deployment {has} minimum availability.",
+                is_available,
+                f"MinimumReplicas{'Available' if is_available else 'Unavailable'}",
+                f"Deployment {verb} minimum availability.",
             ),
-            _condition(
+            _build_condition(
                 deployment,
                 "Progressing",
                 True,
-                "NewReplicaSetAvailable" if done else "ReplicaSetUpdated",
-                f'ReplicaSet "{shown}" {progress}.',
+                "NewReplicaSetAvailable" if complete else "ReplicaSetUpdated",
+                f'ReplicaSet "{new_rs_name}" {progress}.',
             ),
         ]
         status = {key: count for key, count in counts.items() if count}
         self.set_status(DEPLOYMENTS, deployment, {**status, "conditions": conditions})
 
 
-def _wanted(one: Object) -> int:
-    return int(child(one, "spec")["replicas"])
+def _get_desired_replicas(rs: JsonObject) -> int:
+    return int(get_map(rs, "spec")["replicas"])
 
 
-def _count(one: Object, key: str) -> int:
-    return int(child(one, "status").get(key) or 0)
+def _get_status_count(rs: JsonObject, key: str) -> int:
+    return int(get_map(rs, "status").get(key) or 0)
 
 
-def _revision(obj: Object) -> int:
-    return int(child(meta(obj), "annotations").get(REVISION) or 0)
+def _get_revision(obj: JsonObject) -> int:
+    return int(get_map(get_meta(obj), "annotations").get(REVISION_ANNOTATION) or 0)
 
 
-def _plain(template: Object) -> Object:
-    """A pod template without the label of its own hash, and without what is empty: kubectl may write that or not."""
-    metadata = child(template, "metadata")
-    labels = {key: value for key, value in child(metadata, "labels").items() if key != HASH_LABEL}
-    return _filled({**template, "metadata": {**metadata, "labels": labels}})
+def _normalize_template(template: JsonObject) -> JsonObject:
+    """Return a pod template without its hash label and without empty fields, which kubectl may or may not write."""
+    metadata = get_map(template, "metadata")
+    labels = {key: value for key, value in get_map(metadata, "labels").items() if key != TEMPLATE_HASH_LABEL}
+    return _drop_empty({**template, "metadata": {**metadata, "labels": labels}})
 
 
-def _filled(value: Any) -> Any:
+def _drop_empty(value: Any) -> Any:
     if isinstance(value, dict):
-        parts = ((key, _filled(part)) for key, part in cast(Object, value).items())
+        parts = ((key, _drop_empty(part)) for key, part in cast(JsonObject, value).items())
         return {key: part for key, part in parts if part not in (None, "", {}, [])}
-    return [_filled(part) for part in cast(list[Any], value)] if isinstance(value, list) else value
+    return [_drop_empty(part) for part in cast(list[Any], value)] if isinstance(value, list) else value
 
 
-def _new_set(deployment: Object, revision: int) -> Object:
-    """Without replicas yet. Its name, its selector and its pods' labels have the template's hash."""
-    spec = copy.deepcopy(child(deployment, "spec"))
-    digest = hashlib.sha256(json.dumps(_plain(spec["template"]), sort_keys=True).encode()).digest()
-    label = {HASH_LABEL: "".join(ALPHABET[byte % len(ALPHABET)] for byte in digest[:10])}
+def _build_replica_set(deployment: JsonObject, revision: int) -> JsonObject:
+    """Build a ReplicaSet with zero replicas. Its name, selector and pod labels include the template's hash."""
+    spec = copy.deepcopy(get_map(deployment, "spec"))
+    digest = hashlib.sha256(json.dumps(_normalize_template(spec["template"]), sort_keys=True).encode()).digest()
+    hash_label = {TEMPLATE_HASH_LABEL: "".join(NAME_ALPHABET[byte % len(NAME_ALPHABET)] for byte in digest[:10])}
     template, selector = spec["template"], spec["selector"]
-    labels = {**child(template, "metadata", "labels"), **label}
-    template["metadata"] = {**child(template, "metadata"), "labels": labels}
+    labels = {**get_map(template, "metadata", "labels"), **hash_label}
+    template["metadata"] = {**get_map(template, "metadata"), "labels": labels}
     metadata = {
-        "name": f"{name_of(deployment)}-{label[HASH_LABEL]}",
-        "namespace": namespace_of(deployment),
+        "name": f"{get_name(deployment)}-{hash_label[TEMPLATE_HASH_LABEL]}",
+        "namespace": get_namespace(deployment),
         "labels": labels,
-        "annotations": {REVISION: str(revision)},
-        "ownerReferences": [owned_by("Deployment", deployment)],
+        "annotations": {REVISION_ANNOTATION: str(revision)},
+        "ownerReferences": [build_controller_ref("Deployment", deployment)],
     }
-    wanted = {
+    rs_spec = {
         "replicas": 0,
-        "selector": {**selector, "matchLabels": {**child(selector, "matchLabels"), **label}},
+        "selector": {**selector, "matchLabels": {**get_map(selector, "matchLabels"), **hash_label}},
         "template": template,
         **({"minReadySeconds": spec["minReadySeconds"]} if spec.get("minReadySeconds") else {}),
     }
-    return {"metadata": metadata, "spec": wanted}
+    return {"metadata": metadata, "spec": rs_spec}
 
 
-def _condition(deployment: Object, kind: str, holds: bool, reason: str, message: str) -> Object:
-    """A condition with the times of its last changes."""
-    wanted: Object = {"type": kind, "status": str(holds), "reason": reason, "message": message}
-    old, stamp = condition(deployment, kind) or {}, now()
-    turned = old["lastTransitionTime"] if old.get("status") == wanted["status"] else stamp
-    updated = old["lastUpdateTime"] if old.get("reason") == reason and old.get("status") == wanted["status"] else stamp
-    return {**wanted, "lastTransitionTime": turned, "lastUpdateTime": updated}
+def _build_condition(
+    deployment: JsonObject, condition_type: str, status: bool, reason: str, message: str
+) -> JsonObject:
+    """Build a condition, keeping its previous timestamps where nothing has changed."""
+    desired: JsonObject = {"type": condition_type, "status": str(status), "reason": reason, "message": message}
+    previous, timestamp = find_condition(deployment, condition_type) or {}, format_now()
+    transition_time = previous["lastTransitionTime"] if previous.get("status") == desired["status"] else timestamp
+    update_time = (
+        previous["lastUpdateTime"]
+        if previous.get("reason") == reason and previous.get("status") == desired["status"]
+        else timestamp
+    )
+    return {**desired, "lastTransitionTime": transition_time, "lastUpdateTime": update_time}

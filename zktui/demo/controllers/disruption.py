@@ -1,4 +1,4 @@
-"""Budgets: how many pods may be disrupted now. The arithmetic of Kubernetes' disruption controller."""
+"""The disruption controller, which computes the status of PDBs with Kubernetes' arithmetic."""
 
 from __future__ import annotations
 
@@ -6,161 +6,168 @@ from datetime import UTC, datetime, timedelta
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.storage.names import now, parse_time
+from zktui.demo.storage.names import format_now, parse_time
 from zktui.demo.storage.quantity import resolve_percentage
-from zktui.demo.storage.resources import BY_KIND
+from zktui.demo.storage.resources import RESOURCES_BY_KIND
 from zktui.demo.storage.selectors import matches_selector
 from zktui.demo.storage.unstructured import (
-    Object,
-    child,
-    condition,
-    controller_of,
+    JsonObject,
+    find_condition,
+    get_controller_ref,
+    get_labels,
+    get_map,
+    get_meta,
+    get_name,
+    get_namespace,
     is_ready,
     is_terminating,
-    labels_of,
-    meta,
-    name_of,
-    namespace_of,
 )
 
-BUDGETS = "poddisruptionbudgets.policy"
-EXPIRY = timedelta(minutes=2)
-"""How long an allowed eviction counts against the budget while its pod is not seen to go (DeletionTimeout)."""
-SCALED = ("statefulsets.apps", "replicasets.apps", "deployments.apps")
+PDB_RESOURCE = "poddisruptionbudgets.policy"
+DELETION_TIMEOUT = timedelta(minutes=2)
+"""How long an allowed eviction counts against the PDB while its pod has not started to terminate."""
+SCALABLE_RESOURCES = ("statefulsets.apps", "replicasets.apps", "deployments.apps")
 
 
-class NoController(Exception):
-    """The scale that a budget is relative to can't be found; the message is Kubernetes'."""
+class ControllerNotFoundError(Exception):
+    """The scale of a pod's controller cannot be determined. The message is that of Kubernetes."""
 
 
 class DisruptionController(Controller):
-    """Keeps ``status`` of every PodDisruptionBudget."""
+    """Reconciles the status of every PodDisruptionBudget."""
 
-    watches: ClassVar[frozenset[str]] = frozenset({BUDGETS, "pods", *SCALED})
+    watched_resources: ClassVar[frozenset[str]] = frozenset({PDB_RESOURCE, "pods", *SCALABLE_RESOURCES})
 
     def reconcile(self) -> float | None:
-        due: list[float] = []
-        for budget in self.store.list(BUDGETS)[0]:
-            again = self._reconcile(budget)
-            if again is not None:
-                due.append(again)
-        return min(due, default=None)
+        delays: list[float] = []
+        for budget in self.store.list(PDB_RESOURCE)[0]:
+            requeue_after = self._sync_pdb(budget)
+            if requeue_after is not None:
+                delays.append(requeue_after)
+        return min(delays, default=None)
 
-    def _reconcile(self, budget: Object) -> float | None:
-        spec = child(budget, "spec")
+    def _sync_pdb(self, budget: JsonObject) -> float | None:
+        spec = get_map(budget, "spec")
         pods = [
             pod
-            for pod in self.store.list("pods", namespace_of(budget))[0]
-            if matches_selector(spec.get("selector"), labels_of(pod))
+            for pod in self.store.list("pods", get_namespace(budget))[0]
+            if matches_selector(spec.get("selector"), get_labels(pod))
         ]
         try:
-            expected, desired = self._wanted(spec, pods)
-        except NoController as why:
-            self._fail(budget, str(why))
+            expected, desired = self._get_expected_pod_count(spec, pods)
+        except ControllerNotFoundError as exc:
+            self._fail_safe(budget, str(exc))
             return None
-        held, again = self._disrupted(budget, pods)
-        healthy = sum(1 for pod in pods if is_ready(pod) and not is_terminating(pod) and name_of(pod) not in held)
+        disrupted_pods, requeue_after = self._build_disrupted_pods(budget, pods)
+        healthy = sum(
+            1 for pod in pods if is_ready(pod) and not is_terminating(pod) and get_name(pod) not in disrupted_pods
+        )
         allowed = max(healthy - desired, 0) if expected > 0 else 0
-        generation = int(meta(budget).get("generation", 1))
-        status: Object = {
+        generation = int(get_meta(budget).get("generation", 1))
+        status: JsonObject = {
             "observedGeneration": generation,
             "currentHealthy": healthy,
             "desiredHealthy": desired,
             "expectedPods": expected,
             "disruptionsAllowed": allowed,
-            "conditions": [_condition(budget, "SufficientPods" if allowed else "InsufficientPods", "", generation)],
+            "conditions": [
+                _build_condition(budget, "SufficientPods" if allowed else "InsufficientPods", "", generation)
+            ],
         }
-        if held:
-            status["disruptedPods"] = held
-        self.set_status(BUDGETS, budget, status)
-        return again
+        if disrupted_pods:
+            status["disruptedPods"] = disrupted_pods
+        self.set_status(PDB_RESOURCE, budget, status)
+        return requeue_after
 
-    def _fail(self, budget: Object, why: str) -> None:
-        """Allow nothing, and leave the rest as it was: observedGeneration stays behind a changed budget."""
-        words = f"Failed to calculate the number of expected pods: {why}"
-        self.events.record(budget, "Warning", "CalculateExpectedPodCountFailed", words, component="controllermanager")
-        seen = int(child(budget, "status").get("observedGeneration") or 0)
-        failed = _condition(budget, "SyncFailed", why, seen)
-        status = {**child(budget, "status"), "disruptionsAllowed": 0, "conditions": [failed]}
-        self.set_status(BUDGETS, budget, status)
+    def _fail_safe(self, budget: JsonObject, reason: str) -> None:
+        """Allow no disruptions and leave the other status fields unchanged, so observedGeneration may stay stale."""
+        message = f"Failed to calculate the number of expected pods: {reason}"
+        self.events.record(budget, "Warning", "CalculateExpectedPodCountFailed", message, component="controllermanager")
+        observed_generation = int(get_map(budget, "status").get("observedGeneration") or 0)
+        failed_condition = _build_condition(budget, "SyncFailed", reason, observed_generation)
+        status = {**get_map(budget, "status"), "disruptionsAllowed": 0, "conditions": [failed_condition]}
+        self.set_status(PDB_RESOURCE, budget, status)
 
-    def _wanted(self, spec: Object, pods: list[Object]) -> tuple[int, int]:
-        """(expectedPods, desiredHealthy): relative to the controllers' scale, unless minAvailable is a number.
+    def _get_expected_pod_count(self, spec: JsonObject, pods: list[JsonObject]) -> tuple[int, int]:
+        """Return expectedPods and desiredHealthy, or raise `ControllerNotFoundError`.
 
-        Raises :class:`NoController`.
+        Both depend on the scale of the pods' controllers, unless minAvailable is an integer.
         """
-        least, most = spec.get("minAvailable"), spec.get("maxUnavailable")
-        if most is not None:
-            expected = self._scale(pods)
-            return expected, max(expected - resolve_percentage(most, expected), 0)
-        if isinstance(least, str):
-            expected = self._scale(pods)
-            return expected, resolve_percentage(least, expected)
-        return len(pods), int(least or 0)
+        min_available, max_unavailable = spec.get("minAvailable"), spec.get("maxUnavailable")
+        if max_unavailable is not None:
+            expected = self._get_expected_scale(pods)
+            return expected, max(expected - resolve_percentage(max_unavailable, expected), 0)
+        if isinstance(min_available, str):
+            expected = self._get_expected_scale(pods)
+            return expected, resolve_percentage(min_available, expected)
+        return len(pods), int(min_available or 0)
 
-    def _scale(self, pods: list[Object]) -> int:
-        """The sum of the replicas of all controllers of these pods; pods that have no owner don't count.
+    def _get_expected_scale(self, pods: list[JsonObject]) -> int:
+        """Return the total replicas of these pods' controllers. Pods without a controller are ignored.
 
-        A ReplicaSet of a Deployment counts as that one does, which has two of them while it is rolled.
-        Raises :class:`NoController` for an owner that is gone or that can't be scaled.
+        A ReplicaSet that belongs to a Deployment counts as that Deployment, which has two ReplicaSets during a rollout.
+        Raise `ControllerNotFoundError` for a controller that is deleted or has no scale.
         """
-        total, seen = 0, set[str]()
+        total, visited = 0, set[str]()
         for pod in pods:
-            owner = controller_of(pod)
-            if owner is None or owner["uid"] in seen:
+            owner = get_controller_ref(pod)
+            if owner is None or owner["uid"] in visited:
                 continue
-            seen.add(owner["uid"])
-            found = self._scaled(owner, namespace_of(pod))
-            above = controller_of(found) if found is not None else None
-            if above is not None and above["kind"] == "Deployment":
-                if above["uid"] in seen:
+            visited.add(owner["uid"])
+            workload = self._find_scalable_owner(owner, get_namespace(pod))
+            parent_ref = get_controller_ref(workload) if workload is not None else None
+            if parent_ref is not None and parent_ref["kind"] == "Deployment":
+                if parent_ref["uid"] in visited:
                     continue
-                seen.add(above["uid"])
-                found = self._scaled(above, namespace_of(pod))
-            if found is None:
-                raise NoController(f'found no controllers for pod "{name_of(pod)}"')
-            total += int(child(found, "spec").get("replicas", 1))
+                visited.add(parent_ref["uid"])
+                workload = self._find_scalable_owner(parent_ref, get_namespace(pod))
+            if workload is None:
+                raise ControllerNotFoundError(f'found no controllers for pod "{get_name(pod)}"')
+            total += int(get_map(workload, "spec").get("replicas", 1))
         return total
 
-    def _scaled(self, owner: Object, space: str) -> Object | None:
-        """What an owner reference names; None where it is gone. Raises :class:`NoController` as above."""
-        info = BY_KIND.get((owner["apiVersion"], owner["kind"]))
-        if info is None:
-            raise NoController(f'no matches for kind "{owner["kind"]}" in version "{owner["apiVersion"]}"')
-        if info.subresource("scale") is None:
-            raise NoController(f"{info.key} does not implement the scale subresource")
-        found = self.store.find(info.key, space, owner["name"])
-        return found if found is not None and meta(found)["uid"] == owner["uid"] else None
+    def _find_scalable_owner(self, owner: JsonObject, namespace: str) -> JsonObject | None:
+        """Return the owner object, or None if it is deleted.
 
-    def _disrupted(self, budget: Object, pods: list[Object]) -> tuple[dict[str, str], float | None]:
-        """Evictions that were allowed and whose pods don't leave yet, and seconds until the next expires."""
-        present = {name_of(pod): pod for pod in pods}
-        held: dict[str, str] = {}
-        left: list[float] = []
-        for name, stamp in child(budget, "status", "disruptedPods").items():
-            pod = present.get(name)
+        Raise `ControllerNotFoundError` if its kind is not served or has no scale subresource.
+        """
+        resource = RESOURCES_BY_KIND.get((owner["apiVersion"], owner["kind"]))
+        if resource is None:
+            raise ControllerNotFoundError(f'no matches for kind "{owner["kind"]}" in version "{owner["apiVersion"]}"')
+        if resource.find_subresource("scale") is None:
+            raise ControllerNotFoundError(f"{resource.key} does not implement the scale subresource")
+        workload = self.store.find(resource.key, namespace, owner["name"])
+        return workload if workload is not None and get_meta(workload)["uid"] == owner["uid"] else None
+
+    def _build_disrupted_pods(self, budget: JsonObject, pods: list[JsonObject]) -> tuple[dict[str, str], float | None]:
+        """Return the evicted pods that are not terminating yet, and the seconds until the next of them expires."""
+        pods_by_name = {get_name(pod): pod for pod in pods}
+        disrupted_pods: dict[str, str] = {}
+        delays: list[float] = []
+        for name, evicted_at in get_map(budget, "status", "disruptedPods").items():
+            pod = pods_by_name.get(name)
             if pod is None or is_terminating(pod):
                 continue
-            remaining = (parse_time(stamp) + EXPIRY - datetime.now(UTC)).total_seconds()
+            remaining = (parse_time(evicted_at) + DELETION_TIMEOUT - datetime.now(UTC)).total_seconds()
             if remaining > 0:
-                held[name] = stamp
-                left.append(remaining)
+                disrupted_pods[name] = evicted_at
+                delays.append(remaining)
             else:
-                words = "Pod was expected by PDB to be deleted but it wasn't"
-                self.events.record(pod, "Warning", "NotDeleted", words, component="controllermanager")
-        return held, min(left, default=None)
+                message = "Pod was expected by PDB to be deleted but it wasn't"
+                self.events.record(pod, "Warning", "NotDeleted", message, component="controllermanager")
+        return disrupted_pods, min(delays, default=None)
 
 
-def _condition(budget: Object, reason: str, message: str, generation: int) -> Object:
-    """The condition DisruptionAllowed, with the time of its last change."""
+def _build_condition(budget: JsonObject, reason: str, message: str, generation: int) -> JsonObject:
+    """Build the DisruptionAllowed condition, keeping its transition time if the status has not changed."""
     status = "True" if reason == "SufficientPods" else "False"
-    old = condition(budget, "DisruptionAllowed")
-    same = old is not None and old.get("status") == status
+    previous = find_condition(budget, "DisruptionAllowed")
+    unchanged = previous is not None and previous.get("status") == status
     return {
         "type": "DisruptionAllowed",
         "status": status,
         "reason": reason,
         "message": message,
         "observedGeneration": generation,
-        "lastTransitionTime": old["lastTransitionTime"] if old is not None and same else now(),
+        "lastTransitionTime": previous["lastTransitionTime"] if previous is not None and unchanged else format_now(),
     }

@@ -1,57 +1,62 @@
-"""What nobody owns any more is deleted; and what every namespace has from the start is made."""
+"""Garbage collection of objects without a live owner, and creation of each namespace's default ServiceAccount."""
 
 from __future__ import annotations
 
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.storage.resources import BY_KEY, BY_KIND
-from zktui.demo.storage.unstructured import Object, child, children, meta, name_of, namespace_of
+from zktui.demo.storage.resources import RESOURCES_BY_KEY, RESOURCES_BY_KIND
+from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, get_name, get_namespace
 
 
 class GarbageCollector(Controller):
-    """Deletes objects whose owners are all gone, or whose namespace is going; background deletion depends on it."""
+    """Deletes objects whose owners are all deleted or whose namespace is terminating.
 
-    watches: ClassVar[frozenset[str]] = frozenset(BY_KEY)
+    Background cascading deletion depends on this controller.
+    """
+
+    watched_resources: ClassVar[frozenset[str]] = frozenset(RESOURCES_BY_KEY)
 
     def reconcile(self) -> float | None:
-        all_spaces = {name_of(space): space for space in self.store.list("namespaces")[0]}
-        spaces = {name for name, space in all_spaces.items() if not meta(space).get("deletionTimestamp")}
-        content: set[str] = set()
-        for resource, info in BY_KEY.items():
+        namespaces = {get_name(namespace): namespace for namespace in self.store.list("namespaces")[0]}
+        active = {name for name, namespace in namespaces.items() if not get_meta(namespace).get("deletionTimestamp")}
+        non_empty: set[str] = set()
+        for resource, resource_info in RESOURCES_BY_KEY.items():
             for obj in self.store.list(resource)[0]:
-                content.add(namespace_of(obj))
-                lost = info.namespaced and namespace_of(obj) not in spaces
-                if (lost or self._orphaned(obj)) and not meta(obj).get("deletionTimestamp"):
-                    self.store.delete(resource, namespace_of(obj), name_of(obj))
-        self._collect_lost_pods()
-        for space in all_spaces.keys() - spaces - content:
-            self.store.change("namespaces", "", space, lambda gone: gone["spec"].update(finalizers=[]))
-        for space in spaces:
-            if self.store.find("serviceaccounts", space, "default") is None:
-                self.store.create("serviceaccounts", {"metadata": {"name": "default", "namespace": space}})
+                non_empty.add(get_namespace(obj))
+                namespace_gone = resource_info.namespaced and get_namespace(obj) not in active
+                if (namespace_gone or self._has_only_deleted_owners(obj)) and not get_meta(obj).get(
+                    "deletionTimestamp"
+                ):
+                    self.store.delete(resource, get_namespace(obj), get_name(obj))
+        self._delete_orphaned_pods()
+        for namespace in namespaces.keys() - active - non_empty:
+            self.store.modify("namespaces", "", namespace, lambda latest: latest["spec"].update(finalizers=[]))
+        for namespace in active:
+            if self.store.find("serviceaccounts", namespace, "default") is None:
+                self.store.create("serviceaccounts", {"metadata": {"name": "default", "namespace": namespace}})
         return None
 
-    def _changed(self, kind: str, resource: str, obj: Object) -> None:
-        """Most changes make no garbage, and a look at everything is slow among thousands of pods."""
-        if kind == "DELETED" or resource in ("namespaces", "pods") or self._orphaned(obj):
-            super()._changed(kind, resource, obj)
+    def _on_store_change(self, event_type: str, resource: str, obj: JsonObject) -> None:
+        """Wake only for changes that can create garbage, because a full scan is slow with thousands of pods."""
+        if event_type == "DELETED" or resource in ("namespaces", "pods") or self._has_only_deleted_owners(obj):
+            super()._on_store_change(event_type, resource, obj)
 
-    def _collect_lost_pods(self) -> None:
-        """Pods of a node whose object is gone, as the pod garbage collector does (there after some 40 s)."""
-        nodes = {name_of(node) for node in self.store.list("nodes")[0]}
+    def _delete_orphaned_pods(self) -> None:
+        """Force-delete the pods of deleted nodes, as Kubernetes' pod garbage collector does after about 40 s."""
+        nodes = {get_name(node) for node in self.store.list("nodes")[0]}
         for pod in self.store.list("pods")[0]:
-            node = child(pod, "spec").get("nodeName")
+            node = get_map(pod, "spec").get("nodeName")
             if node and node not in nodes:
-                self.store.delete("pods", namespace_of(pod), name_of(pod), grace_seconds=0)
+                self.store.delete("pods", get_namespace(pod), get_name(pod), grace_seconds=0)
 
-    def _orphaned(self, obj: Object) -> bool:
-        owners = children(meta(obj), "ownerReferences")
-        return bool(owners) and not any(self._exists(owner, namespace_of(obj)) for owner in owners)
+    def _has_only_deleted_owners(self, obj: JsonObject) -> bool:
+        owners = get_list(get_meta(obj), "ownerReferences")
+        return bool(owners) and not any(self._owner_exists(owner, get_namespace(obj)) for owner in owners)
 
-    def _exists(self, owner: Object, space: str) -> bool:
-        info = BY_KIND.get((owner["apiVersion"], owner["kind"]))
-        if info is None:
-            return True  # a kind that is not served here: not ours to judge
-        found = self.store.find(info.key, space if info.namespaced else "", owner["name"])
-        return child(found or {}, "metadata").get("uid") == owner["uid"]
+    def _owner_exists(self, owner: JsonObject, namespace: str) -> bool:
+        resource_info = RESOURCES_BY_KIND.get((owner["apiVersion"], owner["kind"]))
+        if resource_info is None:
+            return True  # an owner whose kind is not served here is assumed to exist
+        owner_obj = self.store.find(resource_info.key, namespace if resource_info.namespaced else "", owner["name"])
+        return get_map(owner_obj or {}, "metadata").get("uid") == owner["uid"]

@@ -1,4 +1,4 @@
-"""The nodes: made at the start, kept Ready by heartbeats, tainted when they are cordoned."""
+"""Node registration, heartbeats, and the taint for cordoned nodes."""
 
 from __future__ import annotations
 
@@ -6,20 +6,20 @@ import platform
 from typing import Any, ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.kubelet.fake_pods import TAINT
-from zktui.demo.kubelet.kubelet import NODE_NUMBER
-from zktui.demo.kubelet.network import ADDRESSED, Network
+from zktui.demo.kubelet.fake_pods import FAKE_NODE_TAINT
+from zktui.demo.kubelet.kubelet import NODE_NUMBER_LABEL
+from zktui.demo.kubelet.network import MAX_ADDRESSABLE_NODES, ClusterNetwork
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.names import measure_age, now, now_micro
-from zktui.demo.storage.store import Store, thaw
-from zktui.demo.storage.unstructured import Object, child, children, condition, meta, name_of
+from zktui.demo.storage.names import format_now, format_now_micro, measure_age
+from zktui.demo.storage.store import ObjectStore, deep_copy
+from zktui.demo.storage.unstructured import JsonObject, find_condition, get_list, get_map, get_meta, get_name
 
 LEASES = "leases.coordination.k8s.io"
 LEASE_NAMESPACE = "kube-node-lease"
-RENEWED, REPORTED = 10.0, 300.0
-"""Seconds between the renewals of a node's Lease, and between reports of its conditions: the kubelet's."""
-UNSCHEDULABLE = "node.kubernetes.io/unschedulable"
-CONDITIONS = (
+LEASE_RENEW_INTERVAL, STATUS_REPORT_INTERVAL = 10.0, 300.0
+"""The kubelet's intervals, in seconds, for renewing the node's Lease and for reporting its conditions."""
+UNSCHEDULABLE_TAINT = "node.kubernetes.io/unschedulable"
+INITIAL_CONDITIONS = (
     ("MemoryPressure", "False", "KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
     ("DiskPressure", "False", "KubeletHasNoDiskPressure", "kubelet has no disk pressure"),
     ("PIDPressure", "False", "KubeletHasSufficientPID", "kubelet has sufficient PID available"),
@@ -27,34 +27,40 @@ CONDITIONS = (
 )
 
 
-def create_node(store: Store, network: Network, number: int, version: str) -> None:
-    """Make ``node-N``, as its kubelet registers it. ``version`` is the kubelet's, such as v1.34.0."""
+def register_node(store: ObjectStore, network: ClusterNetwork, number: int, version: str) -> None:
+    """Create `node-N` as its kubelet would register it. `version` is the kubelet version, such as v1.34.0."""
     name = f"node-{number}"
-    machine = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+    arch = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
     labels = {
         "kubernetes.io/hostname": name,
         "kubernetes.io/os": "linux",
-        "kubernetes.io/arch": machine,
+        "kubernetes.io/arch": arch,
         "topology.kubernetes.io/region": "rehearsal",
         "topology.kubernetes.io/zone": f"rehearsal-{'abc'[(number - 1) % 3]}",
-        NODE_NUMBER: str(number),
+        NODE_NUMBER_LABEL: str(number),
     }
-    stamp = now()
+    timestamp = format_now()
     capacity = {"cpu": "4", "memory": "4Gi", "pods": "110", "ephemeral-storage": "100Gi"}
-    status: Object = {
+    status: JsonObject = {
         "capacity": capacity,
         "allocatable": capacity,
         "addresses": [
-            {"type": "InternalIP", "address": network.node_ip(number)},
+            {"type": "InternalIP", "address": network.get_node_ip(number)},
             {"type": "Hostname", "address": name},
         ],
         "conditions": [
-            {"type": kind, "status": value, "reason": reason, "message": words, "lastHeartbeatTime": stamp}
-            | {"lastTransitionTime": stamp}
-            for kind, value, reason, words in CONDITIONS
+            {
+                "type": condition_type,
+                "status": value,
+                "reason": reason,
+                "message": message,
+                "lastHeartbeatTime": timestamp,
+            }
+            | {"lastTransitionTime": timestamp}
+            for condition_type, value, reason, message in INITIAL_CONDITIONS
         ],
         "nodeInfo": {
-            "architecture": machine,
+            "architecture": arch,
             "bootID": "",
             "containerRuntimeVersion": "rehearsal://1",
             "kernelVersion": platform.release(),
@@ -66,69 +72,69 @@ def create_node(store: Store, network: Network, number: int, version: str) -> No
             "systemUUID": name,
         },
     }
-    cidr = network.node_cidr(number)
-    spec: Object = {"podCIDR": cidr, "podCIDRs": [cidr]}
-    if number > ADDRESSED:
-        spec["taints"] = [TAINT]
+    cidr = network.get_node_cidr(number)
+    spec: JsonObject = {"podCIDR": cidr, "podCIDRs": [cidr]}
+    if number > MAX_ADDRESSABLE_NODES:
+        spec["taints"] = [FAKE_NODE_TAINT]
     store.create("nodes", {"metadata": {"name": name, "labels": labels}, "spec": spec, "status": status})
 
 
 class NodeController(Controller):
-    """Heartbeats in place of each node's kubelet, and the node lifecycle controller's taint for a cordon."""
+    """Sends heartbeats on behalf of each node's kubelet, and taints cordoned nodes as Kubernetes does."""
 
-    watches: ClassVar[frozenset[str]] = frozenset({"nodes"})
+    watched_resources: ClassVar[frozenset[str]] = frozenset({"nodes"})
 
-    def __init__(self, store: Store, events: EventRecorder, stopped: set[str] | None = None) -> None:
-        """``stopped`` holds the names of nodes whose kubelet is silent."""
+    def __init__(self, store: ObjectStore, events: EventRecorder, stopped_nodes: set[str] | None = None) -> None:
+        """`stopped_nodes` holds the names of the nodes that send no heartbeats."""
         super().__init__(store, events)
-        self._stopped = stopped if stopped is not None else set[str]()
+        self._stopped_nodes = stopped_nodes if stopped_nodes is not None else set[str]()
 
     def reconcile(self) -> float | None:
         for node in self.store.list("nodes")[0]:
-            self._taint(node)
-            if name_of(node) not in self._stopped:
-                self._renew(node)
-                self._report(self.store.get("nodes", "", name_of(node)))
-        return RENEWED / 2
+            self._sync_unschedulable_taint(node)
+            if get_name(node) not in self._stopped_nodes:
+                self._renew_lease(node)
+                self._report_status(self.store.get("nodes", "", get_name(node)))
+        return LEASE_RENEW_INTERVAL / 2
 
-    def _taint(self, node: Object) -> None:
-        cordoned = bool(child(node, "spec").get("unschedulable"))
-        taints: list[Any] = children(node, "spec", "taints")
-        if cordoned == any(taint["key"] == UNSCHEDULABLE for taint in taints):
+    def _sync_unschedulable_taint(self, node: JsonObject) -> None:
+        cordoned = bool(get_map(node, "spec").get("unschedulable"))
+        taints: list[Any] = get_list(node, "spec", "taints")
+        if cordoned == any(taint["key"] == UNSCHEDULABLE_TAINT for taint in taints):
             return
-        kept = [taint for taint in taints if taint["key"] != UNSCHEDULABLE]
+        new_taints = [taint for taint in taints if taint["key"] != UNSCHEDULABLE_TAINT]
         if cordoned:
-            kept.append({"key": UNSCHEDULABLE, "effect": "NoSchedule", "timeAdded": now()})
-        fresh = thaw(node)
-        fresh["spec"]["taints"] = kept
-        if not kept:
-            del fresh["spec"]["taints"]
-        self.store.update("nodes", fresh)
-        words = f"Node {name_of(node)} status is now: Node{'Not' if cordoned else ''}Schedulable"
+            new_taints.append({"key": UNSCHEDULABLE_TAINT, "effect": "NoSchedule", "timeAdded": format_now()})
+        updated = deep_copy(node)
+        updated["spec"]["taints"] = new_taints
+        if not new_taints:
+            del updated["spec"]["taints"]
+        self.store.update("nodes", updated)
+        message = f"Node {get_name(node)} status is now: Node{'Not' if cordoned else ''}Schedulable"
         reason = f"Node{'Not' if cordoned else ''}Schedulable"
-        self.events.record(node, "Normal", reason, words, component="kubelet", host=name_of(node))
+        self.events.record(node, "Normal", reason, message, component="kubelet", host=get_name(node))
 
-    def _renew(self, node: Object) -> None:
-        name = name_of(node)
-        held = self.store.find(LEASES, LEASE_NAMESPACE, name)
-        if held is None:
-            owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": meta(node)["uid"]}
+    def _renew_lease(self, node: JsonObject) -> None:
+        name = get_name(node)
+        lease = self.store.find(LEASES, LEASE_NAMESPACE, name)
+        if lease is None:
+            owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": get_meta(node)["uid"]}
             metadata = {"name": name, "namespace": LEASE_NAMESPACE, "ownerReferences": [owner]}
-            spec = {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": now_micro()}
+            spec = {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": format_now_micro()}
             self.store.create(LEASES, {"metadata": metadata, "spec": spec})
-        elif _older(child(held, "spec").get("renewTime"), RENEWED):
-            fresh = thaw(held)
-            fresh["spec"] = {**child(held, "spec"), "renewTime": now_micro()}
-            self.store.update(LEASES, fresh)
+        elif _is_older_than(get_map(lease, "spec").get("renewTime"), LEASE_RENEW_INTERVAL):
+            updated = deep_copy(lease)
+            updated["spec"] = {**get_map(lease, "spec"), "renewTime": format_now_micro()}
+            self.store.update(LEASES, updated)
 
-    def _report(self, node: Object) -> None:
-        ready = condition(node, "Ready")
-        if ready is not None and _older(ready.get("lastHeartbeatTime"), REPORTED):
-            status = thaw(child(node, "status"))
+    def _report_status(self, node: JsonObject) -> None:
+        ready = find_condition(node, "Ready")
+        if ready is not None and _is_older_than(ready.get("lastHeartbeatTime"), STATUS_REPORT_INTERVAL):
+            status = deep_copy(get_map(node, "status"))
             for entry in status["conditions"]:
-                entry["lastHeartbeatTime"] = now()
+                entry["lastHeartbeatTime"] = format_now()
             self.set_status("nodes", node, status)
 
 
-def _older(stamp: str | None, seconds: float) -> bool:
-    return not stamp or measure_age(stamp) >= seconds
+def _is_older_than(timestamp: str | None, seconds: float) -> bool:
+    return not timestamp or measure_age(timestamp) >= seconds

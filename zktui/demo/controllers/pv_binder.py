@@ -1,4 +1,4 @@
-"""Volumes for claims: a disk that every node can reach, made on demand and removed with its claim."""
+"""Dynamic provisioning: each PVC gets a volume that every node can reach, which is deleted with the PVC."""
 
 from __future__ import annotations
 
@@ -7,107 +7,118 @@ from pathlib import Path
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.kubelet.volumes import claim_folder
-from zktui.demo.storage.errors import internal_error
+from zktui.demo.kubelet.volumes import get_claim_dir
+from zktui.demo.storage.errors import new_internal_error
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.store import Store, thaw
-from zktui.demo.storage.unstructured import Object, child, children, meta, name_of, namespace_of
+from zktui.demo.storage.store import ObjectStore, deep_copy
+from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, get_name, get_namespace
 
 CLAIMS, VOLUMES = "persistentvolumeclaims", "persistentvolumes"
-CLASS = "standard"
-PROTECTION = "kubernetes.io/pvc-protection"
-VOLUME_PROTECTION = "kubernetes.io/pv-protection"
+STORAGE_CLASS = "standard"
+PVC_PROTECTION_FINALIZER = "kubernetes.io/pvc-protection"
+PV_PROTECTION_FINALIZER = "kubernetes.io/pv-protection"
 PROVISIONER = "rehearsal.zktui/network-disk"
 
 
-class ClaimController(Controller):
-    """Binds pending claims, protects those in use, and removes volumes whose claim is gone (policy Delete)."""
+class PersistentVolumeController(Controller):
+    """Binds pending PVCs, protects those in use, and reclaims the volumes of deleted PVCs (policy Delete)."""
 
-    watches: ClassVar[frozenset[str]] = frozenset({CLAIMS, VOLUMES, "pods"})
+    watched_resources: ClassVar[frozenset[str]] = frozenset({CLAIMS, VOLUMES, "pods"})
 
-    def __init__(self, store: Store, events: EventRecorder, root: Path) -> None:
+    def __init__(self, store: ObjectStore, events: EventRecorder, root: Path) -> None:
         super().__init__(store, events)
         self._root = root
 
     def reconcile(self) -> float | None:
         for claim in self.store.list(CLAIMS)[0]:
-            if meta(claim).get("deletionTimestamp"):
-                self._release(claim)
-            elif child(claim, "status").get("phase") != "Bound":
-                self._bind(claim)
+            if get_meta(claim).get("deletionTimestamp"):
+                self._release_protection(claim)
+            elif get_map(claim, "status").get("phase") != "Bound":
+                self._provision_and_bind(claim)
         for volume in self.store.list(VOLUMES)[0]:
-            self._reclaim(volume)
+            self._reclaim_volume(volume)
         return None
 
-    def _bind(self, claim: Object) -> None:
-        spec, wanted = child(claim, "spec"), child(claim, "spec", "resources", "requests").get("storage", "1Gi")
-        if spec.get("storageClassName") not in (None, CLASS):
-            words = f'storageclass.storage.k8s.io "{spec["storageClassName"]}" not found'
-            self.events.record(claim, "Warning", "ProvisioningFailed", words, component="persistentvolume-controller")
+    def _provision_and_bind(self, claim: JsonObject) -> None:
+        spec, capacity = get_map(claim, "spec"), get_map(claim, "spec", "resources", "requests").get("storage", "1Gi")
+        if spec.get("storageClassName") not in (None, STORAGE_CLASS):
+            message = f'storageclass.storage.k8s.io "{spec["storageClassName"]}" not found'
+            self.events.record(claim, "Warning", "ProvisioningFailed", message, component="persistentvolume-controller")
             return
-        if spec.get("volumeName") not in (None, "", f"pvc-{meta(claim)['uid']}"):
-            return  # it waits for a volume of somebody else's making: none is ever bound here
-        volume, folder = f"pvc-{meta(claim)['uid']}", claim_folder(self._root, namespace_of(claim), name_of(claim))
+        if spec.get("volumeName") not in (None, "", f"pvc-{get_meta(claim)['uid']}"):
+            return  # the PVC names a volume that was not provisioned here, and those are never bound
+        volume_name, volume_dir = (
+            f"pvc-{get_meta(claim)['uid']}",
+            get_claim_dir(self._root, get_namespace(claim), get_name(claim)),
+        )
         try:
-            folder.mkdir(parents=True, exist_ok=True)
-        except OSError as why:
-            raise internal_error(f"failed to provision volume with StorageClass {CLASS}: {why.strerror}") from why
-        reference = {
+            volume_dir.mkdir(parents=True, exist_ok=True)
+        except OSError as exc:
+            raise new_internal_error(
+                f"failed to provision volume with StorageClass {STORAGE_CLASS}: {exc.strerror}"
+            ) from exc
+        claim_ref = {
             "apiVersion": "v1",
             "kind": "PersistentVolumeClaim",
-            "namespace": namespace_of(claim),
-            "name": name_of(claim),
-            "uid": meta(claim)["uid"],
+            "namespace": get_namespace(claim),
+            "name": get_name(claim),
+            "uid": get_meta(claim)["uid"],
         }
-        if self.store.find(VOLUMES, "", volume) is None:
+        if self.store.find(VOLUMES, "", volume_name) is None:
             annotations = {"pv.kubernetes.io/provisioned-by": PROVISIONER}
             body = {
-                "metadata": {"name": volume, "annotations": annotations, "finalizers": [VOLUME_PROTECTION]},
+                "metadata": {"name": volume_name, "annotations": annotations, "finalizers": [PV_PROTECTION_FINALIZER]},
                 "spec": {
                     "accessModes": spec.get("accessModes"),
-                    "capacity": {"storage": wanted},
-                    "claimRef": reference,
-                    "hostPath": {"path": str(folder), "type": "DirectoryOrCreate"},
+                    "capacity": {"storage": capacity},
+                    "claimRef": claim_ref,
+                    "hostPath": {"path": str(volume_dir), "type": "DirectoryOrCreate"},
                     "persistentVolumeReclaimPolicy": "Delete",
-                    "storageClassName": CLASS,
+                    "storageClassName": STORAGE_CLASS,
                 },
                 "status": {"phase": "Bound"},
             }
             self.store.create(VOLUMES, body)
-        fresh = thaw(claim)
-        fresh["spec"].update(volumeName=volume, storageClassName=CLASS)
-        meta(fresh).setdefault("finalizers", []).append(PROTECTION)
-        stored = self.store.update(CLAIMS, fresh)
-        status = {"phase": "Bound", "accessModes": spec.get("accessModes"), "capacity": {"storage": wanted}}
+        updated = deep_copy(claim)
+        updated["spec"].update(volumeName=volume_name, storageClassName=STORAGE_CLASS)
+        get_meta(updated).setdefault("finalizers", []).append(PVC_PROTECTION_FINALIZER)
+        stored = self.store.update(CLAIMS, updated)
+        status = {"phase": "Bound", "accessModes": spec.get("accessModes"), "capacity": {"storage": capacity}}
         self.set_status(CLAIMS, stored, status)
-        words = f"Successfully provisioned volume {volume}"
-        self.events.record(claim, "Normal", "ProvisioningSucceeded", words, component=PROVISIONER)
+        message = f"Successfully provisioned volume {volume_name}"
+        self.events.record(claim, "Normal", "ProvisioningSucceeded", message, component=PROVISIONER)
 
-    def _release(self, claim: Object) -> None:
-        """A deleted claim goes when no pod uses it any more."""
-        if PROTECTION not in children(meta(claim), "finalizers"):
+    def _release_protection(self, claim: JsonObject) -> None:
+        """Remove the protection finalizer from a terminating PVC once no pod uses it."""
+        if PVC_PROTECTION_FINALIZER not in get_list(get_meta(claim), "finalizers"):
             return
-        for pod in self.store.list("pods", namespace_of(claim))[0]:
-            for volume in children(pod, "spec", "volumes"):
-                if child(volume, "persistentVolumeClaim").get("claimName") == name_of(claim):
+        for pod in self.store.list("pods", get_namespace(claim))[0]:
+            for volume in get_list(pod, "spec", "volumes"):
+                if get_map(volume, "persistentVolumeClaim").get("claimName") == get_name(claim):
                     return
-        fresh = thaw(claim)
-        meta(fresh)["finalizers"].remove(PROTECTION)
-        self.store.update(CLAIMS, fresh)
+        updated = deep_copy(claim)
+        get_meta(updated)["finalizers"].remove(PVC_PROTECTION_FINALIZER)
+        self.store.update(CLAIMS, updated)
 
-    def _reclaim(self, volume: Object) -> None:
-        reference = child(volume, "spec", "claimRef")
-        claim = self.store.find(CLAIMS, reference.get("namespace", ""), reference.get("name", ""))
-        if not reference.get("uid") or (claim is not None and meta(claim)["uid"] == reference["uid"]):
-            return  # none, or one that nobody has bound yet
-        if child(volume, "spec").get("persistentVolumeReclaimPolicy") == "Delete":
-            folder = claim_folder(self._root, reference.get("namespace", ""), reference.get("name", "")).resolve()
-            # The names may be anything, ".." too, where a user wrote the volume: nothing goes but a claim's folder.
-            if claim is None and folder.parents[1] == claim_folder(self._root, "", "").resolve():
-                shutil.rmtree(folder, ignore_errors=True)
-            left, gone = self.store.delete(VOLUMES, "", name_of(volume))
-            if not gone:  # nothing uses it any more
-                kept = [held for held in children(meta(left), "finalizers") if held != VOLUME_PROTECTION]
-                self.store.change(VOLUMES, "", name_of(volume), lambda fresh: meta(fresh).update(finalizers=kept))
+    def _reclaim_volume(self, volume: JsonObject) -> None:
+        claim_ref = get_map(volume, "spec", "claimRef")
+        claim = self.store.find(CLAIMS, claim_ref.get("namespace", ""), claim_ref.get("name", ""))
+        if not claim_ref.get("uid") or (claim is not None and get_meta(claim)["uid"] == claim_ref["uid"]):
+            return  # the volume was never bound, or its PVC still exists
+        if get_map(volume, "spec").get("persistentVolumeReclaimPolicy") == "Delete":
+            volume_dir = get_claim_dir(self._root, claim_ref.get("namespace", ""), claim_ref.get("name", "")).resolve()
+            # A user-created volume can name any claim, even "..". Delete nothing but a PVC's directory.
+            if claim is None and volume_dir.parents[1] == get_claim_dir(self._root, "", "").resolve():
+                shutil.rmtree(volume_dir, ignore_errors=True)
+            terminating, deleted = self.store.delete(VOLUMES, "", get_name(volume))
+            if not deleted:  # the volume is unused, so drop its finalizer
+                finalizers = [
+                    finalizer
+                    for finalizer in get_list(get_meta(terminating), "finalizers")
+                    if finalizer != PV_PROTECTION_FINALIZER
+                ]
+                self.store.modify(
+                    VOLUMES, "", get_name(volume), lambda latest: get_meta(latest).update(finalizers=finalizers)
+                )
         else:
             self.set_status(VOLUMES, volume, {"phase": "Released"})

@@ -1,4 +1,4 @@
-"""ReplicaSets: as many pods as wanted, each under a new name."""
+"""The ReplicaSet controller, which keeps the desired number of pods and gives each a new name."""
 
 from __future__ import annotations
 
@@ -7,94 +7,97 @@ from datetime import UTC, datetime
 from typing import ClassVar
 
 from zktui.demo.controllers.adoption import adopt_orphans
-from zktui.demo.controllers.base import Controller, owned_by
+from zktui.demo.controllers.base import Controller, build_controller_ref
 from zktui.demo.kubelet import fake_pods
 from zktui.demo.storage.names import parse_time
 from zktui.demo.storage.unstructured import (
-    Object,
-    child,
-    condition,
-    controller_of,
+    JsonObject,
+    find_condition,
+    get_controller_ref,
+    get_labels,
+    get_map,
+    get_meta,
+    get_name,
+    get_namespace,
     is_ready,
-    labels_of,
-    meta,
-    name_of,
-    namespace_of,
 )
 
-SETS = "replicasets.apps"
-NAME = "replicaset-controller"
+REPLICA_SETS = "replicasets.apps"
+COMPONENT = "replicaset-controller"
 
 
 class ReplicaSetController(Controller):
-    """Keeps pods and status of every ReplicaSet, but for that of the pods that only seem to run."""
+    """Reconciles the pods and the status of every ReplicaSet, except that of the fake pods."""
 
-    watches: ClassVar[frozenset[str]] = frozenset({SETS, "pods"})
+    watched_resources: ClassVar[frozenset[str]] = frozenset({REPLICA_SETS, "pods"})
 
     def reconcile(self) -> float | None:
-        sets = [
-            one
-            for one in self.store.list(SETS)[0]
-            if not meta(one).get("deletionTimestamp") and namespace_of(one) != fake_pods.NAMESPACE
+        replica_sets = [
+            rs
+            for rs in self.store.list(REPLICA_SETS)[0]
+            if not get_meta(rs).get("deletionTimestamp") and get_namespace(rs) != fake_pods.FAKE_POD_NAMESPACE
         ]
-        return min(filter(None, [self._reconcile(one) for one in sets]), default=None)
+        return min(filter(None, [self._sync_replica_set(rs) for rs in replica_sets]), default=None)
 
-    def _reconcile(self, replica_set: Object) -> float | None:
-        """Act, then write the status; seconds until a Ready pod becomes available, if one has yet to."""
-        space, spec = namespace_of(replica_set), child(replica_set, "spec")
-        owner = owned_by("ReplicaSet", replica_set)
-        adopt_orphans(self.store, "pods", replica_set, owner)
-        active = self._active(replica_set)
+    def _sync_replica_set(self, replica_set: JsonObject) -> float | None:
+        """Reconcile the pods and write the status.
+
+        Return the seconds until the next Ready pod becomes available, or None if no pod is waiting for that.
+        """
+        namespace, spec = get_namespace(replica_set), get_map(replica_set, "spec")
+        owner_ref = build_controller_ref("ReplicaSet", replica_set)
+        adopt_orphans(self.store, "pods", replica_set, owner_ref)
+        active = self._list_active_pods(replica_set)
         for _ in range(int(spec["replicas"]) - len(active)):
-            pod = self.store.create("pods", _new_pod(replica_set, owner))
-            self._event(replica_set, "SuccessfulCreate", f"Created pod: {name_of(pod)}")
-        for pod in sorted(active, key=_worth)[: max(len(active) - int(spec["replicas"]), 0)]:
-            self.store.delete("pods", space, name_of(pod), preconditions={"uid": meta(pod)["uid"]})
-            self._event(replica_set, "SuccessfulDelete", f"Deleted pod: {name_of(pod)}")
-        pods = self._active(replica_set)
-        waits = [_unavailable_for(pod, spec) for pod in pods if is_ready(pod)]
-        wanted = child(spec, "template", "metadata", "labels").items()
-        status: Object = {
-            "observedGeneration": meta(replica_set)["generation"],
+            pod = self.store.create("pods", _build_pod(replica_set, owner_ref))
+            self._record_event(replica_set, "SuccessfulCreate", f"Created pod: {get_name(pod)}")
+        for pod in sorted(active, key=_rank_for_deletion)[: max(len(active) - int(spec["replicas"]), 0)]:
+            self.store.delete("pods", namespace, get_name(pod), preconditions={"uid": get_meta(pod)["uid"]})
+            self._record_event(replica_set, "SuccessfulDelete", f"Deleted pod: {get_name(pod)}")
+        pods = self._list_active_pods(replica_set)
+        waits = [_get_availability_delay(pod, spec) for pod in pods if is_ready(pod)]
+        template_labels = get_map(spec, "template", "metadata", "labels").items()
+        status: JsonObject = {
+            "observedGeneration": get_meta(replica_set)["generation"],
             "replicas": len(pods),
-            "fullyLabeledReplicas": sum(1 for pod in pods if wanted <= labels_of(pod).items()),
+            "fullyLabeledReplicas": sum(1 for pod in pods if template_labels <= get_labels(pod).items()),
             "readyReplicas": len(waits),
             "availableReplicas": sum(1 for wait in waits if not wait),
         }
-        kept = {key: count for key, count in status.items() if count or key in ("replicas", "observedGeneration")}
-        self.set_status(SETS, replica_set, kept)
+        trimmed = {key: count for key, count in status.items() if count or key in ("replicas", "observedGeneration")}
+        self.set_status(REPLICA_SETS, replica_set, trimmed)
         return min(filter(None, waits), default=None)
 
-    def _active(self, replica_set: Object) -> list[Object]:
-        """Its pods, without those that have ended or are leaving: their successors don't wait for them."""
+    def _list_active_pods(self, replica_set: JsonObject) -> list[JsonObject]:
+        """Return the ReplicaSet's pods, except finished and terminating ones, which are replaced without waiting."""
         return [
             pod
-            for pod in self.store.list("pods", namespace_of(replica_set))[0]
-            if (controller_of(pod) or {}).get("uid") == meta(replica_set)["uid"]
-            and not meta(pod).get("deletionTimestamp")
-            and child(pod, "status").get("phase") not in ("Succeeded", "Failed")
+            for pod in self.store.list("pods", get_namespace(replica_set))[0]
+            if (get_controller_ref(pod) or {}).get("uid") == get_meta(replica_set)["uid"]
+            and not get_meta(pod).get("deletionTimestamp")
+            and get_map(pod, "status").get("phase") not in ("Succeeded", "Failed")
         ]
 
-    def _event(self, replica_set: Object, reason: str, words: str) -> None:
-        self.events.record(replica_set, "Normal", reason, words, component=NAME)
+    def _record_event(self, replica_set: JsonObject, reason: str, message: str) -> None:
+        self.events.record(replica_set, "Normal", reason, message, component=COMPONENT)
 
 
-def _new_pod(replica_set: Object, owner: Object) -> Object:
-    template = copy.deepcopy(child(replica_set, "spec", "template"))
-    kept = {key: part for key, part in child(template, "metadata").items() if key in ("labels", "annotations")}
-    own = {"generateName": f"{name_of(replica_set)}-", "namespace": namespace_of(replica_set)}
-    return {"metadata": {**kept, **own, "ownerReferences": [owner]}, "spec": template["spec"]}
+def _build_pod(replica_set: JsonObject, owner_ref: JsonObject) -> JsonObject:
+    template = copy.deepcopy(get_map(replica_set, "spec", "template"))
+    inherited = {key: part for key, part in get_map(template, "metadata").items() if key in ("labels", "annotations")}
+    identity = {"generateName": f"{get_name(replica_set)}-", "namespace": get_namespace(replica_set)}
+    return {"metadata": {**inherited, **identity, "ownerReferences": [owner_ref]}, "spec": template["spec"]}
 
 
-def _worth(pod: Object) -> tuple[bool, bool, bool, float]:
-    """Who goes first where there are too many: without a node, not running, not ready, the youngest."""
-    running = child(pod, "status").get("phase") == "Running"
-    age = -parse_time(meta(pod)["creationTimestamp"]).timestamp()
-    return bool(child(pod, "spec").get("nodeName")), running, is_ready(pod), age
+def _rank_for_deletion(pod: JsonObject) -> tuple[bool, bool, bool, float]:
+    """Return a sort key for scale-down: unscheduled pods first, then not running, then not ready, then the newest."""
+    running = get_map(pod, "status").get("phase") == "Running"
+    age = -parse_time(get_meta(pod)["creationTimestamp"]).timestamp()
+    return bool(get_map(pod, "spec").get("nodeName")), running, is_ready(pod), age
 
 
-def _unavailable_for(pod: Object, spec: Object) -> float:
-    """Seconds until the pod, Ready now, has been so for minReadySeconds."""
-    since = (condition(pod, "Ready") or {}).get("lastTransitionTime")
-    passed = (datetime.now(UTC) - parse_time(since)).total_seconds() if since else 0.0
-    return max(0.0, float(spec.get("minReadySeconds") or 0) - passed)
+def _get_availability_delay(pod: JsonObject, spec: JsonObject) -> float:
+    """Return the seconds until a Ready pod has been Ready for minReadySeconds."""
+    ready_since = (find_condition(pod, "Ready") or {}).get("lastTransitionTime")
+    elapsed = (datetime.now(UTC) - parse_time(ready_since)).total_seconds() if ready_since else 0.0
+    return max(0.0, float(spec.get("minReadySeconds") or 0) - elapsed)

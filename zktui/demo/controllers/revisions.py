@@ -1,4 +1,4 @@
-"""ControllerRevisions: the history of a StatefulSet's template, which rollout history and undo read."""
+"""ControllerRevisions, which hold a StatefulSet's template history for `kubectl rollout history` and `undo`."""
 
 from __future__ import annotations
 
@@ -6,66 +6,75 @@ import copy
 import hashlib
 import json
 
-from zktui.demo.storage.names import ALPHABET
-from zktui.demo.storage.store import Store, thaw
-from zktui.demo.storage.unstructured import Object, child, children, meta, name_of, namespace_of
+from zktui.demo.storage.names import NAME_ALPHABET
+from zktui.demo.storage.store import ObjectStore, deep_copy
+from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, get_name, get_namespace
 
-REVISIONS = "controllerrevisions.apps"
-HASH_LABEL = "controller-revision-hash"
-
-
-def revision_data(stateful_set: Object) -> Object:
-    """The patch that puts the set's template back, as Kubernetes stores it."""
-    return {"spec": {"template": {**copy.deepcopy(child(stateful_set, "spec")["template"]), "$patch": "replace"}}}
+CONTROLLER_REVISIONS = "controllerrevisions.apps"
+REVISION_HASH_LABEL = "controller-revision-hash"
 
 
-def template_of(revision: Object) -> Object:
-    """The pod template that a revision holds."""
-    template = copy.deepcopy(child(revision, "data", "spec")["template"])
+def build_revision_patch(stateful_set: JsonObject) -> JsonObject:
+    """Build the patch that restores the StatefulSet's template, in the form that Kubernetes stores."""
+    return {"spec": {"template": {**copy.deepcopy(get_map(stateful_set, "spec")["template"]), "$patch": "replace"}}}
+
+
+def get_revision_template(revision: JsonObject) -> JsonObject:
+    """Return a copy of the pod template that a revision holds."""
+    template = copy.deepcopy(get_map(revision, "data", "spec")["template"])
     template.pop("$patch", None)
     return template
 
 
-def _name(stateful_set: Object, data: Object) -> str:
+def _build_revision_name(stateful_set: JsonObject, data: JsonObject) -> str:
     digest = hashlib.sha256(json.dumps(data, sort_keys=True).encode()).digest()
-    return f"{name_of(stateful_set)}-{''.join(ALPHABET[byte % len(ALPHABET)] for byte in digest[:10])}"
+    return f"{get_name(stateful_set)}-{''.join(NAME_ALPHABET[byte % len(NAME_ALPHABET)] for byte in digest[:10])}"
 
 
-def sync_revisions(store: Store, stateful_set: Object, owner: Object) -> tuple[Object, Object]:
-    """(current, update): the revision that the set comes from, and the one of its template now.
+def sync_revisions(
+    store: ObjectStore, stateful_set: JsonObject, owner_ref: JsonObject
+) -> tuple[JsonObject, JsonObject]:
+    """Return the StatefulSet's current revision and its update revision, creating the latter if needed.
 
-    A template seen before gets its old revision back with a new number, as after ``kubectl rollout undo``.
+    A template that was used before gets its old revision back with a new number, as after `kubectl rollout undo`.
     """
-    space, uid = namespace_of(stateful_set), meta(stateful_set)["uid"]
-    held = [entry for entry in store.list(REVISIONS, space)[0] if _owned(entry, uid)]
-    held.sort(key=lambda entry: entry["revision"])
-    data = revision_data(stateful_set)
-    latest = held[-1]["revision"] if held else 0
-    same = next((entry for entry in held if entry["data"] == data), None)
-    if same is None:
-        labels = dict(child(child(stateful_set, "spec", "template"), "metadata").get("labels") or {})
-        name = _name(stateful_set, data)
-        labels[HASH_LABEL] = name
-        metadata = {"name": name, "namespace": space, "labels": labels, "ownerReferences": [owner]}
-        update = store.create(REVISIONS, {"metadata": metadata, "data": data, "revision": latest + 1})
-    elif same["revision"] < latest:
-        update = store.update(REVISIONS, {**thaw(same), "revision": latest + 1})
+    namespace, uid = get_namespace(stateful_set), get_meta(stateful_set)["uid"]
+    revisions = [revision for revision in store.list(CONTROLLER_REVISIONS, namespace)[0] if _is_owned_by(revision, uid)]
+    revisions.sort(key=lambda revision: revision["revision"])
+    data = build_revision_patch(stateful_set)
+    latest = revisions[-1]["revision"] if revisions else 0
+    equal_revision = next((revision for revision in revisions if revision["data"] == data), None)
+    if equal_revision is None:
+        labels = dict(get_map(get_map(stateful_set, "spec", "template"), "metadata").get("labels") or {})
+        name = _build_revision_name(stateful_set, data)
+        labels[REVISION_HASH_LABEL] = name
+        metadata = {"name": name, "namespace": namespace, "labels": labels, "ownerReferences": [owner_ref]}
+        update = store.create(CONTROLLER_REVISIONS, {"metadata": metadata, "data": data, "revision": latest + 1})
+    elif equal_revision["revision"] < latest:
+        update = store.update(CONTROLLER_REVISIONS, {**deep_copy(equal_revision), "revision": latest + 1})
     else:
-        update = same
-    named = child(stateful_set, "status").get("currentRevision")
-    current = next((entry for entry in held if name_of(entry) == named), update)
+        update = equal_revision
+    current_name = get_map(stateful_set, "status").get("currentRevision")
+    current = next((revision for revision in revisions if get_name(revision) == current_name), update)
     return current, update
 
 
-def truncate(store: Store, stateful_set: Object, live: set[str]) -> None:
-    """Remove the oldest revisions that nothing uses, beyond the set's revisionHistoryLimit."""
-    uid = meta(stateful_set)["uid"]
-    held = [entry for entry in store.list(REVISIONS, namespace_of(stateful_set))[0] if _owned(entry, uid)]
-    idle = sorted((entry for entry in held if name_of(entry) not in live), key=lambda entry: entry["revision"])
-    limit = int(child(stateful_set, "spec").get("revisionHistoryLimit", 10))
-    for entry in idle[: max(len(idle) - limit, 0)]:
-        store.delete(REVISIONS, namespace_of(entry), name_of(entry))
+def truncate_history(store: ObjectStore, stateful_set: JsonObject, live: set[str]) -> None:
+    """Delete the oldest revisions that are not in `live`, beyond the StatefulSet's revisionHistoryLimit."""
+    uid = get_meta(stateful_set)["uid"]
+    revisions = [
+        revision
+        for revision in store.list(CONTROLLER_REVISIONS, get_namespace(stateful_set))[0]
+        if _is_owned_by(revision, uid)
+    ]
+    unused = sorted(
+        (revision for revision in revisions if get_name(revision) not in live),
+        key=lambda revision: revision["revision"],
+    )
+    limit = int(get_map(stateful_set, "spec").get("revisionHistoryLimit", 10))
+    for revision in unused[: max(len(unused) - limit, 0)]:
+        store.delete(CONTROLLER_REVISIONS, get_namespace(revision), get_name(revision))
 
 
-def _owned(obj: Object, uid: str) -> bool:
-    return any(owner["uid"] == uid for owner in children(meta(obj), "ownerReferences"))
+def _is_owned_by(obj: JsonObject, uid: str) -> bool:
+    return any(owner["uid"] == uid for owner in get_list(get_meta(obj), "ownerReferences"))

@@ -1,4 +1,4 @@
-"""Gives pods to nodes, or says in the scheduler's words why none will do."""
+"""The scheduler, which binds pods to nodes or reports in kube-scheduler's wording why no node fits."""
 
 from __future__ import annotations
 
@@ -7,122 +7,144 @@ from decimal import Decimal
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.controllers.pv_binder import CLASS
-from zktui.demo.controllers.scheduler_filters import Placement, Rejection, guarded_from, reject, requested
-from zktui.demo.storage.names import now
-from zktui.demo.storage.store import thaw
-from zktui.demo.storage.unstructured import Object, child, children, condition, meta, name_of, namespace_of
+from zktui.demo.controllers.pv_binder import STORAGE_CLASS
+from zktui.demo.controllers.scheduler_filters import (
+    FilterFailure,
+    NodeInfo,
+    find_anti_affinity_domains,
+    run_filters,
+    sum_requests,
+)
+from zktui.demo.storage.names import format_now
+from zktui.demo.storage.store import deep_copy
+from zktui.demo.storage.unstructured import (
+    JsonObject,
+    find_condition,
+    get_list,
+    get_map,
+    get_meta,
+    get_name,
+    get_namespace,
+)
 
-NAME = "default-scheduler"
-NOT_HELPFUL = "Preemption is not helpful for scheduling"
-NO_VICTIMS = "No preemption victims found for incoming pod"
+SCHEDULER_NAME = "default-scheduler"
+PREEMPTION_NOT_HELPFUL_MESSAGE = "Preemption is not helpful for scheduling"
+NO_VICTIMS_MESSAGE = "No preemption victims found for incoming pod"
 
 
 class Scheduler(Controller):
-    """Binds pending pods to the fitting node with the fewest pods, the least cpu, the first name."""
+    """Binds each pending pod to the feasible node with the fewest pods, then the least requested CPU, then by name."""
 
-    watches: ClassVar[frozenset[str]] = frozenset({"pods", "nodes", "persistentvolumeclaims", "persistentvolumes"})
+    watched_resources: ClassVar[frozenset[str]] = frozenset(
+        {"pods", "nodes", "persistentvolumeclaims", "persistentvolumes"}
+    )
 
     def reconcile(self) -> float | None:
         for pod in self.store.list("pods", field_selector="spec.nodeName=")[0]:
-            waiting = child(pod, "status").get("phase") == "Pending" and not meta(pod).get("deletionTimestamp")
+            pending = get_map(pod, "status").get("phase") == "Pending" and not get_meta(pod).get("deletionTimestamp")
             if (
-                waiting
-                and child(pod, "spec").get("schedulerName") == NAME
-                and not children(pod, "spec", "schedulingGates")
+                pending
+                and get_map(pod, "spec").get("schedulerName") == SCHEDULER_NAME
+                and not get_list(pod, "spec", "schedulingGates")
             ):
-                self._schedule(pod)
+                self._schedule_one(pod)
         return None
 
-    def _schedule(self, pod: Object) -> None:
+    def _schedule_one(self, pod: JsonObject) -> None:
         nodes = self.store.list("nodes")[0]
-        claim = self._missing_claim(pod)
-        if claim is not None:
-            if claim:
-                self._unschedulable(pod, f"0/{len(nodes)} nodes are available: {claim}.")
+        claim_reason = self._unbound_claim_reason(pod)
+        if claim_reason is not None:
+            if claim_reason:
+                self._mark_unschedulable(pod, f"0/{len(nodes)} nodes are available: {claim_reason}.")
             return
-        bound: dict[str, list[Object]] = {name_of(node): [] for node in nodes}
+        pods_by_node: dict[str, list[JsonObject]] = {get_name(node): [] for node in nodes}
         for other in self.store.list("pods")[0]:
-            node = child(other, "spec").get("nodeName")
-            if node in bound and child(other, "status").get("phase") not in ("Succeeded", "Failed"):
-                bound[node].append(other)
-        places = [Placement(node, bound[name_of(node)]) for node in nodes]
-        volumes, guarded = self._volumes(pod), guarded_from(pod, places)
-        rejections: list[Rejection] = []
-        fitting: list[Placement] = []
-        for place in places:
-            why = reject(pod, place, places, volumes, guarded)
-            if why is None:
-                fitting.append(place)
+            node = get_map(other, "spec").get("nodeName")
+            if node in pods_by_node and get_map(other, "status").get("phase") not in ("Succeeded", "Failed"):
+                pods_by_node[node].append(other)
+        node_infos = [NodeInfo(node, pods_by_node[get_name(node)]) for node in nodes]
+        volumes, excluded_domains = self._get_volumes(pod), find_anti_affinity_domains(pod, node_infos)
+        failures: list[FilterFailure] = []
+        feasible: list[NodeInfo] = []
+        for node_info in node_infos:
+            failure = run_filters(pod, node_info, node_infos, volumes, excluded_domains)
+            if failure is None:
+                feasible.append(node_info)
             else:
-                rejections.append(why)
-        if fitting:
-            self._bind(pod, min(fitting, key=_load))
+                failures.append(failure)
+        if feasible:
+            self._bind(pod, min(feasible, key=_rank_node))
         else:
-            self._unschedulable(pod, explain(len(nodes), rejections))
+            self._mark_unschedulable(pod, format_fit_error(len(nodes), failures))
 
-    def _missing_claim(self, pod: Object) -> str | None:
-        """None when all claims are bound; words for one that isn't there; "" for one that will be bound soon."""
-        for name, claim in self._claims(pod):
+    def _unbound_claim_reason(self, pod: JsonObject) -> str | None:
+        """Return why the pod's PVCs prevent scheduling: None if all are bound, or "" if one will be bound soon."""
+        for name, claim in self._get_claims(pod):
             if claim is None:
                 return f'persistentvolumeclaim "{name}" not found'
-            if meta(claim).get("deletionTimestamp"):
+            if get_meta(claim).get("deletionTimestamp"):
                 return f'persistentvolumeclaim "{name}" is being deleted'
-            if child(claim, "status").get("phase") != "Bound":
-                known = child(claim, "spec").get("storageClassName") in (None, CLASS)
-                return "" if known else "pod has unbound immediate PersistentVolumeClaims"
+            if get_map(claim, "status").get("phase") != "Bound":
+                provisionable = get_map(claim, "spec").get("storageClassName") in (None, STORAGE_CLASS)
+                return "" if provisionable else "pod has unbound immediate PersistentVolumeClaims"
         return None
 
-    def _claims(self, pod: Object) -> list[tuple[str, Object | None]]:
-        """The names of the pod's claims, and those that there are."""
-        sources = [child(volume, "persistentVolumeClaim") for volume in children(pod, "spec", "volumes")]
+    def _get_claims(self, pod: JsonObject) -> list[tuple[str, JsonObject | None]]:
+        """Return the name of each of the pod's PVCs with the PVC itself, or with None if it does not exist."""
+        sources = [get_map(volume, "persistentVolumeClaim") for volume in get_list(pod, "spec", "volumes")]
         names = [source["claimName"] for source in sources if source]
-        return [(name, self.store.find("persistentvolumeclaims", namespace_of(pod), name)) for name in names]
+        return [(name, self.store.find("persistentvolumeclaims", get_namespace(pod), name)) for name in names]
 
-    def _volumes(self, pod: Object) -> list[Object | None]:
-        """What its claims are bound to; None for a volume that is gone."""
-        names = [child(claim or {}, "spec").get("volumeName") for _, claim in self._claims(pod)]
+    def _get_volumes(self, pod: JsonObject) -> list[JsonObject | None]:
+        """Return the volumes that the pod's PVCs are bound to, with None for a deleted volume."""
+        names = [get_map(claim or {}, "spec").get("volumeName") for _, claim in self._get_claims(pod)]
         return [self.store.find("persistentvolumes", "", name) for name in names if name]
 
-    def _bind(self, pod: Object, place: Placement) -> None:
-        node = name_of(place.node)
-        fresh = thaw(pod)
-        fresh["spec"]["nodeName"] = node
-        stored = thaw(self.store.update("pods", fresh))
-        kept = [entry for entry in children(stored, "status", "conditions") if entry["type"] != "PodScheduled"]
-        kept.append({"type": "PodScheduled", "status": "True", "lastProbeTime": None, "lastTransitionTime": now()})
-        self.set_status("pods", stored, {**child(stored, "status"), "conditions": kept})
-        words = f"Successfully assigned {namespace_of(pod)}/{name_of(pod)} to {node}"
-        self.events.record(pod, "Normal", "Scheduled", words, component=NAME)
+    def _bind(self, pod: JsonObject, node_info: NodeInfo) -> None:
+        node = get_name(node_info.node)
+        updated = deep_copy(pod)
+        updated["spec"]["nodeName"] = node
+        stored = deep_copy(self.store.update("pods", updated))
+        conditions = [entry for entry in get_list(stored, "status", "conditions") if entry["type"] != "PodScheduled"]
+        conditions.append(
+            {"type": "PodScheduled", "status": "True", "lastProbeTime": None, "lastTransitionTime": format_now()}
+        )
+        self.set_status("pods", stored, {**get_map(stored, "status"), "conditions": conditions})
+        message = f"Successfully assigned {get_namespace(pod)}/{get_name(pod)} to {node}"
+        self.events.record(pod, "Normal", "Scheduled", message, component=SCHEDULER_NAME)
 
-    def _unschedulable(self, pod: Object, words: str) -> None:
-        old = condition(pod, "PodScheduled")
-        if old is not None and old.get("message") == words:
+    def _mark_unschedulable(self, pod: JsonObject, message: str) -> None:
+        previous = find_condition(pod, "PodScheduled")
+        if previous is not None and previous.get("message") == message:
             return
-        changed = old["lastTransitionTime"] if old is not None and old["status"] == "False" else now()
-        entry = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": words}
-        kept = [entry for entry in children(pod, "status", "conditions") if entry["type"] != "PodScheduled"]
-        kept.append({**entry, "lastProbeTime": None, "lastTransitionTime": changed})
-        self.set_status("pods", pod, {**child(pod, "status"), "conditions": kept})
-        self.events.record(pod, "Warning", "FailedScheduling", words, component=NAME)
+        transition_time = (
+            previous["lastTransitionTime"] if previous is not None and previous["status"] == "False" else format_now()
+        )
+        entry = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}
+        conditions = [entry for entry in get_list(pod, "status", "conditions") if entry["type"] != "PodScheduled"]
+        conditions.append({**entry, "lastProbeTime": None, "lastTransitionTime": transition_time})
+        self.set_status("pods", pod, {**get_map(pod, "status"), "conditions": conditions})
+        self.events.record(pod, "Warning", "FailedScheduling", message, component=SCHEDULER_NAME)
 
 
-def _load(place: Placement) -> tuple[int, Decimal, str]:
-    used = sum((requested(pod, "cpu") for pod in place.pods), Decimal(0))
-    return len(place.pods), used, name_of(place.node)
+def _rank_node(node_info: NodeInfo) -> tuple[int, Decimal, str]:
+    used = sum((sum_requests(pod, "cpu") for pod in node_info.pods), Decimal(0))
+    return len(node_info.pods), used, get_name(node_info.node)
 
 
-def explain(total: int, rejections: list[Rejection]) -> str:
-    """The message of the scheduler's FitError, with what preemption says to it."""
-    if not total:
+def format_fit_error(node_count: int, failures: list[FilterFailure]) -> str:
+    """Format the message of kube-scheduler's FitError, including the outcome of preemption."""
+    if not node_count:
         return "no nodes available to schedule pods"
-    reasons = Counter(reason for entry in rejections for reason in entry.reasons)
-    preemption = Counter(NO_VICTIMS if entry.resolvable else NOT_HELPFUL for entry in rejections)
+    reasons = Counter(reason for failure in failures for reason in failure.reasons)
+    preemption = Counter(
+        NO_VICTIMS_MESSAGE if failure.resolvable else PREEMPTION_NOT_HELPFUL_MESSAGE for failure in failures
+    )
     return (
-        f"0/{total} nodes are available: {_histogram(reasons)}. "
-        f"preemption: 0/{total} nodes are available: {_histogram(preemption)}."
+        f"0/{node_count} nodes are available: {_format_histogram(reasons)}. "
+        f"preemption: 0/{node_count} nodes are available: {_format_histogram(preemption)}."
     )
 
 
-def _histogram(counts: Counter[str]) -> str:
+def _format_histogram(counts: Counter[str]) -> str:
     return ", ".join(sorted(f"{count} {reason}" for reason, count in counts.items()))

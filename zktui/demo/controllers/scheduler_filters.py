@@ -1,4 +1,4 @@
-"""The scheduler's filters: why a node can't take a pod, in the words of Kubernetes' own plugins."""
+"""The scheduler's filters, which explain why a node cannot run a pod in the wording of Kubernetes' plugins."""
 
 from __future__ import annotations
 
@@ -6,166 +6,175 @@ from collections.abc import Sequence, Set
 from dataclasses import dataclass
 from decimal import Decimal
 
-from zktui.demo.storage.quantity import quantity
+from zktui.demo.storage.quantity import parse_quantity
 from zktui.demo.storage.selectors import matches_selector
-from zktui.demo.storage.unstructured import Object, child, children, labels_of, meta, name_of, namespace_of
+from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_map, get_meta, get_name, get_namespace
 
 
-def requested(pod: Object, resource: str) -> Decimal:
-    """The sum of the containers' requests."""
-    containers = children(pod, "spec", "containers")
-    return sum((quantity(child(c, "resources", "requests").get(resource, 0)) for c in containers), Decimal(0))
+def sum_requests(pod: JsonObject, resource: str) -> Decimal:
+    """Return the sum of the containers' requests for one resource."""
+    containers = get_list(pod, "spec", "containers")
+    return sum((parse_quantity(get_map(c, "resources", "requests").get(resource, 0)) for c in containers), Decimal(0))
 
 
 @dataclass(frozen=True)
-class Rejection:
-    """``resolvable``: could the removal of other pods help? Else preemption isn't even tried."""
+class FilterFailure:
+    """The reasons why a node does not fit a pod. Preemption is tried only if `resolvable`: removing pods could help."""
 
     reasons: tuple[str, ...]
     resolvable: bool
 
 
 @dataclass(frozen=True)
-class Placement:
-    """A node with the pods on it, terminating ones included: they hold their place until they are gone."""
+class NodeInfo:
+    """A node and its pods, including terminating pods, which use their resources until they are deleted."""
 
-    node: Object
-    pods: list[Object]
-
-
-Domain = tuple[str, str]
-"""A topology key, and a node's label of that name."""
+    node: JsonObject
+    pods: list[JsonObject]
 
 
-def reject(
-    pod: Object,
-    place: Placement,
-    places: list[Placement],
-    volumes: Sequence[Object | None],
-    guarded: Set[Domain],
-) -> Rejection | None:
-    """The first filter's objection, in the scheduler's order of plugins; None if the pod fits.
+TopologyPair = tuple[str, str]
+"""A topology key and a node's value for that label."""
 
-    ``volumes`` are those that its claims are bound to; None stands for one that is gone. ``guarded`` is
-    :func:`guarded_from` the pod, which is the same for all nodes.
+
+def run_filters(
+    pod: JsonObject,
+    node_info: NodeInfo,
+    node_infos: list[NodeInfo],
+    volumes: Sequence[JsonObject | None],
+    excluded_domains: Set[TopologyPair],
+) -> FilterFailure | None:
+    """Run the filters in the order of the scheduler's plugins. Return the first failure, or None if the pod fits.
+
+    `volumes` are those that the pod's PVCs are bound to, with None for a deleted volume. `excluded_domains` comes from
+    `find_anti_affinity_domains`, and is the same for all nodes.
     """
-    spec, node = child(pod, "spec"), place.node
-    tolerations = children(spec, "tolerations")
-    if child(node, "spec").get("unschedulable") and not _tolerates_cordon(tolerations):
-        return Rejection(("node(s) were unschedulable",), resolvable=False)
-    for taint in children(node, "spec", "taints"):
-        if taint["effect"] in ("NoSchedule", "NoExecute") and not tolerated(taint, tolerations):
-            words = f"node(s) had untolerated taint {{{taint['key']}: {taint.get('value') or ''}}}"
-            return Rejection((words,), resolvable=False)
-    if not _selected(spec, node):
-        return Rejection(("node(s) didn't match Pod's node affinity/selector",), resolvable=False)
-    short = _short_of(pod, place)
-    if short:
-        return Rejection(tuple(short), resolvable=True)
+    spec, node = get_map(pod, "spec"), node_info.node
+    tolerations = get_list(spec, "tolerations")
+    if get_map(node, "spec").get("unschedulable") and not _tolerates_cordon(tolerations):
+        return FilterFailure(("node(s) were unschedulable",), resolvable=False)
+    for taint in get_list(node, "spec", "taints"):
+        if taint["effect"] in ("NoSchedule", "NoExecute") and not is_tolerated(taint, tolerations):
+            reason = f"node(s) had untolerated taint {{{taint['key']}: {taint.get('value') or ''}}}"
+            return FilterFailure((reason,), resolvable=False)
+    if not _matches_node_affinity(spec, node):
+        return FilterFailure(("node(s) didn't match Pod's node affinity/selector",), resolvable=False)
+    insufficient = _find_insufficient_resources(pod, node_info)
+    if insufficient:
+        return FilterFailure(tuple(insufficient), resolvable=True)
     if None in volumes:
-        return Rejection(
+        return FilterFailure(
             ("node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)",), resolvable=False
         )
-    if not all(_selects(child(volume or {}, "spec", "nodeAffinity").get("required"), node) for volume in volumes):
-        return Rejection(("node(s) didn't match PersistentVolume's node affinity",), resolvable=False)
-    return _affinity(pod, place, places, guarded)
+    if not all(
+        _matches_node_selector(get_map(volume or {}, "spec", "nodeAffinity").get("required"), node)
+        for volume in volumes
+    ):
+        return FilterFailure(("node(s) didn't match PersistentVolume's node affinity",), resolvable=False)
+    return _check_pod_affinity(pod, node_info, node_infos, excluded_domains)
 
 
-def _tolerates_cordon(tolerations: list[Object]) -> bool:
-    return tolerated({"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}, tolerations)
+def _tolerates_cordon(tolerations: list[JsonObject]) -> bool:
+    return is_tolerated({"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}, tolerations)
 
 
-def tolerated(taint: Object, tolerations: list[Object]) -> bool:
-    """Does one of the tolerations match the taint?"""
-    for entry in tolerations:
-        if entry.get("effect") not in (None, "", taint["effect"]):
+def is_tolerated(taint: JsonObject, tolerations: list[JsonObject]) -> bool:
+    """Return whether any of the tolerations matches the taint."""
+    for toleration in tolerations:
+        if toleration.get("effect") not in (None, "", taint["effect"]):
             continue
-        if not entry.get("key") and entry.get("operator") == "Exists":
+        if not toleration.get("key") and toleration.get("operator") == "Exists":
             return True
-        if entry.get("key") == taint["key"] and (
-            entry.get("operator") == "Exists" or (entry.get("value") or "") == (taint.get("value") or "")
+        if toleration.get("key") == taint["key"] and (
+            toleration.get("operator") == "Exists" or (toleration.get("value") or "") == (taint.get("value") or "")
         ):
             return True
     return False
 
 
-def _selected(spec: Object, node: Object) -> bool:
-    """nodeSelector, and the required node affinity: any one of its terms."""
-    labels = labels_of(node)
-    if any(labels.get(key) != value for key, value in child(spec, "nodeSelector").items()):
+def _matches_node_affinity(spec: JsonObject, node: JsonObject) -> bool:
+    """Return whether the node matches both the nodeSelector and the required node affinity."""
+    labels = get_labels(node)
+    if any(labels.get(key) != value for key, value in get_map(spec, "nodeSelector").items()):
         return False
-    return _selects(child(spec, "affinity", "nodeAffinity").get("requiredDuringSchedulingIgnoredDuringExecution"), node)
+    return _matches_node_selector(
+        get_map(spec, "affinity", "nodeAffinity").get("requiredDuringSchedulingIgnoredDuringExecution"), node
+    )
 
 
-def _selects(selector: Object | None, node: Object) -> bool:
-    """Does a ``v1.NodeSelector`` select the node? Any one of its terms is enough; an empty one selects nothing."""
+def _matches_node_selector(selector: JsonObject | None, node: JsonObject) -> bool:
+    """Return whether a `v1.NodeSelector` matches the node. Terms are ORed, and an empty term matches nothing."""
     if selector is None:
         return True
-    fields = {"metadata.name": name_of(node)}
+    fields = {"metadata.name": get_name(node)}
     return any(
-        matches_selector({"matchExpressions": children(term, "matchExpressions")}, labels_of(node))
-        and matches_selector({"matchExpressions": children(term, "matchFields")}, fields)
-        for term in children(selector, "nodeSelectorTerms")
+        matches_selector({"matchExpressions": get_list(term, "matchExpressions")}, get_labels(node))
+        and matches_selector({"matchExpressions": get_list(term, "matchFields")}, fields)
+        for term in get_list(selector, "nodeSelectorTerms")
         if term.get("matchExpressions") or term.get("matchFields")
     )
 
 
-def _short_of(pod: Object, place: Placement) -> list[str]:
-    room = child(place.node, "status", "allocatable")
-    short: list[str] = []
-    if len(place.pods) >= int(room.get("pods", 110)):
-        short.append("Too many pods")
+def _find_insufficient_resources(pod: JsonObject, node_info: NodeInfo) -> list[str]:
+    allocatable = get_map(node_info.node, "status", "allocatable")
+    insufficient: list[str] = []
+    if len(node_info.pods) >= int(allocatable.get("pods", 110)):
+        insufficient.append("Too many pods")
     for name in ("cpu", "memory"):
-        wanted = requested(pod, name)
-        used = sum((requested(other, name) for other in place.pods), Decimal(0))
-        if wanted and used + wanted > quantity(room.get(name, 0)):
-            short.append(f"Insufficient {name}")
-    return short
+        request = sum_requests(pod, name)
+        used = sum((sum_requests(other, name) for other in node_info.pods), Decimal(0))
+        if request and used + request > parse_quantity(allocatable.get(name, 0)):
+            insufficient.append(f"Insufficient {name}")
+    return insufficient
 
 
-def _required(pod: Object, kind: str) -> list[Object]:
-    return children(pod, "spec", "affinity", kind, "requiredDuringSchedulingIgnoredDuringExecution")
+def _get_required_terms(pod: JsonObject, affinity_type: str) -> list[JsonObject]:
+    return get_list(pod, "spec", "affinity", affinity_type, "requiredDuringSchedulingIgnoredDuringExecution")
 
 
-def _matches(term: Object, owner: Object, other: Object) -> bool:
-    """Does the term of ``owner`` select ``other``? Namespaces default to the owner's own."""
-    spaces = children(term, "namespaces") or [namespace_of(owner)]
-    return namespace_of(other) in spaces and matches_selector(term.get("labelSelector"), labels_of(other))
+def _matches_term(term: JsonObject, owner: JsonObject, other: JsonObject) -> bool:
+    """Return whether an affinity term of `owner` matches `other`. Namespaces default to that of `owner`."""
+    namespaces = get_list(term, "namespaces") or [get_namespace(owner)]
+    return get_namespace(other) in namespaces and matches_selector(term.get("labelSelector"), get_labels(other))
 
 
-def guarded_from(pod: Object, places: list[Placement]) -> set[Domain]:
-    """Where other pods are whose own anti-affinity keeps this one away."""
+def find_anti_affinity_domains(pod: JsonObject, node_infos: list[NodeInfo]) -> set[TopologyPair]:
+    """Return the topology domains from which the anti-affinity of existing pods excludes this pod."""
     return {
-        (term["topologyKey"], labels_of(entry.node)[term["topologyKey"]])
-        for entry in places
-        for other in entry.pods
-        for term in _required(other, "podAntiAffinity")
-        if term["topologyKey"] in labels_of(entry.node)
-        and meta(other)["uid"] != meta(pod)["uid"]
-        and _matches(term, other, pod)
+        (term["topologyKey"], get_labels(node_info.node)[term["topologyKey"]])
+        for node_info in node_infos
+        for other in node_info.pods
+        for term in _get_required_terms(other, "podAntiAffinity")
+        if term["topologyKey"] in get_labels(node_info.node)
+        and get_meta(other)["uid"] != get_meta(pod)["uid"]
+        and _matches_term(term, other, pod)
     }
 
 
-def _affinity(pod: Object, place: Placement, places: list[Placement], guarded: Set[Domain]) -> Rejection | None:
-    """Inter-pod (anti-)affinity over any topology key."""
-    own = labels_of(place.node)
+def _check_pod_affinity(
+    pod: JsonObject, node_info: NodeInfo, node_infos: list[NodeInfo], excluded_domains: Set[TopologyPair]
+) -> FilterFailure | None:
+    """Check inter-pod affinity and anti-affinity for any topology key. Return None if the pod fits."""
+    node_labels = get_labels(node_info.node)
 
-    def neighbours(key: str) -> list[Object]:
-        if key not in own:
+    def list_domain_pods(key: str) -> list[JsonObject]:
+        if key not in node_labels:
             return []
-        near = [entry for entry in places if labels_of(entry.node).get(key) == own[key]]
-        return [other for entry in near for other in entry.pods]
+        domain_nodes = [entry for entry in node_infos if get_labels(entry.node).get(key) == node_labels[key]]
+        return [other for entry in domain_nodes for other in entry.pods]
 
-    for term in _required(pod, "podAffinity"):
-        near = neighbours(term["topologyKey"])
-        anywhere = [other for entry in places for other in entry.pods]
-        # The first of a group that wants to be near itself may go anywhere.
-        alone = _matches(term, pod, pod) and not any(_matches(term, pod, other) for other in anywhere)
-        if not alone and not any(_matches(term, pod, other) for other in near):
-            return Rejection(("node(s) didn't match pod affinity rules",), resolvable=False)
-    for term in _required(pod, "podAntiAffinity"):
-        if any(_matches(term, pod, other) for other in neighbours(term["topologyKey"])):
-            return Rejection(("node(s) didn't match pod anti-affinity rules",), resolvable=True)
-    if guarded & own.items():
-        return Rejection(("node(s) didn't satisfy existing pods anti-affinity rules",), resolvable=True)
+    for term in _get_required_terms(pod, "podAffinity"):
+        domain_pods = list_domain_pods(term["topologyKey"])
+        all_pods = [other for entry in node_infos for other in entry.pods]
+        # The first pod of a group with affinity to itself may be scheduled anywhere.
+        first_of_group = _matches_term(term, pod, pod) and not any(
+            _matches_term(term, pod, other) for other in all_pods
+        )
+        if not first_of_group and not any(_matches_term(term, pod, other) for other in domain_pods):
+            return FilterFailure(("node(s) didn't match pod affinity rules",), resolvable=False)
+    for term in _get_required_terms(pod, "podAntiAffinity"):
+        if any(_matches_term(term, pod, other) for other in list_domain_pods(term["topologyKey"])):
+            return FilterFailure(("node(s) didn't match pod anti-affinity rules",), resolvable=True)
+    if excluded_domains & node_labels.items():
+        return FilterFailure(("node(s) didn't satisfy existing pods anti-affinity rules",), resolvable=True)
     return None

@@ -1,13 +1,12 @@
-"""StatefulSets: ordinals, claims, ordered and parallel management, rolling updates.
+"""The StatefulSet controller: ordinals, PVCs, ordered and parallel pod management, and rolling updates.
 
-The order of decisions is that of Kubernetes' ``updateStatefulSet``: replicas from the lowest ordinal up, then
-those too many from the highest down, then the rolling update from the highest down. With OrderedReady each
-step waits for the one before it.
+Decisions follow the order of Kubernetes' `updateStatefulSet`: create replicas from the lowest ordinal up, delete
+surplus pods from the highest down, and then update from the highest down. With OrderedReady, each step waits for the
+previous one.
 
-Who takes a set's claims along when it goes: persistentVolumeClaimRetentionPolicy, by owner references.
-
-As ``updateClaimOwnerRefForSetAndPod`` of the StatefulSet controller: under ``whenDeleted: Delete`` the set owns the
-claims, under ``whenScaled: Delete`` a pod beyond the replicas owns its own. The garbage collector does the rest.
+persistentVolumeClaimRetentionPolicy is implemented with owner references, as in `updateClaimOwnerRefForSetAndPod`.
+Under `whenDeleted: Delete` the StatefulSet owns the PVCs, and under `whenScaled: Delete` a surplus pod owns its PVCs.
+The garbage collector then deletes them.
 """
 
 from __future__ import annotations
@@ -17,280 +16,313 @@ from collections.abc import Container, Mapping
 from datetime import UTC, datetime
 from typing import ClassVar
 
-from zktui.demo.controllers.adoption import adopt
-from zktui.demo.controllers.base import RETRY, Controller, owned_by
-from zktui.demo.controllers.revisions import HASH_LABEL, REVISIONS, sync_revisions, template_of, truncate
+from zktui.demo.controllers.adoption import adopt_for_statefulset
+from zktui.demo.controllers.base import RETRY_SECONDS, Controller, build_controller_ref
+from zktui.demo.controllers.revisions import (
+    CONTROLLER_REVISIONS,
+    REVISION_HASH_LABEL,
+    get_revision_template,
+    sync_revisions,
+    truncate_history,
+)
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.names import ordinal, parse_time
+from zktui.demo.storage.names import parse_ordinal, parse_time
 from zktui.demo.storage.selectors import matches_selector
-from zktui.demo.storage.store import Store
+from zktui.demo.storage.store import ObjectStore
 from zktui.demo.storage.unstructured import (
-    Object,
-    child,
-    children,
-    condition,
-    controller_of,
+    JsonObject,
+    find_condition,
+    get_controller_ref,
+    get_labels,
+    get_list,
+    get_map,
+    get_meta,
+    get_name,
+    get_namespace,
     is_ready,
     is_terminating,
-    labels_of,
-    meta,
-    name_of,
-    namespace_of,
 )
 
 CLAIMS = "persistentvolumeclaims"
 
 
-def own_claims(
-    store: Store, stateful_set: Object, owner: Object, pods: Mapping[int, Object], wanted: Container[int]
+def sync_claim_owners(
+    store: ObjectStore,
+    stateful_set: JsonObject,
+    set_ref: JsonObject,
+    pods: Mapping[int, JsonObject],
+    desired_ordinals: Container[int],
 ) -> None:
-    """Give the claims of these pods (by ordinal) the owner that the policy wants, and take the other one away."""
-    policy = child(stateful_set, "spec", "persistentVolumeClaimRetentionPolicy")
-    for number, pod in pods.items():
-        own = {**owner, "apiVersion": "v1", "kind": "Pod", "name": name_of(pod), "uid": meta(pod)["uid"]}
-        holder = owner if policy.get("whenDeleted") == "Delete" else None
-        if policy.get("whenScaled") == "Delete" and number not in wanted:
-            holder = own
-        for template in children(stateful_set, "spec", "volumeClaimTemplates"):
-            claim = store.find(CLAIMS, namespace_of(pod), f"{template['metadata']['name']}-{name_of(pod)}")
-            if claim is not None and not meta(claim).get("deletionTimestamp"):
-                _own(store, claim, (owner, own), holder)
+    """Give the PVCs of these pods, keyed by ordinal, the owner that the retention policy requires, and no other."""
+    policy = get_map(stateful_set, "spec", "persistentVolumeClaimRetentionPolicy")
+    for ordinal, pod in pods.items():
+        pod_ref = {**set_ref, "apiVersion": "v1", "kind": "Pod", "name": get_name(pod), "uid": get_meta(pod)["uid"]}
+        owner_ref = set_ref if policy.get("whenDeleted") == "Delete" else None
+        if policy.get("whenScaled") == "Delete" and ordinal not in desired_ordinals:
+            owner_ref = pod_ref
+        for template in get_list(stateful_set, "spec", "volumeClaimTemplates"):
+            claim = store.find(CLAIMS, get_namespace(pod), f"{template['metadata']['name']}-{get_name(pod)}")
+            if claim is not None and not get_meta(claim).get("deletionTimestamp"):
+                _set_claim_owner(store, claim, (set_ref, pod_ref), owner_ref)
 
 
-def _own(store: Store, claim: Object, candidates: tuple[Object, ...], holder: Object | None) -> None:
-    """Let of the candidates only ``holder`` (or none) own the claim; one that was theirs before them goes anyway."""
-    held, now = children(meta(claim), "ownerReferences"), {one["uid"] for one in candidates}
-    names = {(one["kind"], one["name"]) for one in candidates}
-    if any((one["kind"], one["name"]) in names and one["uid"] not in now for one in held):
+def _set_claim_owner(
+    store: ObjectStore, claim: JsonObject, candidates: tuple[JsonObject, ...], owner_ref: JsonObject | None
+) -> None:
+    """Make `owner_ref` the only one of the candidates that owns the PVC, or none of them if it is None.
+
+    A PVC that belongs to an earlier object with a candidate's name is left alone, because it will be collected.
+    """
+    current_refs, candidate_uids = get_list(get_meta(claim), "ownerReferences"), {ref["uid"] for ref in candidates}
+    names = {(ref["kind"], ref["name"]) for ref in candidates}
+    if any((ref["kind"], ref["name"]) in names and ref["uid"] not in candidate_uids for ref in current_refs):
         return
-    fresh = [*(one for one in held if one["uid"] not in now), *filter(None, [holder])]
-    if held != fresh:
-        space, name = namespace_of(claim), name_of(claim)
-        store.change(CLAIMS, space, name, lambda obj: meta(obj).update(ownerReferences=fresh))
+    new_refs = [*(ref for ref in current_refs if ref["uid"] not in candidate_uids), *filter(None, [owner_ref])]
+    if current_refs != new_refs:
+        namespace, name = get_namespace(claim), get_name(claim)
+        store.modify(CLAIMS, namespace, name, lambda obj: get_meta(obj).update(ownerReferences=new_refs))
 
 
-SETS = "statefulsets.apps"
-NAME = "statefulset-controller"
+STATEFUL_SETS = "statefulsets.apps"
+COMPONENT = "statefulset-controller"
 
 
 class StatefulSetController(Controller):
-    """Keeps pods, claims, revisions and status of every StatefulSet."""
+    """Reconciles the pods, PVCs, revisions and status of every StatefulSet."""
 
-    watches: ClassVar[frozenset[str]] = frozenset({SETS, "pods", REVISIONS})
+    watched_resources: ClassVar[frozenset[str]] = frozenset({STATEFUL_SETS, "pods", CONTROLLER_REVISIONS})
 
     def reconcile(self) -> float | None:
-        sets = [one for one in self.store.list(SETS)[0] if not meta(one).get("deletionTimestamp")]
-        return min(filter(None, [_Sync(self, one).run() for one in sets]), default=None)
+        stateful_sets = [sts for sts in self.store.list(STATEFUL_SETS)[0] if not get_meta(sts).get("deletionTimestamp")]
+        return min(filter(None, [_StatefulSetSync(self, sts).run() for sts in stateful_sets]), default=None)
 
 
-class _Sync:
-    """One look at one set."""
+class _StatefulSetSync:
+    """One reconciliation of one StatefulSet."""
 
-    def __init__(self, controller: Controller, stateful_set: Object) -> None:
+    def __init__(self, controller: Controller, stateful_set: JsonObject) -> None:
         self._store, self._controller, self._set = controller.store, controller, stateful_set
-        self._spec, self._name = child(stateful_set, "spec"), name_of(stateful_set)
-        self._space = namespace_of(stateful_set)
+        self._spec, self._name = get_map(stateful_set, "spec"), get_name(stateful_set)
+        self._namespace = get_namespace(stateful_set)
         self._ordered = self._spec.get("podManagementPolicy") != "Parallel"
-        self._start = int(child(self._spec, "ordinals").get("start") or 0)
-        self._owner = owned_by("StatefulSet", stateful_set)
-        self._retry: float | None = None
-        adopt(self._store, stateful_set, self._owner)
-        self._current, self._update = sync_revisions(self._store, stateful_set, self._owner)
+        self._start_ordinal = int(get_map(self._spec, "ordinals").get("start") or 0)
+        self._owner_ref = build_controller_ref("StatefulSet", stateful_set)
+        self._retry_after: float | None = None
+        adopt_for_statefulset(self._store, stateful_set, self._owner_ref)
+        self._current_revision, self._update_revision = sync_revisions(self._store, stateful_set, self._owner_ref)
 
     def run(self) -> float | None:
-        """Act, then write the status; seconds until a Ready pod becomes available, if one has yet to."""
-        own_claims(self._store, self._set, self._owner, self._pods(), self._wanted())
-        if self._replicas() and self._condemned():
-            self._roll()
-        self._write_status()
-        waits = [self._unavailable_for(pod) for pod in self._pods().values() if is_ready(pod)]
-        return min(filter(None, [*waits, self._retry]), default=None)
+        """Reconcile the pods and write the status. Return the seconds until the next run is needed, or None."""
+        sync_claim_owners(self._store, self._set, self._owner_ref, self._list_pods(), self._get_desired_ordinals())
+        if self._process_replicas() and self._process_condemned():
+            self._run_rolling_update()
+        self._update_status()
+        waits = [self._get_availability_delay(pod) for pod in self._list_pods().values() if is_ready(pod)]
+        return min(filter(None, [*waits, self._retry_after]), default=None)
 
-    def _unavailable_for(self, pod: Object) -> float:
-        """Seconds until the pod, Ready now, has been so for minReadySeconds."""
-        found = condition(pod, "Ready") or {}
-        since = parse_time(found["lastTransitionTime"]) if found.get("lastTransitionTime") else None
-        passed = (datetime.now(UTC) - since).total_seconds() if since else 0.0
-        return max(0.0, float(self._spec.get("minReadySeconds") or 0) - passed)
+    def _get_availability_delay(self, pod: JsonObject) -> float:
+        """Return the seconds until a Ready pod has been Ready for minReadySeconds."""
+        ready_condition = find_condition(pod, "Ready") or {}
+        ready_since = (
+            parse_time(ready_condition["lastTransitionTime"]) if ready_condition.get("lastTransitionTime") else None
+        )
+        elapsed = (datetime.now(UTC) - ready_since).total_seconds() if ready_since else 0.0
+        return max(0.0, float(self._spec.get("minReadySeconds") or 0) - elapsed)
 
-    def _available(self, pod: Object) -> bool:
-        return is_ready(pod) and not is_terminating(pod) and not self._unavailable_for(pod)
+    def _is_available(self, pod: JsonObject) -> bool:
+        return is_ready(pod) and not is_terminating(pod) and not self._get_availability_delay(pod)
 
-    def _pods(self) -> dict[int, Object]:
-        """The set's pods by ordinal, as they are now."""
-        found: dict[int, Object] = {}
-        for pod in self._store.list("pods", self._space)[0]:
-            owner = controller_of(pod)
-            number = ordinal(self._name, name_of(pod))
-            ours = owner is not None and owner["uid"] == self._owner["uid"] and number >= 0
-            if ours and matches_selector(self._spec.get("selector"), labels_of(pod)):
-                found[number] = pod
-        return found
+    def _list_pods(self) -> dict[int, JsonObject]:
+        """Return the StatefulSet's current pods, keyed by ordinal."""
+        pods: dict[int, JsonObject] = {}
+        for pod in self._store.list("pods", self._namespace)[0]:
+            owner = get_controller_ref(pod)
+            ordinal = parse_ordinal(self._name, get_name(pod))
+            owned = owner is not None and owner["uid"] == self._owner_ref["uid"] and ordinal >= 0
+            if owned and matches_selector(self._spec.get("selector"), get_labels(pod)):
+                pods[ordinal] = pod
+        return pods
 
-    def _wanted(self) -> range:
-        return range(self._start, self._start + int(self._spec.get("replicas", 1)))
+    def _get_desired_ordinals(self) -> range:
+        return range(self._start_ordinal, self._start_ordinal + int(self._spec.get("replicas", 1)))
 
     # -- replicas ----------------------------------------------------------------------------------------
 
-    def _replicas(self) -> bool:
-        """Make what is missing; False when the rest has to wait."""
-        pods, going_on = self._pods(), True
-        for number in self._wanted():
-            pod = pods.get(number)
+    def _process_replicas(self) -> bool:
+        """Create missing pods and replace finished ones. Return False if the later steps must wait."""
+        pods, can_continue = self._list_pods(), True
+        for ordinal in self._get_desired_ordinals():
+            pod = pods.get(ordinal)
             if (
                 pod is not None
                 and not is_terminating(pod)
-                and child(pod, "status").get("phase") in ("Failed", "Succeeded")
+                and get_map(pod, "status").get("phase") in ("Failed", "Succeeded")
             ):
-                self._delete(pod)
+                self._delete_pod(pod)
                 pod = None
             if pod is None:
-                pod = self._create(number)
-            if self._ordered and (pod is None or not self._available(pod)):
+                pod = self._create_pod(ordinal)
+            if self._ordered and (pod is None or not self._is_available(pod)):
                 return False
-            going_on = going_on and pod is not None
-        return going_on
+            can_continue = can_continue and pod is not None
+        return can_continue
 
-    def _create(self, number: int) -> Object | None:
-        name = f"{self._name}-{number}"
-        taken = self._store.find("pods", self._space, name)
-        if taken is not None:
-            return None  # a pod of that name that is not ours, or that has not gone yet
-        self._make_claims(name)
+    def _create_pod(self, ordinal: int) -> JsonObject | None:
+        name = f"{self._name}-{ordinal}"
+        existing = self._store.find("pods", self._namespace, name)
+        if existing is not None:
+            return None  # the name belongs to another owner's pod, or to one that is still terminating
+        self._create_claims(name)
         try:
-            pod = self._store.create("pods", self._new_pod(number))
+            pod = self._store.create("pods", self._build_pod(ordinal))
         except ApiError as error:
             message = f"Create Pod {name} in StatefulSet {self._name} failed error: {error}"
-            self._controller.events.record(self._set, "Warning", "FailedCreate", message, component=NAME)
-            self._retry = RETRY
+            self._controller.events.record(self._set, "Warning", "FailedCreate", message, component=COMPONENT)
+            self._retry_after = RETRY_SECONDS
             return None
-        self._event("SuccessfulCreate", f"Create Pod {name} in StatefulSet {self._name} successful")
+        self._record_event("SuccessfulCreate", f"Create Pod {name} in StatefulSet {self._name} successful")
         return pod
 
-    def _new_pod(self, number: int) -> Object:
-        """A pod of the revision that its ordinal is due: below the partition the current one, else the new."""
-        partition = int(child(self._spec, "updateStrategy", "rollingUpdate").get("partition") or 0)
-        revision = self._current if number < self._start + partition else self._update
-        template, name = template_of(revision), f"{self._name}-{number}"
-        metadata, spec = child(template, "metadata"), copy.deepcopy(template["spec"])
+    def _build_pod(self, ordinal: int) -> JsonObject:
+        """Build a pod from the current revision if it is below the partition, or else from the update revision."""
+        partition = int(get_map(self._spec, "updateStrategy", "rollingUpdate").get("partition") or 0)
+        revision = self._current_revision if ordinal < self._start_ordinal + partition else self._update_revision
+        template, name = get_revision_template(revision), f"{self._name}-{ordinal}"
+        metadata, spec = get_map(template, "metadata"), copy.deepcopy(template["spec"])
         labels = {
-            **child(metadata, "labels"),
-            "apps.kubernetes.io/pod-index": str(number),
-            HASH_LABEL: name_of(revision),
+            **get_map(metadata, "labels"),
+            "apps.kubernetes.io/pod-index": str(ordinal),
+            REVISION_HASH_LABEL: get_name(revision),
             "statefulset.kubernetes.io/pod-name": name,
         }
         spec["hostname"], spec["subdomain"] = name, self._spec.get("serviceName", "")
-        claims = {entry["metadata"]["name"] for entry in children(self._spec, "volumeClaimTemplates")}
+        claims = {entry["metadata"]["name"] for entry in get_list(self._spec, "volumeClaimTemplates")}
         volumes = [
             {"name": claim, "persistentVolumeClaim": {"claimName": f"{claim}-{name}"}} for claim in sorted(claims)
         ]
-        spec["volumes"] = volumes + [entry for entry in children(spec, "volumes") if entry["name"] not in claims]
-        own: Object = {"name": name, "namespace": self._space, "labels": labels, "ownerReferences": [self._owner]}
-        own["generateName"] = f"{self._name}-"
-        if child(metadata, "annotations"):
-            own["annotations"] = child(metadata, "annotations")
-        return {"metadata": own, "spec": spec}
+        spec["volumes"] = volumes + [entry for entry in get_list(spec, "volumes") if entry["name"] not in claims]
+        pod_metadata: JsonObject = {
+            "name": name,
+            "namespace": self._namespace,
+            "labels": labels,
+            "ownerReferences": [self._owner_ref],
+        }
+        pod_metadata["generateName"] = f"{self._name}-"
+        if get_map(metadata, "annotations"):
+            pod_metadata["annotations"] = get_map(metadata, "annotations")
+        return {"metadata": pod_metadata, "spec": spec}
 
-    def _make_claims(self, pod: str) -> None:
-        for template in children(self._spec, "volumeClaimTemplates"):
-            name = f"{template['metadata']['name']}-{pod}"
-            if self._store.find("persistentvolumeclaims", self._space, name) is not None:
+    def _create_claims(self, pod_name: str) -> None:
+        for template in get_list(self._spec, "volumeClaimTemplates"):
+            name = f"{template['metadata']['name']}-{pod_name}"
+            if self._store.find("persistentvolumeclaims", self._namespace, name) is not None:
                 continue
-            labels = {**child(template, "metadata", "labels"), **child(self._spec, "selector", "matchLabels")}
-            metadata = {"name": name, "namespace": self._space, "labels": labels}
+            labels = {**get_map(template, "metadata", "labels"), **get_map(self._spec, "selector", "matchLabels")}
+            metadata = {"name": name, "namespace": self._namespace, "labels": labels}
             self._store.create(
                 "persistentvolumeclaims", {"metadata": metadata, "spec": copy.deepcopy(template["spec"])}
             )
-            self._event("SuccessfulCreate", f"Create Claim {name} Pod {pod} in StatefulSet {self._name} success")
+            self._record_event(
+                "SuccessfulCreate", f"Create Claim {name} Pod {pod_name} in StatefulSet {self._name} success"
+            )
 
-    # -- too many ----------------------------------------------------------------------------------------
+    # -- scale-down ------------------------------------------------------------------------------------
 
-    def _condemned(self) -> bool:
-        """Delete what is beyond the replicas, from the highest; False when the rest has to wait."""
-        pods = self._pods()
-        surplus = sorted((number for number in pods if number not in self._wanted()), reverse=True)
-        for number in surplus:
-            pod = pods[number]
+    def _process_condemned(self) -> bool:
+        """Delete the surplus pods, highest ordinal first. Return False if the later steps must wait."""
+        pods = self._list_pods()
+        condemned = sorted((ordinal for ordinal in pods if ordinal not in self._get_desired_ordinals()), reverse=True)
+        for ordinal in condemned:
+            pod = pods[ordinal]
             if not is_terminating(pod):
-                unready = [other for other in pods if other < number and not is_ready(pods[other])]
+                unready = [other for other in pods if other < ordinal and not is_ready(pods[other])]
                 if self._ordered and unready and is_ready(pod):
                     return False
-                self._delete(pod)
+                self._delete_pod(pod)
             if self._ordered:
                 return False
-        return not surplus or not self._ordered
+        return not condemned or not self._ordered
 
     # -- rolling update ------------------------------------------------------------------------------------
 
-    def _roll(self) -> None:
-        """Delete pods of an old revision, from the highest, as long as no more than maxUnavailable are away.
+    def _run_rolling_update(self) -> None:
+        """Delete outdated pods, highest ordinal first, while no more than maxUnavailable are unavailable.
 
-        Under Parallel, Kubernetes 1.37 deletes every pod of an old revision that is not available anyway, at once
-        and whatever maxUnavailable says: an election that leaves members unready for a moment is enough for that.
+        Under Parallel, Kubernetes 1.37 deletes every outdated pod that is already unavailable at once, regardless of
+        maxUnavailable. An election that briefly leaves members unready is enough to trigger this.
         """
-        strategy = child(self._spec, "updateStrategy")
+        strategy = get_map(self._spec, "updateStrategy")
         if strategy.get("type") == "OnDelete":
             return
-        rolling = child(strategy, "rollingUpdate")
-        pods = [pod for number, pod in sorted(self._pods().items(), reverse=True) if number in self._wanted()]
-        lowest = self._start + int(rolling.get("partition") or 0)
-        old = [pod for pod in pods if self._is_old(pod) and not is_terminating(pod)]
-        targets = [pod for pod in old if ordinal(self._name, name_of(pod)) >= lowest]
-        away = len(self._wanted()) - sum(1 for pod in pods if self._available(pod))
-        left = _max_unavailable(rolling, len(self._wanted())) - away
+        rolling = get_map(strategy, "rollingUpdate")
+        pods = [
+            pod
+            for ordinal, pod in sorted(self._list_pods().items(), reverse=True)
+            if ordinal in self._get_desired_ordinals()
+        ]
+        update_min = self._start_ordinal + int(rolling.get("partition") or 0)
+        outdated = [pod for pod in pods if self._is_outdated(pod) and not is_terminating(pod)]
+        targets = [pod for pod in outdated if parse_ordinal(self._name, get_name(pod)) >= update_min]
+        unavailable = len(self._get_desired_ordinals()) - sum(1 for pod in pods if self._is_available(pod))
+        allowance = _get_max_unavailable(rolling, len(self._get_desired_ordinals())) - unavailable
         if self._ordered:
-            for pod in targets[: max(left, 0)]:
-                self._delete(pod)
+            for pod in targets[: max(allowance, 0)]:
+                self._delete_pod(pod)
             return
-        if left <= 0 and all(self._available(pod) for pod in old):
+        if allowance <= 0 and all(self._is_available(pod) for pod in outdated):
             return
         for pod in targets:
-            if not self._available(pod):
-                self._delete(pod)
-        for pod in [pod for pod in targets if self._available(pod)][: max(left, 0)]:
-            self._delete(pod)
+            if not self._is_available(pod):
+                self._delete_pod(pod)
+        for pod in [pod for pod in targets if self._is_available(pod)][: max(allowance, 0)]:
+            self._delete_pod(pod)
 
-    def _is_old(self, pod: Object) -> bool:
-        return labels_of(pod).get(HASH_LABEL) != name_of(self._update)
+    def _is_outdated(self, pod: JsonObject) -> bool:
+        return get_labels(pod).get(REVISION_HASH_LABEL) != get_name(self._update_revision)
 
-    def _delete(self, pod: Object) -> None:
-        self._store.delete("pods", self._space, name_of(pod), preconditions={"uid": meta(pod)["uid"]})
-        self._event("SuccessfulDelete", f"Delete Pod {name_of(pod)} in StatefulSet {self._name} successful")
+    def _delete_pod(self, pod: JsonObject) -> None:
+        self._store.delete("pods", self._namespace, get_name(pod), preconditions={"uid": get_meta(pod)["uid"]})
+        self._record_event("SuccessfulDelete", f"Delete Pod {get_name(pod)} in StatefulSet {self._name} successful")
 
-    def _event(self, reason: str, words: str) -> None:
-        self._controller.events.record(self._set, "Normal", reason, words, component=NAME)
+    def _record_event(self, reason: str, message: str) -> None:
+        self._controller.events.record(self._set, "Normal", reason, message, component=COMPONENT)
 
     # -- status ------------------------------------------------------------------------------------------
 
-    def _write_status(self) -> None:
-        pods = list(self._pods().values())
+    def _update_status(self) -> None:
+        pods = list(self._list_pods().values())
         alive = [pod for pod in pods if not is_terminating(pod)]
         ready = sum(1 for pod in pods if is_ready(pod))
-        updated = sum(1 for pod in alive if labels_of(pod).get(HASH_LABEL) == name_of(self._update))
-        current = sum(1 for pod in alive if labels_of(pod).get(HASH_LABEL) == name_of(self._current))
-        revision = name_of(self._current)
-        wanted = int(self._spec.get("replicas", 1))
-        done = updated == len(pods) == ready == wanted
-        if done and child(self._spec, "updateStrategy").get("type") == "RollingUpdate":
-            revision, current = name_of(self._update), updated
-        status: Object = {
-            "observedGeneration": meta(self._set)["generation"],
+        updated = sum(1 for pod in alive if get_labels(pod).get(REVISION_HASH_LABEL) == get_name(self._update_revision))
+        current = sum(
+            1 for pod in alive if get_labels(pod).get(REVISION_HASH_LABEL) == get_name(self._current_revision)
+        )
+        revision = get_name(self._current_revision)
+        replicas = int(self._spec.get("replicas", 1))
+        complete = updated == len(pods) == ready == replicas
+        if complete and get_map(self._spec, "updateStrategy").get("type") == "RollingUpdate":
+            revision, current = get_name(self._update_revision), updated
+        status: JsonObject = {
+            "observedGeneration": get_meta(self._set)["generation"],
             "replicas": len(pods),
             "readyReplicas": ready,
-            "availableReplicas": sum(1 for pod in pods if is_ready(pod) and not self._unavailable_for(pod)),
+            "availableReplicas": sum(1 for pod in pods if is_ready(pod) and not self._get_availability_delay(pod)),
             "currentReplicas": current,
             "updatedReplicas": updated,
             "currentRevision": revision,
-            "updateRevision": name_of(self._update),
+            "updateRevision": get_name(self._update_revision),
             "collisionCount": 0,
         }
-        self._controller.set_status(SETS, self._set, status)
-        live = {labels_of(pod).get(HASH_LABEL, "") for pod in pods} | {revision, name_of(self._update)}
-        truncate(self._store, self._set, live)
+        self._controller.set_status(STATEFUL_SETS, self._set, status)
+        live = {get_labels(pod).get(REVISION_HASH_LABEL, "") for pod in pods} | {
+            revision,
+            get_name(self._update_revision),
+        }
+        truncate_history(self._store, self._set, live)
 
 
-def _max_unavailable(rolling: Object, replicas: int) -> int:
-    """One unless the strategy says otherwise; a percentage is rounded down, and never to zero."""
+def _get_max_unavailable(rolling: JsonObject, replicas: int) -> int:
+    """Return the strategy's maxUnavailable, which defaults to 1. A percentage is rounded down, to no less than 1."""
     value = rolling.get("maxUnavailable")
     if isinstance(value, str) and value.endswith("%"):
         value = replicas * int(value[:-1]) // 100

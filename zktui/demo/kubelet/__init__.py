@@ -1,1 +1,1 @@
-"""What runs on nodes: kubelet, containers, volumes, networks, and the ZooKeeper servers in them."""
+"""The node components: the kubelet, containers, volumes, networking, and the ZooKeeper servers in the pods."""

@@ -1,4 +1,4 @@
-"""A running container, as a command in it sees it."""
+"""A running container, as seen by the commands that are executed in it."""
 
 from __future__ import annotations
 
@@ -6,73 +6,77 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from zktui.demo.kubelet.namespaces import Namespaces
-from zktui.demo.kubelet.process import Child, ProcessGuard
-from zktui.demo.kubelet.runtime import CannotStart
-from zktui.demo.kubelet.volumes import PodFiles
-from zktui.demo.kubelet.zk_config import Server
-from zktui.demo.kubelet.zk_distribution import Distribution
-from zktui.demo.storage.unstructured import Object, child
+from zktui.demo.kubelet.namespaces import NamespaceSandbox
+from zktui.demo.kubelet.process import ChildProcess, ProcessSupervisor
+from zktui.demo.kubelet.runtime import ExecStartError
+from zktui.demo.kubelet.volumes import PodFileSystem
+from zktui.demo.kubelet.zk_config import ServerConfig
+from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.storage.unstructured import JsonObject, get_map
 
-STOPPED = "failed to exec in container: OCI runtime exec failed: exec failed: cannot exec in a stopped container"
-"""runc's words."""
+CONTAINER_STOPPED_MESSAGE = (
+    "failed to exec in container: OCI runtime exec failed: exec failed: cannot exec in a stopped container"
+)
+"""The error message of runc."""
 
 
 @dataclass(frozen=True)
-class Container:
-    """A running container, as a command in it sees it. ``server`` is None where no ZooKeeper runs.
+class RunningContainer:
+    """A running container. `server` is None if it runs no ZooKeeper.
 
-    Without ``namespaces`` its processes are like any others of this machine, and only we tell them apart.
+    Without `sandbox`, its processes are ordinary host processes that only the demo cluster tells apart.
     """
 
-    pod: Object
-    spec: Object
-    files: PodFiles
+    pod: JsonObject
+    spec: JsonObject
+    files: PodFileSystem
     ip: str
-    hosts: Path
-    server: Server | None
-    main: Child
-    started: float
-    distribution: Distribution
-    guard: ProcessGuard
-    namespaces: Namespaces | None = None
+    hosts_file: Path
+    server: ServerConfig | None
+    main_process: ChildProcess
+    started_at: float
+    distribution: ZooKeeperDistribution
+    supervisor: ProcessSupervisor
+    sandbox: NamespaceSandbox | None = None
 
-    async def start(self, command: Sequence[str], *, stdin: bool = False, env: dict[str, str] | None = None) -> Child:
-        """Start a program of this machine beside the container's process 1, its error output apart.
+    async def spawn(
+        self, command: Sequence[str], *, stdin: bool = False, env: dict[str, str] | None = None
+    ) -> ChildProcess:
+        """Start a host program next to the container's PID 1, with a separate stderr.
 
-        Raises OSError, and CannotStart where that process is no more: without it the program would be the machine's own
-        and not the container's, and `pkill java` everybody's.
+        Raise `OSError` if it cannot be started. Raise `ExecStartError` if PID 1 has exited: the program would then run
+        on the host instead of in the container, where `pkill java` would hit every JVM.
         """
-        if self.namespaces is not None:
-            first = self.main.first
-            if first is None:
-                raise CannotStart(STOPPED)
-            command = self.namespaces.enter(first, command)
-        return await self.guard.start(command, stdin=stdin, merge=False, env=env)
+        if self.sandbox is not None:
+            init_pid = self.main_process.init_pid
+            if init_pid is None:
+                raise ExecStartError(CONTAINER_STOPPED_MESSAGE)
+            command = self.sandbox.wrap_exec(init_pid, command)
+        return await self.supervisor.spawn(command, stdin=stdin, merge_stderr=False, env=env)
 
     @property
-    def user(self) -> int:
-        return runs_as(self.pod, self.spec)[0]
+    def uid(self) -> int:
+        return get_run_as_ids(self.pod, self.spec)[0]
 
     @property
-    def group(self) -> int:
-        return runs_as(self.pod, self.spec)[1]
+    def gid(self) -> int:
+        return get_run_as_ids(self.pod, self.spec)[1]
 
     @property
     def client_port(self) -> int:
         return self.server.client_port if self.server else 2181
 
 
-def runs_as(pod: Object, spec: Object) -> tuple[int, int]:
-    """User and group of its processes: by the container's own security context, else the pod's, else root."""
-    given = {**child(pod, "spec", "securityContext"), **child(spec, "securityContext")}
-    return int(given.get("runAsUser", 0)), int(given.get("runAsGroup", 0))
+def get_run_as_ids(pod: JsonObject, spec: JsonObject) -> tuple[int, int]:
+    """Return the container's UID and GID: from its security context, else from the pod's, else those of root."""
+    security_context = {**get_map(pod, "spec", "securityContext"), **get_map(spec, "securityContext")}
+    return int(security_context.get("runAsUser", 0)), int(security_context.get("runAsGroup", 0))
 
 
 @dataclass(frozen=True)
-class Answer:
-    """What a command wrote, and its exit code."""
+class CommandResult:
+    """The output and exit code of a command."""
 
-    out: str = ""
-    err: str = ""
-    code: int = 0
+    stdout: str = ""
+    stderr: str = ""
+    exit_code: int = 0

@@ -1,7 +1,7 @@
-"""The first process in new namespaces: makes them a container's, gives up its powers, and becomes the program.
+"""The first process in a container's new namespaces. It mounts files, drops capabilities and execs the program.
 
-Run by :mod:`.namespaces` as a script, so it imports nothing of ours. Arguments: the process that waits for
-us, a file with the users' names, argv[0], the program, its arguments.
+`namespaces.py` runs this file as a script, so it imports nothing from zktui. Its arguments are the PID of the waiting
+parent, a passwd file, argv[0], the program, and the program's arguments.
 """
 
 from __future__ import annotations
@@ -16,17 +16,17 @@ PR_SET_PDEATHSIG, PR_CAP_AMBIENT, PR_CAP_AMBIENT_CLEAR_ALL = 1, 47, 4  # <sys/pr
 MS_BIND = 4096  # <sys/mount.h>
 
 
-def main(waiting: str, passwd: str, title: str, program: str, *words: str) -> None:
+def main(parent_pid: str, passwd: str, argv0: str, program: str, *args: str) -> None:
     libc = ctypes.CDLL(None, use_errno=True)
     libc.prctl(PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL), *[ctypes.c_ulong(0)] * 3)
-    # Here /proc is the machine's still, and tells our parent's number outside: did it die before prctl was called?
-    if Path("/proc/self/stat").read_text().rpartition(") ")[2].split()[1] != waiting:
+    # /proc is still the host's here, so it shows the parent's host PID. Check that the parent outlived the prctl call.
+    if Path("/proc/self/stat").read_text().rpartition(") ")[2].split()[1] != parent_pid:
         sys.exit("who waits for the container is gone")
-    for source, target, kind, flags in (("proc", "/proc", b"proc", 0), (passwd, "/etc/passwd", None, MS_BIND)):
-        if libc.mount(os.fsencode(source), os.fsencode(target), kind, ctypes.c_ulong(flags), None) != 0:
+    for source, target, fs_type, flags in (("proc", "/proc", b"proc", 0), (passwd, "/etc/passwd", None, MS_BIND)):
+        if libc.mount(os.fsencode(source), os.fsencode(target), fs_type, ctypes.c_ulong(flags), None) != 0:
             sys.exit(f"{target} can't be mounted: {os.strerror(ctypes.get_errno())}")
     libc.prctl(PR_CAP_AMBIENT, ctypes.c_ulong(PR_CAP_AMBIENT_CLEAR_ALL), *[ctypes.c_ulong(0)] * 3)
-    os.execvp(program, [title, *words])  # noqa: S606 - the container's program
+    os.execvp(program, [argv0, *args])  # noqa: S606 - the container's program
 
 
 if __name__ == "__main__":

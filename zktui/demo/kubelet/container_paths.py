@@ -1,7 +1,7 @@
-"""Makes a server report its data directories as its container sees them.
+"""Rewrites a server's replies so that they show its data directories as the container sees them.
 
-The demo's servers run on this machine's file system, so `conf` and the AdminServer would show paths that do not exist
-in the pod.
+The demo's servers run on the host's file system, so `conf` and the AdminServer would otherwise show paths that do not
+exist in the pod.
 """
 
 from __future__ import annotations
@@ -11,14 +11,14 @@ import re
 from collections.abc import Iterable
 from typing import SupportsIndex
 
-from zktui.demo.kubelet.container import Container
-from zktui.demo.storage.unstructured import children
+from zktui.demo.kubelet.container import RunningContainer
+from zktui.demo.storage.unstructured import get_list
 
 
 class _TranslatingReader(asyncio.StreamReader):
-    """Replaces paths that end in `version-2`. Trailing spaces keep the length, which an HTTP reply has announced."""
+    """Rewrites paths that end in `version-2`, padding them with spaces to preserve the HTTP Content-Length."""
 
-    def __init__(self, container: Container) -> None:
+    def __init__(self, container: RunningContainer) -> None:
         super().__init__()
         self._container = container
 
@@ -26,8 +26,8 @@ class _TranslatingReader(asyncio.StreamReader):
         chunk = bytes(data)
         if b"/version-2" in chunk:
             spec, files = self._container.spec, self._container.files
-            for mount in ("/", *(entry["mountPath"] for entry in children(spec, "volumeMounts"))):
-                chunk = _replace_prefix(chunk, bytes(files.path(spec, mount)), mount.rstrip("/").encode())
+            for mount in ("/", *(entry["mountPath"] for entry in get_list(spec, "volumeMounts"))):
+                chunk = _replace_prefix(chunk, bytes(files.to_host_path(spec, mount)), mount.rstrip("/").encode())
         super().feed_data(chunk)
 
 
@@ -36,7 +36,7 @@ def _replace_prefix(chunk: bytes, on_host: bytes, in_container: bytes) -> bytes:
     return re.sub(pattern, lambda match: (in_container + match[1]).ljust(len(match[0])), chunk)
 
 
-async def open_connection(container: Container, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+async def open_connection(container: RunningContainer, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     """Connect to a port of the container, as `asyncio.open_connection` does. Raises OSError."""
     loop, reader = asyncio.get_running_loop(), _TranslatingReader(container)
     transport, protocol = await loop.create_connection(lambda: asyncio.StreamReaderProtocol(reader), container.ip, port)

@@ -1,4 +1,4 @@
-"""One container of a pod: started, probed, restarted with back-off, stopped; and its containerStatus."""
+"""The lifecycle of one container: start, probes, restarts with back-off, stop, and its containerStatus."""
 
 from __future__ import annotations
 
@@ -14,361 +14,396 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path, PurePosixPath
 
-from zktui.demo.certificates import Authority
-from zktui.demo.kubelet.container import Container, runs_as
+from zktui.demo.certificates import CertificateAuthority
+from zktui.demo.kubelet.container import RunningContainer, get_run_as_ids
 from zktui.demo.kubelet.container_log import ContainerLog
-from zktui.demo.kubelet.namespaces import Namespaces
-from zktui.demo.kubelet.network import Network
-from zktui.demo.kubelet.prober import probe
-from zktui.demo.kubelet.process import Child, ProcessGuard
-from zktui.demo.kubelet.volumes import PodFiles
-from zktui.demo.kubelet.zk_config import BadCommand, Launch, Server, command_words, is_zookeeper, parse
-from zktui.demo.kubelet.zk_custom_config import ZOO_CFG, OwnLaunch, is_played, serves
-from zktui.demo.kubelet.zk_distribution import Distribution
+from zktui.demo.kubelet.namespaces import NamespaceSandbox
+from zktui.demo.kubelet.network import ClusterNetwork
+from zktui.demo.kubelet.prober import run_probe_loop
+from zktui.demo.kubelet.process import ChildProcess, ProcessSupervisor
+from zktui.demo.kubelet.volumes import PodFileSystem
+from zktui.demo.kubelet.zk_config import (
+    InvalidCommandError,
+    ServerConfig,
+    StartScriptLauncher,
+    get_container_argv,
+    is_start_command,
+    parse_start_command,
+)
+from zktui.demo.kubelet.zk_custom_config import (
+    ZOO_CFG_ANNOTATION,
+    CustomLauncher,
+    has_custom_config,
+    is_server_container,
+)
+from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.names import now
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import Object, child, meta, name_of, namespace_of
+from zktui.demo.storage.names import format_now
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import JsonObject, get_map, get_meta, get_name, get_namespace
 
 log = logging.getLogger(__name__)
-BACK_OFF, LONGEST_BACK_OFF, FORGIVEN = 10.0, 300.0, 600.0
-"""Seconds: the kubelet's first and longest pause before a restart, and the run after which it starts again."""
+INITIAL_BACKOFF, MAX_BACKOFF, BACKOFF_RESET_AFTER = 10.0, 300.0, 600.0
+"""The kubelet's first and longest restart delay, and the run time that resets the back-off, in seconds."""
 
 
 @dataclass(frozen=True)
-class Host:
-    """What all pods of the cluster share. ``root`` is the state folder."""
+class KubeletDeps:
+    """The dependencies that all pods of the cluster share. `root` is the state directory."""
 
-    store: Store
+    store: ObjectStore
     events: EventRecorder
-    network: Network
-    guard: ProcessGuard
-    distribution: Distribution
+    network: ClusterNetwork
+    supervisor: ProcessSupervisor
+    distribution: ZooKeeperDistribution
     root: Path
-    namespaces: Namespaces | None = None
+    sandbox: NamespaceSandbox | None = None
 
     @cached_property
-    def authority(self) -> Authority:
-        """Who vouches for the certificates of all servers."""
-        return Authority()
+    def certificate_authority(self) -> CertificateAuthority:
+        """The CA that issues the certificates of all servers."""
+        return CertificateAuthority()
 
 
-SLEEP, PAUSE = """trap '' TERM; exec "$0" "$1\"""", """trap 'kill $!; exit 0' TERM; "$0" "$1" & wait $!"""
-"""Process 1 of a container has no default signal handlers: sleep ends at SIGKILL, pause at SIGTERM."""
+SLEEP_SCRIPT, PAUSE_SCRIPT = """trap '' TERM; exec "$0" "$1\"""", """trap 'kill $!; exit 0' TERM; "$0" "$1" & wait $!"""
+"""A container's PID 1 has no default signal handlers, so `sleep` ends only on SIGKILL. `pause` handles SIGTERM."""
 
 
-def _waiting(script: str, seconds: str = str(2**31 - 1)) -> list[str]:
-    """A command that does nothing for that long."""
+def _build_idle_command(script: str, seconds: str = str(2**31 - 1)) -> list[str]:
+    """Build a command that does nothing for `seconds`."""
     return ["sh", "-c", script, shutil.which("sleep") or "/bin/sleep", seconds]
 
 
-class MissingImage(Exception):
-    """The container runs something that the rehearsal cluster has no program for."""
+class ImagePullError(Exception):
+    """The container needs a program that the demo cluster does not have."""
 
 
 class ContainerRunner:
-    """Runs one container until :meth:`stop`. ``changed`` is called after each change of :meth:`status`."""
+    """Runs one container until `stop`. `on_status_change` is called whenever the container's status changes."""
 
     def __init__(
-        self, host: Host, pod: Object, spec: Object, files: PodFiles, ip: str, hosts: Path, changed: Callable[[], None]
+        self,
+        deps: KubeletDeps,
+        pod: JsonObject,
+        spec: JsonObject,
+        files: PodFileSystem,
+        ip: str,
+        hosts_file: Path,
+        on_status_change: Callable[[], None],
     ) -> None:
-        self._host, self._pod, self.spec, self._files = host, pod, spec, files
-        self._ip, self._hosts, self._changed = ip, hosts, changed
-        self._state: Object = {"waiting": {"reason": "ContainerCreating"}}
-        self._last: Object = {}
-        self._restarts = 0
+        self._deps, self._pod, self.spec, self._files = deps, pod, spec, files
+        self._ip, self._hosts_file, self._on_status_change = ip, hosts_file, on_status_change
+        self._state: JsonObject = {"waiting": {"reason": "ContainerCreating"}}
+        self._last_state: JsonObject = {}
+        self._restart_count = 0
         self._started = self._ready = False
-        self._id = ""
+        self._container_id = ""
         self._stopping = asyncio.Event()
         self._powered = asyncio.Event()
         self._powered.set()
-        self._deadline = float("inf")
+        self._kill_deadline = float("inf")
         self._killed_by_probe = False
         self.log: ContainerLog | None = None
         self.previous_log: ContainerLog | None = None
         """The log of the container in `lastState`. During CrashLoopBackOff, this is the same as `log`."""
-        self.running: Container | None = None
+        self.container: RunningContainer | None = None
         self.done = False
 
     @property
     def name(self) -> str:
         return self.spec["name"]
 
-    def status(self) -> Object:
-        """The v1.ContainerStatus."""
+    def build_status(self) -> JsonObject:
+        """Build the `v1.ContainerStatus`."""
         return {
             "name": self.name,
             "state": self._state,
-            "lastState": self._last,
+            "lastState": self._last_state,
             "ready": self._ready,
             "started": self._started,
-            "restartCount": self._restarts,
+            "restartCount": self._restart_count,
             "image": self.spec.get("image", ""),
-            "imageID": f"rehearsal://{self.spec.get('image', '')}" if self._id else "",
-            **({"containerID": self._id} if self._id else {}),
+            "imageID": f"rehearsal://{self.spec.get('image', '')}" if self._container_id else "",
+            **({"containerID": self._container_id} if self._container_id else {}),
         }
 
-    def _event(self, reason: str, message: str, kind: str = "Normal") -> None:
-        node = child(self._pod, "spec")["nodeName"]
-        field = f"spec.containers{{{self.name}}}"
-        self._host.events.record(self._pod, kind, reason, message, component="kubelet", host=node, field=field)
+    def _record_event(self, reason: str, message: str, event_type: str = "Normal") -> None:
+        node = get_map(self._pod, "spec")["nodeName"]
+        field_path = f"spec.containers{{{self.name}}}"
+        self._deps.events.record(
+            self._pod, event_type, reason, message, component="kubelet", host=node, field_path=field_path
+        )
 
-    # -- life ------------------------------------------------------------------------------------------
+    # -- lifecycle -------------------------------------------------------------------------------------
 
     async def run(self) -> None:
-        """Until the container is stopped, or has ended and the pod's restartPolicy lets it be."""
-        pause, restart = 0.0, child(self._pod, "spec").get("restartPolicy", "Always")
+        """Run and restart the container until it is stopped, or exits and the pod's restartPolicy forbids a restart."""
+        backoff, restart_policy = 0.0, get_map(self._pod, "spec").get("restartPolicy", "Always")
         while not self._stopping.is_set():
-            if pause:
-                await self._back_off(pause)
+            if backoff:
+                await self._back_off(backoff)
                 if self._stopping.is_set():
                     break
-            if not self._powered.is_set() and not await self._without_power():
+            if not self._powered.is_set() and not await self._wait_for_power():
                 break
-            begun = time.monotonic()
-            code = await self._run_once()
+            started_at = time.monotonic()
+            exit_code = await self._run_once()
             if not self._powered.is_set():
-                pause = 0.0
+                backoff = 0.0
                 continue
-            if code is None or self._stopping.is_set():
+            if exit_code is None or self._stopping.is_set():
                 break
-            if restart == "Never" or (restart == "OnFailure" and code == 0):
+            if restart_policy == "Never" or (restart_policy == "OnFailure" and exit_code == 0):
                 break
-            # The first restart is immediate; a long run is forgiven.
-            long_run = time.monotonic() - begun > FORGIVEN
-            pause = 0.0 if self._restarts == 0 or long_run else min(max(pause * 2, BACK_OFF), LONGEST_BACK_OFF)
+            # The first restart is immediate, and a long run resets the back-off.
+            long_run = time.monotonic() - started_at > BACKOFF_RESET_AFTER
+            backoff = (
+                0.0 if self._restart_count == 0 or long_run else min(max(backoff * 2, INITIAL_BACKOFF), MAX_BACKOFF)
+            )
         self.done = True
-        self._changed()
+        self._on_status_change()
 
-    async def _without_power(self) -> bool:
-        """Until there is power again; False when the container is stopped meanwhile."""
-        waits = {asyncio.ensure_future(self._powered.wait()), asyncio.ensure_future(self._stopping.wait())}
-        await asyncio.wait(waits, return_when=asyncio.FIRST_COMPLETED)
-        for wait in waits:
-            wait.cancel()
+    async def _wait_for_power(self) -> bool:
+        """Wait until the node is powered on. Return False if the container is stopped in the meantime."""
+        waiters = {asyncio.ensure_future(self._powered.wait()), asyncio.ensure_future(self._stopping.wait())}
+        await asyncio.wait(waiters, return_when=asyncio.FIRST_COMPLETED)
+        for waiter in waiters:
+            waiter.cancel()
         return not self._stopping.is_set()
 
-    def power(self, *, on: bool) -> None:
-        """Off ends the process at once, and starts none until it is on again."""
+    def set_power(self, *, on: bool) -> None:
+        """Power the container on or off. Off kills the process at once and prevents restarts."""
         if on:
             self._powered.set()
             return
         self._powered.clear()
-        if self.running is not None:
-            self.running.main.signal(signal.SIGKILL)
+        if self.container is not None:
+            self.container.main_process.send_signal(signal.SIGKILL)
 
-    async def _back_off(self, pause: float) -> None:
-        pod = f"{name_of(self._pod)}_{namespace_of(self._pod)}({meta(self._pod)['uid']})"
-        words = f"back-off {pause:.0f}s restarting failed container={self.name} pod={pod}"
+    async def _back_off(self, backoff: float) -> None:
+        pod_desc = f"{get_name(self._pod)}_{get_namespace(self._pod)}({get_meta(self._pod)['uid']})"
+        message = f"back-off {backoff:.0f}s restarting failed container={self.name} pod={pod_desc}"
         self._move_to_last_state()
-        self._state = {"waiting": {"reason": "CrashLoopBackOff", "message": words}}
-        self._event("BackOff", f"Back-off restarting failed container {self.name} in pod {pod}", "Warning")
-        self._changed()
+        self._state = {"waiting": {"reason": "CrashLoopBackOff", "message": message}}
+        self._record_event("BackOff", f"Back-off restarting failed container {self.name} in pod {pod_desc}", "Warning")
+        self._on_status_change()
         with contextlib.suppress(TimeoutError):
-            await asyncio.wait_for(self._stopping.wait(), pause)
+            await asyncio.wait_for(self._stopping.wait(), backoff)
 
     async def _run_once(self) -> int | None:
-        """One run from start to end; None when it can't be started at all."""
+        """Run the container once and return its exit code, or None if it was stopped before it could start."""
         self._move_to_last_state()
-        if self._last:
-            self._restarts += 1
-        main = await self._begin()
-        if main is None:
+        if self._last_state:
+            self._restart_count += 1
+        process = await self._start_with_retry()
+        if process is None:
             return None
-        begun, self._killed_by_probe = now(), False
-        self._state = {"running": {"startedAt": begun}}
+        started_at, self._killed_by_probe = format_now(), False
+        self._state = {"running": {"startedAt": started_at}}
         self._started = not self.spec.get("startupProbe")
         self._ready = self._started and not self.spec.get("readinessProbe")
-        self._event("Started", "Container started")
-        self._changed()
-        code = await self._attend(main)
+        self._record_event("Started", "Container started")
+        self._on_status_change()
+        exit_code = await self._supervise(process)
         self._ready = self._started = False
-        reason = "Completed" if code == 0 else "Error"
-        ended = {"exitCode": code, "reason": reason, "startedAt": begun, "finishedAt": now(), "containerID": self._id}
-        self._state = {"terminated": ended}
+        reason = "Completed" if exit_code == 0 else "Error"
+        terminated = {
+            "exitCode": exit_code,
+            "reason": reason,
+            "startedAt": started_at,
+            "finishedAt": format_now(),
+            "containerID": self._container_id,
+        }
+        self._state = {"terminated": terminated}
         if self.previous_log is not None:
             self.previous_log.delete()  # The kubelet keeps only one dead container.
-        self._changed()
-        return code
+        self._on_status_change()
+        return exit_code
 
     def _move_to_last_state(self) -> None:
         """Make a terminated container the previous one."""
         if "terminated" in self._state:
-            self._last, self.previous_log = self._state, self.log
+            self._last_state, self.previous_log = self._state, self.log
 
-    async def _begin(self) -> Child | None:
-        """The started process; None when the container is stopped before there can be one."""
+    async def _start_with_retry(self) -> ChildProcess | None:
+        """Start the process, retrying on failure. Return None if the container is stopped first."""
         while not self._stopping.is_set():
             try:
                 return await self._start()
-            except MissingImage as why:
-                self._wait_for("ErrImagePull", f'Failed to pull image "{self.spec.get("image")}": {why}', str(why))
-                again = None
-            except OSError as why:
-                self._wait_for("CreateContainerError", f"Error: {why.strerror}", str(why.strerror))
-                again = BACK_OFF
+            except ImagePullError as exc:
+                self._set_waiting("ErrImagePull", f'Failed to pull image "{self.spec.get("image")}": {exc}', str(exc))
+                retry_after = None
+            except OSError as exc:
+                self._set_waiting("CreateContainerError", f"Error: {exc.strerror}", str(exc.strerror))
+                retry_after = INITIAL_BACKOFF
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._stopping.wait(), again)
+                await asyncio.wait_for(self._stopping.wait(), retry_after)
         return None
 
-    def _wait_for(self, reason: str, told: str, words: str) -> None:
-        self._state = {"waiting": {"reason": reason, "message": words}}
-        self._event("Failed", told, "Warning")
-        self._changed()
+    def _set_waiting(self, reason: str, event_message: str, status_message: str) -> None:
+        self._state = {"waiting": {"reason": reason, "message": status_message}}
+        self._record_event("Failed", event_message, "Warning")
+        self._on_status_change()
 
-    async def _attend(self, main: Child) -> int:
-        """Copy output and probe until the process ends."""
-        assert self.log is not None and self.running is not None
-        copying = asyncio.ensure_future(self._copy(main, self.log))
-        probing = asyncio.ensure_future(self._probe(self.running))
+    async def _supervise(self, process: ChildProcess) -> int:
+        """Copy the output and run the probes until the process exits. Return its exit code."""
+        assert self.log is not None and self.container is not None
+        copy_task = asyncio.ensure_future(self._copy_output(process, self.log))
+        probe_task = asyncio.ensure_future(self._run_probes(self.container))
         try:
-            return await self._until_end(main)
+            return await self._wait_for_exit(process)
         finally:
-            self.running = None
-            probing.cancel()
-            for result in await asyncio.gather(copying, probing, return_exceptions=True):
+            self.container = None
+            probe_task.cancel()
+            for result in await asyncio.gather(copy_task, probe_task, return_exceptions=True):
                 if isinstance(result, Exception):
-                    log.error("container %s of %s", self.name, name_of(self._pod), exc_info=result)
+                    log.error("container %s of %s", self.name, get_name(self._pod), exc_info=result)
             self.log.close()
 
-    async def _until_end(self, main: Child) -> int:
-        ended = asyncio.ensure_future(main.wait())
+    async def _wait_for_exit(self, process: ChildProcess) -> int:
+        exited = asyncio.ensure_future(process.wait())
         stopping = asyncio.ensure_future(self._stopping.wait())
-        await asyncio.wait({ended, stopping}, return_when=asyncio.FIRST_COMPLETED)
+        await asyncio.wait({exited, stopping}, return_when=asyncio.FIRST_COMPLETED)
         stopping.cancel()
-        # stop() may shorten the grace while we wait.
-        return await (ended if ended.done() else main.end_by(lambda: self._deadline))
+        # A later stop() may shorten the grace period during this wait.
+        return await (exited if exited.done() else process.stop_by(lambda: self._kill_deadline))
 
-    async def _copy(self, main: Child, log: ContainerLog) -> None:
-        async for line in main.lines():
+    async def _copy_output(self, process: ChildProcess, log: ContainerLog) -> None:
+        async for line in process.iter_lines():
             log.append(line)
 
     def stop(self, grace: float) -> None:
-        """Ask the container to end within ``grace`` seconds; a second call can only shorten that."""
-        self._deadline = min(self._deadline, time.monotonic() + grace)
-        if self.running is not None and not self._stopping.is_set():
-            self._event("Killing", f"Stopping container {self.name}")
+        """Ask the container to exit within `grace` seconds. A later call can only shorten the grace period."""
+        self._kill_deadline = min(self._kill_deadline, time.monotonic() + grace)
+        if self.container is not None and not self._stopping.is_set():
+            self._record_event("Killing", f"Stopping container {self.name}")
         self._stopping.set()
 
     # -- starting ----------------------------------------------------------------------------------------
 
-    async def _start(self) -> Child:
-        """Start the process. A command that is refused is a process that prints why and fails."""
-        self._files.renew(self.spec)
-        server: Server | None = None
+    async def _start(self) -> ChildProcess:
+        """Start the process. A rejected command becomes a process that prints the reason and fails."""
+        self._files.reset_rootfs(self.spec)
+        server: ServerConfig | None = None
         try:
-            command, server = self._command()
-        except BadCommand as why:
-            command = ["sh", "-c", 'echo "$0" >&2; exit 2', str(why)]
-        self._event("Pulled", f'Container image "{self.spec.get("image")}" already present on machine')
-        self._turn_log()
-        main = await self._start_process(command, server)
-        self._id = f"rehearsal://{uuid.uuid4().hex}"
-        self._event("Created", "Container created")
-        self.running = Container(
+            command, server = self._resolve_command()
+        except InvalidCommandError as exc:
+            command = ["sh", "-c", 'echo "$0" >&2; exit 2', str(exc)]
+        self._record_event("Pulled", f'Container image "{self.spec.get("image")}" already present on machine')
+        self._open_new_log()
+        process = await self._start_process(command, server)
+        self._container_id = f"rehearsal://{uuid.uuid4().hex}"
+        self._record_event("Created", "Container created")
+        self.container = RunningContainer(
             pod=self._pod,
             spec=self.spec,
             files=self._files,
             ip=self._ip,
-            hosts=self._hosts,
+            hosts_file=self._hosts_file,
             server=server,
-            main=main,
-            started=time.time(),
-            distribution=self._host.distribution,
-            guard=self._host.guard,
-            namespaces=self._host.namespaces,
+            main_process=process,
+            started_at=time.time(),
+            distribution=self._deps.distribution,
+            supervisor=self._deps.supervisor,
+            sandbox=self._deps.sandbox,
         )
-        return main
+        return process
 
-    async def _start_process(self, command: list[str], server: Server | None) -> Child:
-        """The process, in namespaces of its own where there are any; a shell that stays before it comes along there."""
-        shell = server.shell(self.spec) if server is not None else []
-        spaces, folder = self._host.namespaces, self._files.folder
-        if spaces is None:
-            return await self._host.guard.start(command, cwd=folder, deaf=bool(shell))
-        user, group = runs_as(self._pod, self.spec)
+    async def _start_process(self, command: list[str], server: ServerConfig | None) -> ChildProcess:
+        """Start the process, in its own namespaces if available. There, a wrapping shell is kept as PID 1."""
+        shell = server.get_shell_command(self.spec) if server is not None else []
+        sandbox, cwd = self._deps.sandbox, self._files.pod_dir
+        if sandbox is None:
+            return await self._deps.supervisor.spawn(command, cwd=cwd, ignores_sigterm=bool(shell))
+        uid, gid = get_run_as_ids(self._pod, self.spec)
         if server is None:
-            contained = spaces.contain(command, user, group)
+            wrapped = sandbox.wrap_command(command, uid, gid)
         else:
-            private, title = self._files.private(self.spec), server.command_line(self.spec)
-            contained = spaces.contain_server(command, title, shell, private, user, group)
-        return await self._host.guard.start(contained, cwd=folder, contained=True)
+            private_dir, title = self._files.get_private_dir(self.spec), server.format_command_line(self.spec)
+            wrapped = sandbox.wrap_server(command, title, shell, private_dir, uid, gid)
+        return await self._deps.supervisor.spawn(wrapped, cwd=cwd, sandboxed=True)
 
-    def _command(self) -> tuple[list[str], Server | None]:
-        if is_played(self._pod):
-            if not serves(self._pod, self.spec):
-                return _waiting(PAUSE), None
-            own = OwnLaunch(self._pod, self.spec, self._files, self._ip, self._hosts, self._host.authority)
-            return own.prepare(self._host.distribution)
-        words = command_words(self.spec)
-        program = PurePosixPath(words[0]).name if words else ""
+    def _resolve_command(self) -> tuple[list[str], ServerConfig | None]:
+        if has_custom_config(self._pod):
+            if not is_server_container(self._pod, self.spec):
+                return _build_idle_command(PAUSE_SCRIPT), None
+            custom_launcher = CustomLauncher(
+                self._pod, self.spec, self._files, self._ip, self._hosts_file, self._deps.certificate_authority
+            )
+            return custom_launcher.prepare(self._deps.distribution)
+        argv = get_container_argv(self.spec)
+        program = PurePosixPath(argv[0]).name if argv else ""
         image = PurePosixPath(str(self.spec.get("image", ""))).name
-        if is_zookeeper(words):
-            config = parse(self._pod, words)
-            launch = Launch(config, self._pod, self.spec, self._files, self._ip, self._hosts)
-            launch.prepare()
-            return launch.command(self._host.distribution), config
-        if (program == "sleep" and len(words) == 2) or (not words and image.startswith("pause")):
-            return _waiting(SLEEP, words[1]) if program == "sleep" else _waiting(PAUSE), None
-        raise MissingImage(
+        if is_start_command(argv):
+            config = parse_start_command(self._pod, argv)
+            launcher = StartScriptLauncher(config, self._pod, self.spec, self._files, self._ip, self._hosts_file)
+            launcher.write_files()
+            return launcher.build_command(self._deps.distribution), config
+        if (program == "sleep" and len(argv) == 2) or (not argv and image.startswith("pause")):
+            return _build_idle_command(SLEEP_SCRIPT, argv[1]) if program == "sleep" else _build_idle_command(
+                PAUSE_SCRIPT
+            ), None
+        raise ImagePullError(
             "the rehearsal cluster runs start-zookeeper, sleep and pause, and has no other images; "
-            f"the annotation {ZOO_CFG} says what a pod's ZooKeeper server runs, whatever its image"
+            f"the annotation {ZOO_CFG_ANNOTATION} says what a pod's ZooKeeper server runs, whatever its image"
         )
 
-    def _turn_log(self) -> None:
-        """Start a new log, and drop that of an attempt that could not start."""
+    def _open_new_log(self) -> None:
+        """Start a new log, and delete the log of an attempt that failed to start."""
         if self.log is not None and self.log is not self.previous_log:
             self.log.delete()
-        folder = self._host.root / "logs" / meta(self._pod)["uid"] / self.name
-        self.log = ContainerLog(folder / f"{self._restarts}.log")
+        log_dir = self._deps.root / "logs" / get_meta(self._pod)["uid"] / self.name
+        self.log = ContainerLog(log_dir / f"{self._restart_count}.log")
 
     # -- probes ------------------------------------------------------------------------------------------
 
-    async def _probe(self, container: Container) -> None:
-        """The startup probe first, alone; then readiness and liveness side by side."""
+    async def _run_probes(self, container: RunningContainer) -> None:
+        """Run the startup probe until it passes, then the readiness and liveness probes concurrently."""
         startup = self.spec.get("startupProbe")
         if startup:
             passed = asyncio.Event()
-            trying = asyncio.ensure_future(probe(startup, container, self._startup_reporter(passed)))
+            startup_task = asyncio.ensure_future(
+                run_probe_loop(startup, container, self._make_startup_callback(passed))
+            )
             try:
                 await passed.wait()
             finally:
-                trying.cancel()
+                startup_task.cancel()
             self._started = True
             self._ready = not self.spec.get("readinessProbe")
-            self._changed()
+            self._on_status_change()
         async with asyncio.TaskGroup() as group:
             if self.spec.get("readinessProbe"):
-                group.create_task(probe(self.spec["readinessProbe"], container, self._report_readiness))
+                group.create_task(run_probe_loop(self.spec["readinessProbe"], container, self._on_readiness_result))
             if self.spec.get("livenessProbe"):
-                group.create_task(probe(self.spec["livenessProbe"], container, self._report_liveness))
+                group.create_task(run_probe_loop(self.spec["livenessProbe"], container, self._on_liveness_result))
 
-    def _startup_reporter(self, passed: asyncio.Event) -> Callable[[bool, bool, str], None]:
-        def report(ok: bool, reached: bool, words: str) -> None:
-            if ok and reached:
+    def _make_startup_callback(self, passed: asyncio.Event) -> Callable[[bool, bool, str], None]:
+        def on_result(ok: bool, threshold_reached: bool, output: str) -> None:
+            if ok and threshold_reached:
                 passed.set()
             elif not ok:
-                self._unhealthy("Startup", reached, words)
+                self._on_probe_failure("Startup", threshold_reached, output)
 
-        return report
+        return on_result
 
-    def _report_readiness(self, ok: bool, reached: bool, words: str) -> None:
+    def _on_readiness_result(self, ok: bool, threshold_reached: bool, output: str) -> None:
         if not ok:
-            self._event("Unhealthy", f"Readiness probe failed: {words}", "Warning")
-        if reached and ok != self._ready:
+            self._record_event("Unhealthy", f"Readiness probe failed: {output}", "Warning")
+        if threshold_reached and ok != self._ready:
             self._ready = ok
-            self._changed()
+            self._on_status_change()
 
-    def _report_liveness(self, ok: bool, reached: bool, words: str) -> None:
+    def _on_liveness_result(self, ok: bool, threshold_reached: bool, output: str) -> None:
         if not ok:
-            self._unhealthy("Liveness", reached, words)
+            self._on_probe_failure("Liveness", threshold_reached, output)
 
-    def _unhealthy(self, which: str, reached: bool, words: str) -> None:
-        """A failed startup or liveness probe; at its threshold the container is killed, to be restarted."""
-        self._event("Unhealthy", f"{which} probe failed: {words}", "Warning")
-        if reached and not self._killed_by_probe and self.running is not None:
+    def _on_probe_failure(self, probe_type: str, threshold_reached: bool, message: str) -> None:
+        """Record a failed startup or liveness probe. At the failure threshold, kill the container to restart it."""
+        self._record_event("Unhealthy", f"{probe_type} probe failed: {message}", "Warning")
+        if threshold_reached and not self._killed_by_probe and self.container is not None:
             self._killed_by_probe = True
-            words = f"Container {self.name} failed {which.lower()} probe, will be restarted"
-            self._event("Killing", words)
-            grace = float(child(self._pod, "spec").get("terminationGracePeriodSeconds") or 30)
-            self._killing = asyncio.ensure_future(self.running.main.stop(grace))
+            message = f"Container {self.name} failed {probe_type.lower()} probe, will be restarted"
+            self._record_event("Killing", message)
+            grace = float(get_map(self._pod, "spec").get("terminationGracePeriodSeconds") or 30)
+            self._kill_task = asyncio.ensure_future(self.container.main_process.stop(grace))

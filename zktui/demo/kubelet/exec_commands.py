@@ -1,9 +1,9 @@
-"""What ``kubectl exec`` can run in a container of the rehearsal cluster.
+"""The commands that `kubectl exec` can run in a demo container.
 
-A container here has no file system of its own but some folders, so commands are answered from what it would see.
-With namespaces (:mod:`.namespaces`) those that look at processes and signal them are real, and are so for
-the container's processes alone; without, they are answered too. ``zkCli.sh`` is ZooKeeper's real client. Anything
-else ends as it does in a container that lacks the program. Nothing a user types is ever run by this machine's shell.
+A container has only a few directories instead of its own file system, so most commands are emulated from those. With
+Linux namespaces (`namespaces.py`), the commands that list and signal processes are real and see only the container's
+processes. Without namespaces, they are emulated too. `zkCli.sh` is ZooKeeper's real client. Any other command fails as
+in a container that lacks the program. User input is never run by the host's shell.
 """
 
 from __future__ import annotations
@@ -18,133 +18,143 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path, PurePosixPath
 
 from zktui.demo.kubelet import exec_coreutils, exec_file_filters, exec_pipelines, four_letter
-from zktui.demo.kubelet.container import Answer, Container
-from zktui.demo.kubelet.namespaces import ENVIRONMENT, PROGRAMS
-from zktui.demo.kubelet.network import own_name
-from zktui.demo.kubelet.process import Child
-from zktui.demo.kubelet.runtime import CannotStart, ExecProcess
-from zktui.demo.kubelet.zk_config import BadCommand, unwrap
+from zktui.demo.kubelet.container import CommandResult, RunningContainer
+from zktui.demo.kubelet.namespaces import CONTAINER_ENV, REAL_PROGRAMS
+from zktui.demo.kubelet.network import get_pod_fqdn
+from zktui.demo.kubelet.process import ChildProcess
+from zktui.demo.kubelet.runtime import ExecProcess, ExecStartError
+from zktui.demo.kubelet.zk_config import InvalidCommandError, unwrap_shell
 
-CLI_JVM = ("-Xmx64m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData")
-CLI_LOGBACK = (
+CLI_JVM_FLAGS = ("-Xmx64m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData")
+CLI_LOGBACK_CONFIG = (
     '<configuration><appender name="E" class="ch.qos.logback.core.ConsoleAppender"><target>System.err</target>'
     "<encoder><pattern>%d{ISO8601} - %-5p [%t:%C{1}@%L] - %m%n</pattern></encoder></appender>"
     '<root level="WARN"><appender-ref ref="E"/></root></configuration>\n'
 )
-USER = "zookeeper"
-SCRIPTS = ("zookeeper-ready",)
+FILE_OWNER = "zookeeper"
+OPTIONAL_SCRIPTS = ("zookeeper-ready",)
 
 
-async def run(container: Container, argv: list[str], stdin: AsyncIterator[bytes] | None = None) -> ExecProcess:
-    """Start ``argv`` in the container. Raises `CannotStart` for an unknown program."""
-    if piped := exec_pipelines.parts(argv):
-        return Answered(await exec_pipelines.run(container, piped))
-    if (filtered := exec_file_filters.run(container, argv)) is not None:
-        return Answered(filtered)
+async def start_command(
+    container: RunningContainer, argv: list[str], stdin: AsyncIterator[bytes] | None = None
+) -> ExecProcess:
+    """Start `argv` in the container. Raise `ExecStartError` for an unknown program."""
+    if pipeline := exec_pipelines.parse_pipeline(argv):
+        return FinishedProcess(await exec_pipelines.run_pipeline(container, pipeline))
+    if (result := exec_file_filters.run_pipeline(container, argv)) is not None:
+        return FinishedProcess(result)
     try:
-        words = unwrap(argv)
-    except BadCommand as why:
-        return Answered(Answer(err=f"{why}\n", code=2))
-    name = PurePosixPath(words[0]).name if words else ""
+        unwrapped = unwrap_shell(argv)
+    except InvalidCommandError as exc:
+        return FinishedProcess(CommandResult(stderr=f"{exc}\n", exit_code=2))
+    name = PurePosixPath(unwrapped[0]).name if unwrapped else ""
     if name == "zkCli.sh":
-        return await _zk_cli(container, words[1:], stdin)
-    command = COMMANDS.get(name) if _is_there(container, words) else None
-    if container.namespaces is not None and name in PROGRAMS and shutil.which(name):
-        return Spawned(await container.start([name, *words[1:]], stdin=stdin is not None, env=ENVIRONMENT), stdin)
+        return await _start_zk_cli(container, unwrapped[1:], stdin)
+    handler = EMULATED_COMMANDS.get(name) if _is_installed(container, unwrapped) else None
+    if container.sandbox is not None and name in REAL_PROGRAMS and shutil.which(name):
+        return SpawnedProcess(
+            await container.spawn([name, *unwrapped[1:]], stdin=stdin is not None, env=CONTAINER_ENV), stdin
+        )
     if name in ("sh", "bash"):
-        return Answered(Answer(err=f"{name}: the rehearsal cluster's shell only runs {name} -c COMMAND\n", code=2))
-    if command is None and argv == words:
-        raise CannotStart(_no_such_program(words[0] if words else ""))
-    if command is None:
-        return Answered(Answer(err=f"sh: 1: {words[0] if words else ''}: not found\n", code=127))
-    return Answered(await command(container, words[1:]))
+        return FinishedProcess(
+            CommandResult(stderr=f"{name}: the rehearsal cluster's shell only runs {name} -c COMMAND\n", exit_code=2)
+        )
+    if handler is None and argv == unwrapped:
+        raise ExecStartError(_describe_missing_program(unwrapped[0] if unwrapped else ""))
+    if handler is None:
+        return FinishedProcess(
+            CommandResult(stderr=f"sh: 1: {unwrapped[0] if unwrapped else ''}: not found\n", exit_code=127)
+        )
+    return FinishedProcess(await handler(container, unwrapped[1:]))
 
 
-def _is_there(container: Container, words: list[str]) -> bool:
-    """Programs of the system always are; the scripts that a manifest or an image brings only where they are found."""
-    name = words[0] if words else ""
-    if PurePosixPath(name).name not in SCRIPTS:
+def _is_installed(container: RunningContainer, argv: list[str]) -> bool:
+    """Return whether the program exists. System programs always do, but a script must be in the container's files."""
+    name = argv[0] if argv else ""
+    if PurePosixPath(name).name not in OPTIONAL_SCRIPTS:
         return True
-    return container.files.path(container.spec, name if "/" in name else f"/usr/bin/{name}").is_file()
+    return container.files.to_host_path(container.spec, name if "/" in name else f"/usr/bin/{name}").is_file()
 
 
-def _no_such_program(name: str) -> str:
-    """containerd's and runc's words."""
+def _describe_missing_program(name: str) -> str:
+    """Return the error that containerd and runc report for a missing executable."""
     return (
         f'failed to exec in container: failed to start exec "{uuid.uuid4().hex}{uuid.uuid4().hex}": OCI runtime exec '
         f'failed: exec failed: unable to start container process: exec: "{name}": executable file not found in $PATH'
     )
 
 
-class Answered:
-    """An :class:`~zktui.demo.kubelet.runtime.ExecProcess` whose output is known already."""
+class FinishedProcess:
+    """An `ExecProcess` whose output and exit code are already known."""
 
-    def __init__(self, answer: Answer) -> None:
-        self._answer = answer
+    def __init__(self, result: CommandResult) -> None:
+        self._result = result
 
     @property
     def stdout(self) -> AsyncIterator[bytes]:
-        return _once(self._answer.out)
+        return _yield_once(self._result.stdout)
 
     @property
     def stderr(self) -> AsyncIterator[bytes]:
-        return _once(self._answer.err)
+        return _yield_once(self._result.stderr)
 
     async def wait(self) -> int:
-        return self._answer.code
+        return self._result.exit_code
 
     def kill(self) -> None:
-        """Nothing is left to end."""
+        """Do nothing, because the command has already finished."""
 
 
-async def _once(text: str) -> AsyncIterator[bytes]:
+async def _yield_once(text: str) -> AsyncIterator[bytes]:
     if text:
         yield text.encode()
 
 
-class Spawned:
-    """An :class:`~zktui.demo.kubelet.runtime.ExecProcess` that is a real process."""
+class SpawnedProcess:
+    """An `ExecProcess` that is backed by a real process."""
 
-    def __init__(self, process: Child, stdin: AsyncIterator[bytes] | None) -> None:
+    def __init__(self, process: ChildProcess, stdin: AsyncIterator[bytes] | None) -> None:
         self._process = process
-        self._feeding = asyncio.ensure_future(process.feed(stdin)) if stdin is not None else None
+        self._stdin_task = asyncio.ensure_future(process.feed_stdin(stdin)) if stdin is not None else None
 
     @property
     def stdout(self) -> AsyncIterator[bytes]:
-        return self._process.chunks()
+        return self._process.iter_chunks()
 
     @property
     def stderr(self) -> AsyncIterator[bytes]:
-        return self._process.chunks(error=True)
+        return self._process.iter_chunks(stderr=True)
 
     async def wait(self) -> int:
         code = await self._process.wait()
-        if self._feeding is not None:
-            self._feeding.cancel()
+        if self._stdin_task is not None:
+            self._stdin_task.cancel()
         return code
 
     def kill(self) -> None:
-        self._process.signal(signal.SIGKILL)
+        self._process.send_signal(signal.SIGKILL)
 
 
-async def _zk_cli(container: Container, args: list[str], stdin: AsyncIterator[bytes] | None) -> ExecProcess:
-    """ZooKeeper's own command line client, connected to this pod's server unless told otherwise."""
-    logback = container.files.folder / "zkcli-logback.xml"
+async def _start_zk_cli(
+    container: RunningContainer, args: list[str], stdin: AsyncIterator[bytes] | None
+) -> ExecProcess:
+    """Start ZooKeeper's own CLI, connected to this pod's server unless `-server` names another."""
+    logback = container.files.pod_dir / "zkcli-logback.xml"
     if not logback.exists():
-        logback.write_text(CLI_LOGBACK)
+        logback.write_text(CLI_LOGBACK_CONFIG)
     server = f"{container.ip}:{container.client_port}"
     if "-server" in args[:-1]:
-        place = args.index("-server") + 1
-        local = args[place].replace("localhost:", f"{container.ip}:").replace("127.0.0.1:", f"{container.ip}:")
-        args = [*args[:place], local, *args[place + 1 :]]
+        index = args.index("-server") + 1
+        address = args[index].replace("localhost:", f"{container.ip}:").replace("127.0.0.1:", f"{container.ip}:")
+        args = [*args[:index], address, *args[index + 1 :]]
     else:
         args = ["-server", server, *args]
-    process = await container.start(
+    process = await container.spawn(
         [
             str(container.distribution.java),
-            *CLI_JVM,
-            *container.distribution.sharing,
-            f"-Djdk.net.hosts.file={container.hosts}",
+            *CLI_JVM_FLAGS,
+            *container.distribution.cds_flags,
+            f"-Djdk.net.hosts.file={container.hosts_file}",
             f"-Dlogback.configurationFile={logback}",
             "-cp",
             container.distribution.classpath,
@@ -153,227 +163,231 @@ async def _zk_cli(container: Container, args: list[str], stdin: AsyncIterator[by
         ],
         stdin=stdin is not None,
     )
-    return Spawned(process, stdin)
+    return SpawnedProcess(process, stdin)
 
 
-# -- the programs ------------------------------------------------------------------------------------------
+# -- emulated programs ---------------------------------------------------------------------------------
 
 
-async def _hostname(container: Container, args: list[str]) -> Answer:
-    host, _, domain = own_name(container.pod).partition(".")
+async def _run_hostname(container: RunningContainer, args: list[str]) -> CommandResult:
+    host, _, domain = get_pod_fqdn(container.pod).partition(".")
     match args:
         case [] | ["-s"]:
-            return Answer(f"{host}\n")
+            return CommandResult(f"{host}\n")
         case ["-f"] | ["--fqdn"]:
-            return Answer(f"{host}.{domain}\n" if domain else f"{host}\n")
+            return CommandResult(f"{host}.{domain}\n" if domain else f"{host}\n")
         case ["-d"]:
-            return Answer(f"{domain}\n")
+            return CommandResult(f"{domain}\n")
         case ["-i"] | ["-I"]:
-            return Answer(f"{container.ip}\n")
+            return CommandResult(f"{container.ip}\n")
         case _:
-            return Answer(err=f"hostname: invalid option -- '{args[0].lstrip('-')}'\n", code=1)
+            return CommandResult(stderr=f"hostname: invalid option -- '{args[0].lstrip('-')}'\n", exit_code=1)
 
 
-async def _cat(container: Container, args: list[str]) -> Answer:
+async def _run_cat(container: RunningContainer, args: list[str]) -> CommandResult:
     out, err = "", ""
     for name in args:
-        path = container.files.path(container.spec, name)
+        path = container.files.to_host_path(container.spec, name)
         if name == "/etc/hosts":
-            path = container.hosts
+            path = container.hosts_file
         if path.is_dir():
             err += f"cat: {name}: Is a directory\n"
         elif path.is_file():
             out += path.read_text(errors="replace")
         else:
             err += f"cat: {name}: No such file or directory\n"
-    return Answer(out, err, 1 if err else 0)
+    return CommandResult(out, err, 1 if err else 0)
 
 
-async def _stat(container: Container, args: list[str]) -> Answer:
-    """``stat -L -c %Y FILE…``: when each was changed last."""
+async def _run_stat(container: RunningContainer, args: list[str]) -> CommandResult:
+    """Emulate `stat -L -c %Y FILE...`, which prints each file's modification time."""
     if args[:3] != ["-L", "-c", "%Y"]:
-        return Answer(err="stat: the rehearsal cluster knows stat -L -c %Y FILE alone\n", code=1)
+        return CommandResult(stderr="stat: the rehearsal cluster knows stat -L -c %Y FILE alone\n", exit_code=1)
     out, err = "", ""
     for name in args[3:]:
-        path = container.files.path(container.spec, name)
+        path = container.files.to_host_path(container.spec, name)
         if path.exists():
             out += f"{int(path.stat().st_mtime)}\n"
         else:
             err += f"stat: cannot statx '{name}': No such file or directory\n"
-    return Answer(out, err, 1 if err else 0)
+    return CommandResult(out, err, 1 if err else 0)
 
 
-async def _ls(container: Container, args: list[str]) -> Answer:
-    options = "".join(word[1:] for word in args if word.startswith("-"))
-    names = [word for word in args if not word.startswith("-")] or ["/"]
+async def _run_ls(container: RunningContainer, args: list[str]) -> CommandResult:
+    options = "".join(arg[1:] for arg in args if arg.startswith("-"))
+    names = [arg for arg in args if not arg.startswith("-")] or ["/"]
     out, err = "", ""
     for name in names:
-        path = container.files.path(container.spec, name)
+        path = container.files.to_host_path(container.spec, name)
         if not path.exists():
             err += f"ls: cannot access '{name}': No such file or directory\n"
             continue
         entries = [path] if "d" in options or path.is_file() else sorted(path.iterdir())
-        shown = [(entry, name if entry is path else entry.name) for entry in entries]
+        labeled = [(entry, name if entry is path else entry.name) for entry in entries]
         if len(names) > 1 and path.is_dir() and "d" not in options:
             out += f"{name}:\n"
-        for entry, label in shown:
+        for entry, label in labeled:
             if entry is path or "a" in options or not label.startswith("."):
-                out += (_long(entry, label) if "l" in options else label) + "\n"
-    return Answer(out, err, 2 if err else 0)
+                out += (_format_long_entry(entry, label) if "l" in options else label) + "\n"
+    return CommandResult(out, err, 2 if err else 0)
 
 
-def _long(path: Path, label: str) -> str:
-    """A line of ``ls -l``; by fsGroup the files belong to the pod's user."""
-    found = path.stat()
-    when = time.strftime("%b %e %H:%M", time.gmtime(found.st_mtime))
-    return f"{stat.filemode(found.st_mode)} {found.st_nlink} {USER} {USER} {found.st_size:>6} {when} {label}"
+def _format_long_entry(path: Path, label: str) -> str:
+    """Format a line of `ls -l`. Because of fsGroup, the files belong to the pod's user."""
+    file_stat = path.stat()
+    mtime = time.strftime("%b %e %H:%M", time.gmtime(file_stat.st_mtime))
+    return f"{stat.filemode(file_stat.st_mode)} {file_stat.st_nlink} {FILE_OWNER} {FILE_OWNER} {file_stat.st_size:>6} {mtime} {label}"
 
 
-async def _touch(container: Container, args: list[str]) -> Answer:
-    """``touch FILE…``: makes files that are not there."""
+async def _run_touch(container: RunningContainer, args: list[str]) -> CommandResult:
+    """Emulate `touch FILE...`."""
     err = ""
     for name in args:
-        path = container.files.path(container.spec, name)
-        if container.files.read_only(container.spec, name):
+        path = container.files.to_host_path(container.spec, name)
+        if container.files.is_read_only(container.spec, name):
             err += f"touch: cannot touch '{name}': Read-only file system\n"
         elif not path.parent.is_dir():
             err += f"touch: cannot touch '{name}': No such file or directory\n"
         else:
             path.touch()
-    return Answer(err=err, code=1 if err else 0)
+    return CommandResult(stderr=err, exit_code=1 if err else 0)
 
 
-async def _cp(container: Container, args: list[str]) -> Answer:
-    """``cp FILE FILE``."""
+async def _run_cp(container: RunningContainer, args: list[str]) -> CommandResult:
+    """Emulate `cp SOURCE TARGET` for one file."""
     if len(args) != 2:
-        return Answer(err="cp: here it takes one file and where it goes\n", code=1)
-    source, target = (container.files.path(container.spec, name) for name in args)
+        return CommandResult(stderr="cp: here it takes one file and where it goes\n", exit_code=1)
+    source, target = (container.files.to_host_path(container.spec, name) for name in args)
     if not source.is_file():
-        return Answer(err=f"cp: cannot stat '{args[0]}': No such file or directory\n", code=1)
-    if container.files.read_only(container.spec, args[1]):
-        return Answer(err=f"cp: cannot create regular file '{args[1]}': Read-only file system\n", code=1)
+        return CommandResult(stderr=f"cp: cannot stat '{args[0]}': No such file or directory\n", exit_code=1)
+    if container.files.is_read_only(container.spec, args[1]):
+        return CommandResult(stderr=f"cp: cannot create regular file '{args[1]}': Read-only file system\n", exit_code=1)
     if not target.parent.is_dir():
-        return Answer(err=f"cp: cannot create regular file '{args[1]}': No such file or directory\n", code=1)
+        return CommandResult(
+            stderr=f"cp: cannot create regular file '{args[1]}': No such file or directory\n", exit_code=1
+        )
     target.write_bytes(source.read_bytes())
-    return Answer()
+    return CommandResult()
 
 
-async def _rm(container: Container, args: list[str]) -> Answer:
-    """``rm [-f] FILE…``: no folders."""
+async def _run_rm(container: RunningContainer, args: list[str]) -> CommandResult:
+    """Emulate `rm [-f] FILE...`, without support for directories."""
     forced = "-f" in args
     err = ""
-    for name in [word for word in args if not word.startswith("-")]:
-        path = container.files.path(container.spec, name)
+    for name in [arg for arg in args if not arg.startswith("-")]:
+        path = container.files.to_host_path(container.spec, name)
         if not path.exists():
             err += "" if forced else f"rm: cannot remove '{name}': No such file or directory\n"
-        elif container.files.read_only(container.spec, name):
+        elif container.files.is_read_only(container.spec, name):
             err += f"rm: cannot remove '{name}': Read-only file system\n"
         elif path.is_dir():
             err += f"rm: cannot remove '{name}': Is a directory\n"
         else:
             path.unlink()
-    return Answer(err=err, code=1 if err else 0)
+    return CommandResult(stderr=err, exit_code=1 if err else 0)
 
 
-async def _echo(_container: Container, args: list[str]) -> Answer:
-    return Answer(" ".join(args) + "\n")
+async def _run_echo(_container: RunningContainer, args: list[str]) -> CommandResult:
+    return CommandResult(" ".join(args) + "\n")
 
 
-async def _pkill(container: Container, args: list[str]) -> Answer:
-    """Signals the container's own process, and only it."""
-    number = signal.SIGTERM
+async def _run_pkill(container: RunningContainer, args: list[str]) -> CommandResult:
+    """Emulate `pkill [-SIGNAL] java`, which signals only the container's own process."""
+    signum = signal.SIGTERM
     if args and args[0].startswith("-"):
         name = args[0].lstrip("-").removeprefix("SIG")
-        found = [entry for entry in signal.Signals if name in (entry.name.removeprefix("SIG"), str(entry.value))]
-        if not found:
-            return Answer(err=f"pkill: invalid option -- '{name}'\n", code=2)
-        number, args = found[0], args[1:]
-    if args != ["java"] or container.server is None or not container.main.running:
-        return Answer(code=1)
-    if number in (signal.SIGKILL, signal.SIGSTOP) and exec_coreutils.processes_of(container)[1] == "java":
-        return Answer()  # the kernel keeps a process 1 from these when they come from its own container
-    container.main.signal(number)
-    return Answer()
+        matches = [sig for sig in signal.Signals if name in (sig.name.removeprefix("SIG"), str(sig.value))]
+        if not matches:
+            return CommandResult(stderr=f"pkill: invalid option -- '{name}'\n", exit_code=2)
+        signum, args = matches[0], args[1:]
+    if args != ["java"] or container.server is None or not container.main_process.is_running:
+        return CommandResult(exit_code=1)
+    if signum in (signal.SIGKILL, signal.SIGSTOP) and exec_coreutils.list_processes(container)[1] == "java":
+        return CommandResult()  # the kernel shields PID 1 from these signals when they come from its own namespace
+    container.main_process.send_signal(signum)
+    return CommandResult()
 
 
-async def _kill(container: Container, args: list[str]) -> Answer:
-    """``kill PID``, of a process that ``ps`` shows."""
+async def _run_kill(container: RunningContainer, args: list[str]) -> CommandResult:
+    """Emulate `kill PID` for a process that `ps` shows."""
     if len(args) != 1 or not args[0].isdigit():
-        return Answer(err="kill: here it takes the number of one process\n", code=1)
-    processes = exec_coreutils.processes_of(container)
+        return CommandResult(stderr="kill: here it takes the number of one process\n", exit_code=1)
+    processes = exec_coreutils.list_processes(container)
     if int(args[0]) not in processes:
-        return Answer(err=f"kill: ({args[0]}): No such process\n", code=1)
-    # Process 1 has no default handlers: a shell there is not ended by a signal from its own namespace.
-    if container.main.running and processes[int(args[0])] == "java":
-        container.main.signal(signal.SIGTERM)
-    return Answer()
+        return CommandResult(stderr=f"kill: ({args[0]}): No such process\n", exit_code=1)
+    # PID 1 has no default signal handlers, so a shell there survives a signal from its own namespace.
+    if container.main_process.is_running and processes[int(args[0])] == "java":
+        container.main_process.send_signal(signal.SIGTERM)
+    return CommandResult()
 
 
-async def _zookeeper_ready(container: Container, args: list[str]) -> Answer:
-    """``zookeeper-ready PORT``: is the server alive (``ruok``)? With ``serving``: has its ``srvr`` a Mode?
+async def _run_zookeeper_ready(container: RunningContainer, args: list[str]) -> CommandResult:
+    """Emulate `zookeeper-ready PORT [serving]`.
 
-    The one-argument form is the tutorial's; a server that does not whitelist ``ruok`` answers with a refusal,
-    and that is alive too.
+    The one-argument form comes from the Kubernetes tutorial, and succeeds on any reply to `ruok`. That includes the
+    rejection from a server that does not whitelist `ruok`. With `serving`, the reply to `srvr` must have a Mode.
     """
     if not args or not args[0].isdigit() or len(args) > 2:
-        return Answer(err="zookeeper-ready: usage: zookeeper-ready PORT [serving]\n", code=2)
+        return CommandResult(stderr="zookeeper-ready: usage: zookeeper-ready PORT [serving]\n", exit_code=2)
     serving = args[1:] == ["serving"]
-    word = "srvr" if serving else "ruok"
+    command = "srvr" if serving else "ruok"
     try:
-        answer = await four_letter.ask(container.ip, int(args[0]), word)
+        reply = await four_letter.send_command(container.ip, int(args[0]), command)
     except OSError:
-        return Answer(err=f"zookeeper-ready: port {args[0]}: Connection refused\n", code=1)
+        return CommandResult(stderr=f"zookeeper-ready: port {args[0]}: Connection refused\n", exit_code=1)
     if serving:
-        mode = four_letter.mode(answer)
-        return Answer(code=0) if mode in four_letter.SERVING else Answer(answer, code=1)
-    return Answer(code=0) if answer else Answer(code=1)
+        mode = four_letter.parse_mode(reply)
+        return CommandResult(exit_code=0) if mode in four_letter.SERVING_MODES else CommandResult(reply, exit_code=1)
+    return CommandResult(exit_code=0) if reply else CommandResult(exit_code=1)
 
 
-async def _zk_server(container: Container, args: list[str]) -> Answer:
-    """``zkServer.sh [--config DIR] status``."""
-    path = container.server.conf if container.server is not None else ""
+async def _run_zk_server(container: RunningContainer, args: list[str]) -> CommandResult:
+    """Emulate `zkServer.sh [--config DIR] status`."""
+    path = container.server.config_path if container.server is not None else ""
     if args[:1] == ["--config"]:
         path, args = "".join(args[1:2]) + "/zoo.cfg", args[2:]
     if args[:1] != ["status"] or container.server is None:
-        return Answer(err="zkServer.sh: only status can be asked for here\n", code=1)
-    conf = f"Using config: {path}\n"
-    if not container.files.path(container.spec, path).is_file():
-        return Answer(err=f"{conf}grep: {path}: No such file or directory\n", code=1)
+        return CommandResult(stderr="zkServer.sh: only status can be asked for here\n", exit_code=1)
+    config_line = f"Using config: {path}\n"
+    if not container.files.to_host_path(container.spec, path).is_file():
+        return CommandResult(stderr=f"{config_line}grep: {path}: No such file or directory\n", exit_code=1)
     try:
-        mode = four_letter.mode(await four_letter.ask(container.ip, container.client_port, "srvr"))
+        mode = four_letter.parse_mode(await four_letter.send_command(container.ip, container.client_port, "srvr"))
     except OSError:
         mode = ""
     if not mode:
-        return Answer(err=conf + "Error contacting service. It is probably not running.\n", code=1)
-    return Answer(f"Client port found: {container.client_port}. Mode: {mode}\n", conf)
+        return CommandResult(
+            stderr=config_line + "Error contacting service. It is probably not running.\n", exit_code=1
+        )
+    return CommandResult(f"Client port found: {container.client_port}. Mode: {mode}\n", config_line)
 
 
-async def _true(_container: Container, _args: list[str]) -> Answer:
-    return Answer()
+async def _run_true(_container: RunningContainer, _args: list[str]) -> CommandResult:
+    return CommandResult()
 
 
-async def _false(_container: Container, _args: list[str]) -> Answer:
-    return Answer(code=1)
+async def _run_false(_container: RunningContainer, _args: list[str]) -> CommandResult:
+    return CommandResult(exit_code=1)
 
 
-COMMANDS: dict[str, Callable[[Container, list[str]], Awaitable[Answer]]] = {
-    "cat": _cat,
-    "cp": _cp,
-    "df": exec_coreutils.df,
-    "du": exec_coreutils.du,
-    "echo": _echo,
-    "false": _false,
-    "getent": exec_coreutils.getent,
-    "hostname": _hostname,
-    "id": exec_coreutils.identity,
-    "kill": _kill,
-    "ls": _ls,
-    "pkill": _pkill,
-    "ps": exec_coreutils.ps,
-    "rm": _rm,
-    "stat": _stat,
-    "touch": _touch,
-    "true": _true,
-    "zkServer.sh": _zk_server,
-    "zookeeper-ready": _zookeeper_ready,
+EMULATED_COMMANDS: dict[str, Callable[[RunningContainer, list[str]], Awaitable[CommandResult]]] = {
+    "cat": _run_cat,
+    "cp": _run_cp,
+    "df": exec_coreutils.run_df,
+    "du": exec_coreutils.run_du,
+    "echo": _run_echo,
+    "false": _run_false,
+    "getent": exec_coreutils.run_getent,
+    "hostname": _run_hostname,
+    "id": exec_coreutils.run_id,
+    "kill": _run_kill,
+    "ls": _run_ls,
+    "pkill": _run_pkill,
+    "ps": exec_coreutils.run_ps,
+    "rm": _run_rm,
+    "stat": _run_stat,
+    "touch": _run_touch,
+    "true": _run_true,
+    "zkServer.sh": _run_zk_server,
+    "zookeeper-ready": _run_zookeeper_ready,
 }

@@ -1,93 +1,99 @@
-"""Pods that only seem to run, so that a program can be tried on a big cluster without one.
+"""Fake pods, which run no process and make it possible to try a program against a large cluster.
 
-They have an owner, a node, a Ready status and no process: nothing can be typed in them, and they have no logs. Drained
-or deleted they go at once, and nobody recreates them. Beyond the nodes that have addresses of their own, nodes carry a
-taint, so that whatever needs a process runs elsewhere.
+They have an owner, a node and a Ready status, but support neither exec nor logs. When evicted or deleted, they
+disappear at once and are not recreated. Nodes without a loopback address are tainted, so that pods that need a process
+are scheduled elsewhere.
 """
 
 from __future__ import annotations
 
-from zktui.demo.kubelet.network import ADDRESSED
-from zktui.demo.kubelet.pod_status import READY_TYPES
+from zktui.demo.kubelet.network import MAX_ADDRESSABLE_NODES
+from zktui.demo.kubelet.pod_status import KUBELET_CONDITION_TYPES
 from zktui.demo.storage.defaults import apply_defaults
-from zktui.demo.storage.names import now
-from zktui.demo.storage.resources import BY_KEY
-from zktui.demo.storage.store import Store, thaw
-from zktui.demo.storage.unstructured import Object, meta
+from zktui.demo.storage.names import format_now
+from zktui.demo.storage.resources import RESOURCES_BY_KEY
+from zktui.demo.storage.store import ObjectStore, deep_copy
+from zktui.demo.storage.unstructured import JsonObject, get_meta
 
-NAMESPACE = "sleeping"
-OWNER = "sleep"
-LABELS = {"app": "sleep"}
-TAINT = {"key": "zktui.demo/sleeping", "effect": "NoSchedule"}
-
-
-def is_asleep(pod: Object) -> bool:
-    """Is that one of these pods?"""
-    return meta(pod).get("namespace") == NAMESPACE and meta(pod).get("labels") == LABELS
+FAKE_POD_NAMESPACE = "sleeping"
+REPLICA_SET_NAME = "sleep"
+FAKE_POD_LABELS = {"app": "sleep"}
+FAKE_NODE_TAINT = {"key": "zktui.demo/sleeping", "effect": "NoSchedule"}
 
 
-def put_to_sleep(store: Store, nodes: int, count: int) -> None:
-    """``count`` such pods, evenly on the nodes without an address, or on all ``nodes`` where every node has one."""
-    store.create("namespaces", {"metadata": {"name": NAMESPACE}})
-    template = {"metadata": {"labels": LABELS}, "spec": {"containers": [_container()], "tolerations": [_toleration()]}}
-    spec = {"replicas": count, "selector": {"matchLabels": LABELS}, "template": template}
-    body = {"metadata": {"name": OWNER, "namespace": NAMESPACE}, "spec": spec}
-    owner = store.create("replicasets.apps", {**body, "status": {"replicas": count, "readyReplicas": count}})
-    reference = {
+def is_fake_pod(pod: JsonObject) -> bool:
+    return get_meta(pod).get("namespace") == FAKE_POD_NAMESPACE and get_meta(pod).get("labels") == FAKE_POD_LABELS
+
+
+def create_fake_pods(store: ObjectStore, node_count: int, count: int) -> None:
+    """Create `count` fake pods, spread evenly over the nodes without an address, or over all nodes if each has one."""
+    store.create("namespaces", {"metadata": {"name": FAKE_POD_NAMESPACE}})
+    template = {
+        "metadata": {"labels": FAKE_POD_LABELS},
+        "spec": {"containers": [_build_container()], "tolerations": [_build_toleration()]},
+    }
+    spec = {"replicas": count, "selector": {"matchLabels": FAKE_POD_LABELS}, "template": template}
+    body = {"metadata": {"name": REPLICA_SET_NAME, "namespace": FAKE_POD_NAMESPACE}, "spec": spec}
+    replica_set = store.create("replicasets.apps", {**body, "status": {"replicas": count, "readyReplicas": count}})
+    owner_ref = {
         "apiVersion": "apps/v1",
         "kind": "ReplicaSet",
-        "name": OWNER,
-        "uid": meta(owner)["uid"],
+        "name": REPLICA_SET_NAME,
+        "uid": get_meta(replica_set)["uid"],
         "controller": True,
         "blockOwnerDeletion": True,
     }
-    model = _model(template["spec"], reference)
-    first = ADDRESSED + 1 if nodes > ADDRESSED else 1
-    for place in range(count):
-        number = first + place % (nodes - first + 1)
-        name = f"{OWNER}-{place:05}"
-        metadata = {**meta(model), "name": name, "uid": f"5ee90000-0000-4000-8000-{place:012}"}
-        store.load("pods", {**model, "metadata": metadata, "spec": {**model["spec"], "nodeName": f"node-{number}"}})
+    prototype = _build_prototype(template["spec"], owner_ref)
+    first_node = MAX_ADDRESSABLE_NODES + 1 if node_count > MAX_ADDRESSABLE_NODES else 1
+    for index in range(count):
+        node_number = first_node + index % (node_count - first_node + 1)
+        name = f"{REPLICA_SET_NAME}-{index:05}"
+        metadata = {**get_meta(prototype), "name": name, "uid": f"5ee90000-0000-4000-8000-{index:012}"}
+        store.insert_raw(
+            "pods",
+            {**prototype, "metadata": metadata, "spec": {**prototype["spec"], "nodeName": f"node-{node_number}"}},
+        )
 
 
-def _container() -> Object:
+def _build_container() -> JsonObject:
     return {"name": "sleep", "image": "zookeeper:3.9", "command": ["sleep", "86400"]}
 
 
-def _toleration() -> Object:
-    return {"key": TAINT["key"], "operator": "Exists"}
+def _build_toleration() -> JsonObject:
+    return {"key": FAKE_NODE_TAINT["key"], "operator": "Exists"}
 
 
-def _model(spec: Object, owner: Object) -> Object:
-    """What all of them share: objects of the store are never changed in place."""
-    stamp = now()
-    pod: Object = {"kind": "Pod", "apiVersion": "v1", "metadata": {}, "spec": thaw(spec)}
-    apply_defaults(BY_KEY["pods"], pod)
+def _build_prototype(spec: JsonObject, owner_ref: JsonObject) -> JsonObject:
+    """Build the parts that all fake pods share. Sharing is safe because stored objects are never mutated."""
+    timestamp = format_now()
+    pod: JsonObject = {"kind": "Pod", "apiVersion": "v1", "metadata": {}, "spec": deep_copy(spec)}
+    apply_defaults(RESOURCES_BY_KEY["pods"], pod)
     pod["metadata"] = {
-        "namespace": NAMESPACE,
-        "labels": LABELS,
-        "ownerReferences": [owner],
-        "creationTimestamp": stamp,
+        "namespace": FAKE_POD_NAMESPACE,
+        "labels": FAKE_POD_LABELS,
+        "ownerReferences": [owner_ref],
+        "creationTimestamp": timestamp,
         "generation": 1,
-        "generateName": f"{OWNER}-",
+        "generateName": f"{REPLICA_SET_NAME}-",
     }
-    status = {
+    container_status = {
         "name": "sleep",
         "ready": True,
         "started": True,
         "restartCount": 0,
         "image": "zookeeper:3.9",
         "imageID": "rehearsal://zookeeper:3.9",
-        "state": {"running": {"startedAt": stamp}},
+        "state": {"running": {"startedAt": timestamp}},
         "lastState": {},
     }
     pod["status"] = {
         "phase": "Running",
         "qosClass": "BestEffort",
-        "startTime": stamp,
+        "startTime": timestamp,
         "conditions": [
-            {"type": kind, "status": "True", "lastProbeTime": None, "lastTransitionTime": stamp} for kind in READY_TYPES
+            {"type": condition_type, "status": "True", "lastProbeTime": None, "lastTransitionTime": timestamp}
+            for condition_type in KUBELET_CONDITION_TYPES
         ],
-        "containerStatuses": [status],
+        "containerStatuses": [container_status],
     }
     return pod

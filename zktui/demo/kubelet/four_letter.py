@@ -1,26 +1,26 @@
-"""ZooKeeper's four-letter words over a plain connection: how a probe in a container asks its server."""
+"""A minimal client for ZooKeeper's four-letter words, with which probes in a container query their server."""
 
 from __future__ import annotations
 
 import asyncio
 
-SERVING = ("leader", "follower", "observer", "standalone")
+SERVING_MODES = ("leader", "follower", "observer", "standalone")
 
 
-async def ask(host: str, port: int, word: str) -> str:
-    """The server's whole answer; raises OSError when nothing listens or the connection breaks.
+async def send_command(host: str, port: int, command: str) -> str:
+    """Send a four-letter word and return the whole reply. Raise `OSError` if the connection fails or breaks.
 
-    Waits for as long as the server keeps the connection open: give it a deadline.
+    This waits for as long as the server keeps the connection open, so the caller must set a timeout.
     """
     reader, writer = await asyncio.open_connection(host, port)
     try:
-        writer.write(word.encode())
+        writer.write(command.encode())
         await writer.drain()
         return (await reader.read()).decode("utf-8", "replace")
     finally:
         writer.close()
 
 
-def mode(srvr: str) -> str:
-    """The Mode in an answer to ``srvr``; empty for a server that is up but does not serve."""
+def parse_mode(srvr: str) -> str:
+    """Return the Mode in a `srvr` reply, or "" for a server that is up but not serving."""
     return next((line.partition(": ")[2].strip() for line in srvr.splitlines() if line.startswith("Mode: ")), "")

@@ -1,7 +1,7 @@
-"""ZooKeeper's classes as an archive that a JVM maps instead of loading them: each member starts in 60 % of the time.
+"""A class data sharing (CDS) archive of ZooKeeper's classes, which cuts a member's startup time to 60 %.
 
-Java 13 and later write such an archive when a program ends. It is made once, from a server of its own, and checked by
-the JVM itself: where Java or the jars are others by now, it loads the classes as ever.
+Java 13 and later can write such an archive when a program exits. It is created once, by running a temporary server. The
+JVM validates the archive, and loads classes normally if Java or the jars have changed.
 """
 
 from __future__ import annotations
@@ -14,94 +14,97 @@ import time
 from contextlib import ExitStack, suppress
 from pathlib import Path
 
-MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-SERVED = 20.0
-"""Seconds for the server to serve, and as many for it to end: it writes the archive then."""
-QUIET = ("-Xlog:cds=off", "-Xlog:cds+dynamic=off")
-"""A member's log is for its server: an archive that does not fit is no matter of anybody's."""
+MAIN_CLASS = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
+SERVER_TIMEOUT = 20.0
+"""The seconds that the server has to start serving, and again to exit, which is when it writes the archive."""
+QUIET_CDS_FLAGS = ("-Xlog:cds=off", "-Xlog:cds+dynamic=off")
+"""These flags keep harmless warnings about a stale archive out of a member's log."""
 
 
-def flags(java: Path, classpath: str, folder: Path) -> tuple[str, ...]:
-    """For a JVM with that class path; none where there can be no archive. Takes some seconds the first time."""
-    archive = folder / f"classes-{_kind(java, classpath)}.jsa"
+def get_cds_flags(java: Path, classpath: str, cache_dir: Path) -> tuple[str, ...]:
+    """Return the JVM flags that use the archive for this class path, or no flags if there can be no archive.
+
+    The first call creates the archive, which takes a few seconds.
+    """
+    archive = cache_dir / f"classes-{_compute_cache_key(java, classpath)}.jsa"
     if not archive.exists():
         try:
-            _make(java, classpath, archive)
+            _create_archive(java, classpath, archive)
         except (OSError, subprocess.SubprocessError):
             return ()
-    return (f"-XX:SharedArchiveFile={archive}", *QUIET) if archive.stat().st_size else ()
+    return (f"-XX:SharedArchiveFile={archive}", *QUIET_CDS_FLAGS) if archive.stat().st_size else ()
 
 
-def _kind(java: Path, classpath: str) -> str:
-    """One for each Java and class path."""
-    told = f"{java.resolve()} {classpath}"
+def _compute_cache_key(java: Path, classpath: str) -> str:
+    """Return a key that is unique to the Java installation and the class path."""
+    identity = f"{java.resolve()} {classpath}"
     with suppress(OSError):
-        told += (java.resolve().parents[1] / "release").read_text()
-    return hashlib.sha256(told.encode()).hexdigest()[:12]
+        identity += (java.resolve().parents[1] / "release").read_text()
+    return hashlib.sha256(identity.encode()).hexdigest()[:12]
 
 
-def _make(java: Path, classpath: str, archive: Path) -> None:
-    """An empty file where this Java makes none, so that nobody tries again."""
+def _create_archive(java: Path, classpath: str, archive: Path) -> None:
+    """Create the archive. If this Java cannot write one, leave an empty file so that it is not attempted again."""
     archive.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix=".classes-", dir=archive.parent) as name:
-        folder = Path(name)
-        made = folder / "archive"
-        port = _configure(folder)
-        command = [java, f"-XX:ArchiveClassesAtExit={made}", "-XX:+UseSerialGC", "-cp", classpath, MAIN]
+        work_dir = Path(name)
+        temp_archive = work_dir / "archive"
+        port = _write_config(work_dir)
+        command = [java, f"-XX:ArchiveClassesAtExit={temp_archive}", "-XX:+UseSerialGC", "-cp", classpath, MAIN_CLASS]
         with subprocess.Popen(  # noqa: S603 - the user's own java
-            [*command, str(folder / "zoo.cfg")],
+            [*command, str(work_dir / "zoo.cfg")],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
-            cwd=folder,
+            cwd=work_dir,
         ) as server:
             try:
-                _wait(server, port)
+                _wait_until_serving(server, port)
                 server.terminate()
-                server.wait(SERVED)
+                server.wait(SERVER_TIMEOUT)
             finally:
                 server.kill()
-        made.touch()
-        made.replace(archive)
+        temp_archive.touch()
+        temp_archive.replace(archive)
 
 
-def _configure(folder: Path) -> int:
-    """An ensemble of one, so that what elects and leads is loaded too. Returns its clients' port."""
-    with ExitStack() as held:
-        probes = [held.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(4)]
-        clients, peers, election, admin = (probe.getsockname()[1] for probe in probes)
-    lines = {
-        "dataDir": folder,
+def _write_config(work_dir: Path) -> int:
+    """Configure a one-member ensemble, so that the election and leader classes are loaded. Return the client port."""
+    with ExitStack() as stack:
+        sockets = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(4)]
+        client_port, quorum_port, election_port, admin_port = (sock.getsockname()[1] for sock in sockets)
+    settings = {
+        "dataDir": work_dir,
         "tickTime": 2000,
         "initLimit": 10,
         "syncLimit": 5,
-        "clientPort": clients,
+        "clientPort": client_port,
         "clientPortAddress": "127.0.0.1",
         "standaloneEnabled": "false",
         "4lw.commands.whitelist": "*",
         "admin.serverAddress": "127.0.0.1",
-        "admin.serverPort": admin,
-        "server.1": f"127.0.0.1:{peers}:{election}",
+        "admin.serverPort": admin_port,
+        "server.1": f"127.0.0.1:{quorum_port}:{election_port}",
     }
-    (folder / "zoo.cfg").write_text("".join(f"{key}={value}\n" for key, value in lines.items()))
-    (folder / "myid").write_text("1\n")
-    return clients
+    (work_dir / "zoo.cfg").write_text("".join(f"{key}={value}\n" for key, value in settings.items()))
+    (work_dir / "myid").write_text("1\n")
+    return client_port
 
 
-def _wait(server: subprocess.Popen[bytes], port: int) -> None:
-    """Until it serves or has ended."""
-    end = time.monotonic() + SERVED
-    while server.poll() is None and time.monotonic() < end:
-        if b"Mode: " in _asked(port, b"srvr"):
-            _asked(port, b"mntr")
+def _wait_until_serving(server: subprocess.Popen[bytes], port: int) -> None:
+    """Wait until the server is serving or has exited, for at most `SERVER_TIMEOUT`."""
+    deadline = time.monotonic() + SERVER_TIMEOUT
+    while server.poll() is None and time.monotonic() < deadline:
+        if b"Mode: " in _send_command(port, b"srvr"):
+            _send_command(port, b"mntr")
             return
         time.sleep(0.05)
 
 
-def _asked(port: int, word: bytes) -> bytes:
+def _send_command(port: int, command: bytes) -> bytes:
     try:
         with socket.create_connection(("127.0.0.1", port), 2.0) as client:
-            client.sendall(word)
+            client.sendall(command)
             return client.makefile("rb").read()
     except OSError:
         return b""

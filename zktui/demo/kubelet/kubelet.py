@@ -1,4 +1,4 @@
-"""The kubelets of all nodes in one: runs what is bound to a node, and answers for logs, exec and ports."""
+"""One kubelet for all nodes, which runs the scheduled pods and serves logs, exec and port-forward."""
 
 from __future__ import annotations
 
@@ -7,171 +7,173 @@ import logging
 from collections.abc import AsyncIterator, Callable
 
 from zktui.demo.kubelet import container_paths, exec_commands
-from zktui.demo.kubelet.container_runner import ContainerRunner, Host
-from zktui.demo.kubelet.fake_pods import is_asleep
-from zktui.demo.kubelet.network import own_name
+from zktui.demo.kubelet.container_runner import ContainerRunner, KubeletDeps
+from zktui.demo.kubelet.fake_pods import is_fake_pod
+from zktui.demo.kubelet.network import get_pod_fqdn
 from zktui.demo.kubelet.pod_worker import PodWorker
-from zktui.demo.kubelet.runtime import ExecProcess, LogOptions
-from zktui.demo.kubelet.zk_custom_config import served_by
+from zktui.demo.kubelet.runtime import ExecProcess, PodLogOptions
+from zktui.demo.kubelet.zk_custom_config import get_server_container_name
 from zktui.demo.storage import errors
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.unstructured import Object, child, children, labels_of, meta, name_of, namespace_of
+from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_map, get_meta, get_name, get_namespace
 
-NODE_NUMBER = "zktui.demo/node-number"
-"""The label that shows a node's number, from which its pods' addresses come."""
+NODE_NUMBER_LABEL = "zktui.demo/node-number"
+"""The label that holds a node's number, which determines the addresses of its pods."""
 
 
 KUBELET_PORT = 10250
-AGAIN = 1.0
-"""Seconds until names that could not be written are tried again."""
+HOSTS_RETRY_SECONDS = 1.0
+"""The delay before a failed write of the hosts files is retried."""
 
 log = logging.getLogger(__name__)
 
 
-def _nothing() -> None:
-    """There is no subscription to undo."""
+def _noop() -> None: ...
 
 
-def _no_previous(container: str, pod: str) -> str:
+def _describe_missing_previous(container: str, pod: str) -> str:
     return f'previous terminated container "{container}" in pod "{pod}" not found'
 
 
 class Kubelet:
-    """A :class:`~zktui.demo.kubelet.runtime.PodRuntime`. Works between :meth:`start` and :meth:`stop`."""
+    """The `PodRuntime` of the demo cluster. It is active between `start` and `stop`."""
 
-    def __init__(self, host: Host) -> None:
-        self._host = host
+    def __init__(self, deps: KubeletDeps) -> None:
+        self._deps = deps
         self._workers: dict[str, PodWorker] = {}
         self._tasks: dict[str, asyncio.Task[None]] = {}
-        self._latest: dict[tuple[str, str], str] = {}
-        self.stopped: set[str] = set()
+        self._latest_uids: dict[tuple[str, str], str] = {}
+        self.stopped_nodes: set[str] = set()
         self._wake = asyncio.Event()
-        self._names = asyncio.Event()
-        self._loops: list[asyncio.Task[None]] = []
-        self._undo: Callable[[], None] = _nothing
+        self._dns_changed = asyncio.Event()
+        self._loop_tasks: list[asyncio.Task[None]] = []
+        self._unsubscribe: Callable[[], None] = _noop
 
     def start(self) -> None:
-        """Begin to watch the store."""
-        self._undo = self._host.store.on_change(self._changed)
-        self._loops = [asyncio.ensure_future(self._sync_loop()), asyncio.ensure_future(self._names_loop())]
+        """Start watching the store."""
+        self._unsubscribe = self._deps.store.add_listener(self._on_store_change)
+        self._loop_tasks = [asyncio.ensure_future(self._run_sync_loop()), asyncio.ensure_future(self._run_dns_loop())]
 
     async def stop(self) -> None:
-        """Kill every container, and wait until all are gone; may be called again. The objects stay as they are."""
-        self._undo()
-        self._undo = _nothing
-        for loop in self._loops:
-            loop.cancel()
+        """Kill every container and wait until all have exited. This is idempotent, and changes no API objects."""
+        self._unsubscribe()
+        self._unsubscribe = _noop
+        for task in self._loop_tasks:
+            task.cancel()
         for worker in self._workers.values():
-            worker.abandon()
-        await asyncio.gather(*self._loops, *self._tasks.values(), return_exceptions=True)
+            worker.kill()
+        await asyncio.gather(*self._loop_tasks, *self._tasks.values(), return_exceptions=True)
 
-    def _changed(self, _kind: str, resource: str, _obj: Object) -> None:
+    def _on_store_change(self, _event_type: str, resource: str, _obj: JsonObject) -> None:
         if resource in ("pods", "nodes"):
             self._wake.set()
         elif resource == "endpointslices.discovery.k8s.io":
-            self._names.set()
+            self._dns_changed.set()
 
-    async def _names_loop(self) -> None:
+    async def _run_dns_loop(self) -> None:
         while True:
-            await self._names.wait()
-            self._names.clear()
+            await self._dns_changed.wait()
+            self._dns_changed.clear()
             try:
-                self._host.network.publish(self._host.store)
-            except OSError as why:
-                log.warning("names of pods are as they were: %s", why)
-                asyncio.get_running_loop().call_later(AGAIN, self._names.set)
+                self._deps.network.write_hosts_files(self._deps.store)
+            except OSError as exc:
+                log.warning("names of pods are as they were: %s", exc)
+                asyncio.get_running_loop().call_later(HOSTS_RETRY_SECONDS, self._dns_changed.set)
 
-    async def _sync_loop(self) -> None:
+    async def _run_sync_loop(self) -> None:
         while True:
             self._wake.clear()
-            self._sync()
+            self._sync_pods()
             await self._wake.wait()
 
-    def _sync(self) -> None:
-        """Start workers for new pods, end those of pods that go."""
-        pods = {meta(pod)["uid"]: pod for pod in self._host.store.list("pods")[0] if child(pod, "spec").get("nodeName")}
+    def _sync_pods(self) -> None:
+        """Start workers for new pods, and stop the workers of terminating and deleted pods."""
+        pods = {
+            get_meta(pod)["uid"]: pod
+            for pod in self._deps.store.list("pods")[0]
+            if get_map(pod, "spec").get("nodeName")
+        }
         for uid, pod in pods.items():
-            if child(pod, "spec")["nodeName"] in self.stopped:
+            if get_map(pod, "spec")["nodeName"] in self.stopped_nodes:
                 continue
             if (
                 uid not in self._workers
-                and not is_asleep(pod)
-                and child(pod, "status").get("phase") not in ("Succeeded", "Failed")
+                and not is_fake_pod(pod)
+                and get_map(pod, "status").get("phase") not in ("Succeeded", "Failed")
             ):
-                self._begin(uid, pod)
-            if meta(pod).get("deletionTimestamp"):
-                self._end(uid, pod)
+                self._start_worker(uid, pod)
+            if get_meta(pod).get("deletionTimestamp"):
+                self._terminate_pod(uid, pod)
         for uid in self._workers.keys() - pods.keys():
-            self._workers[uid].abandon()
+            self._workers[uid].kill()
 
-    def _begin(self, uid: str, pod: Object) -> None:
-        node = self._host.store.find("nodes", "", child(pod, "spec")["nodeName"])
+    def _start_worker(self, uid: str, pod: JsonObject) -> None:
+        node = self._deps.store.find("nodes", "", get_map(pod, "spec")["nodeName"])
         if node is None:
             return
-        worker = PodWorker(self._host, pod, int(labels_of(node).get(NODE_NUMBER, "254")))
-        key = (namespace_of(pod), name_of(pod))
-        before = self._tasks.get(self._latest.get(key, ""))
-        self._workers[uid], self._latest[key] = worker, uid
-        task = asyncio.ensure_future(worker.run(before))
+        worker = PodWorker(self._deps, pod, int(get_labels(node).get(NODE_NUMBER_LABEL, "254")))
+        key = (get_namespace(pod), get_name(pod))
+        predecessor = self._tasks.get(self._latest_uids.get(key, ""))
+        self._workers[uid], self._latest_uids[key] = worker, uid
+        task = asyncio.ensure_future(worker.run(predecessor))
         self._tasks[uid] = task
-        task.add_done_callback(lambda done: self._ended(uid, done))
+        task.add_done_callback(lambda done: self._on_worker_done(uid, done))
 
-    def _end(self, uid: str, pod: Object) -> None:
-        grace = float(meta(pod).get("deletionGracePeriodSeconds") or 0)
+    def _terminate_pod(self, uid: str, pod: JsonObject) -> None:
+        grace = float(get_meta(pod).get("deletionGracePeriodSeconds") or 0)
         if uid in self._workers:
             self._workers[uid].terminate(grace)
         else:
-            self._host.store.remove("pods", namespace_of(pod), name_of(pod), uid)
+            self._deps.store.finish_deletion("pods", get_namespace(pod), get_name(pod), uid)
 
-    def _ended(self, uid: str, task: asyncio.Task[None]) -> None:
+    def _on_worker_done(self, uid: str, task: asyncio.Task[None]) -> None:
         self._workers.pop(uid, None)
         self._tasks.pop(uid, None)
-        if not task.cancelled() and (why := task.exception()) is not None:
-            raise why  # a fault of ours: the loop's exception handler tells it, and the next change tries again
+        if not task.cancelled() and (exc := task.exception()) is not None:
+            raise exc  # a bug: the loop's exception handler reports it, and the next change retries
         self._wake.set()
 
-    def power(self, node: str, *, on: bool) -> None:
-        """Stop a node, or start it again: its kubelet and everything that runs there."""
-        (self.stopped.discard if on else self.stopped.add)(node)
+    def set_node_power(self, node: str, *, on: bool) -> None:
+        """Power a node off or on, including its kubelet and every container on it."""
+        (self.stopped_nodes.discard if on else self.stopped_nodes.add)(node)
         for worker in self._workers.values():
-            if worker.node == node:
-                worker.power(on=on)
+            if worker.node_name == node:
+                worker.set_power(on=on)
         self._wake.set()
 
-    # -- what the API server asks --------------------------------------------------------------------------
+    # -- PodRuntime, for the API server ----------------------------------------------------------------
 
-    def _runner(self, namespace: str, pod: str, container: str) -> ContainerRunner:
-        """The container; ApiError in the kubelet's words when it isn't there."""
-        found = self._host.store.get("pods", namespace, pod)
-        name = container or children(found, "spec", "containers")[0]["name"]
-        worker = self._workers.get(meta(found)["uid"])
-        if child(found, "spec").get("nodeName") in self.stopped:
-            host, port = child(found, "status").get("hostIP", ""), KUBELET_PORT
-            raise errors.internal_error(
+    def _get_runner(self, namespace: str, pod: str, container: str) -> ContainerRunner:
+        """Return the container's runner. Raise an `ApiError` with the kubelet's message if it is unavailable."""
+        pod_obj = self._deps.store.get("pods", namespace, pod)
+        name = container or get_list(pod_obj, "spec", "containers")[0]["name"]
+        worker = self._workers.get(get_meta(pod_obj)["uid"])
+        if get_map(pod_obj, "spec").get("nodeName") in self.stopped_nodes:
+            host, port = get_map(pod_obj, "status").get("hostIP", ""), KUBELET_PORT
+            raise errors.new_internal_error(
                 f'Get "https://{host}:{port}/": dial tcp {host}:{port}: connect: no route to host'
             )
         if worker is None or name not in worker.containers:
-            raise errors.bad_request(f'container "{name}" in pod "{pod}" is waiting to start: ContainerCreating')
+            raise errors.new_bad_request(f'container "{name}" in pod "{pod}" is waiting to start: ContainerCreating')
         return worker.containers[name]
 
-    async def logs(self, namespace: str, pod: str, options: LogOptions) -> AsyncIterator[bytes]:
-        """See :class:`~zktui.demo.kubelet.runtime.PodRuntime`."""
+    async def stream_logs(self, namespace: str, pod: str, options: PodLogOptions) -> AsyncIterator[bytes]:
         try:
-            runner = self._runner(namespace, pod, options.container)
-        except ApiError as why:
-            if options.previous and why.code == 400:
-                raise errors.bad_request(_no_previous(options.container, pod)) from why
+            runner = self._get_runner(namespace, pod, options.container)
+        except ApiError as exc:
+            if options.previous and exc.code == 400:
+                raise errors.new_bad_request(_describe_missing_previous(options.container, pod)) from exc
             raise
         log = runner.previous_log if options.previous else runner.log
         if log is None and options.previous:
-            raise errors.bad_request(_no_previous(runner.name, pod))
+            raise errors.new_bad_request(_describe_missing_previous(runner.name, pod))
         if log is None:
-            words = f'container "{runner.name}" in pod "{pod}" is waiting to start: ContainerCreating'
-            raise errors.bad_request(words)
+            message = f'container "{runner.name}" in pod "{pod}" is waiting to start: ContainerCreating'
+            raise errors.new_bad_request(message)
         if not log.exists():
             # The kubelet has sent status 200 by now, so its error becomes the body, without a timestamp or a newline.
-            status = runner.status()
-            container = child(status, "lastState", "terminated") if options.previous else status
+            status = runner.build_status()
+            container = get_map(status, "lastState", "terminated") if options.previous else status
             yield f"unable to retrieve container logs for {container.get('containerID', '')}".encode()
             return
         async for chunk in log.read(options):
@@ -185,46 +187,48 @@ class Kubelet:
         command: list[str],
         stdin: AsyncIterator[bytes] | None = None,
     ) -> ExecProcess:
-        """See :class:`~zktui.demo.kubelet.runtime.PodRuntime`."""
-        running = self._running(namespace, pod, container)
-        return await exec_commands.run(running, command, stdin)
+        running = self._get_running_container(namespace, pod, container)
+        return await exec_commands.start_command(running, command, stdin)
 
-    def _running(self, namespace: str, pod: str, container: str) -> exec_commands.Container:
+    def _get_running_container(self, namespace: str, pod: str, container: str) -> exec_commands.RunningContainer:
         try:
-            runner = self._runner(namespace, pod, container)
-        except ApiError as why:
-            if why.code == 404:
+            runner = self._get_runner(namespace, pod, container)
+        except ApiError as exc:
+            if exc.code == 404:
                 raise
-            raise errors.internal_error(f'unable to upgrade connection: container not found ("{container}")') from why
-        if runner.running is None:
-            raise errors.internal_error(f'unable to upgrade connection: container not found ("{runner.name}")')
-        return runner.running
+            raise errors.new_internal_error(
+                f'unable to upgrade connection: container not found ("{container}")'
+            ) from exc
+        if runner.container is None:
+            raise errors.new_internal_error(f'unable to upgrade connection: container not found ("{runner.name}")')
+        return runner.container
 
     async def dial(self, namespace: str, pod: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """See :class:`~zktui.demo.kubelet.runtime.PodRuntime`."""
         try:
-            running = self._running(namespace, pod, "")
-        except ApiError as why:
-            raise ConnectionRefusedError(why.message) from why
+            running = self._get_running_container(namespace, pod, "")
+        except ApiError as exc:
+            raise ConnectionRefusedError(exc.message) from exc
         return await container_paths.open_connection(running, port)
 
-    def container(self, namespace: str, pod: str) -> exec_commands.Container:
-        """The pod's ZooKeeper server, else its first container, to be broken; ApiError when it does not run."""
-        return self._running(namespace, pod, served_by(self._host.store.get("pods", namespace, pod)))
+    def get_main_container(self, namespace: str, pod: str) -> exec_commands.RunningContainer:
+        """Return the pod's ZooKeeper container, or else its first one. Raise an `ApiError` if it is not running."""
+        return self._get_running_container(
+            namespace, pod, get_server_container_name(self._deps.store.get("pods", namespace, pod))
+        )
 
-    def keep_apart(self, pod: Object, *, apart: bool) -> None:
-        """From now on no name resolves to the pod, and none for it; or all is again as services publish it."""
-        names = self._host.network.apart
-        (names.add if apart else names.discard)(own_name(pod))
-        self._names.set()
+    def set_dns_isolated(self, pod: JsonObject, *, isolated: bool) -> None:
+        """Isolate a pod in DNS, so that no name resolves to it or from it, or undo that isolation."""
+        names = self._deps.network.isolated
+        (names.add if isolated else names.discard)(get_pod_fqdn(pod))
+        self._dns_changed.set()
 
-    def serves(self, namespace: str, pod: Object) -> bool:
-        """Does a ZooKeeper server run in the pod?"""
+    def runs_zookeeper(self, namespace: str, pod: JsonObject) -> bool:
+        """Return whether a ZooKeeper server is running in the pod."""
         try:
-            return self.container(namespace, name_of(pod)).server is not None
+            return self.get_main_container(namespace, get_name(pod)).server is not None
         except ApiError:
             return False
 
-    def pid(self, namespace: str, pod: str) -> int:
-        """The process of :meth:`container`; ApiError when none runs."""
-        return self.container(namespace, pod).main.pid
+    def get_pid(self, namespace: str, pod: str) -> int:
+        """Return the PID of the pod's main container. Raise an `ApiError` if it is not running."""
+        return self.get_main_container(namespace, pod).main_process.pid

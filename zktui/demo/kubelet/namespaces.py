@@ -1,9 +1,9 @@
-"""Linux namespaces: what runs in a container sees the processes of that container, and can reach no others.
+"""Isolation with Linux namespaces, so that a container's processes can see and signal only each other.
 
-Each run of a container is a PID namespace of its own, as in Kubernetes, with a ``/proc`` to match, in a user namespace
-where we are the container's user. ``unshare`` and ``nsenter`` (util-linux) make and enter them, and the kernel ends all
-that is in them with their process 1. Network and files stay this machine's: see :mod:`zktui.demo.kubelet.network` and
-:mod:`zktui.demo.kubelet.volumes`.
+As in Kubernetes, each run of a container gets its own PID namespace and a matching `/proc`. A user namespace maps the
+current user to the container's user. `unshare` and `nsenter` (util-linux) create and enter the namespaces, and the
+kernel kills everything in them when their PID 1 exits. The network and the file system remain the host's (see
+`network.py` and `volumes.py`).
 """
 
 from __future__ import annotations
@@ -18,115 +18,130 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from zktui.demo.kubelet import container_init
-from zktui.demo.kubelet.process import LINUX, Child, ProcessGuard
+from zktui.demo.kubelet.process import IS_LINUX, ChildProcess, ProcessSupervisor
 
-NAMES = {0: "root", 1000: "zookeeper"}
-"""Users and groups that the official image knows by name."""
+USER_NAMES = {0: "root", 1000: "zookeeper"}
+"""The users and groups that have a name in the official image, by ID."""
 
-PROGRAMS = ("kill", "pgrep", "pkill", "ps")
-"""What is run for real in a container: this machine's own, where it has them."""
+REAL_PROGRAMS = ("kill", "pgrep", "pkill", "ps")
+"""The programs that really run in a container, if the host has them."""
 
-ENVIRONMENT = {"PATH": os.defpath, "LC_ALL": "C.UTF-8", "TZ": "UTC"}
-"""A container's. Ours would have ``ps`` cut its lines at the width of our terminal."""
+CONTAINER_ENV = {"PATH": os.defpath, "LC_ALL": "C.UTF-8", "TZ": "UTC"}
+"""A container's environment. With the host's, `ps` would truncate its lines to the width of the host's terminal."""
 
-MAKE = ["--keep-caps", "--mount", "--pid"]
-ENTER = ["--user", "--preserve-credentials", "--mount", "--pid", "--"]
+UNSHARE_FLAGS = ["--keep-caps", "--mount", "--pid"]
+NSENTER_FLAGS = ["--user", "--preserve-credentials", "--mount", "--pid", "--"]
 
-WAIT = 'python=$1 first=$2; shift 2; exec 3>&2 2>/dev/null; "$python" -I -S "$first" $$ "$@" 2>&3 3>&-; exit $?'
-"""The shell that waits for process 1 and ends with its code. It would write of one that is killed, and may not."""
+WAIT_SCRIPT = 'python=$1 first=$2; shift 2; exec 3>&2 2>/dev/null; "$python" -I -S "$first" $$ "$@" 2>&3 3>&-; exit $?'
+"""A shell script that waits for PID 1 and exits with its code. Its own stderr is muted, to hide "Killed"."""
 
-AS = "import os, sys; os.execvp(sys.argv[2], sys.argv[1:2] + sys.argv[3:])"
-"""A program under another name: what ``ps`` shows is argv[0]."""
+EXEC_AS_SCRIPT = "import os, sys; os.execvp(sys.argv[2], sys.argv[1:2] + sys.argv[3:])"
+"""A Python script that runs a program under another argv[0], which is the name that `ps` shows."""
 
-TRIAL = """
+SELF_TEST_SCRIPT = """
 for file do [ -r "$file" ] || { echo "its user could not read $file"; exit 1; }; done
 other=$(find "$0" ! -writable | head -n 1)
 [ -z "$other" ] || { echo "its user could not write $other"; exit 1; }
 echo ready
 exec sleep 60
 """
-DEADLINE = 20.0
+SELF_TEST_TIMEOUT = 20.0
 
 
 @dataclass(frozen=True)
-class Namespaces:
-    """How this machine makes them: its ``unshare`` and ``nsenter``, and the list of users that a container sees."""
+class NamespaceSandbox:
+    """Builds the commands that create and enter namespaces. `passwd` is the user list that a container sees."""
 
     unshare: str
     nsenter: str
     passwd: Path
 
-    def contain(self, command: Sequence[str], user: int, group: int, title: str = "") -> list[str]:
-        """The command that runs ``command`` as process 1 of new namespaces, and ends as it does."""
-        made = [self.unshare, f"--map-user={user}", f"--map-group={group}", *MAKE, "sh", "-c", WAIT, "sh"]
-        return [*made, sys.executable, container_init.__file__, str(self.passwd), title or command[0], *command]
+    def wrap_command(self, command: Sequence[str], uid: int, gid: int, title: str = "") -> list[str]:
+        """Return a command that runs `command` as PID 1 of new namespaces, and exits with its code."""
+        unshare_argv = [
+            self.unshare,
+            f"--map-user={uid}",
+            f"--map-group={gid}",
+            *UNSHARE_FLAGS,
+            "sh",
+            "-c",
+            WAIT_SCRIPT,
+            "sh",
+        ]
+        return [*unshare_argv, sys.executable, container_init.__file__, str(self.passwd), title or command[0], *command]
 
-    def enter(self, first: int, command: Sequence[str]) -> list[str]:
-        """The command that runs ``command`` beside the process 1 that has this number outside."""
-        return [self.nsenter, f"--target={first}", *ENTER, *command]
+    def wrap_exec(self, init_pid: int, command: Sequence[str]) -> list[str]:
+        """Return a command that runs `command` in the namespaces of the PID 1 whose host PID is `init_pid`."""
+        return [self.nsenter, f"--target={init_pid}", *NSENTER_FLAGS, *command]
 
-    def contain_server(
-        self, command: Sequence[str], title: str, shell: Sequence[str], folder: Path, user: int, group: int
+    def wrap_server(
+        self, command: Sequence[str], title: str, shell: Sequence[str], private_dir: Path, uid: int, gid: int
     ) -> list[str]:
-        """The same for a JVM, which ``ps`` shows as ``title``: its true arguments are in a file in ``folder``.
+        """Wrap a JVM command as `wrap_command` does, so that `ps` shows it as `title`.
 
-        ``shell`` is the container's own command where a shell stays process 1 (see ``keeps_its_shell``); else empty.
+        The real arguments go into a file in `private_dir`. `shell` is the container's own command if a shell remains
+        PID 1 (see `keeps_shell`), and is empty otherwise.
         """
-        arguments = folder / "java.args"
-        arguments.write_text("".join(f'"{_escaped(word)}"\n' for word in command[1:]))
-        short = [command[0], f"@{arguments}"]
+        args_file = private_dir / "java.args"
+        args_file.write_text("".join(f'"{_escape_java_arg(arg)}"\n' for arg in command[1:]))
+        java_argv = [command[0], f"@{args_file}"]
         if not shell:
-            return self.contain(short, user, group, title)
-        script = folder / "command.sh"
-        script.write_text(shlex.join([sys.executable, "-I", "-S", "-c", AS, title, *short]) + "\nexit $?\n")
-        return self.contain(["sh", str(script)], user, group, " ".join(shell))
+            return self.wrap_command(java_argv, uid, gid, title)
+        script = private_dir / "command.sh"
+        script.write_text(
+            shlex.join([sys.executable, "-I", "-S", "-c", EXEC_AS_SCRIPT, title, *java_argv]) + "\nexit $?\n"
+        )
+        return self.wrap_command(["sh", str(script)], uid, gid, " ".join(shell))
 
 
-def _escaped(word: str) -> str:
-    """For a Java argument file, in double quotes."""
-    return word.replace("\\", "\\\\").replace('"', '\\"')
+def _escape_java_arg(arg: str) -> str:
+    """Escape an argument for use inside double quotes in a Java argument file."""
+    return arg.replace("\\", "\\\\").replace('"', '\\"')
 
 
-async def find(guard: ProcessGuard, folder: Path, needed: Sequence[Path]) -> Namespaces | str:
-    """Try all that a container needs; the words say what this machine does not allow.
+async def detect_sandbox(
+    supervisor: ProcessSupervisor, state_dir: Path, required_paths: Sequence[Path]
+) -> NamespaceSandbox | str:
+    """Start a test container, and return the sandbox or the reason why this machine does not support one.
 
-    Its user has to write ``folder`` and to read what is ``needed``, and may not: root is an ordinary user in there.
+    The container's user must be able to write `state_dir` and read `required_paths`. That can fail even for root, which
+    is an ordinary user inside the namespace.
     """
     unshare, nsenter, ps = (shutil.which(name) for name in ("unshare", "nsenter", "ps"))
-    if not LINUX or unshare is None or nsenter is None or ps is None:
+    if not IS_LINUX or unshare is None or nsenter is None or ps is None:
         return "it takes Linux, util-linux and procps"
-    passwd = folder / "run" / "passwd"
+    passwd = state_dir / "run" / "passwd"
     passwd.parent.mkdir(exist_ok=True)
-    passwd.write_text("".join(f"{name}:x:{number}:{number}::/:/bin/sh\n" for number, name in NAMES.items()))
-    made, user = Namespaces(unshare, nsenter, passwd), 1000
-    command = made.contain(["sh", "-c", TRIAL, str(folder), *map(str, needed)], user, user)
-    trial = await guard.start(command, contained=True)
+    passwd.write_text("".join(f"{name}:x:{number}:{number}::/:/bin/sh\n" for number, name in USER_NAMES.items()))
+    sandbox, uid = NamespaceSandbox(unshare, nsenter, passwd), 1000
+    command = sandbox.wrap_command(["sh", "-c", SELF_TEST_SCRIPT, str(state_dir), *map(str, required_paths)], uid, uid)
+    process = await supervisor.spawn(command, sandboxed=True)
     try:
-        async with asyncio.timeout(DEADLINE):
-            told = [line.decode(errors="replace") async for line in _until_ready(trial)]
-            if told[-1:] != ["ready"]:
-                return told[-1] if told else "unshare failed"
-            return await _seen(guard, made, trial) or made
+        async with asyncio.timeout(SELF_TEST_TIMEOUT):
+            lines = [line.decode(errors="replace") async for line in _read_until_ready(process)]
+            if lines[-1:] != ["ready"]:
+                return lines[-1] if lines else "unshare failed"
+            return await _find_isolation_error(supervisor, sandbox, process) or sandbox
     except TimeoutError:
-        return f"nothing happened for {DEADLINE:g} s"
+        return f"nothing happened for {SELF_TEST_TIMEOUT:g} s"
     finally:
-        await trial.stop(0)
+        await process.stop(0)
 
 
-async def _until_ready(trial: Child):
-    async for line in trial.lines():
+async def _read_until_ready(process: ChildProcess):
+    async for line in process.iter_lines():
         yield line
         if line == b"ready":
             return
 
 
-async def _seen(guard: ProcessGuard, made: Namespaces, trial: Child) -> str:
-    """What is wrong with the processes that the trial's container shows; empty if nothing is."""
-    if trial.first is None:
+async def _find_isolation_error(supervisor: ProcessSupervisor, sandbox: NamespaceSandbox, process: ChildProcess) -> str:
+    """Return what is wrong with the process list inside the test container, or "" if it is correct."""
+    if process.init_pid is None:
         return "process 1 can't be told (/proc has no lists of children)"
-    asked = await guard.start(made.enter(trial.first, ["ps", "-ef"]), env=ENVIRONMENT)
-    lines = [line.decode(errors="replace") async for line in asked.lines()]
+    ps_process = await supervisor.spawn(sandbox.wrap_exec(process.init_pid, ["ps", "-ef"]), env=CONTAINER_ENV)
+    lines = [line.decode(errors="replace") async for line in ps_process.iter_lines()]
     rows = [line.split() for line in lines]
     if [row[:3] for row in rows[:2]] == [["UID", "PID", "PPID"], ["zookeep+", "1", "0"]] and len(rows) == 3:
         return ""
-    return lines[-1] if await asked.wait() and lines else "ps shows other processes than the container's"
+    return lines[-1] if await ps_process.wait() and lines else "ps shows other processes than the container's"

@@ -1,8 +1,8 @@
-"""Addresses and names of the pods.
+"""Pod addresses and DNS.
 
-Every pod has a loopback address of its own, 127.A.N.C: A for this rehearsal cluster, N for its node. So members
-listen on their real ports (2181, 2888, 3888, 8080), and two rehearsal clusters live side by side. Names are
-resolved by a hosts file for each pod (``-Djdk.net.hosts.file``), which Java reads again at each lookup.
+Every pod has its own loopback address, 127.A.N.C, where A identifies the demo cluster and N the node. Members can
+therefore listen on their real ports (2181, 2888, 3888, 8080), and several demo clusters can run side by side. Each pod
+resolves names with its own hosts file (`-Djdk.net.hosts.file`), which Java rereads on every lookup.
 """
 
 from __future__ import annotations
@@ -13,149 +13,149 @@ import socket
 from pathlib import Path
 from typing import Any
 
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import child, children, labels_of, meta, name_of, namespace_of
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import get_labels, get_list, get_map, get_meta, get_name, get_namespace
 
-DOMAIN = "cluster.local"
-PORTS = (2181, 2888, 3888)
-ATTEMPTS = 50
-ADDRESSED = 250
-"""Nodes that have an address, and addresses for their pods, of the loopback network: the first ones."""
-
-
-class NoAddress(Exception):
-    """No loopback network is free; the message says why."""
+CLUSTER_DOMAIN = "cluster.local"
+ZOOKEEPER_PORTS = (2181, 2888, 3888)
+MAX_RESERVE_ATTEMPTS = 50
+MAX_ADDRESSABLE_NODES = 250
+"""Only this many nodes, the first ones, get loopback addresses for themselves and their pods."""
 
 
-class Network:
-    """The cluster's part of 127.0.0.0/8, reserved by a listening socket until :meth:`close`."""
+class NoAddressError(Exception):
+    """No loopback network is available. The message gives the reason."""
 
-    def __init__(self, folder: Path) -> None:
-        self._folder = folder
-        folder.mkdir(parents=True, exist_ok=True)
-        self._reserved, self._second = _reserve()
-        self._given: dict[int, int] = {}
+
+class ClusterNetwork:
+    """The cluster's subnet of 127.0.0.0/8, which a listening socket reserves until `close`."""
+
+    def __init__(self, hosts_dir: Path) -> None:
+        self._hosts_dir = hosts_dir
+        hosts_dir.mkdir(parents=True, exist_ok=True)
+        self._reservation, self._second_octet = _reserve_subnet()
+        self._allocated: dict[int, int] = {}
         self._hosts: dict[str, tuple[str, str, str]] = {}
-        self.apart: set[str] = set()
-        """Qualified names of pods for which nobody's name resolves, and whose addresses resolve for nobody."""
+        self.isolated: set[str] = set()
+        """The FQDNs of partitioned pods. They resolve no other names, and no other pod resolves their addresses."""
 
     def close(self) -> None:
-        """Give the network back."""
-        self._reserved.close()
+        """Release the subnet."""
+        self._reservation.close()
 
-    def node_ip(self, node: int) -> str:
-        """The address of the node with that number, counted from 1. Nobody can reach one beyond the addressed."""
-        if node > ADDRESSED:
-            return f"10.{self._second}.{node // 256}.{node % 256}"
-        return f"127.{self._second}.0.{node}"
+    def get_node_ip(self, node: int) -> str:
+        """Return the address of a node, numbered from 1. Nodes beyond `MAX_ADDRESSABLE_NODES` are unreachable."""
+        if node > MAX_ADDRESSABLE_NODES:
+            return f"10.{self._second_octet}.{node // 256}.{node % 256}"
+        return f"127.{self._second_octet}.0.{node}"
 
-    def node_cidr(self, node: int) -> str:
-        """Where the node's pods get their addresses."""
-        if node > ADDRESSED:
+    def get_node_cidr(self, node: int) -> str:
+        """Return the range from which the node's pods get their addresses."""
+        if node > MAX_ADDRESSABLE_NODES:
             return f"10.{node // 256}.{node % 256}.0/24"
-        return f"127.{self._second}.{node}.0/24"
+        return f"127.{self._second_octet}.{node}.0/24"
 
-    def new_pod_ip(self, node: int) -> str:
-        """The next address on that node; an address comes back only after 253 others."""
-        given = self._given.get(node, 0)
-        self._given[node] = given + 1
-        return f"127.{self._second}.{node}.{2 + given % 253}"
+    def allocate_pod_ip(self, node: int) -> str:
+        """Allocate the next pod address on a node. Addresses are reused in a cycle of 253."""
+        count = self._allocated.get(node, 0)
+        self._allocated[node] = count + 1
+        return f"127.{self._second_octet}.{node}.{2 + count % 253}"
 
-    # -- names -------------------------------------------------------------------------------------------
+    # -- DNS -------------------------------------------------------------------------------------------
 
-    def hosts_file(self, key: str, own: str, ip: str, namespace: str = "default") -> Path:
-        """The hosts file of a pod: ``key`` names the file, ``own`` is the pod's own qualified name."""
-        self._hosts[key] = (own, ip, namespace)
-        return self._folder / f"{key}.hosts"
+    def register_hosts_file(self, key: str, fqdn: str, ip: str, namespace: str = "default") -> Path:
+        """Register a pod's hosts file under `key`, and return its path. `write_hosts_files` creates the file."""
+        self._hosts[key] = (fqdn, ip, namespace)
+        return self._hosts_dir / f"{key}.hosts"
 
-    def drop_hosts_file(self, key: str) -> None:
+    def remove_hosts_file(self, key: str) -> None:
         self._hosts.pop(key, None)
-        (self._folder / f"{key}.hosts").unlink(missing_ok=True)
+        (self._hosts_dir / f"{key}.hosts").unlink(missing_ok=True)
 
-    def publish(self, store: Store) -> None:
-        """Write every pod's hosts file: what services publish now, and the pod's own name in any case."""
-        hidden = {ip for own, ip, _ in self._hosts.values() if own in self.apart}
-        published = [(address, name) for address, name in published_names(store) if address not in hidden]
-        for key, (own, ip, space) in self._hosts.items():
-            lines = ["127.0.0.1 localhost", f"{ip} {_aliases(own, space)} {own.partition('.')[0]}"]
-            if own not in self.apart:
-                # A name that several pods share leads each of them to itself first: a server listens on what it gets.
+    def write_hosts_files(self, store: ObjectStore) -> None:
+        """Write every pod's hosts file, with the names that Services publish and always the pod's own name."""
+        hidden = {ip for fqdn, ip, _ in self._hosts.values() if fqdn in self.isolated}
+        published = [(address, name) for address, name in list_dns_records(store) if address not in hidden]
+        for key, (fqdn, ip, namespace) in self._hosts.items():
+            lines = ["127.0.0.1 localhost", f"{ip} {_format_aliases(fqdn, namespace)} {fqdn.partition('.')[0]}"]
+            if fqdn not in self.isolated:
+                # A name that several pods share resolves to the pod itself first, because a server binds to the result.
                 others = sorted(published, key=lambda pair, ip=ip: pair[0] != ip)
-                lines += [f"{address} {_aliases(name, space)}" for address, name in others if name != own]
-            # Java looks up the machine's own name too.
+                lines += [f"{address} {_format_aliases(name, namespace)}" for address, name in others if name != fqdn]
+            # Java also looks up the host's name.
             lines.append(f"{ip} {socket.gethostname()}")
-            _replace(self._folder / f"{key}.hosts", "\n".join(lines) + "\n")
+            _write_atomically(self._hosts_dir / f"{key}.hosts", "\n".join(lines) + "\n")
 
 
-def _replace(path: Path, text: str) -> None:
-    """Write by a rename, so that a reader never sees half a file."""
+def _write_atomically(path: Path, text: str) -> None:
+    """Write the file with a rename, so that a reader never sees a partial file."""
     if path.exists() and path.read_text() == text:
         return
-    fresh = path.with_suffix(".new")
-    fresh.write_text(text)
-    fresh.replace(path)
+    temp_path = path.with_suffix(".new")
+    temp_path.write_text(text)
+    temp_path.replace(path)
 
 
-def _aliases(name: str, namespace: str) -> str:
-    """The name with the shorter forms that the search domains of a pod in this namespace would let it use."""
-    searched = (DOMAIN, f"svc.{DOMAIN}", f"{namespace}.svc.{DOMAIN}")
-    shorter = [name.removesuffix(f".{domain}") for domain in searched if name.endswith(f".{domain}")]
+def _format_aliases(name: str, namespace: str) -> str:
+    """Return the name and the shorter forms that the search domains of a pod in this namespace allow."""
+    search_domains = (CLUSTER_DOMAIN, f"svc.{CLUSTER_DOMAIN}", f"{namespace}.svc.{CLUSTER_DOMAIN}")
+    shorter = [name.removesuffix(f".{domain}") for domain in search_domains if name.endswith(f".{domain}")]
     return " ".join(dict.fromkeys([name, *shorter]))
 
 
-def published_names(store: Store) -> list[tuple[str, str]]:
-    """(address, qualified name) of all endpoints that DNS answers for: those that count as ready.
+def list_dns_records(store: ObjectStore) -> list[tuple[str, str]]:
+    """Return the address and FQDN of every ready endpoint.
 
-    An endpoint with a hostname gets ``hostname.service.namespace.svc.cluster.local``, as CoreDNS has it. The
-    service's own name leads to all its endpoints, also where it has a cluster IP: there is no kube-proxy here.
+    As in CoreDNS, an endpoint with a hostname gets `hostname.service.namespace.svc.cluster.local`. The Service's own
+    name resolves to all of its endpoints even if it has a cluster IP, because there is no kube-proxy.
     """
-    names: list[tuple[str, str]] = []
-    for entry in store.list("endpointslices.discovery.k8s.io")[0]:
-        service = labels_of(entry).get("kubernetes.io/service-name")
+    records: list[tuple[str, str]] = []
+    for endpoint_slice in store.list("endpointslices.discovery.k8s.io")[0]:
+        service = get_labels(endpoint_slice).get("kubernetes.io/service-name")
         if not service:
             continue
-        domain = f"{service}.{namespace_of(entry)}.svc.{DOMAIN}"
-        # A pod's successor comes first where a name leads to both: Java takes the first address.
-        for endpoint in sorted(children(entry, "endpoints"), key=_is_leaving):
-            if child(endpoint, "conditions").get("ready") is False:
+        domain = f"{service}.{get_namespace(endpoint_slice)}.svc.{CLUSTER_DOMAIN}"
+        # List a replacement pod before the terminating one, because Java uses the first address.
+        for endpoint in sorted(get_list(endpoint_slice, "endpoints"), key=_is_terminating):
+            if get_map(endpoint, "conditions").get("ready") is False:
                 continue
-            for address in children(endpoint, "addresses"):
-                names.append((address, domain))
+            for address in get_list(endpoint, "addresses"):
+                records.append((address, domain))
                 if endpoint.get("hostname"):
-                    names.append((address, f"{endpoint['hostname']}.{domain}"))
-    return names
+                    records.append((address, f"{endpoint['hostname']}.{domain}"))
+    return records
 
 
-def _is_leaving(endpoint: dict[str, Any]) -> bool:
-    return bool(child(endpoint, "conditions").get("terminating"))
+def _is_terminating(endpoint: dict[str, Any]) -> bool:
+    return bool(get_map(endpoint, "conditions").get("terminating"))
 
 
-def own_name(pod: dict[str, object]) -> str:
-    """What ``hostname -f`` says in the pod."""
-    hostname = str(child(pod, "spec").get("hostname") or name_of(pod))
-    subdomain = child(pod, "spec").get("subdomain")
+def get_pod_fqdn(pod: dict[str, object]) -> str:
+    """Return the output of `hostname -f` in the pod."""
+    hostname = str(get_map(pod, "spec").get("hostname") or get_name(pod))
+    subdomain = get_map(pod, "spec").get("subdomain")
     if not subdomain:
         return hostname
-    return f"{hostname}.{subdomain}.{meta(pod)['namespace']}.svc.{DOMAIN}"
+    return f"{hostname}.{subdomain}.{get_meta(pod)['namespace']}.svc.{CLUSTER_DOMAIN}"
 
 
-def _reserve() -> tuple[socket.socket, int]:
-    """A socket that holds 127.A.0.254 for us, and A."""
-    seconds = random.sample(range(2, 255), ATTEMPTS)
-    refused: OSError | None = None
-    for second in seconds:
+def _reserve_subnet() -> tuple[socket.socket, int]:
+    """Reserve a subnet by listening on 127.A.0.254. Return the socket and A."""
+    octets = random.sample(range(2, 255), MAX_RESERVE_ATTEMPTS)
+    last_error: OSError | None = None
+    for octet in octets:
         try:
-            for port in PORTS[1:]:
-                socket.create_server((f"127.{second}.0.254", port)).close()
-            return socket.create_server((f"127.{second}.0.254", PORTS[0])), second
-        except OSError as why:
-            refused = why
-            if why.errno == errno.EADDRNOTAVAIL:
-                raise NoAddress(
+            for port in ZOOKEEPER_PORTS[1:]:
+                socket.create_server((f"127.{octet}.0.254", port)).close()
+            return socket.create_server((f"127.{octet}.0.254", ZOOKEEPER_PORTS[0])), octet
+        except OSError as exc:
+            last_error = exc
+            if exc.errno == errno.EADDRNOTAVAIL:
+                raise NoAddressError(
                     "This system gives programs only 127.0.0.1; the rehearsal cluster needs the other addresses "
-                    f"of the loopback network too (as on Linux): {why}"
-                ) from why
-    raise NoAddress(
-        f"One of the ports {', '.join(map(str, PORTS))} is taken on all loopback addresses, so members can't "
-        f"listen there; end the program that listens on it (is a ZooKeeper running?): {refused}"
+                    f"of the loopback network too (as on Linux): {exc}"
+                ) from exc
+    raise NoAddressError(
+        f"One of the ports {', '.join(map(str, ZOOKEEPER_PORTS))} is taken on all loopback addresses, so members can't "
+        f"listen there; end the program that listens on it (is a ZooKeeper running?): {last_error}"
     )

@@ -1,7 +1,7 @@
-"""A process of ours without its network: each of its connections is shut, again and again, as long as that lasts.
+"""Network partition of a child process, simulated by repeatedly shutting down its connections.
 
-On Linux a process may have a child's sockets as its own (``pidfd_getfd``), and so shut them, without being root and
-without a firewall. Connections to us stay: ours are those of a kubelet, which reaches into a pod's network.
+On Linux, a process can duplicate a child's sockets with `pidfd_getfd` and shut them down, without root or a firewall.
+Connections to this process remain, because it acts as the kubelet, which reaches a pod from inside its network.
 """
 
 from __future__ import annotations
@@ -14,80 +14,83 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
-PIDFD_GETFD = 438
-"""The system call's number, on every architecture."""
-EVERY = 0.1
-"""Seconds between two looks. By itself too long: who is cut off must not find the others by name either."""
+SYS_PIDFD_GETFD = 438
+"""The system call number, which is the same on every architecture."""
+CUT_INTERVAL = 0.1
+"""The seconds between two sweeps. Sweeps alone are too slow, so the pod must also be isolated in DNS."""
 
 _libc = ctypes.CDLL(None, use_errno=True) if sys.platform.startswith("linux") else None
 
 
-def possible() -> bool:
-    """Does this system have what it takes?"""
+def is_supported() -> bool:
+    """Return whether this system supports `pidfd_open`."""
     return _libc is not None and hasattr(os, "pidfd_open")
 
 
-def cut(pid: int) -> int:
-    """Shut every connection of that child but those to us; returns how many. OSError when it is gone or not ours."""
-    own = _own_addresses()
-    shut = 0
+def cut_connections(pid: int) -> int:
+    """Shut down the child's connections, except those to this process, and return their number.
+
+    Raise `OSError` if the process has exited or is not accessible.
+    """
+    own_addresses = _list_own_addresses()
+    count = 0
     pidfd = os.pidfd_open(pid)
     try:
-        for number in _sockets(pid):
-            taken = _take(pidfd, number)
-            if taken is None:
+        for fd in _iter_socket_fds(pid):
+            sock = _duplicate_socket(pidfd, fd)
+            if sock is None:
                 continue
-            with taken:
-                if _is_apart(taken, own):
+            with sock:
+                if _is_foreign_connection(sock, own_addresses):
                     with contextlib.suppress(OSError):
-                        taken.shutdown(socket.SHUT_RDWR)
-                        shut += 1
+                        sock.shutdown(socket.SHUT_RDWR)
+                        count += 1
     finally:
         os.close(pidfd)
-    return shut
+    return count
 
 
-def _sockets(pid: int) -> Iterator[int]:
-    """The descriptors of a process that are sockets."""
+def _iter_socket_fds(pid: int) -> Iterator[int]:
+    """Yield the file descriptors of a process that are sockets."""
     for entry in Path(f"/proc/{pid}/fd").iterdir():
         with contextlib.suppress(OSError):
             if str(entry.readlink()).startswith("socket:"):
                 yield int(entry.name)
 
 
-def _take(pidfd: int, number: int) -> socket.socket | None:
+def _duplicate_socket(pidfd: int, fd: int) -> socket.socket | None:
     assert _libc is not None
-    taken = _libc.syscall(PIDFD_GETFD, pidfd, number, 0)
-    if taken < 0:
+    local_fd = _libc.syscall(SYS_PIDFD_GETFD, pidfd, fd, 0)
+    if local_fd < 0:
         code = ctypes.get_errno()
         if code in (1, 38):  # EPERM, ENOSYS
             raise OSError(code, os.strerror(code))
-        return None  # closed meanwhile
-    return socket.socket(fileno=taken)
+        return None  # closed in the meantime
+    return socket.socket(fileno=local_fd)
 
 
-def _is_apart(taken: socket.socket, own: set[tuple[str, int]]) -> bool:
-    """A TCP connection whose other end is not ours?"""
-    if taken.family not in (socket.AF_INET, socket.AF_INET6) or taken.type != socket.SOCK_STREAM:
+def _is_foreign_connection(sock: socket.socket, own_addresses: set[tuple[str, int]]) -> bool:
+    """Return whether the socket is a TCP connection to a process other than this one."""
+    if sock.family not in (socket.AF_INET, socket.AF_INET6) or sock.type != socket.SOCK_STREAM:
         return False
     try:
-        host, port = taken.getpeername()[:2]
+        host, port = sock.getpeername()[:2]
     except OSError:
-        return False  # it listens, or connects only now
-    return (_plain(host), port) not in own
+        return False  # a listening socket, or one that is still connecting
+    return (_unmap_ipv4(host), port) not in own_addresses
 
 
-def _own_addresses() -> set[tuple[str, int]]:
-    """The local ends of our own connections."""
-    found: set[tuple[str, int]] = set()
-    for number in _sockets(os.getpid()):
-        with contextlib.suppress(OSError), socket.socket(fileno=os.dup(number)) as ours:
-            if ours.family in (socket.AF_INET, socket.AF_INET6):
-                host, port = ours.getsockname()[:2]
-                found.add((_plain(host), port))
-    return found
+def _list_own_addresses() -> set[tuple[str, int]]:
+    """Return the local addresses of this process's sockets."""
+    addresses: set[tuple[str, int]] = set()
+    for fd in _iter_socket_fds(os.getpid()):
+        with contextlib.suppress(OSError), socket.socket(fileno=os.dup(fd)) as sock:
+            if sock.family in (socket.AF_INET, socket.AF_INET6):
+                host, port = sock.getsockname()[:2]
+                addresses.add((_unmap_ipv4(host), port))
+    return addresses
 
 
-def _plain(host: str) -> str:
-    """Without the prefix of an IPv4 address in an IPv6 socket, as Java has them."""
+def _unmap_ipv4(host: str) -> str:
+    """Strip the IPv4-mapped prefix, which appears because Java uses IPv6 sockets."""
     return host.removeprefix("::ffff:")

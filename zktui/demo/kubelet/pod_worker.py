@@ -1,4 +1,4 @@
-"""One pod on its node, from its binding to its last container's end."""
+"""The lifecycle of one pod on its node, from its binding until its last container has exited."""
 
 from __future__ import annotations
 
@@ -6,134 +6,133 @@ import asyncio
 import contextlib
 from pathlib import Path
 
-from zktui.demo.kubelet.container_runner import ContainerRunner, Host
-from zktui.demo.kubelet.network import own_name
-from zktui.demo.kubelet.pod_status import pod_status
-from zktui.demo.kubelet.volumes import MountFailure, PodFiles
-from zktui.demo.storage.names import now
-from zktui.demo.storage.unstructured import Object, child, children, meta, name_of, namespace_of
+from zktui.demo.kubelet.container_runner import ContainerRunner, KubeletDeps
+from zktui.demo.kubelet.network import get_pod_fqdn
+from zktui.demo.kubelet.pod_status import build_pod_status
+from zktui.demo.kubelet.volumes import MountError, PodFileSystem
+from zktui.demo.storage.names import format_now
+from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, get_name, get_namespace
 
 
 class PodWorker:
-    """Runs the pod's containers and keeps its status. :meth:`run` returns when nothing of the pod is left."""
+    """Runs one pod's containers and maintains its status. `run` returns once the pod has been cleaned up."""
 
-    def __init__(self, host: Host, pod: Object, node: int) -> None:
-        self._host, self._pod, self._node = host, pod, node
-        self._space, self._name, self.uid = namespace_of(pod), name_of(pod), meta(pod)["uid"]
-        self._started = now()
-        self._ip, self._hosts = "", Path()
-        self._ending = asyncio.Event()
+    def __init__(self, deps: KubeletDeps, pod: JsonObject, node_number: int) -> None:
+        self._deps, self._pod, self._node_number = deps, pod, node_number
+        self._namespace, self._name, self.uid = get_namespace(pod), get_name(pod), get_meta(pod)["uid"]
+        self._start_time = format_now()
+        self._ip, self._hosts_file = "", Path()
+        self._terminating = asyncio.Event()
         self._grace = float("inf")
-        self._gone = False
-        self._off = False
-        self.files = PodFiles(host.root, pod)
+        self._deleted = False
+        self._powered_off = False
+        self.files = PodFileSystem(deps.root, pod)
         self.containers: dict[str, ContainerRunner] = {}
 
-    async def run(self, before: asyncio.Task[None] | None) -> None:
-        """``before`` is the worker of an earlier pod of this name, whose volumes are in use until it ends."""
+    async def run(self, predecessor: asyncio.Task[None] | None) -> None:
+        """Run the pod after `predecessor`, the task of an earlier pod of this name, has released the volumes."""
         try:
-            if before is not None:
-                await asyncio.wait({before})
-            if await self._mounted():
+            if predecessor is not None:
+                await asyncio.wait({predecessor})
+            if await self._wait_for_mounts():
                 await self._run_containers()
         finally:
             self._clean_up()
 
     @property
-    def node(self) -> str:
-        """The name of its node."""
-        return child(self._pod, "spec")["nodeName"]
+    def node_name(self) -> str:
+        return get_map(self._pod, "spec")["nodeName"]
 
-    def power(self, *, on: bool) -> None:
-        """The node's: off kills all processes and keeps silent; on starts them again."""
-        self._off = not on
+    def set_power(self, *, on: bool) -> None:
+        """Apply the node's power state. Off kills all processes and stops status updates, and on restarts them."""
+        self._powered_off = not on
         for runner in self.containers.values():
-            runner.power(on=on)
+            runner.set_power(on=on)
         if on:
-            self._write_status()
+            self._sync_status()
 
     @property
     def ip(self) -> str:
         return self._ip
 
-    async def _mounted(self) -> bool:
-        """Wait for the volumes; False when the pod was deleted meanwhile."""
-        self._write_status()
-        while not self._ending.is_set():
+    async def _wait_for_mounts(self) -> bool:
+        """Mount the volumes and set up the network, retrying on failure. Return False if the pod is deleted first."""
+        self._sync_status()
+        while not self._terminating.is_set():
             try:
-                self.files.mount(self._host.store)
-                self._ip = self._ip or self._host.network.new_pod_ip(self._node)
-                own, space = own_name(self._pod), namespace_of(self._pod)
-                self._hosts = self._host.network.hosts_file(self.uid, own, self._ip, space)
-                self._host.network.publish(self._host.store)
-            except (MountFailure, OSError) as why:
-                words = f"MountVolume.SetUp failed: {why.strerror}" if isinstance(why, OSError) else str(why)
-                reason = why.reason if isinstance(why, MountFailure) else MountFailure.reason
-                self._host.events.record(self._pod, "Warning", reason, words, component="kubelet")
+                self.files.mount_volumes(self._deps.store)
+                self._ip = self._ip or self._deps.network.allocate_pod_ip(self._node_number)
+                fqdn, namespace = get_pod_fqdn(self._pod), get_namespace(self._pod)
+                self._hosts_file = self._deps.network.register_hosts_file(self.uid, fqdn, self._ip, namespace)
+                self._deps.network.write_hosts_files(self._deps.store)
+            except (MountError, OSError) as exc:
+                message = f"MountVolume.SetUp failed: {exc.strerror}" if isinstance(exc, OSError) else str(exc)
+                reason = exc.reason if isinstance(exc, MountError) else MountError.reason
+                self._deps.events.record(self._pod, "Warning", reason, message, component="kubelet")
             else:
                 return True
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._ending.wait(), 0.5)
+                await asyncio.wait_for(self._terminating.wait(), 0.5)
         return False
 
     async def _run_containers(self) -> None:
-        for spec in children(self._pod, "spec", "containers"):
+        for spec in get_list(self._pod, "spec", "containers"):
             self.containers[spec["name"]] = ContainerRunner(
-                self._host, self._pod, spec, self.files, self._ip, self._hosts, self._write_status
+                self._deps, self._pod, spec, self.files, self._ip, self._hosts_file, self._sync_status
             )
-        self._write_status()
-        if self._ending.is_set():
+        self._sync_status()
+        if self._terminating.is_set():
             return
         async with asyncio.TaskGroup() as group:
             for runner in self.containers.values():
                 group.create_task(runner.run())
-        # A finished pod stays, with its logs, until it is deleted.
-        await self._ending.wait()
+        # A finished pod remains, with its logs, until it is deleted.
+        await self._terminating.wait()
 
     def terminate(self, grace: float) -> None:
-        """The pod is being deleted: end its containers; a later call can only shorten the grace (seconds)."""
+        """Stop the containers of a terminating pod within `grace` seconds. A later call can only shorten that."""
         if grace >= self._grace:
             return
         self._grace = grace
-        self._ending.set()
+        self._terminating.set()
         for runner in self.containers.values():
             runner.stop(grace)
 
-    def abandon(self) -> None:
-        """The pod's object is gone already (a forced deletion): kill what is left."""
-        self._gone = True
+    def kill(self) -> None:
+        """Kill the containers of a pod whose object no longer exists, as after a force deletion."""
+        self._deleted = True
         self.terminate(0)
 
-    def _write_status(self) -> None:
-        """Store the status if it has changed."""
-        current = self._host.store.find("pods", self._space, self._name)
-        if self._gone or self._off or current is None or meta(current)["uid"] != self.uid:
+    def _sync_status(self) -> None:
+        """Write the pod's status to the store if it has changed."""
+        current = self._deps.store.find("pods", self._namespace, self._name)
+        if self._deleted or self._powered_off or current is None or get_meta(current)["uid"] != self.uid:
             return
-        statuses = [runner.status() for runner in self.containers.values()] or [
-            _creating(spec) for spec in children(self._pod, "spec", "containers")
+        statuses = [runner.build_status() for runner in self.containers.values()] or [
+            _build_creating_status(spec) for spec in get_list(self._pod, "spec", "containers")
         ]
-        host_ip = self._host.network.node_ip(self._node)
-        status = pod_status(current, statuses, host_ip=host_ip, ip=self._ip, started=self._started)
-        if status != child(current, "status"):
-            fresh = {"metadata": {"namespace": self._space, "name": self._name}, "status": status}
-            self._host.store.update_status("pods", fresh)
+        host_ip = self._deps.network.get_node_ip(self._node_number)
+        status = build_pod_status(current, statuses, host_ip=host_ip, ip=self._ip, start_time=self._start_time)
+        if status != get_map(current, "status"):
+            update = {"metadata": {"namespace": self._namespace, "name": self._name}, "status": status}
+            self._deps.store.update_status("pods", update)
 
     def _clean_up(self) -> None:
-        self._host.network.drop_hosts_file(self.uid)
+        self._deps.network.remove_hosts_file(self.uid)
         for runner in self.containers.values():
             for log in (runner.log, runner.previous_log):
                 if log is not None:
                     log.delete()
         self.files.delete()
-        if not self._gone and self._ending.is_set():
-            self._host.store.remove("pods", self._space, self._name, self.uid)
+        if not self._deleted and self._terminating.is_set():
+            self._deps.store.finish_deletion("pods", self._namespace, self._name, self.uid)
 
     def find(self, path: str, container: str) -> Path:
-        """Where a path of the container is on this machine."""
-        return self.files.path(self.containers[container].spec, path)
+        """Return the host path for a path in the container."""
+        return self.files.to_host_path(self.containers[container].spec, path)
 
 
-def _creating(spec: Object) -> Object:
+def _build_creating_status(spec: JsonObject) -> JsonObject:
     return {
         "name": spec["name"],
         "state": {"waiting": {"reason": "ContainerCreating"}},

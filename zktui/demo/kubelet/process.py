@@ -1,7 +1,7 @@
-"""Child processes that can't outlive us: the rehearsal cluster's containers.
+"""The child processes of the demo cluster's containers, which cannot outlive this process.
 
-On Linux the kernel kills a child when its parent dies (``PR_SET_PDEATHSIG``), however that happens. Elsewhere a
-guard process reads a pipe from us, and when the pipe ends without our farewell it kills what we had started.
+On Linux, the kernel kills a child when its parent dies for any reason (`PR_SET_PDEATHSIG`). On other systems, a
+watchdog process reads PIDs from a pipe, and kills those that are still registered when the pipe closes.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from pathlib import Path
 
 PR_SET_PDEATHSIG = 1  # <sys/prctl.h>
-LINE_LIMIT = 1 << 20
-"""Bytes of one line of output; a longer one is cut in pieces, as container runtimes do (at 16 KiB)."""
+MAX_LINE_BYTES = 1 << 20
+"""Longer output lines are split, as container runtimes do at 16 KiB."""
 
-AGAIN = 0.25
-"""Seconds until a container is asked again to end."""
+SIGTERM_INTERVAL = 0.25
+"""The seconds between repeated SIGTERMs to a stopping container."""
 
-GUARD = """
+WATCHDOG_SCRIPT = """
 import os, signal, sys
 pids = set()
 for line in sys.stdin:
@@ -35,193 +35,200 @@ for pid in pids:
     except OSError: pass
 """
 
-LINUX = sys.platform.startswith("linux")
-_libc = ctypes.CDLL(None, use_errno=True) if LINUX else None
+IS_LINUX = sys.platform.startswith("linux")
+_libc = ctypes.CDLL(None, use_errno=True) if IS_LINUX else None
 
 
-def _die_with(parent: int) -> None:
-    """Runs in the child between fork and exec: only system calls, nothing that takes a lock."""
+def _die_with_parent(parent_pid: int) -> None:
+    """Arrange to be killed when the parent dies.
+
+    This runs in the child between fork and exec, so it may make system calls but must not take any lock.
+    """
     if _libc is not None:
         _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0)
-        if os.getppid() != parent:  # it died before prctl was called
+        if os.getppid() != parent_pid:  # the parent died before the prctl call
             os._exit(128 + signal.SIGKILL)
 
 
-def children_of(pid: int) -> list[int]:
-    """The numbers of its child processes, the oldest first; none where the kernel does not tell them."""
+def list_child_pids(pid: int) -> list[int]:
+    """Return the PIDs of a process's children, oldest first, or an empty list if the kernel does not expose them."""
     try:
         return [int(word) for word in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
     except OSError:
         return []
 
 
-class ProcessGuard:
-    """Starts children and remembers them. One for each rehearsal cluster; :meth:`close` kills what is left."""
+class ProcessSupervisor:
+    """Starts and tracks the child processes of one demo cluster. `close` kills those that remain."""
 
     def __init__(self) -> None:
-        self._children: set[Child] = set()
-        self._guard: subprocess.Popen[str] | None = None
+        self._children: set[ChildProcess] = set()
+        self._watchdog: subprocess.Popen[str] | None = None
 
-    async def start(
+    async def spawn(
         self,
         command: Sequence[str],
         *,
         cwd: Path | None = None,
         env: dict[str, str] | None = None,
         stdin: bool = False,
-        merge: bool = True,
-        deaf: bool = False,
-        contained: bool = False,
-    ) -> Child:
-        """Start ``command`` in a session of its own, so that a terminal's Ctrl-C reaches us and not it.
+        merge_stderr: bool = True,
+        ignores_sigterm: bool = False,
+        sandboxed: bool = False,
+    ) -> ChildProcess:
+        """Start `command` in its own session, so that a terminal's Ctrl-C reaches only this process.
 
-        ``merge`` sends stderr along stdout. ``deaf`` is for what runs behind a process 1 that passes no SIGTERM on:
-        asked to end it does nothing. ``contained`` says that ``command`` only waits for a process 1 of its own
-        (:mod:`zktui.demo.kubelet.namespaces`). Raises OSError when the program can't be started.
+        `ignores_sigterm` imitates a program behind a PID 1 that does not forward SIGTERM, so `terminate` has no effect.
+        `sandboxed` means that `command` only waits for a PID 1 in new namespaces (see `namespaces.py`). Raise `OSError`
+        if the program cannot be started.
         """
-        parent = os.getpid()
+        parent_pid = os.getpid()
         process = await asyncio.create_subprocess_exec(
             *command,
             stdin=PIPE if stdin else DEVNULL,
             stdout=PIPE,
-            stderr=STDOUT if merge else PIPE,
+            stderr=STDOUT if merge_stderr else PIPE,
             cwd=cwd,
             env=env,
             start_new_session=True,
-            preexec_fn=(lambda: _die_with(parent)) if LINUX else None,
-            limit=LINE_LIMIT,
+            preexec_fn=(lambda: _die_with_parent(parent_pid)) if IS_LINUX else None,
+            limit=MAX_LINE_BYTES,
         )
-        child = Child(process, self._forget, deaf, contained)
+        child = ChildProcess(process, self._on_child_exit, ignores_sigterm, sandboxed)
         self._children.add(child)
-        self._tell("+", child)
+        self._notify_watchdog("+", child)
         return child
 
-    def _forget(self, child: Child) -> None:
+    def _on_child_exit(self, child: ChildProcess) -> None:
         self._children.discard(child)
-        self._tell("-", child)
+        self._notify_watchdog("-", child)
 
-    def _tell(self, sign: str, child: Child) -> None:
+    def _notify_watchdog(self, sign: str, child: ChildProcess) -> None:
         if _libc is not None:
             return
-        if self._guard is None:
-            self._guard = subprocess.Popen(  # noqa: S603 - our own interpreter and text
-                [sys.executable, "-c", GUARD], stdin=subprocess.PIPE, text=True, start_new_session=True
+        if self._watchdog is None:
+            self._watchdog = subprocess.Popen(  # noqa: S603 - this interpreter and a constant script
+                [sys.executable, "-c", WATCHDOG_SCRIPT], stdin=subprocess.PIPE, text=True, start_new_session=True
             )
-        assert self._guard.stdin is not None
-        self._guard.stdin.write(f"{sign}{child.session}\n")
-        self._guard.stdin.flush()
+        assert self._watchdog.stdin is not None
+        self._watchdog.stdin.write(f"{sign}{child.session_id}\n")
+        self._watchdog.stdin.flush()
 
     async def close(self) -> None:
-        """Kill every child that still runs, and wait until all are gone."""
-        left = list(self._children)
-        for child in left:
-            child.signal(signal.SIGKILL)
-        await asyncio.gather(*(child.wait() for child in left))
-        if self._guard is not None:
-            self._guard.communicate()
+        """Kill every running child, and wait until all have exited."""
+        remaining = list(self._children)
+        for child in remaining:
+            child.send_signal(signal.SIGKILL)
+        await asyncio.gather(*(child.wait() for child in remaining))
+        if self._watchdog is not None:
+            self._watchdog.communicate()
 
 
-class Child:
-    """A running child. It is waited for from the start, so a dead one never stays as a zombie."""
+class ChildProcess:
+    """A running child process. It is awaited from the start, so that it never remains a zombie."""
 
-    def __init__(self, process: Process, gone: Callable[[Child], None], deaf: bool, contained: bool) -> None:
+    def __init__(
+        self, process: Process, on_exit: Callable[[ChildProcess], None], ignores_sigterm: bool, sandboxed: bool
+    ) -> None:
         self._process = process
-        self._deaf, self._contained = deaf, contained
-        self._gone = gone
-        self._waiter = asyncio.ensure_future(self._wait())
+        self._ignores_sigterm, self._sandboxed = ignores_sigterm, sandboxed
+        self._on_exit = on_exit
+        self._waiter = asyncio.ensure_future(self._reap())
 
-    async def _wait(self) -> int:
+    async def _reap(self) -> int:
         code = await self._process.wait()
-        self._gone(self)
+        self._on_exit(self)
         return code if code >= 0 else 128 - code
 
     @property
-    def session(self) -> int:
-        """The number of its session and process group: that of the process we started."""
+    def session_id(self) -> int:
+        """The ID of the session and the process group, which is the PID of the process that was started."""
         return self._process.pid
 
     @property
-    def first(self) -> int | None:
-        """The container's process 1, by the number that it has for us; None before it is there and after its end.
+    def init_pid(self) -> int | None:
+        """The host PID of the container's PID 1, or None before it starts and after it exits.
 
-        Read again each time: it may be gone at the next.
+        The value is never cached, because the process may exit at any time.
         """
-        if not self._contained:
-            return self.session
-        return next(iter(children_of(self.session)), None)
+        if not self._sandboxed:
+            return self.session_id
+        return next(iter(list_child_pids(self.session_id)), None)
 
     @property
     def pid(self) -> int:
-        """The process that does the work: behind a shell that only waits for it, the one it waits for."""
-        found = self.session
-        while self._contained and (below := children_of(found)):
-            found = below[0]
-        return found
+        """The PID of the process that does the work, below any shells that only wait for it."""
+        pid = self.session_id
+        while self._sandboxed and (child_pids := list_child_pids(pid)):
+            pid = child_pids[0]
+        return pid
 
     @property
-    def running(self) -> bool:
+    def is_running(self) -> bool:
         return self._process.returncode is None
 
     async def wait(self) -> int:
-        """The exit code as a container runtime tells it: 137 for SIGKILL, 143 for SIGTERM."""
+        """Wait for the exit code, in a container runtime's convention: 137 for SIGKILL and 143 for SIGTERM."""
         return await asyncio.shield(self._waiter)
 
-    def signal(self, number: int) -> None:
-        """Send a signal to the process that does the work; nothing happens when it has ended."""
-        if number != signal.SIGKILL:
-            self._send(os.kill, self.pid, number)
-        elif self._contained and (first := self.first) is not None:
-            self._send(os.kill, first, number)  # the kernel ends all in its namespace, and who waits reaps it
+    def send_signal(self, signum: int) -> None:
+        """Send a signal to the process that does the work. Do nothing if it has exited."""
+        if signum != signal.SIGKILL:
+            self._send_if_running(os.kill, self.pid, signum)
+        elif self._sandboxed and (init_pid := self.init_pid) is not None:
+            self._send_if_running(
+                os.kill, init_pid, signum
+            )  # the kernel kills the namespace; the waiting shell reaps it
         else:
-            self._send(os.killpg, self.session, number)  # and whatever it started: nobody else would end that
+            self._send_if_running(os.killpg, self.session_id, signum)  # include its children, which nothing else kills
 
-    def _send(self, send: Callable[[int, int], None], where: int, number: int) -> None:
-        if self.running:
+    def _send_if_running(self, send: Callable[[int, int], None], target: int, signum: int) -> None:
+        if self.is_running:
             with contextlib.suppress(ProcessLookupError):
-                send(where, number)
+                send(target, signum)
 
-    def ask_to_end(self) -> None:
-        """SIGTERM to the container's process 1."""
-        if not self._deaf and (first := self.first) is not None:
-            self._send(os.kill, first, signal.SIGTERM)
+    def terminate(self) -> None:
+        """Send SIGTERM to the container's PID 1."""
+        if not self._ignores_sigterm and (init_pid := self.init_pid) is not None:
+            self._send_if_running(os.kill, init_pid, signal.SIGTERM)
 
     async def stop(self, grace: float) -> int:
-        """Ask it to end, and SIGKILL after ``grace`` seconds; returns the exit code."""
+        """Send SIGTERM, then SIGKILL after `grace` seconds. Return the exit code."""
         deadline = time.monotonic() + grace
-        return await self.end_by(lambda: deadline)
+        return await self.stop_by(lambda: deadline)
 
-    async def end_by(self, deadline: Callable[[], float]) -> int:
-        """The same by a monotonic time that may still change; returns the exit code."""
-        while (left := deadline() - time.monotonic()) > 0 and not self._waiter.done():
-            # More than once: a process 1 does not hear it before it has set itself up to, and a JVM takes its time.
-            self.ask_to_end()
-            await asyncio.wait({self._waiter}, timeout=min(left, AGAIN))
-        self.signal(signal.SIGKILL)
+    async def stop_by(self, get_deadline: Callable[[], float]) -> int:
+        """Stop the process as `stop` does, by a monotonic deadline that may still change. Return the exit code."""
+        while (remaining := get_deadline() - time.monotonic()) > 0 and not self._waiter.done():
+            # Repeat the signal: PID 1 ignores it until it has installed a handler, and a JVM is slow to do so.
+            self.terminate()
+            await asyncio.wait({self._waiter}, timeout=min(remaining, SIGTERM_INTERVAL))
+        self.send_signal(signal.SIGKILL)
         return await self.wait()
 
-    async def lines(self) -> AsyncIterator[bytes]:
-        """Lines of the output without their ends, until it closes."""
+    async def iter_lines(self) -> AsyncIterator[bytes]:
+        """Yield the lines of stdout without their line endings, until EOF."""
         stream = self._process.stdout
         assert stream is not None
         while True:
             try:
                 line = await stream.readuntil(b"\n")
-            except asyncio.IncompleteReadError as end:
-                if end.partial:
-                    yield end.partial
+            except asyncio.IncompleteReadError as exc:
+                if exc.partial:
+                    yield exc.partial
                 return
             except asyncio.LimitOverrunError:
-                line = await stream.read(LINE_LIMIT)
+                line = await stream.read(MAX_LINE_BYTES)
             yield line.rstrip(b"\r\n")
 
-    async def chunks(self, *, error: bool = False) -> AsyncIterator[bytes]:
-        """Output (or error output, where it is not merged) as it comes."""
-        stream = self._process.stderr if error else self._process.stdout
+    async def iter_chunks(self, *, stderr: bool = False) -> AsyncIterator[bytes]:
+        """Yield stdout as it arrives, or stderr if that is requested and not merged."""
+        stream = self._process.stderr if stderr else self._process.stdout
         while stream is not None and (chunk := await stream.read(65536)):
             yield chunk
 
-    async def feed(self, source: AsyncIterator[bytes]) -> None:
-        """Write ``source`` to the child's input and close it at the end of ``source``."""
+    async def feed_stdin(self, source: AsyncIterator[bytes]) -> None:
+        """Write `source` to the child's stdin, and then close stdin."""
         stream = self._process.stdin
         assert stream is not None
         with contextlib.suppress(BrokenPipeError, ConnectionResetError):

@@ -1,7 +1,7 @@
-"""What the API server asks of the kubelet: the seam between the two.
+"""The interface between the API server and the kubelet.
 
-Every method may raise :class:`~zktui.demo.storage.errors.ApiError` (pod or container unknown, container not started),
-which becomes the HTTP reply; ``dial`` raises :class:`OSError` when nothing answers at that port.
+Every method may raise an `ApiError` (unknown pod or container, or container not started), which becomes the HTTP
+response. `dial` raises `OSError` if nothing listens on the port.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ from typing import Protocol
 
 
 @dataclass(frozen=True)
-class LogOptions:
-    """Options of ``pods/log``, as ``v1.PodLogOptions`` means them.
+class PodLogOptions:
+    """The options of `pods/log`, as in `v1.PodLogOptions`.
 
-    ``tail`` counts lines from the end (None: all); ``since`` is a Unix time in seconds (None: from the start);
-    ``timestamps`` puts an RFC3339Nano time and a blank before each line; ``limit_bytes`` ends the reply after
-    that many bytes; ``previous`` asks for the container's last terminated run.
+    `tail` is the number of final lines, or None for all. `since` is a Unix time in seconds, or None for the start.
+    `timestamps` prefixes each line with an RFC3339Nano time and a space. `limit_bytes` ends the response after that
+    many bytes. `previous` selects the container's last terminated run.
     """
 
     container: str = ""
@@ -30,15 +30,15 @@ class LogOptions:
     limit_bytes: int | None = None
 
 
-class CannotStart(Exception):
-    """A command could not be started in a container that runs; the message is the container runtime's."""
+class ExecStartError(Exception):
+    """A command could not be started in a running container. The message is the container runtime's."""
 
 
 class ExecProcess(Protocol):
     """A command that runs in a container.
 
-    ``stdout`` and ``stderr`` are read side by side and end when the command does; ``wait`` gives the exit
-    code; ``kill`` is called when the client goes away, and may be called after the end.
+    `stdout` and `stderr` are read concurrently, and end when the command exits. `wait` returns the exit code. `kill` is
+    called when the client disconnects, and may be called after the exit.
     """
 
     @property
@@ -53,12 +53,12 @@ class ExecProcess(Protocol):
 
 
 class PodRuntime(Protocol):
-    """The kubelet as the API server sees it."""
+    """The kubelet operations that the API server uses."""
 
-    def logs(self, namespace: str, pod: str, options: LogOptions) -> AsyncIterator[bytes]:
-        """The log's bytes, whole lines with their newline; with ``follow`` until the container ends.
+    def stream_logs(self, namespace: str, pod: str, options: PodLogOptions) -> AsyncIterator[bytes]:
+        """Yield the log as whole lines with their newlines. With `follow`, continue until the container exits.
 
-        Errors that the reply's status must tell are raised before the first chunk.
+        Errors that determine the response's status are raised before the first chunk.
         """
         ...
 
@@ -70,13 +70,13 @@ class PodRuntime(Protocol):
         command: list[str],
         stdin: AsyncIterator[bytes] | None = None,
     ) -> ExecProcess:
-        """Start ``command`` (argv, no shell) in the container; an empty name is the pod's first container.
+        """Start `command` (argv, without a shell) in the container. An empty name selects the pod's first container.
 
-        ``stdin`` is None when the client did not ask for it. Raises :class:`CannotStart` for a program that does
-        not exist; only a shell makes an exit code (127) of that.
+        `stdin` is None if the client did not request it. A missing program raises `ExecStartError`, because only a
+        shell turns that into exit code 127.
         """
         ...
 
     async def dial(self, namespace: str, pod: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        """A TCP connection to that port of the pod; raises OSError."""
+        """Open a TCP connection to a port of the pod. Raise `OSError` on failure."""
         ...

@@ -1,4 +1,4 @@
-"""A pod's files: where the paths that a container sees are on this machine."""
+"""A pod's volumes and files, and the mapping from container paths to host paths."""
 
 from __future__ import annotations
 
@@ -6,133 +6,140 @@ import base64
 import shutil
 from pathlib import Path, PurePosixPath
 
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import Object, child, children, meta, name_of, namespace_of
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, get_name, get_namespace
 
 
-class MountFailure(Exception):
-    """A volume can't be mounted (yet); the message is the kubelet's, ``reason`` that of its event."""
+class MountError(Exception):
+    """A volume cannot be mounted, at least for now. The message is the kubelet's, and `reason` is its event's."""
 
     reason = "FailedMount"
 
 
-class AttachFailure(MountFailure):
-    """A disk is still at another node; the message is the attach controller's."""
+class AttachError(MountError):
+    """A volume is still attached to another node. The message is the attach/detach controller's."""
 
     reason = "FailedAttachVolume"
 
 
-def claim_folder(root: Path, namespace: str, claim: str) -> Path:
-    """The disk behind a claim. Named by the claim, so that a kept state folder serves the next cluster too."""
+def get_claim_dir(root: Path, namespace: str, claim: str) -> Path:
+    """Return the directory that backs a PVC. It is named after the PVC, so that the next cluster can reuse it."""
     return root / "volumes" / namespace / claim
 
 
-class PodFiles:
-    """The file systems of one pod's containers: mounted volumes, and a scratch folder for all other paths."""
+class PodFileSystem:
+    """The file systems of one pod's containers: mounted volumes, and a scratch directory for all other paths."""
 
-    def __init__(self, root: Path, pod: Object) -> None:
+    def __init__(self, root: Path, pod: JsonObject) -> None:
         self._root, self._pod = root, pod
-        self.folder = root / "pods" / meta(pod)["uid"]
+        self.pod_dir = root / "pods" / get_meta(pod)["uid"]
         self._volumes: dict[str, Path] = {}
 
-    def mount(self, store: Store) -> None:
-        """Make every volume's folder; raises :class:`MountFailure` while one is not there, OSError for a full disk."""
-        self.folder.mkdir(parents=True, exist_ok=True)
-        for volume in children(self._pod, "spec", "volumes"):
-            self._volumes[volume["name"]] = self._mount(store, volume)
+    def mount_volumes(self, store: ObjectStore) -> None:
+        """Create every volume's directory.
 
-    def _mount(self, store: Store, volume: Object) -> Path:
-        namespace, folder = namespace_of(self._pod), self.folder / "volumes" / volume["name"]
-        if reference := volume.get("persistentVolumeClaim"):
-            claim = store.find("persistentvolumeclaims", namespace, reference["claimName"])
-            if claim is None or child(claim, "status").get("phase") != "Bound":
-                raise MountFailure(f'persistentvolumeclaim "{reference["claimName"]}" is not bound')
-            self._check_attached(store, claim)
-            folder = claim_folder(self._root, namespace, name_of(claim))
-        elif reference := volume.get("configMap"):
-            config = store.find("configmaps", namespace, reference["name"])
-            if config is None and not reference.get("optional"):
-                words = f'configmap "{reference["name"]}" not found'
-                raise MountFailure(f'MountVolume.SetUp failed for volume "{volume["name"]}" : {words}')
-            _write_files(folder, config or {})
+        Raise `MountError` while a volume is unavailable, or `OSError` on a full disk.
+        """
+        self.pod_dir.mkdir(parents=True, exist_ok=True)
+        for volume in get_list(self._pod, "spec", "volumes"):
+            self._volumes[volume["name"]] = self._mount_volume(store, volume)
+
+    def _mount_volume(self, store: ObjectStore, volume: JsonObject) -> Path:
+        namespace, volume_dir = get_namespace(self._pod), self.pod_dir / "volumes" / volume["name"]
+        if source := volume.get("persistentVolumeClaim"):
+            claim = store.find("persistentvolumeclaims", namespace, source["claimName"])
+            if claim is None or get_map(claim, "status").get("phase") != "Bound":
+                raise MountError(f'persistentvolumeclaim "{source["claimName"]}" is not bound')
+            self._check_multi_attach(store, claim)
+            volume_dir = get_claim_dir(self._root, namespace, get_name(claim))
+        elif source := volume.get("configMap"):
+            config_map = store.find("configmaps", namespace, source["name"])
+            if config_map is None and not source.get("optional"):
+                message = f'configmap "{source["name"]}" not found'
+                raise MountError(f'MountVolume.SetUp failed for volume "{volume["name"]}" : {message}')
+            _write_config_map(volume_dir, config_map or {})
         elif not ({"emptyDir", "projected", "downwardAPI", "secret"} & volume.keys()):
-            kind = next((key for key in volume if key != "name"), "unknown")
-            raise MountFailure(f'the rehearsal cluster has no volumes of type {kind} (volume "{volume["name"]}")')
-        folder.mkdir(parents=True, exist_ok=True)
-        return folder
+            volume_type = next((key for key in volume if key != "name"), "unknown")
+            raise MountError(f'the rehearsal cluster has no volumes of type {volume_type} (volume "{volume["name"]}")')
+        volume_dir.mkdir(parents=True, exist_ok=True)
+        return volume_dir
 
-    def _check_attached(self, store: Store, claim: Object) -> None:
-        """Raise while a pod on another node has the disk of a claim that one node at a time may have."""
-        if "ReadWriteOnce" not in children(claim, "spec", "accessModes"):
+    def _check_multi_attach(self, store: ObjectStore, claim: JsonObject) -> None:
+        """Raise `AttachError` if a pod on another node is using this ReadWriteOnce PVC."""
+        if "ReadWriteOnce" not in get_list(claim, "spec", "accessModes"):
             return
         holders = [
-            name_of(pod)
-            for pod in store.list("pods", namespace_of(claim))[0]
-            if child(pod, "status").get("podIP")
-            and child(pod, "status").get("phase") not in ("Succeeded", "Failed")
-            and child(pod, "spec").get("nodeName") != child(self._pod, "spec").get("nodeName")
+            get_name(pod)
+            for pod in store.list("pods", get_namespace(claim))[0]
+            if get_map(pod, "status").get("podIP")
+            and get_map(pod, "status").get("phase") not in ("Succeeded", "Failed")
+            and get_map(pod, "spec").get("nodeName") != get_map(self._pod, "spec").get("nodeName")
             and any(
-                child(volume, "persistentVolumeClaim").get("claimName") == name_of(claim)
-                for volume in children(pod, "spec", "volumes")
+                get_map(volume, "persistentVolumeClaim").get("claimName") == get_name(claim)
+                for volume in get_list(pod, "spec", "volumes")
             )
         ]
         if holders:
-            volume, pods = child(claim, "spec").get("volumeName"), ", ".join(holders)
-            words = f'Multi-Attach error for volume "{volume}" Volume is already used by pod(s) {pods}'
-            raise AttachFailure(words)
+            volume, pods = get_map(claim, "spec").get("volumeName"), ", ".join(holders)
+            message = f'Multi-Attach error for volume "{volume}" Volume is already used by pod(s) {pods}'
+            raise AttachError(message)
 
-    def path(self, container: Object, inside: str) -> Path:
-        """Where the container's absolute path ``inside`` is here. Never outside of the pod's own folders."""
-        wanted = _normal(inside)
-        entry = _mount_of(container, wanted)
-        if entry is None:
-            return self.scratch(container).joinpath(*wanted.parts[1:])
-        base = self._volumes[entry["name"]].joinpath(*_normal(entry.get("subPath") or "/").parts[1:])
-        return base.joinpath(*wanted.relative_to(_normal(entry["mountPath"])).parts)
+    def to_host_path(self, container: JsonObject, container_path: str) -> Path:
+        """Return the host path for an absolute container path, which is never outside the pod's directories."""
+        normalized = _normalize_path(container_path)
+        mount = _find_volume_mount(container, normalized)
+        if mount is None:
+            return self.get_rootfs_dir(container).joinpath(*normalized.parts[1:])
+        base = self._volumes[mount["name"]].joinpath(*_normalize_path(mount.get("subPath") or "/").parts[1:])
+        return base.joinpath(*normalized.relative_to(_normalize_path(mount["mountPath"])).parts)
 
-    def mounted_on(self, container: Object, inside: str) -> str:
-        """The mount that holds an absolute path; "/" for the container's own layer."""
-        entry = _mount_of(container, _normal(inside))
-        return str(_normal(entry["mountPath"])) if entry else "/"
+    def find_mount_point(self, container: JsonObject, container_path: str) -> str:
+        """Return the mount point that holds an absolute path, or "/" for the container's writable layer."""
+        mount = _find_volume_mount(container, _normalize_path(container_path))
+        return str(_normalize_path(mount["mountPath"])) if mount else "/"
 
-    def read_only(self, container: Object, inside: str) -> bool:
-        """Is the path on a mount that can't be written to, as a ConfigMap's never can?"""
-        entry = _mount_of(container, _normal(inside))
-        if entry is None:
+    def is_read_only(self, container: JsonObject, container_path: str) -> bool:
+        """Return whether the path is on a read-only mount. Volume types such as ConfigMap are always read-only."""
+        mount = _find_volume_mount(container, _normalize_path(container_path))
+        if mount is None:
             return False
-        volumes = {volume["name"]: volume for volume in children(self._pod, "spec", "volumes")}
-        kinds = {"configMap", "secret", "projected", "downwardAPI"}
-        return bool(entry.get("readOnly")) or bool(kinds & volumes[entry["name"]].keys())
+        volumes = {volume["name"]: volume for volume in get_list(self._pod, "spec", "volumes")}
+        read_only_types = {"configMap", "secret", "projected", "downwardAPI"}
+        return bool(mount.get("readOnly")) or bool(read_only_types & volumes[mount["name"]].keys())
 
-    def scratch(self, container: Object) -> Path:
-        """The container's own writable layer."""
-        return self.folder / "rootfs" / container["name"]
+    def get_rootfs_dir(self, container: JsonObject) -> Path:
+        """Return the directory of the container's writable layer."""
+        return self.pod_dir / "rootfs" / container["name"]
 
-    def private(self, container: Object) -> Path:
-        """For what no container sees: what its server really reads."""
-        return self.folder / "server" / container["name"]
+    def get_private_dir(self, container: JsonObject) -> Path:
+        """Return the directory, hidden from the container, that holds the files that its server really reads."""
+        return self.pod_dir / "server" / container["name"]
 
-    def renew(self, container: Object) -> None:
-        """A started container gets a fresh writable layer."""
-        shutil.rmtree(self.scratch(container), ignore_errors=True)
-        self.scratch(container).mkdir(parents=True)
+    def reset_rootfs(self, container: JsonObject) -> None:
+        """Give a starting container an empty writable layer."""
+        shutil.rmtree(self.get_rootfs_dir(container), ignore_errors=True)
+        self.get_rootfs_dir(container).mkdir(parents=True)
 
     def delete(self) -> None:
-        """Remove everything but the claims' disks."""
-        shutil.rmtree(self.folder, ignore_errors=True)
+        """Remove all of the pod's files except the PVCs' data."""
+        shutil.rmtree(self.pod_dir, ignore_errors=True)
 
 
-def _mount_of(container: Object, wanted: PurePosixPath) -> Object | None:
-    """The volumeMount that an absolute path is on: the deepest of those that hold it."""
-    held = [(_normal(entry["mountPath"]), entry) for entry in children(container, "volumeMounts")]
-    found = [(len(place.parts), entry) for place, entry in held if place == wanted or place in wanted.parents]
-    return max(found, key=lambda pair: pair[0])[1] if found else None
+def _find_volume_mount(container: JsonObject, normalized: PurePosixPath) -> JsonObject | None:
+    """Return the deepest volumeMount that contains an absolute path, or None."""
+    mounts = [(_normalize_path(entry["mountPath"]), entry) for entry in get_list(container, "volumeMounts")]
+    matches = [
+        (len(mount_path.parts), entry)
+        for mount_path, entry in mounts
+        if mount_path == normalized or mount_path in normalized.parents
+    ]
+    return max(matches, key=lambda pair: pair[0])[1] if matches else None
 
 
-def _normal(inside: str) -> PurePosixPath:
-    """An absolute path without ``..``, which would otherwise lead out of the container."""
+def _normalize_path(container_path: str) -> PurePosixPath:
+    """Return an absolute path without `..`, which could otherwise escape from the container."""
     parts: list[str] = []
-    for part in inside.split("/"):
+    for part in container_path.split("/"):
         if part == "..":
             parts = parts[:-1]
         elif part not in ("", "."):
@@ -140,9 +147,9 @@ def _normal(inside: str) -> PurePosixPath:
     return PurePosixPath("/", *parts)
 
 
-def _write_files(folder: Path, config_map: Object) -> None:
-    folder.mkdir(parents=True, exist_ok=True)
-    for name, text in child(config_map, "data").items():
-        (folder / PurePosixPath(name).name).write_text(text)
-    for name, encoded in child(config_map, "binaryData").items():
-        (folder / PurePosixPath(name).name).write_bytes(base64.b64decode(encoded))
+def _write_config_map(volume_dir: Path, config_map: JsonObject) -> None:
+    volume_dir.mkdir(parents=True, exist_ok=True)
+    for name, text in get_map(config_map, "data").items():
+        (volume_dir / PurePosixPath(name).name).write_text(text)
+    for name, encoded in get_map(config_map, "binaryData").items():
+        (volume_dir / PurePosixPath(name).name).write_bytes(base64.b64decode(encoded))

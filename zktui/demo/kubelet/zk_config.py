@@ -1,7 +1,7 @@
-"""From a pod's command line to a ZooKeeper server: zoo.cfg, myid and the JVM's arguments.
+"""Translation of a pod's command line into a ZooKeeper server's zoo.cfg, myid and JVM arguments.
 
-The command is the Kubernetes tutorial's ``start-zookeeper --servers=3 --data_dir=… …`` (also within
-``sh -c "…"``); what its script writes is written here, for the pod's own folders and address.
+The command is the Kubernetes tutorial's `start-zookeeper --servers=3 --data_dir=...`, possibly wrapped in `sh -c`. This
+module writes the files that the script would write, using the pod's own directories and address.
 """
 
 from __future__ import annotations
@@ -12,13 +12,13 @@ from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 from typing import Protocol
 
-from zktui.demo.kubelet.network import own_name
-from zktui.demo.kubelet.volumes import PodFiles
-from zktui.demo.kubelet.zk_distribution import Distribution
-from zktui.demo.storage.unstructured import Object, children
+from zktui.demo.kubelet.network import get_pod_fqdn
+from zktui.demo.kubelet.volumes import PodFileSystem
+from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.storage.unstructured import JsonObject, get_list
 
-START = "start-zookeeper"
-DEFAULTS = {
+START_SCRIPT = "start-zookeeper"
+DEFAULT_FLAGS = {
     "servers": "1",
     "data_dir": "/var/lib/zookeeper/data",
     "data_log_dir": "/var/lib/zookeeper/data/log",
@@ -39,10 +39,13 @@ DEFAULTS = {
     "log_level": "INFO",
     "commands_whitelist": "*",
 }
-"""The script's flags. ``commands_whitelist`` is our manifest's own: the tutorial's image (ZooKeeper 3.4) knows no
-whitelist and answers every four-letter word, and so does a server here without the flag."""
+"""The start script's flags and their defaults.
 
-JVM = (
+`commands_whitelist` is an addition of zktui's manifest. The tutorial's image (ZooKeeper 3.4) has no whitelist and
+accepts every four-letter word, and so does a demo server without the flag.
+"""
+
+SERVER_JVM_FLAGS = (
     "-Xms16m",
     "-Xmx96m",
     "-Xss256k",
@@ -51,24 +54,26 @@ JVM = (
     "-Xshare:auto",
     "-XX:-UsePerfData",
 )
-"""Small instead of the flag ``--heap``: a whole ensemble shares one machine. About 75 MB of memory each. The JVM's
-own files on its work are named by its user and process number, which several pods have alike."""
+"""Flags that override `--heap` and keep each JVM at about 75 MB, because the ensemble shares one machine.
 
-MAIN = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-CLASSPATH = "/apache-zookeeper-bin/lib/*"
-"""Where the official image has ZooKeeper."""
+Perf data is disabled because its files are named by user and PID, which several pods have in common.
+"""
 
-FLAG_VARIABLES = ("JVMFLAGS", "SERVER_JVMFLAGS", "JAVA_TOOL_OPTIONS")
-LOGBACK = """<configuration>
+MAIN_CLASS = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
+IMAGE_CLASSPATH = "/apache-zookeeper-bin/lib/*"
+"""The location of ZooKeeper in the official image."""
+
+JVM_FLAG_ENV_VARS = ("JVMFLAGS", "SERVER_JVMFLAGS", "JAVA_TOOL_OPTIONS")
+LOGBACK_TEMPLATE = """<configuration>
   <appender name="CONSOLE" class="ch.qos.logback.core.ConsoleAppender">
     <encoder><pattern>%d{{ISO8601}} [myid:%X{{myid}}] - %-5p [%t:%C{{1}}@%L] - %m%n</pattern></encoder>
   </appender>
   <root level="{level}"><appender-ref ref="CONSOLE"/></root>
 </configuration>
 """
-"""ZooKeeper's own pattern (conf/logback.xml of a release)."""
+"""A logging configuration with ZooKeeper's own pattern, from conf/logback.xml of a release."""
 
-LOG4J = """zookeeper.root.logger=CONSOLE
+LOG4J_TEMPLATE = """zookeeper.root.logger=CONSOLE
 zookeeper.console.threshold={level}
 log4j.rootLogger=${{zookeeper.root.logger}}
 log4j.appender.CONSOLE=org.apache.log4j.ConsoleAppender
@@ -76,48 +81,48 @@ log4j.appender.CONSOLE.Threshold=${{zookeeper.console.threshold}}
 log4j.appender.CONSOLE.layout=org.apache.log4j.PatternLayout
 log4j.appender.CONSOLE.layout.ConversionPattern=%d{{ISO8601}} [myid:%X{{myid}}] - %-5p [%t:%C{{1}}@%L] - %m%n
 """
-"""What the tutorial's image shows instead (ZooKeeper 3.4). The server here reads the other one, to the same effect."""
+"""The logging configuration in the tutorial's image (ZooKeeper 3.4). The server reads the logback equivalent."""
 IMAGE_FILES = {
-    "/usr/etc/zookeeper/log4j.properties": LOG4J,
+    "/usr/etc/zookeeper/log4j.properties": LOG4J_TEMPLATE,
     "/usr/bin/zookeeper-ready": "#!/usr/bin/env bash\nOK=$(echo ruok | nc 127.0.0.1 $1)\n"
     '[ "$OK" = imok ] && exit 0 || exit 1\n',
 }
-"""What the tutorial's image has beside ZooKeeper, where its start script is on the PATH."""
+"""The extra files of the tutorial's image, which are created if the start script is run from the PATH."""
 
 
-class BadCommand(Exception):
-    """The container's command can't be carried out; the message is what the container prints as it ends."""
+class InvalidCommandError(Exception):
+    """The container's command cannot be run. The container prints the message and exits."""
 
 
-class Server(Protocol):
-    """A ZooKeeper server, as commands in its container see it."""
+class ServerConfig(Protocol):
+    """The configuration of a ZooKeeper server, as seen by the commands in its container."""
 
     @property
     def client_port(self) -> int:
-        """Where it answers without TLS; 0 where it does not."""
+        """The plaintext client port, or 0 if there is none."""
         ...
 
     @property
-    def conf(self) -> str:
-        """The path of its zoo.cfg."""
+    def config_path(self) -> str:
+        """The path of zoo.cfg in the container."""
         ...
 
-    def command_line(self, container: Object, /) -> str:
-        """What ``ps`` shows."""
+    def format_command_line(self, container: JsonObject, /) -> str:
+        """Return the command line that `ps` shows."""
         ...
 
-    def shell(self, container: Object, /) -> list[str]:
-        """The command of a shell that stays process 1 before it; empty where none does."""
+    def get_shell_command(self, container: JsonObject, /) -> list[str]:
+        """Return the command of the shell that remains PID 1 above the server, or an empty list if there is none."""
         ...
 
 
 @dataclass(frozen=True)
-class ServerConfig:
-    """What the command says about the server that it starts."""
+class StartScriptConfig:
+    """The server configuration that a `start-zookeeper` command specifies."""
 
     flags: dict[str, str]
     ordinal: int
-    name: str
+    set_name: str
     domain: str
 
     @property
@@ -129,192 +134,202 @@ class ServerConfig:
         return int(self.flags["client_port"])
 
     @property
-    def conf(self) -> str:
-        """See :class:`Server`."""
+    def config_path(self) -> str:
         return f"{self.flags['conf_dir']}/zoo.cfg"
 
-    def shell(self, container: Object) -> list[str]:
-        """See :class:`Server`."""
-        return [*children(container, "command"), *children(container, "args")] if keeps_its_shell(container) else []
+    def get_shell_command(self, container: JsonObject) -> list[str]:
+        return [*get_list(container, "command"), *get_list(container, "args")] if keeps_shell(container) else []
 
-    def command_line(self, container: Object) -> str:
-        """The JVM's, as zkServer.sh makes it of the start script's flags. JAVA_TOOL_OPTIONS is not on it."""
-        given = {str(v.get("name")): str(v.get("value") or "") for v in children(container, "env")}
-        options = [word for name in FLAG_VARIABLES[:2] for word in given.get(name, "").split()]
-        heap = f"-Xmx{_mebibytes(self.flags['heap'])}m"
-        return shown_command(self.conf, heap, *options, "-Dzookeeper.log.dir=/logs")
+    def format_command_line(self, container: JsonObject) -> str:
+        """Return the JVM command line that zkServer.sh builds from the flags. It does not include JAVA_TOOL_OPTIONS."""
+        env = {str(v.get("name")): str(v.get("value") or "") for v in get_list(container, "env")}
+        options = [arg for name in JVM_FLAG_ENV_VARS[:2] for arg in env.get(name, "").split()]
+        heap = f"-Xmx{_to_mebibytes(self.flags['heap'])}m"
+        return format_image_command(self.config_path, heap, *options, "-Dzookeeper.log.dir=/logs")
 
-    def zoo_cfg(self) -> str:
-        """The file as a container shows it, in the order that the tutorial prints."""
-        get = self.flags
+    def render_zoo_cfg(self) -> str:
+        """Render zoo.cfg as the container shows it, in the order that the tutorial prints."""
+        flags = self.flags
         lines = [
-            f"clientPort={get['client_port']}",
-            f"dataDir={get['data_dir']}",
-            f"dataLogDir={get['data_log_dir']}",
-            f"tickTime={get['tick_time']}",
-            f"initLimit={get['init_limit']}",
-            f"syncLimit={get['sync_limit']}",
-            f"maxClientCnxns={get['max_client_cnxns']}",
-            f"minSessionTimeout={get['min_session_timeout']}",
-            f"maxSessionTimeout={get['max_session_timeout']}",
-            f"autopurge.snapRetainCount={get['snap_retain_count']}",
-            f"autopurge.purgeInterval={get['purge_interval']}",
-            f"4lw.commands.whitelist={get['commands_whitelist']}",
+            f"clientPort={flags['client_port']}",
+            f"dataDir={flags['data_dir']}",
+            f"dataLogDir={flags['data_log_dir']}",
+            f"tickTime={flags['tick_time']}",
+            f"initLimit={flags['init_limit']}",
+            f"syncLimit={flags['sync_limit']}",
+            f"maxClientCnxns={flags['max_client_cnxns']}",
+            f"minSessionTimeout={flags['min_session_timeout']}",
+            f"maxSessionTimeout={flags['max_session_timeout']}",
+            f"autopurge.snapRetainCount={flags['snap_retain_count']}",
+            f"autopurge.purgeInterval={flags['purge_interval']}",
+            f"4lw.commands.whitelist={flags['commands_whitelist']}",
         ]
-        ports = f"{get['server_port']}:{get['election_port']}"
-        for place in range(int(get["servers"])):
-            lines.append(f"server.{place + 1}={self.name}-{place}.{self.domain}:{ports}")
+        ports = f"{flags['server_port']}:{flags['election_port']}"
+        for ordinal in range(int(flags["servers"])):
+            lines.append(f"server.{ordinal + 1}={self.set_name}-{ordinal}.{self.domain}:{ports}")
         return "\n".join(lines) + "\n"
 
 
-def shown_command(conf: str, *options: str) -> str:
-    """The command line of a server that reads that file, as the official image starts it."""
-    return " ".join(["java", *options, "-cp", f"{PurePosixPath(conf).parent}:{CLASSPATH}", MAIN, conf])
+def format_image_command(config_path: str, *options: str) -> str:
+    """Return the command line with which the official image starts a server for this zoo.cfg."""
+    return " ".join(
+        ["java", *options, "-cp", f"{PurePosixPath(config_path).parent}:{IMAGE_CLASSPATH}", MAIN_CLASS, config_path]
+    )
 
 
-def _mebibytes(heap: str) -> str:
-    """``512M`` and ``2G`` in MiB, as the start script has numfmt do it; what is no size as it stands."""
+def _to_mebibytes(heap: str) -> str:
+    """Convert `512M` or `2G` to MiB, as the start script does with numfmt. Return any other text unchanged."""
     number, unit = heap[:-1], heap[-1:].upper()
     if unit in ("M", "G") and number.isdigit():
         return str(int(number) * (1024 if unit == "G" else 1))
     return heap
 
 
-def command_words(container: Object) -> list[str]:
-    """The words that the container runs, ``sh -c "…"`` unwrapped."""
-    return unwrap([*children(container, "command"), *children(container, "args")])
+def get_container_argv(container: JsonObject) -> list[str]:
+    """Return the container's command and arguments, with `sh -c` unwrapped."""
+    return unwrap_shell([*get_list(container, "command"), *get_list(container, "args")])
 
 
-def keeps_its_shell(container: Object) -> bool:
-    """Is process 1 a shell that waits for its command? ``sh -c`` is, without an ``exec``: dash replaces itself by
-    nothing else, and as process 1 it ignores SIGTERM, so that such a container ends by SIGKILL after its grace.
+def keeps_shell(container: JsonObject) -> bool:
+    """Return whether PID 1 is a shell that waits for its command, which is true of `sh -c` without `exec`.
+
+    dash replaces itself only on an explicit `exec`. As PID 1 it ignores SIGTERM, so such a container is ended by
+    SIGKILL after its grace period.
     """
-    words = [*children(container, "command"), *children(container, "args")]
-    shell = len(words) > 2 and PurePosixPath(words[0]).name == "sh" and words[1] == "-c"
-    return shell and words[2].split()[:1] != ["exec"]
+    argv = [*get_list(container, "command"), *get_list(container, "args")]
+    uses_shell = len(argv) > 2 and PurePosixPath(argv[0]).name == "sh" and argv[1] == "-c"
+    return uses_shell and argv[2].split()[:1] != ["exec"]
 
 
-def unwrap(words: Sequence[str]) -> list[str]:
-    """``sh -c "a b"`` -> ``a b``; raises :class:`BadCommand` for a script that is more than one command."""
-    if len(words) < 3 or PurePosixPath(words[0]).name not in ("sh", "bash") or words[1] != "-c":
-        return list(words)
-    lexer = shlex.shlex(words[2], posix=True, punctuation_chars=True)
+def unwrap_shell(argv: Sequence[str]) -> list[str]:
+    """Convert `sh -c "a b"` to `a b`. Raise `InvalidCommandError` if the script is more than a simple command."""
+    if len(argv) < 3 or PurePosixPath(argv[0]).name not in ("sh", "bash") or argv[1] != "-c":
+        return list(argv)
+    lexer = shlex.shlex(argv[2], posix=True, punctuation_chars=True)
     lexer.whitespace_split = True
     try:
-        found = list(lexer)
-    except ValueError as why:
-        raise BadCommand(f"sh: 1: Syntax error: {why}") from why
-    if found[:1] == ["exec"]:
-        found = found[1:]
-    if any(set(word) & set("();<>|&$`") for word in found):
-        raise BadCommand(
+        tokens = list(lexer)
+    except ValueError as exc:
+        raise InvalidCommandError(f"sh: 1: Syntax error: {exc}") from exc
+    if tokens[:1] == ["exec"]:
+        tokens = tokens[1:]
+    if any(set(arg) & set("();<>|&$`") for arg in tokens):
+        raise InvalidCommandError(
             "sh: the rehearsal cluster's shell runs single commands only, without redirections or variables"
         )
-    return found
+    return tokens
 
 
-def parse(pod: Object, words: Sequence[str]) -> ServerConfig:
-    """Raises :class:`BadCommand` for a flag or a host name that the script refuses."""
-    flags = dict(DEFAULTS)
-    arguments = iter(words[1:])
-    for word in arguments:
-        name, found, value = word.removeprefix("--").partition("=")
-        if not found:
-            found = value = next(arguments, "")
-        if not word.startswith("--") or not found or name not in DEFAULTS:
-            raise BadCommand(f"start-zookeeper: unknown flag {word}")
+def parse_start_command(pod: JsonObject, argv: Sequence[str]) -> StartScriptConfig:
+    """Parse the start script's flags. Raise `InvalidCommandError` for a flag or hostname that the script rejects."""
+    flags = dict(DEFAULT_FLAGS)
+    arguments = iter(argv[1:])
+    for arg in arguments:
+        name, has_value, value = arg.removeprefix("--").partition("=")
+        if not has_value:
+            has_value = value = next(arguments, "")
+        if not arg.startswith("--") or not has_value or name not in DEFAULT_FLAGS:
+            raise InvalidCommandError(f"start-zookeeper: unknown flag {arg}")
         flags[name] = value
     for name in ("servers", "client_port", "server_port", "election_port", "tick_time", "init_limit", "sync_limit"):
         if not flags[name].isdigit():
-            raise BadCommand(f"start-zookeeper: --{name} takes a number, not {flags[name]}")
-    host, _, domain = own_name(pod).partition(".")
+            raise InvalidCommandError(f"start-zookeeper: --{name} takes a number, not {flags[name]}")
+    host, _, domain = get_pod_fqdn(pod).partition(".")
     name, _, ordinal = host.rpartition("-")
     if not name or not ordinal.isdigit():
-        raise BadCommand(f"Failed to parse name and ordinal of Pod {host}")
-    return ServerConfig(flags, int(ordinal), name, domain)
+        raise InvalidCommandError(f"Failed to parse name and ordinal of Pod {host}")
+    return StartScriptConfig(flags, int(ordinal), name, domain)
 
 
 @dataclass(frozen=True)
-class Launch:
-    """All that the server's start needs. ``ip`` is the pod's; ``hosts`` its hosts file."""
+class StartScriptLauncher:
+    """Prepares the files and the JVM command for a `start-zookeeper` server. `ip` is the pod's address."""
 
-    config: ServerConfig
-    pod: Object
-    container: Object
-    files: PodFiles
+    config: StartScriptConfig
+    pod: JsonObject
+    container: JsonObject
+    files: PodFileSystem
     ip: str
-    hosts: Path
+    hosts_file: Path
 
-    def _inside(self, path: str) -> Path:
-        return self.files.path(self.container, path)
+    def _to_host_path(self, path: str) -> Path:
+        return self.files.to_host_path(self.container, path)
 
-    def prepare(self) -> None:
-        """Write zoo.cfg and myid where the container would see them, and what our JVM reads instead."""
+    def write_files(self) -> None:
+        """Write zoo.cfg and myid where the container sees them, and the private zoo.cfg that the JVM really reads."""
         flags = self.config.flags
-        data, logs = self._inside(flags["data_dir"]), self._inside(flags["data_log_dir"])
-        conf, ours = self._inside(flags["conf_dir"]), self.files.private(self.container)
-        for folder in (data, logs, conf, ours):
-            folder.mkdir(parents=True, exist_ok=True)
-        (data / "myid").write_text(f"{self.config.myid}\n")
-        (conf / "zoo.cfg").write_text(self.config.zoo_cfg())
-        (conf / "logback.xml").write_text(LOGBACK.format(level=flags["log_level"]))
-        (ours / "zoo.cfg").write_text(self._real_cfg(data, logs))
-        for name, text in IMAGE_FILES.items() if command_words(self.container)[0] == START else ():
-            path = self._inside(name)
+        data_dir, data_log_dir = self._to_host_path(flags["data_dir"]), self._to_host_path(flags["data_log_dir"])
+        conf_dir, private_dir = self._to_host_path(flags["conf_dir"]), self.files.get_private_dir(self.container)
+        for directory in (data_dir, data_log_dir, conf_dir, private_dir):
+            directory.mkdir(parents=True, exist_ok=True)
+        (data_dir / "myid").write_text(f"{self.config.myid}\n")
+        (conf_dir / "zoo.cfg").write_text(self.config.render_zoo_cfg())
+        (conf_dir / "logback.xml").write_text(LOGBACK_TEMPLATE.format(level=flags["log_level"]))
+        (private_dir / "zoo.cfg").write_text(self._render_host_cfg(data_dir, data_log_dir))
+        for name, text in IMAGE_FILES.items() if get_container_argv(self.container)[0] == START_SCRIPT else ():
+            path = self._to_host_path(name)
             path.parent.mkdir(parents=True, exist_ok=True)
-            path.write_text(text.format(level=flags["log_level"]) if text is LOG4J else text)
+            path.write_text(text.format(level=flags["log_level"]) if text is LOG4J_TEMPLATE else text)
 
-    def _real_cfg(self, data: Path, logs: Path) -> str:
-        """zoo.cfg with the folders' places on this machine, listening on the pod's address only."""
-        replaced = {"dataDir": str(data), "dataLogDir": str(logs)}
+    def _render_host_cfg(self, data_dir: Path, data_log_dir: Path) -> str:
+        """Render zoo.cfg with host paths, and with listeners bound only to the pod's address."""
+        overrides = {"dataDir": str(data_dir), "dataLogDir": str(data_log_dir)}
         lines: list[str] = []
-        for line in self.config.zoo_cfg().splitlines():
+        for line in self.config.render_zoo_cfg().splitlines():
             key, _, value = line.partition("=")
-            lines.append(f"{key}={replaced.get(key, value)}")
+            lines.append(f"{key}={overrides.get(key, value)}")
         lines += [f"clientPortAddress={self.ip}", f"admin.serverAddress={self.ip}"]
         return "\n".join(lines) + "\n"
 
-    def command(self, distribution: Distribution) -> list[str]:
-        """The JVM's command line."""
-        logback = self._inside(self.config.flags["conf_dir"]) / "logback.xml"
-        return jvm_command(distribution, self.container, self.files, self.hosts, logback)
+    def build_command(self, distribution: ZooKeeperDistribution) -> list[str]:
+        """Build the JVM's command line."""
+        logback = self._to_host_path(self.config.flags["conf_dir"]) / "logback.xml"
+        return build_jvm_command(distribution, self.container, self.files, self.hosts_file, logback)
 
 
-def jvm_command(
-    distribution: Distribution, container: Object, files: PodFiles, hosts: Path, logback: Path, more: Sequence[str] = ()
+def build_jvm_command(
+    distribution: ZooKeeperDistribution,
+    container: JsonObject,
+    files: PodFileSystem,
+    hosts_file: Path,
+    logback: Path,
+    extra_flags: Sequence[str] = (),
 ) -> list[str]:
-    """The JVM that serves by the container's private zoo.cfg. ``more`` are properties beside its variables'."""
+    """Build the JVM command that serves the container's private zoo.cfg.
+
+    `extra_flags` holds system properties in addition to those from the container's environment.
+    """
     return [
         str(distribution.java),
-        *JVM,
-        *distribution.sharing,
-        f"-Djdk.net.hosts.file={hosts}",
+        *SERVER_JVM_FLAGS,
+        *distribution.cds_flags,
+        f"-Djdk.net.hosts.file={hosts_file}",
         f"-Dlogback.configurationFile={logback}",
-        *_manifest_flags(container, files, more),
+        *_collect_system_properties(container, files, extra_flags),
         "-cp",
         distribution.classpath,
-        MAIN,
-        str(files.private(container) / "zoo.cfg"),
+        MAIN_CLASS,
+        str(files.get_private_dir(container) / "zoo.cfg"),
     ]
 
 
-def _manifest_flags(container: Object, files: PodFiles, more: Sequence[str]) -> list[str]:
-    """The system properties (-D) that the manifest sets; the heap and the collector stay ours."""
-    found = list(more)
-    for variable in children(container, "env"):
-        if variable.get("name") in FLAG_VARIABLES:
-            found += str(variable.get("value") or "").split()
-    return [_translated(container, files, word) for word in found if word.startswith("-D")]
+def _collect_system_properties(container: JsonObject, files: PodFileSystem, extra_flags: Sequence[str]) -> list[str]:
+    """Return the system properties (-D) that the manifest sets. Its heap and GC flags are ignored."""
+    flags = list(extra_flags)
+    for variable in get_list(container, "env"):
+        if variable.get("name") in JVM_FLAG_ENV_VARS:
+            flags += str(variable.get("value") or "").split()
+    return [_translate_property(container, files, arg) for arg in flags if arg.startswith("-D")]
 
 
-def _translated(container: Object, files: PodFiles, word: str) -> str:
-    """A property whose value is a file in the container, pointed at that file's place here."""
-    key, found, value = word.partition("=")
-    if found and value.startswith("/") and files.path(container, value).exists():
-        return f"{key}={files.path(container, value)}"
-    return word
+def _translate_property(container: JsonObject, files: PodFileSystem, arg: str) -> str:
+    """Rewrite a property whose value is a file in the container, so that it names the file's host path."""
+    key, separator, value = arg.partition("=")
+    if separator and value.startswith("/") and files.to_host_path(container, value).exists():
+        return f"{key}={files.to_host_path(container, value)}"
+    return arg
 
 
-def is_zookeeper(words: Sequence[str]) -> bool:
-    """Does this command start a ZooKeeper server?"""
-    return bool(words) and PurePosixPath(words[0]).name == START
+def is_start_command(argv: Sequence[str]) -> bool:
+    """Return whether the command starts a ZooKeeper server with the start script."""
+    return bool(argv) and PurePosixPath(argv[0]).name == START_SCRIPT

@@ -1,20 +1,19 @@
-"""A ZooKeeper server with a zoo.cfg of its own, whatever its container's image: annotations of the pod say so.
+"""ZooKeeper servers whose zoo.cfg comes from pod annotations, regardless of the container's image.
 
-=============  ==========================================================================================
-``zoo.cfg``    the file. ``{ip}``, ``{pod}``, ``{ns}``, ``{n}`` (the number at the end of the pod's name)
-               and ``{id}`` (the server's) are filled in. Where it is empty, no container does anything.
-``container``  which container serves; else the first. The others only wait.
-``first-id``   the server id of the pod whose name ends in 0, or in no number; else 1
-``conf``       where the container shows the file; else ``/conf/zoo.cfg``
-``own``        the host that a server has in its own server line, such as 0.0.0.0
-``jvm``        further system properties
-``jaas``       the text of a JAAS file: the names and passwords of SASL
-``title``      what ``ps`` shows
-=============  ==========================================================================================
+Each annotation has the prefix `zktui.demo/` (or `play/`):
+- `zoo.cfg`: the file's text. `{ip}`, `{pod}`, `{ns}`, `{n}` (the number that ends the pod's name) and `{id}` (the
+  server ID) are substituted. If it is empty, all containers idle.
+- `container`: the container that runs the server, by default the first. The others idle.
+- `first-id`: the server ID of the pod whose name ends in 0 or in no number, by default 1.
+- `conf`: the file's path in the container, by default `/conf/zoo.cfg`.
+- `own`: the host in the server's own `server.N` line, such as 0.0.0.0.
+- `jvm`: additional system properties.
+- `jaas`: the text of a JAAS file with the SASL user names and passwords.
+- `title`: the command line that `ps` shows.
 
-Each begins with ``zktui.demo/`` (or ``play/``). Folders, files and addresses mean the pod's own, as in a container.
-A port that zoo.cfg binds to another address than localhost (``clientPortAddress={ip}``) refuses port-forwards.
-Certificates that zoo.cfg names and no volume holds are made at the start: see :mod:`zktui.demo.kubelet.zk_tls`.
+As in a real container, paths and addresses refer to the pod's own. A port that zoo.cfg binds to an address other than
+localhost (`clientPortAddress={ip}`) refuses port-forwards. Certificates that zoo.cfg names and no volume provides are
+generated at startup (see `zk_tls.py`).
 """
 
 from __future__ import annotations
@@ -25,193 +24,214 @@ import shlex
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from zktui.demo.certificates import Authority
+from zktui.demo.certificates import CertificateAuthority
 from zktui.demo.kubelet import zk_tls
-from zktui.demo.kubelet.network import own_name
-from zktui.demo.kubelet.volumes import PodFiles
-from zktui.demo.kubelet.zk_config import LOGBACK, BadCommand, jvm_command, shown_command
-from zktui.demo.kubelet.zk_distribution import Distribution
-from zktui.demo.storage.unstructured import Object, child, children, controller_of, meta, name_of, namespace_of
+from zktui.demo.kubelet.network import get_pod_fqdn
+from zktui.demo.kubelet.volumes import PodFileSystem
+from zktui.demo.kubelet.zk_config import LOGBACK_TEMPLATE, InvalidCommandError, build_jvm_command, format_image_command
+from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.storage.unstructured import (
+    JsonObject,
+    get_controller_ref,
+    get_list,
+    get_map,
+    get_meta,
+    get_name,
+    get_namespace,
+)
 
-PREFIXES = ("zktui.demo/", "play/")
-ZOO_CFG = f"{PREFIXES[0]}zoo.cfg"
-FOLDERS = ("dataDir", "dataLogDir")
-LISTENS = {
+ANNOTATION_PREFIXES = ("zktui.demo/", "play/")
+ZOO_CFG_ANNOTATION = f"{ANNOTATION_PREFIXES[0]}zoo.cfg"
+DATA_DIR_KEYS = ("dataDir", "dataLogDir")
+ADDRESS_KEY_BY_PORT_KEY = {
     "clientPort": "clientPortAddress",
     "secureClientPort": "secureClientPortAddress",
     "metricsProvider.httpPort": "metricsProvider.httpHost",
 }
-"""A port, and what says on which address: never all of this machine's."""
-ADMIN = "admin.serverAddress"
-ANY = ("", "0.0.0.0", "127.0.0.1", "localhost")  # noqa: S104 - read, and replaced by the pod's own address
+"""The setting that holds each port's bind address. A server must never bind to all of the host's addresses."""
+ADMIN_ADDRESS_KEY = "admin.serverAddress"
+LOCAL_HOSTS = ("", "0.0.0.0", "127.0.0.1", "localhost")  # noqa: S104 - only compared, and replaced by the pod IP
 
 
-def _note(pod: Object, name: str) -> str | None:
-    """What the annotation of that name says; None where there is none."""
-    held = child(meta(pod), "annotations")
-    return next((held[prefix + name] for prefix in PREFIXES if prefix + name in held), None)
+def _get_annotation(pod: JsonObject, name: str) -> str | None:
+    """Return the value of the annotation with this name under any of the prefixes, or None."""
+    annotations = get_map(get_meta(pod), "annotations")
+    return next((annotations[prefix + name] for prefix in ANNOTATION_PREFIXES if prefix + name in annotations), None)
 
 
-def is_played(pod: Object) -> bool:
-    """Do annotations say what runs in this pod?"""
-    return _note(pod, "zoo.cfg") is not None
+def has_custom_config(pod: JsonObject) -> bool:
+    """Return whether annotations define the server in this pod."""
+    return _get_annotation(pod, "zoo.cfg") is not None
 
 
-def served_by(pod: Object) -> str:
-    """The name of the container that they let serve; empty where none does."""
-    if not (_note(pod, "zoo.cfg") or "").strip():
+def get_server_container_name(pod: JsonObject) -> str:
+    """Return the name of the container that runs the annotated server, or "" if there is none."""
+    if not (_get_annotation(pod, "zoo.cfg") or "").strip():
         return ""
-    return _note(pod, "container") or children(pod, "spec", "containers")[0]["name"]
+    return _get_annotation(pod, "container") or get_list(pod, "spec", "containers")[0]["name"]
 
 
-def serves(pod: Object, container: Object) -> bool:
-    """Is it this one? Raises :class:`BadCommand` where the pod has none of that name."""
-    name = served_by(pod)
-    if name and all(held["name"] != name for held in children(pod, "spec", "containers")):
-        raise BadCommand(f"the annotation {PREFIXES[0]}container names {name}, which this pod does not have")
+def is_server_container(pod: JsonObject, container: JsonObject) -> bool:
+    """Return whether this container runs the server. Raise `InvalidCommandError` if the named one does not exist."""
+    name = get_server_container_name(pod)
+    if name and all(spec["name"] != name for spec in get_list(pod, "spec", "containers")):
+        raise InvalidCommandError(
+            f"the annotation {ANNOTATION_PREFIXES[0]}container names {name}, which this pod does not have"
+        )
     return container["name"] == name
 
 
 @dataclass(frozen=True)
-class OwnConfig:
-    """A :class:`~.server_config.Server`. ``settings`` are the keys and values of its zoo.cfg, in order."""
+class CustomConfig:
+    """A `ServerConfig` from pod annotations. `settings` holds the keys and values of its zoo.cfg, in order."""
 
     settings: tuple[tuple[str, str], ...]
     myid: int
-    conf: str
+    config_path: str
     title: str
 
     @property
     def client_port(self) -> int:
-        """See :class:`~zktui.demo.kubelet.zk_config.Server`."""
-        held = dict(self.settings)
-        port = held.get("clientPort") or held.get(f"server.{self.myid}", "").partition(";")[2].rpartition(":")[2]
+        settings = dict(self.settings)
+        port = (
+            settings.get("clientPort") or settings.get(f"server.{self.myid}", "").partition(";")[2].rpartition(":")[2]
+        )
         return int(port) if port.isdigit() else 0
 
-    def command_line(self, _container: Object) -> str:
-        """See :class:`~zktui.demo.kubelet.zk_config.Server`."""
-        return self.title or shown_command(self.conf, "-Xmx512m")
+    def format_command_line(self, _container: JsonObject) -> str:
+        return self.title or format_image_command(self.config_path, "-Xmx512m")
 
-    def shell(self, _container: Object) -> list[str]:
-        """See :class:`~zktui.demo.kubelet.zk_config.Server`: what an image's scripts leave behind is not known."""
+    def get_shell_command(self, _container: JsonObject) -> list[str]:
+        """Return an empty list, because the shells that an arbitrary image's scripts leave running are unknown."""
         return []
 
-    def zoo_cfg(self) -> str:
-        """The file as the container shows it."""
+    def render_zoo_cfg(self) -> str:
+        """Render zoo.cfg as the container shows it."""
         return "".join(f"{key}={value}\n" for key, value in self.settings)
 
 
-def read(pod: Object, ip: str) -> OwnConfig:
-    """What the pod's annotations say; raises :class:`BadCommand` for what can't be."""
-    first = _note(pod, "first-id") or "1"
-    if not first.isdigit():
-        raise BadCommand(f"the annotation {PREFIXES[0]}first-id takes a number, not {first}")
-    number = _number(pod)
-    myid, text = int(first) + number, _note(pod, "zoo.cfg") or ""
-    for name, value in {"ip": ip, "n": number, "id": myid, "pod": name_of(pod), "ns": namespace_of(pod)}.items():
+def parse_custom_config(pod: JsonObject, ip: str) -> CustomConfig:
+    """Parse the pod's annotations. Raise `InvalidCommandError` if they are invalid."""
+    first_id = _get_annotation(pod, "first-id") or "1"
+    if not first_id.isdigit():
+        raise InvalidCommandError(f"the annotation {ANNOTATION_PREFIXES[0]}first-id takes a number, not {first_id}")
+    ordinal = _parse_pod_ordinal(pod)
+    myid, text = int(first_id) + ordinal, _get_annotation(pod, "zoo.cfg") or ""
+    for name, value in {"ip": ip, "n": ordinal, "id": myid, "pod": get_name(pod), "ns": get_namespace(pod)}.items():
         text = text.replace(f"{{{name}}}", str(value))
     settings: list[tuple[str, str]] = []
     for line in text.splitlines():
         key, _, value = (part.strip() for part in line.partition("="))
         if key and not key.startswith("#"):
-            settings.append((key, _own_line(pod, value) if key == f"server.{myid}" else value))
-    return OwnConfig(tuple(settings), myid, _note(pod, "conf") or "/conf/zoo.cfg", _note(pod, "title") or "")
+            settings.append((key, _override_own_host(pod, value) if key == f"server.{myid}" else value))
+    return CustomConfig(
+        tuple(settings), myid, _get_annotation(pod, "conf") or "/conf/zoo.cfg", _get_annotation(pod, "title") or ""
+    )
 
 
-def refuses_localhost(pod: Object, port: int) -> bool:
+def refuses_localhost(pod: JsonObject, port: int) -> bool:
     """Return whether the pod's zoo.cfg binds this port to an address that excludes localhost."""
     try:
-        config = read(pod, str(child(pod, "status").get("podIP") or ""))
-    except BadCommand:
+        config = parse_custom_config(pod, str(get_map(pod, "status").get("podIP") or ""))
+    except InvalidCommandError:
         return False
     settings = dict(config.settings)
-    addresses = {settings.get(key): settings.get(name, "") for key, name in LISTENS.items()}
-    addresses[settings.get("admin.serverPort", "8080")] = settings.get(ADMIN, "")
+    addresses = {settings.get(key): settings.get(name, "") for key, name in ADDRESS_KEY_BY_PORT_KEY.items()}
+    addresses[settings.get("admin.serverPort", "8080")] = settings.get(ADMIN_ADDRESS_KEY, "")
     host, _, own_port = settings.get(f"server.{config.myid}", "").partition(";")[2].rpartition(":")
-    return (host if host and own_port == str(port) else addresses.get(str(port), "")) not in ANY
+    return (host if host and own_port == str(port) else addresses.get(str(port), "")) not in LOCAL_HOSTS
 
 
-def _number(pod: Object) -> int:
-    """The number at the end of the pod's name, which a ReplicaSet's pods have only by chance."""
-    found = re.search(r"-(\d+)$", name_of(pod))
-    return int(found[1]) if found and (controller_of(pod) or {}).get("kind") != "ReplicaSet" else 0
+def _parse_pod_ordinal(pod: JsonObject) -> int:
+    """Return the number that ends the pod's name, or 0. In a ReplicaSet's pod, such a number is random and ignored."""
+    match = re.search(r"-(\d+)$", get_name(pod))
+    return int(match[1]) if match and (get_controller_ref(pod) or {}).get("kind") != "ReplicaSet" else 0
 
 
-def _own_line(pod: Object, value: str) -> str:
-    """``HOST:2888:3888…`` with the host that the annotation ``own`` wants."""
-    own = _note(pod, "own")
-    return f"{own}:{value.partition(':')[2]}" if own else value
+def _override_own_host(pod: JsonObject, value: str) -> str:
+    """Replace the host in `HOST:2888:3888...` with the value of the `own` annotation, if it is set."""
+    host = _get_annotation(pod, "own")
+    return f"{host}:{value.partition(':')[2]}" if host else value
 
 
 @dataclass(frozen=True)
-class OwnLaunch:
-    """All that such a server's start needs. ``ip`` is the pod's; ``hosts`` its hosts file."""
+class CustomLauncher:
+    """Prepares the files and the JVM command for a server with a custom zoo.cfg. `ip` is the pod's address."""
 
-    pod: Object
-    container: Object
-    files: PodFiles
+    pod: JsonObject
+    container: JsonObject
+    files: PodFileSystem
     ip: str
-    hosts: Path
-    authority: Authority
+    hosts_file: Path
+    authority: CertificateAuthority
 
-    def prepare(self, distribution: Distribution) -> tuple[list[str], OwnConfig]:
-        """Write zoo.cfg and myid where the container would see them, and what our JVM reads; returns its command."""
-        config, ours = read(self.pod, self.ip), self.files.private(self.container)
-        shown = self._inside(config.conf)
-        for folder in (shown.parent, ours):
-            folder.mkdir(parents=True, exist_ok=True)
-        shown.write_text(config.zoo_cfg())
-        settings = self._real(config)
-        if data := dict(settings).get("dataDir"):  # without one the server itself says what it lacks
-            Path(data, "myid").write_text(f"{config.myid}\n")
-        (ours / "zoo.cfg").write_text("".join(f"{key}={value}\n" for key, value in settings))
-        logback = ours / "logback.xml"
-        logback.write_text(LOGBACK.format(level="INFO"))
-        more = [*shlex.split(_note(self.pod, "jvm") or ""), *self._logins(ours)]
-        found = replace(distribution, classpath=f"{distribution.classpath}{os.pathsep}{zk_tls.without_epoll(ours)}")
-        return jvm_command(found, self.container, self.files, self.hosts, logback, more), config
+    def prepare(self, distribution: ZooKeeperDistribution) -> tuple[list[str], CustomConfig]:
+        """Write the container's zoo.cfg and myid and the JVM's private files. Return the command and the config."""
+        config, private_dir = parse_custom_config(self.pod, self.ip), self.files.get_private_dir(self.container)
+        visible_cfg = self._to_host_path(config.config_path)
+        for directory in (visible_cfg.parent, private_dir):
+            directory.mkdir(parents=True, exist_ok=True)
+        visible_cfg.write_text(config.render_zoo_cfg())
+        settings = self._build_host_settings(config)
+        if data_dir := dict(settings).get("dataDir"):  # without it, the server itself reports the error
+            Path(data_dir, "myid").write_text(f"{config.myid}\n")
+        (private_dir / "zoo.cfg").write_text("".join(f"{key}={value}\n" for key, value in settings))
+        logback = private_dir / "logback.xml"
+        logback.write_text(LOGBACK_TEMPLATE.format(level="INFO"))
+        extra_flags = [*shlex.split(_get_annotation(self.pod, "jvm") or ""), *self._write_jaas_config(private_dir)]
+        patched = replace(
+            distribution, classpath=f"{distribution.classpath}{os.pathsep}{zk_tls.write_epoll_stub(private_dir)}"
+        )
+        return build_jvm_command(patched, self.container, self.files, self.hosts_file, logback, extra_flags), config
 
-    def _logins(self, folder: Path) -> list[str]:
-        """The property that names the file of SASL's passwords, where there are any."""
-        text = _note(self.pod, "jaas")
+    def _write_jaas_config(self, private_dir: Path) -> list[str]:
+        """Write the JAAS file if the pod has one, and return the system property that names it."""
+        text = _get_annotation(self.pod, "jaas")
         if text is None:
             return []
-        (folder / "jaas.conf").write_text(text)
-        return [f"-Djava.security.auth.login.config={folder / 'jaas.conf'}"]
+        (private_dir / "jaas.conf").write_text(text)
+        return [f"-Djava.security.auth.login.config={private_dir / 'jaas.conf'}"]
 
-    def _inside(self, path: str) -> Path:
-        return self.files.path(self.container, path if path.startswith("/") else f"/{path}")
+    def _to_host_path(self, path: str) -> Path:
+        return self.files.to_host_path(self.container, path if path.startswith("/") else f"/{path}")
 
-    def _real(self, config: OwnConfig) -> list[tuple[str, str]]:
-        """The settings with the places of files on this machine, listening on the pod's address only."""
+    def _build_host_settings(self, config: CustomConfig) -> list[tuple[str, str]]:
+        """Return the settings with host paths, and with listeners bound only to the pod's address."""
         host = dict(config.settings).get(f"server.{config.myid}", "").partition(":")[0]
-        names = [self.ip, own_name(self.pod), *([host] if host not in ANY else []), "localhost"]
-        held = zk_tls.with_certificates(config.settings, self._inside, self.authority, names)
-        listens = {ADMIN, *LISTENS.values()}
-        settings = [(key, self._value(config, key, value)) for key, value in held if key not in listens]
-        given = dict(settings)
-        return [*settings, *((name, self.ip) for port, name in LISTENS.items() if port in given), (ADMIN, self.ip)]
+        hostnames = [self.ip, get_pod_fqdn(self.pod), *([host] if host not in LOCAL_HOSTS else []), "localhost"]
+        tls_settings = zk_tls.provision_certificates(config.settings, self._to_host_path, self.authority, hostnames)
+        address_keys = {ADMIN_ADDRESS_KEY, *ADDRESS_KEY_BY_PORT_KEY.values()}
+        settings = [
+            (key, self._translate_value(config, key, value)) for key, value in tls_settings if key not in address_keys
+        ]
+        by_key = dict(settings)
+        return [
+            *settings,
+            *((name, self.ip) for port, name in ADDRESS_KEY_BY_PORT_KEY.items() if port in by_key),
+            (ADMIN_ADDRESS_KEY, self.ip),
+        ]
 
-    def _value(self, config: OwnConfig, key: str, value: str) -> str:
-        if key in FOLDERS:
-            self._inside(value).mkdir(parents=True, exist_ok=True)
-            return str(self._inside(value))
+    def _translate_value(self, config: CustomConfig, key: str, value: str) -> str:
+        if key in DATA_DIR_KEYS:
+            self._to_host_path(value).mkdir(parents=True, exist_ok=True)
+            return str(self._to_host_path(value))
         if key.startswith("server.") and ";" in value:
-            return self._server_line(config, key, value)
-        if value.startswith("/") and self._inside(value).is_file():
-            return str(self._inside(value))
+            return self._translate_server_line(config, key, value)
+        if value.startswith("/") and self._to_host_path(value).is_file():
+            return str(self._to_host_path(value))
         return value
 
-    def _server_line(self, config: OwnConfig, key: str, value: str) -> str:
-        """With the address for clients that means this pod in a container, and all of them here.
+    def _translate_server_line(self, config: CustomConfig, key: str, value: str) -> str:
+        """Replace a local or wildcard client address, which would otherwise bind to all of the host's addresses.
 
-        Where servers may be told of a new membership, they take these addresses from their leader: as names, then.
+        With reconfig enabled, servers take these addresses from their leader, so every line gets the peer's name.
+        Otherwise only the server's own line is changed, to the pod's IP.
         """
-        peers, _, client = value.partition(";")
-        host, _, port = client.rpartition(":")
-        peer, own = peers.partition(":")[0], key == f"server.{config.myid}"
-        if host not in ANY:
+        quorum_part, _, client_part = value.partition(";")
+        host, _, port = client_part.rpartition(":")
+        peer_host, is_own_line = quorum_part.partition(":")[0], key == f"server.{config.myid}"
+        if host not in LOCAL_HOSTS:
             return value
-        if dict(config.settings).get("reconfigEnabled") == "true" and peer not in ANY:
-            return f"{peers};{peer}:{port}"
-        return f"{peers};{self.ip}:{port}" if own else value
+        if dict(config.settings).get("reconfigEnabled") == "true" and peer_host not in LOCAL_HOSTS:
+            return f"{quorum_part};{peer_host}:{port}"
+        return f"{quorum_part};{self.ip}:{port}" if is_own_line else value

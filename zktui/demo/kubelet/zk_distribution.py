@@ -1,7 +1,7 @@
-"""Finding Java and ZooKeeper 3.9, and filling our own cache of ZooKeeper through Maven.
+"""Discovery of Java and ZooKeeper 3.9, and the download of ZooKeeper into zktui's cache with Maven.
 
-In this order: ``ZOOKEEPER_HOME`` (a release as Apache packs it), a distribution's package, our own cache under
-``$XDG_CACHE_HOME/zktui``, which is filled through ``mvn`` when it is empty. Nothing is downloaded otherwise.
+The search order is `ZOOKEEPER_HOME` (an Apache release), a system package, and the cache under `$XDG_CACHE_HOME/zktui`.
+An empty cache is filled with `mvn`. Nothing else is downloaded.
 """
 
 from __future__ import annotations
@@ -18,14 +18,13 @@ from pathlib import Path
 
 from zktui.demo.kubelet import jvm_class_archive
 
-VERSION = "3.9.4"
-MINIMUM = (3, 9)
-MINIMUM_JAVA = 11
-"""ZooKeeper 3.9 itself runs on Java 8; the switches we start it with (``jdk.net.hosts.file``) need 9, and 11 is
-the oldest release with long support that has them."""
+ZOOKEEPER_VERSION = "3.9.4"
+MIN_ZOOKEEPER_VERSION = (3, 9)
+MIN_JAVA_RELEASE = 11
+"""ZooKeeper 3.9 runs on Java 8, but `jdk.net.hosts.file` needs Java 9, and 11 is the oldest LTS release with it."""
 
 DEPENDENCIES = (
-    f"org.apache.zookeeper:zookeeper:{VERSION}",
+    f"org.apache.zookeeper:zookeeper:{ZOOKEEPER_VERSION}",
     "io.dropwizard.metrics:metrics-core:4.1.12.1",
     "org.xerial.snappy:snappy-java:1.1.10.5",
     "org.eclipse.jetty:jetty-server:9.4.57.v20241219",
@@ -35,122 +34,133 @@ DEPENDENCIES = (
     "com.fasterxml.jackson.core:jackson-databind:2.15.2",
     "jline:jline:2.14.6",
 )
-"""What a server and ``zkCli.sh`` need: ZooKeeper, and what its POM leaves to the packager (scope ``provided``
-or optional), in the versions of ZooKeeper's own parent POM."""
+"""The artifacts that a server and `zkCli.sh` need.
 
-UNUSED = ("netty-tcnative-boringssl-static", "netty-transport-native-epoll")
-"""Native libraries of Netty's TLS, by far the largest files; members here speak through NIO."""
+These are ZooKeeper and its `provided` or optional dependencies, in the versions of ZooKeeper's parent POM.
+"""
+
+EXCLUDED_ARTIFACTS = ("netty-tcnative-boringssl-static", "netty-transport-native-epoll")
+"""Netty's native libraries, which are by far the largest files. Demo members use NIO."""
 
 COPY_GOAL = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
-PACKAGED = (Path("/usr/share/zookeeper"), Path("/usr/share/java"), Path("/opt/zookeeper"))
+SYSTEM_INSTALL_DIRS = (Path("/usr/share/zookeeper"), Path("/usr/share/java"), Path("/opt/zookeeper"))
 
-Progress = Callable[[str], None]
+ProgressCallback = Callable[[str], None]
 
 
-class MissingSoftware(Exception):
-    """Java, Maven or ZooKeeper is missing or too old; the message says what to install."""
+class MissingSoftwareError(Exception):
+    """Java, Maven or ZooKeeper is missing or too old. The message explains what to install."""
 
 
 @dataclass(frozen=True)
-class Distribution:
-    """A Java and the ZooKeeper that it runs. ``version`` is the server's own, such as ``3.9.4``."""
+class ZooKeeperDistribution:
+    """A Java executable and the ZooKeeper that it runs. `version` is ZooKeeper's, such as `3.9.4`."""
 
     java: Path
     classpath: str
     version: str
-    sharing: tuple[str, ...] = ()
-    """The JVM's flags for classes that need not be loaded anew."""
+    cds_flags: tuple[str, ...] = ()
+    """The JVM flags for class data sharing, which avoids loading the classes on every start."""
 
 
-def find(progress: Progress, environ: Mapping[str, str] = os.environ) -> Distribution:
-    """Java and ZooKeeper to run members with; fills the cache when there is no other way (minutes).
+def find_distribution(on_progress: ProgressCallback, environ: Mapping[str, str] = os.environ) -> ZooKeeperDistribution:
+    """Find the Java and ZooKeeper to run members with. As a last resort, fill the cache, which takes minutes.
 
-    Blocking: call it in a thread. Raises :class:`MissingSoftware`.
+    This blocks, so call it in a thread. Raise `MissingSoftwareError` on failure.
     """
-    found = _found(progress, environ)
-    return replace(found, sharing=jvm_class_archive.flags(found.java, found.classpath, cache_folder(environ).parent))
+    distribution = _locate_or_download(on_progress, environ)
+    return replace(
+        distribution,
+        cds_flags=jvm_class_archive.get_cds_flags(
+            distribution.java, distribution.classpath, get_cache_dir(environ).parent
+        ),
+    )
 
 
-def _found(progress: Progress, environ: Mapping[str, str]) -> Distribution:
+def _locate_or_download(on_progress: ProgressCallback, environ: Mapping[str, str]) -> ZooKeeperDistribution:
     java = find_java(environ)
     home = environ.get("ZOOKEEPER_HOME")
     if home:
-        found = _installed(Path(home))
-        if found is None:
-            raise MissingSoftware(f"ZOOKEEPER_HOME={home} holds no ZooKeeper of version {_dotted(MINIMUM)} or later.")
-        return Distribution(java, *found)
-    for place in PACKAGED:
-        found = _installed(place)
-        if found is not None:
-            return Distribution(java, *found)
-    cache = cache_folder(environ)
+        install = _find_installation(Path(home))
+        if install is None:
+            raise MissingSoftwareError(
+                f"ZOOKEEPER_HOME={home} holds no ZooKeeper of version {_format_version(MIN_ZOOKEEPER_VERSION)} or later."
+            )
+        return ZooKeeperDistribution(java, *install)
+    for install_dir in SYSTEM_INSTALL_DIRS:
+        install = _find_installation(install_dir)
+        if install is not None:
+            return ZooKeeperDistribution(java, *install)
+    cache = get_cache_dir(environ)
     if not (cache / "lib").is_dir():
-        fill_cache(cache, progress, environ)
-    return Distribution(java, str(cache / "lib" / "*"), VERSION)
+        fill_cache(cache, on_progress, environ)
+    return ZooKeeperDistribution(java, str(cache / "lib" / "*"), ZOOKEEPER_VERSION)
 
 
 # -- Java --------------------------------------------------------------------------------------------------
 
 
 def find_java(environ: Mapping[str, str] = os.environ) -> Path:
-    """The ``java`` of ``JAVA_HOME``, else the one on ``PATH``; raises :class:`MissingSoftware`."""
-    advice = f"Install a JDK {MINIMUM_JAVA} or later (on Debian: apt-get install openjdk-17-jre-headless)"
+    """Return the `java` in `JAVA_HOME`, or else on `PATH`. Raise `MissingSoftwareError` if it is missing or too old."""
+    advice = f"Install a JDK {MIN_JAVA_RELEASE} or later (on Debian: apt-get install openjdk-17-jre-headless)"
     home = environ.get("JAVA_HOME")
     if home:
         java = Path(home, "bin", "java")
         if not os.access(java, os.X_OK):
-            raise MissingSoftware(f"JAVA_HOME={home} holds no bin/java. {advice}, or correct JAVA_HOME.")
+            raise MissingSoftwareError(f"JAVA_HOME={home} holds no bin/java. {advice}, or correct JAVA_HOME.")
     else:
         on_path = shutil.which("java", path=environ.get("PATH"))
         if on_path is None:
-            raise MissingSoftware(f"ZooKeeper needs Java, and there is no java on PATH. {advice}, or set JAVA_HOME.")
+            raise MissingSoftwareError(
+                f"ZooKeeper needs Java, and there is no java on PATH. {advice}, or set JAVA_HOME."
+            )
         java = Path(on_path)
-    release = java_release(java)
-    if release < MINIMUM_JAVA:
-        raise MissingSoftware(f"{java} is Java {release}, too old. {advice}.")
+    release = read_java_release(java)
+    if release < MIN_JAVA_RELEASE:
+        raise MissingSoftwareError(f"{java} is Java {release}, too old. {advice}.")
     return java
 
 
-def java_release(java: Path) -> int:
-    """The feature release (8, 11, 17 …) that ``java -version`` tells; raises :class:`MissingSoftware`."""
+def read_java_release(java: Path) -> int:
+    """Return the feature release (8, 11, 17, ...) from `java -version`. Raise `MissingSoftwareError` on failure."""
     try:
-        asked = subprocess.run(  # noqa: S603 - the user's own java, found as they set it
+        result = subprocess.run(  # noqa: S603 - the user's own java
             [java, "-version"], capture_output=True, text=True, timeout=60, check=False
         )
-    except (OSError, subprocess.TimeoutExpired) as why:
-        raise MissingSoftware(f"{java} does not run: {why}") from why
-    match = re.search(r'version "(?:1\.)?(\d+)', asked.stderr + asked.stdout)
+    except (OSError, subprocess.TimeoutExpired) as exc:
+        raise MissingSoftwareError(f"{java} does not run: {exc}") from exc
+    match = re.search(r'version "(?:1\.)?(\d+)', result.stderr + result.stdout)
     if match is None:
-        raise MissingSoftware(f"{java} -version does not tell a version: {asked.stderr.strip()[:200]}")
+        raise MissingSoftwareError(f"{java} -version does not tell a version: {result.stderr.strip()[:200]}")
     return int(match[1])
 
 
 # -- an installed ZooKeeper ----------------------------------------------------------------------------------
 
 
-def _dotted(version: tuple[int, ...]) -> str:
+def _format_version(version: tuple[int, ...]) -> str:
     return ".".join(map(str, version))
 
 
-def _installed(home: Path) -> tuple[str, str] | None:
-    """(class path, version) of a ZooKeeper that is new enough in that folder; None if there is none."""
-    for folder in (home / "lib", home):
-        for jar in sorted(folder.glob("zookeeper*.jar")):
-            version = jar_version(jar)
-            if version is None or tuple(map(int, version.split(".")[:2])) < MINIMUM:
+def _find_installation(home: Path) -> tuple[str, str] | None:
+    """Return the class path and version of a sufficiently new ZooKeeper in the directory, or None."""
+    for jar_dir in (home / "lib", home):
+        for jar in sorted(jar_dir.glob("zookeeper*.jar")):
+            version = read_jar_version(jar)
+            if version is None or tuple(map(int, version.split(".")[:2])) < MIN_ZOOKEEPER_VERSION:
                 continue
-            return _classpath(folder), version
+            return _build_classpath(jar_dir), version
     return None
 
 
-def _classpath(folder: Path) -> str:
-    # Debian keeps the jars of every Java package in this one folder; the server's own names those it needs in
-    # its manifest's Class-Path.
-    return str(folder / ("zookeeper.jar" if folder == Path("/usr/share/java") else "*"))
+def _build_classpath(jar_dir: Path) -> str:
+    # Debian keeps the jars of all Java packages in this directory. The Class-Path in the manifest of zookeeper.jar
+    # lists the ones that the server needs.
+    return str(jar_dir / ("zookeeper.jar" if jar_dir == Path("/usr/share/java") else "*"))
 
 
-def jar_version(jar: Path) -> str | None:
-    """The version of a ZooKeeper server's jar, from its manifest; None if it isn't one."""
+def read_jar_version(jar: Path) -> str | None:
+    """Return the version of a ZooKeeper server jar from its manifest or file name, or None for any other file."""
     try:
         with zipfile.ZipFile(jar) as archive:
             if "org/apache/zookeeper/server/quorum/QuorumPeerMain.class" not in archive.namelist():
@@ -163,46 +173,50 @@ def jar_version(jar: Path) -> str | None:
     return match[1] if match else None
 
 
-# -- our own cache -------------------------------------------------------------------------------------------
+# -- zktui's cache ---------------------------------------------------------------------------------------
 
 
-def cache_folder(environ: Mapping[str, str] = os.environ) -> Path:
-    """Where our own ZooKeeper is, or will be: ``$XDG_CACHE_HOME/zktui/zookeeper-3.9.4``."""
+def get_cache_dir(environ: Mapping[str, str] = os.environ) -> Path:
+    """Return the directory of the cached ZooKeeper, `$XDG_CACHE_HOME/zktui/zookeeper-3.9.4`. It may not exist yet."""
     base = environ.get("XDG_CACHE_HOME") or Path(environ.get("HOME") or Path.home(), ".cache")
-    return Path(base, "zktui", f"zookeeper-{VERSION}")
+    return Path(base, "zktui", f"zookeeper-{ZOOKEEPER_VERSION}")
 
 
-def fill_cache(cache: Path, progress: Progress, environ: Mapping[str, str] = os.environ) -> None:
-    """Let Maven copy ZooKeeper and what it needs into ``cache``/lib; all of it or nothing.
+def fill_cache(cache: Path, on_progress: ProgressCallback, environ: Mapping[str, str] = os.environ) -> None:
+    """Copy ZooKeeper and its dependencies into the `lib` directory of `cache` with Maven.
 
-    Safe against a second filling at the same time: the folder appears by one rename.
+    The directory appears with a single rename, so the operation is atomic and safe to run concurrently.
     """
     maven = shutil.which("mvn", path=environ.get("PATH"))
     if maven is None:
-        raise MissingSoftware(
-            f"There is no ZooKeeper {_dotted(MINIMUM)} on this machine, and no mvn on PATH to get it with. Install "
+        raise MissingSoftwareError(
+            f"There is no ZooKeeper {_format_version(MIN_ZOOKEEPER_VERSION)} on this machine, and no mvn on PATH to get it with. Install "
             "Maven (on Debian: apt-get install maven), or unpack a ZooKeeper release and set ZOOKEEPER_HOME."
         )
-    progress(f"getting ZooKeeper {VERSION} through Maven, once, into {cache}")
+    on_progress(f"getting ZooKeeper {ZOOKEEPER_VERSION} through Maven, once, into {cache}")
     cache.parent.mkdir(parents=True, exist_ok=True)
-    with tempfile.TemporaryDirectory(prefix=f".{cache.name}-", dir=cache.parent) as folder:
-        work = Path(folder)
-        (work / "pom.xml").write_text(pom())
-        (work / "home").mkdir()
-        _run_maven([maven, "-B", "-f", str(work / "pom.xml"), COPY_GOAL], work / "home" / "lib", progress, environ)
-        if not any((work / "home" / "lib").glob(f"zookeeper-{VERSION}.jar")):
-            raise MissingSoftware("Maven ended well but did not copy ZooKeeper; see `mvn -version` and its settings.")
+    with tempfile.TemporaryDirectory(prefix=f".{cache.name}-", dir=cache.parent) as temp_dir:
+        work_dir = Path(temp_dir)
+        (work_dir / "pom.xml").write_text(render_pom())
+        (work_dir / "home").mkdir()
+        _run_maven(
+            [maven, "-B", "-f", str(work_dir / "pom.xml"), COPY_GOAL], work_dir / "home" / "lib", on_progress, environ
+        )
+        if not any((work_dir / "home" / "lib").glob(f"zookeeper-{ZOOKEEPER_VERSION}.jar")):
+            raise MissingSoftwareError(
+                "Maven ended well but did not copy ZooKeeper; see `mvn -version` and its settings."
+            )
         try:
-            (work / "home").rename(cache)
+            (work_dir / "home").rename(cache)
         except OSError:
-            # Another zktui was first: a rename onto a folder that is not empty fails, and its copy will do.
+            # Another zktui process finished first, so the rename failed on a non-empty directory. Use its copy.
             if not (cache / "lib").is_dir():
                 raise
 
 
-def _run_maven(command: list[str], lib: Path, progress: Progress, environ: Mapping[str, str]) -> None:
+def _run_maven(command: list[str], lib: Path, on_progress: ProgressCallback, environ: Mapping[str, str]) -> None:
     command = [*command, "-DincludeScope=runtime", f"-DoutputDirectory={lib}"]
-    told: list[str] = []
+    output: list[str] = []
     with subprocess.Popen(  # noqa: S603 - the user's own mvn
         command,
         stdin=subprocess.DEVNULL,
@@ -214,22 +228,22 @@ def _run_maven(command: list[str], lib: Path, progress: Progress, environ: Mappi
     ) as process:
         assert process.stdout is not None
         for line in process.stdout:
-            told.append(line.rstrip())
+            output.append(line.rstrip())
             if match := re.search(r"Downloaded from \S+: \S*/(\S+\.jar)", line):
-                progress(f"  {match[1]}")
+                on_progress(f"  {match[1]}")
     if process.returncode != 0:
-        failures = [line for line in told if "ERROR" in line][:5] or told[-5:]
-        raise MissingSoftware("Maven could not get ZooKeeper; is there a network?\n" + "\n".join(failures))
+        failures = [line for line in output if "ERROR" in line][:5] or output[-5:]
+        raise MissingSoftwareError("Maven could not get ZooKeeper; is there a network?\n" + "\n".join(failures))
 
 
-def pom() -> str:
-    """A project that does nothing but depend on what a server needs."""
+def render_pom() -> str:
+    """Render a POM that only declares the server's dependencies."""
     entries: list[str] = []
     for coordinates in DEPENDENCIES:
         group, artifact, version = coordinates.split(":")
         entries.append(
             f"<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId><version>{version}</version>"
-            f"<exclusions>{''.join(_exclusion(name) for name in UNUSED)}</exclusions></dependency>"
+            f"<exclusions>{''.join(_render_exclusion(name) for name in EXCLUDED_ARTIFACTS)}</exclusions></dependency>"
         )
     return (
         '<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>'
@@ -238,5 +252,5 @@ def pom() -> str:
     )
 
 
-def _exclusion(artifact: str) -> str:
+def _render_exclusion(artifact: str) -> str:
     return f"<exclusion><groupId>io.netty</groupId><artifactId>{artifact}</artifactId></exclusion>"

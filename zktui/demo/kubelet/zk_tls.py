@@ -1,8 +1,8 @@
-"""What a server that speaks TLS needs beside its zoo.cfg: certificates, and a class that its Netty asks for.
+"""The extra files that a TLS server needs: certificates, and a stub for a class that Netty looks up.
 
-On a real cluster a Secret holds key store and trust store. Where a pod has no such file they are made as its server
-starts, all by one authority, under the names that zoo.cfg has for them and as PEM, whatever those end in. Who copies a
-server's key store out of its container can be its client, as there.
+On a real cluster, a Secret holds the key store and the trust store. If a pod lacks these files, they are generated when
+its server starts, all from one CA. They are written as PEM to the paths in zoo.cfg, whatever the file extension. As on
+a real cluster, a key store that is copied out of a container works as a client certificate.
 """
 
 from __future__ import annotations
@@ -10,68 +10,76 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from pathlib import Path
 
-from zktui.demo.certificates import Authority
+from zktui.demo.certificates import CertificateAuthority
 
-KEYS, TRUST = "keyStore.location", "trustStore.location"
-MADE = "made when the server started\n"
-"""The first line of such a file, which PEM allows: the next start replaces it."""
-EPOLL = "io/netty/channel/epoll/Epoll"
+KEY_STORE_SUFFIX, TRUST_STORE_SUFFIX = "keyStore.location", "trustStore.location"
+GENERATED_MARKER = "made when the server started\n"
+"""The first line of a generated store, which PEM allows. The next start replaces a file that has it."""
+EPOLL_CLASS_NAME = "io/netty/channel/epoll/Epoll"
 
 Settings = Sequence[tuple[str, str]]
 
 
-def with_certificates(
-    settings: Settings, inside: Callable[[str], Path], authority: Authority, names: Sequence[str]
+def provision_certificates(
+    settings: Settings, to_host_path: Callable[[str], Path], authority: CertificateAuthority, hostnames: Sequence[str]
 ) -> Settings:
-    """The settings with the places here of what they name; what is not there is made.
+    """Generate the missing key and trust stores, and return the settings with the host paths of those stores.
 
-    ``inside`` tells where a path of the container is here; ``names`` are the server's.
+    `to_host_path` maps a container path to the host. `hostnames` are the names for the server's certificate.
     """
-    ours: dict[str, Path] = {}
+    generated: dict[str, Path] = {}
     for key, value in settings:
-        if not key.endswith((KEYS, TRUST)):
+        if not key.endswith((KEY_STORE_SUFFIX, TRUST_STORE_SUFFIX)):
             continue
-        path = inside(value)
-        if path.is_file() and not path.read_bytes().startswith(MADE.encode()):
+        path = to_host_path(value)
+        if path.is_file() and not path.read_bytes().startswith(GENERATED_MARKER.encode()):
             continue
         path.parent.mkdir(parents=True, exist_ok=True)
-        if key.endswith(KEYS):
-            issued = authority.issue(names)
-            path.write_text(MADE + issued.certificate + issued.key)
+        if key.endswith(KEY_STORE_SUFFIX):
+            issued = authority.issue(hostnames)
+            path.write_text(GENERATED_MARKER + issued.certificate + issued.key)
         else:
-            path.write_text(MADE + authority.certificate)
-        ours[key.removesuffix("location")] = path
-    kept = [pair for pair in settings if not any(pair[0].startswith(store) for store in ours)]
-    made = [pair for store, path in ours.items() for pair in ((f"{store}location", str(path)), (f"{store}type", "PEM"))]
-    return [*kept, *made]
+            path.write_text(GENERATED_MARKER + authority.certificate)
+        generated[key.removesuffix("location")] = path
+    unchanged = [pair for pair in settings if not any(pair[0].startswith(store) for store in generated)]
+    overrides = [
+        pair for store, path in generated.items() for pair in ((f"{store}location", str(path)), (f"{store}type", "PEM"))
+    ]
+    return [*unchanged, *overrides]
 
 
-def without_epoll(folder: Path) -> Path:
-    """A folder for the end of a class path, with a class that says that Netty's native transport is not there.
+def write_epoll_stub(private_dir: Path) -> Path:
+    """Write a class that reports Netty's native transport as unavailable, and return its class path directory.
 
-    ZooKeeper asks for it before it serves by TLS, and fails where nobody answers; what Maven copied for us has neither.
+    ZooKeeper looks up this class before it serves TLS, and fails if it is missing. The Maven cache has neither the
+    class nor the transport. The directory belongs at the end of the class path.
     """
-    classes = folder / "classes"
-    file = classes / f"{EPOLL}.class"
+    classes = private_dir / "classes"
+    file = classes / f"{EPOLL_CLASS_NAME}.class"
     file.parent.mkdir(parents=True, exist_ok=True)
-    file.write_bytes(_epoll_class())
+    file.write_bytes(_assemble_epoll_class())
     return classes
 
 
-def _epoll_class() -> bytes:
-    """``public final class Epoll { public static boolean isAvailable() { return false; } }``, compiled for Java 8."""
+def _assemble_epoll_class() -> bytes:
+    """Return `public final class Epoll { public static boolean isAvailable() { return false; } }` for Java 8."""
 
-    def text(word: str) -> bytes:
-        return b"\x01" + len(word).to_bytes(2, "big") + word.encode()
+    def encode_utf8(text: str) -> bytes:
+        return b"\x01" + len(text).to_bytes(2, "big") + text.encode()
 
-    def numbers(*values: int) -> bytes:
+    def encode_u2(*values: int) -> bytes:
         return b"".join(value.to_bytes(2, "big") for value in values)
 
-    pool = [
-        *(text(EPOLL), b"\x07" + numbers(1), text("java/lang/Object"), b"\x07" + numbers(3)),
-        *(text("isAvailable"), text("()Z"), text("Code")),
+    constant_pool = [
+        *(
+            encode_utf8(EPOLL_CLASS_NAME),
+            b"\x07" + encode_u2(1),
+            encode_utf8("java/lang/Object"),
+            b"\x07" + encode_u2(3),
+        ),
+        *(encode_utf8("isAvailable"), encode_utf8("()Z"), encode_utf8("Code")),
     ]
-    body = numbers(1, 0) + b"\x00\x00\x00\x02" + b"\x03\xac" + numbers(0, 0)  # iconst_0, ireturn
-    method = numbers(0x0009, 5, 6, 1, 7) + len(body).to_bytes(4, "big") + body
-    head = b"\xca\xfe\xba\xbe" + numbers(0, 52, len(pool) + 1) + b"".join(pool)
-    return head + numbers(0x0031, 2, 4, 0, 0, 1) + method + numbers(0)
+    code = encode_u2(1, 0) + b"\x00\x00\x00\x02" + b"\x03\xac" + encode_u2(0, 0)  # iconst_0, ireturn
+    method = encode_u2(0x0009, 5, 6, 1, 7) + len(code).to_bytes(4, "big") + code
+    header = b"\xca\xfe\xba\xbe" + encode_u2(0, 52, len(constant_pool) + 1) + b"".join(constant_pool)
+    return header + encode_u2(0x0031, 2, 4, 0, 0, 1) + method + encode_u2(0)

@@ -1,1 +1,1 @@
-"""Kubernetes objects as the rehearsal cluster stores, checks and changes them."""
+"""The storage, validation and mutation of Kubernetes objects in the demo cluster."""

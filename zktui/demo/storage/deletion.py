@@ -1,4 +1,4 @@
-"""The rules of a deletion that need no store: preconditions, grace, and the metadata that marks it."""
+"""The deletion rules that need no store: preconditions, grace periods and the deletion metadata."""
 
 from __future__ import annotations
 
@@ -8,63 +8,67 @@ from datetime import UTC, datetime, timedelta
 from zktui.demo.storage import errors
 from zktui.demo.storage.names import parse_time
 from zktui.demo.storage.resources import Resource
-from zktui.demo.storage.unstructured import Object, child
+from zktui.demo.storage.unstructured import JsonObject, get_map
 
 
-def check_preconditions(info: Resource, current: Object, wanted: Mapping[str, str]) -> None:
-    """The order and the words of a real server's check before a deletion."""
+def check_preconditions(resource: Resource, current: JsonObject, preconditions: Mapping[str, str]) -> None:
+    """Raise a 409 if a deletion's precondition fails, with the order and the messages of a real API server."""
     metadata = current["metadata"]
-    subject = info.kind_key
-    if wanted.get("uid") and wanted["uid"] != metadata["uid"]:
-        why = (
-            f"the UID in the precondition ({wanted['uid']}) does not match the UID in record "
+    subject = resource.group_kind
+    if preconditions.get("uid") and preconditions["uid"] != metadata["uid"]:
+        reason = (
+            f"the UID in the precondition ({preconditions['uid']}) does not match the UID in record "
             f"({metadata['uid']}). The object might have been deleted and then recreated"
         )
-        raise errors.conflict(subject, metadata["name"], why)
-    version = wanted.get("resourceVersion")
+        raise errors.new_conflict(subject, metadata["name"], reason)
+    version = preconditions.get("resourceVersion")
     if version and version != metadata["resourceVersion"]:
-        why = (
+        reason = (
             f"the ResourceVersion in the precondition ({version}) does not match the ResourceVersion in "
             f"record ({metadata['resourceVersion']}). The object might have been modified"
         )
-        raise errors.conflict(subject, metadata["name"], why)
+        raise errors.new_conflict(subject, metadata["name"], reason)
 
 
-def wrong_uid(info: Resource, given: Object, current: Object) -> str:
-    """The storage's words for an update of an object that has another uid."""
-    path = "/".join(filter(None, ["/registry", info.plural, given.get("namespace", ""), given["name"]]))
+def describe_uid_mismatch(resource: Resource, metadata: JsonObject, current: JsonObject) -> str:
+    """Return the storage layer's message for an update of an object that has a different UID."""
+    path = "/".join(filter(None, ["/registry", resource.plural, metadata.get("namespace", ""), metadata["name"]]))
     return (
         f"StorageError: invalid object, Code: 4, Key: {path}, ResourceVersion: 0, AdditionalErrorMsg: Precondition "
-        f"failed: UID in precondition: {given['uid']}, UID in object meta: {current['metadata']['uid']}"
+        f"failed: UID in precondition: {metadata['uid']}, UID in object meta: {current['metadata']['uid']}"
     )
 
 
-def grace_of(info: Resource, current: Object, asked: int | None) -> int:
-    """Seconds of grace: only pods have any, and only once they are on a node and not finished."""
-    if info.key != "pods":
+def compute_grace_period(resource: Resource, current: JsonObject, requested: int | None) -> int:
+    """Return a deletion's grace period in seconds. Only scheduled, unfinished pods have one."""
+    if resource.key != "pods":
         return 0
-    spec, phase = child(current, "spec"), child(current, "status").get("phase")
+    spec, phase = get_map(current, "spec"), get_map(current, "status").get("phase")
     if current["metadata"].get("deletionTimestamp"):
-        held = int(current["metadata"].get("deletionGracePeriodSeconds") or 0)
-        return held if asked is None else min(held, max(asked, 1) if asked < 0 else asked)
+        current_grace = int(current["metadata"].get("deletionGracePeriodSeconds") or 0)
+        return (
+            current_grace
+            if requested is None
+            else min(current_grace, max(requested, 1) if requested < 0 else requested)
+        )
     if not spec.get("nodeName") or phase in ("Succeeded", "Failed"):
         return 0
-    if asked is None:
-        asked = int(spec.get("terminationGracePeriodSeconds", 30))
-    return 1 if asked < 0 else asked
+    if requested is None:
+        requested = int(spec.get("terminationGracePeriodSeconds", 30))
+    return 1 if requested < 0 else requested
 
 
-def mark_deleted(metadata: Object, grace: int) -> bool:
-    """Set the deletion fields; False if they were set already and the grace doesn't get shorter."""
+def mark_deleted(metadata: JsonObject, grace: int) -> bool:
+    """Set the deletion fields. Return False if they were already set and the grace period is not shortened."""
     if "deletionTimestamp" in metadata:
-        held = int(metadata.get("deletionGracePeriodSeconds") or 0)
-        if grace >= held:
+        current_grace = int(metadata.get("deletionGracePeriodSeconds") or 0)
+        if grace >= current_grace:
             return False
-        begun = parse_time(metadata["deletionTimestamp"]) - timedelta(seconds=held)
+        requested_at = parse_time(metadata["deletionTimestamp"]) - timedelta(seconds=current_grace)
     else:
-        begun = datetime.now(UTC)
+        requested_at = datetime.now(UTC)
         if "generation" in metadata:
             metadata["generation"] += 1
-    metadata["deletionTimestamp"] = (begun + timedelta(seconds=grace)).strftime("%Y-%m-%dT%H:%M:%SZ")
+    metadata["deletionTimestamp"] = (requested_at + timedelta(seconds=grace)).strftime("%Y-%m-%dT%H:%M:%SZ")
     metadata["deletionGracePeriodSeconds"] = grace
     return True

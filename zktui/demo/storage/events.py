@@ -1,4 +1,4 @@
-"""core/v1 Events, as ``kubectl describe`` shows them."""
+"""The recording of core/v1 Events, which `kubectl describe` shows."""
 
 from __future__ import annotations
 
@@ -6,70 +6,81 @@ import time
 from collections import OrderedDict
 
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.names import now
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import Object, child, meta, name_of, namespace_of
+from zktui.demo.storage.names import format_now
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import JsonObject, get_map, get_meta, get_name, get_namespace
 
-KEPT = 500
-"""Events in all; the oldest go first. A real cluster forgets them after an hour."""
+MAX_EVENTS = 500
+"""The limit on all events together, beyond which the oldest are deleted. A real cluster keeps them for an hour."""
 
 
 class EventRecorder:
-    """Writes events; the same words about the same object are one event with a count."""
+    """Records events. Identical events about the same object are merged into one with a count."""
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: ObjectStore) -> None:
         self._store = store
-        self._known: OrderedDict[tuple[str, ...], tuple[str, str]] = OrderedDict()
+        self._recorded: OrderedDict[tuple[str, ...], tuple[str, str]] = OrderedDict()
 
     def record(
-        self, about: Object, kind: str, reason: str, message: str, *, component: str, host: str = "", field: str = ""
+        self,
+        obj: JsonObject,
+        event_type: str,
+        reason: str,
+        message: str,
+        *,
+        component: str,
+        host: str = "",
+        field_path: str = "",
     ) -> None:
-        """``kind`` is Normal or Warning; ``host`` the node of the reporter; ``field`` a container's path."""
-        key = (meta(about)["uid"], kind, reason, message, component, field)
-        known = self._known.get(key)
-        if known is not None and self._store.find("events", *known) is not None:
-            self._known.move_to_end(key)
-            self._store.change("events", *known, _again)
+        """Record an event about `obj`.
+
+        `event_type` is Normal or Warning. `host` is the reporter's node, and `field_path` identifies a container.
+        """
+        key = (get_meta(obj)["uid"], event_type, reason, message, component, field_path)
+        existing = self._recorded.get(key)
+        if existing is not None and self._store.find("events", *existing) is not None:
+            self._recorded.move_to_end(key)
+            self._store.modify("events", *existing, _increment_count)
             return
         reference = {
-            "kind": about["kind"],
-            "namespace": namespace_of(about),
-            "name": name_of(about),
-            "uid": meta(about)["uid"],
-            "apiVersion": about["apiVersion"],
-            "resourceVersion": meta(about)["resourceVersion"],
-            "fieldPath": field,
+            "kind": obj["kind"],
+            "namespace": get_namespace(obj),
+            "name": get_name(obj),
+            "uid": get_meta(obj)["uid"],
+            "apiVersion": obj["apiVersion"],
+            "resourceVersion": get_meta(obj)["resourceVersion"],
+            "fieldPath": field_path,
         }
-        space, name = namespace_of(about) or "default", f"{name_of(about)}.{time.time_ns():x}"
-        stamp = now()
-        event: Object = {
-            "metadata": {"name": name, "namespace": space},
+        namespace, name = get_namespace(obj) or "default", f"{get_name(obj)}.{time.time_ns():x}"
+        timestamp = format_now()
+        event: JsonObject = {
+            "metadata": {"name": name, "namespace": namespace},
             "involvedObject": {key: value for key, value in reference.items() if value},
             "reason": reason,
             "message": message,
             "source": {"component": component, **({"host": host} if host else {})},
-            "firstTimestamp": stamp,
-            "lastTimestamp": stamp,
+            "firstTimestamp": timestamp,
+            "lastTimestamp": timestamp,
             "eventTime": None,
             "count": 1,
-            "type": kind,
+            "type": event_type,
             "reportingComponent": component,
             "reportingInstance": host,
         }
         try:
             self._store.create("events", event)
         except ApiError:
-            return  # its namespace is gone or going
-        self._known[key] = (space, name)
-        self._forget_old()
+            return  # the namespace is deleted or terminating
+        self._recorded[key] = (namespace, name)
+        self._delete_oldest()
 
-    def _forget_old(self) -> None:
-        while len(self._known) > KEPT:
-            _, (space, name) = self._known.popitem(last=False)
-            if self._store.find("events", space, name) is not None:
-                self._store.delete("events", space, name)
+    def _delete_oldest(self) -> None:
+        while len(self._recorded) > MAX_EVENTS:
+            _, (namespace, name) = self._recorded.popitem(last=False)
+            if self._store.find("events", namespace, name) is not None:
+                self._store.delete("events", namespace, name)
 
 
-def _again(event: Object) -> None:
-    event["count"] = int(child(event).get("count") or 0) + 1
-    event["lastTimestamp"] = now()
+def _increment_count(event: JsonObject) -> None:
+    event["count"] = int(get_map(event).get("count") or 0) + 1
+    event["lastTimestamp"] = format_now()

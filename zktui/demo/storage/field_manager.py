@@ -1,8 +1,8 @@
-"""Who owns which field of an object (``metadata.managedFields``), and server-side apply by that.
+"""Field ownership (`metadata.managedFields`) and server-side apply.
 
-The rules of Kubernetes' field managers: a writer owns what it changed (operation Update) or what its configuration
-says (Apply). An applied field that another manager owns with another value is a conflict, unless forced; a field that
-a manager applied before and does not apply any more goes, unless somebody else owns it. A status has owners of its own.
+The rules are those of Kubernetes' field managers. A manager owns the fields that it changed (operation Update) or that
+its configuration specifies (Apply). Applying a different value to another manager's field is a conflict, unless forced.
+A field that a manager no longer applies is removed, unless another manager owns it. The status has its own managers.
 """
 
 from __future__ import annotations
@@ -15,21 +15,21 @@ from typing import Any, NamedTuple, TypeAlias
 from zktui.demo.storage import schema
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.field_sets import (
-    Path,
-    Unmergeable,
-    fields_of,
-    from_tree,
+    DuplicateKeyError,
+    FieldPath,
+    flatten_fields,
+    format_field_path,
+    from_fields_v1,
     merge,
-    shown,
-    to_tree,
+    remove_paths,
+    to_fields_v1,
     with_parents,
-    without,
 )
-from zktui.demo.storage.names import now
+from zktui.demo.storage.names import format_now
 from zktui.demo.storage.resources import Resource
-from zktui.demo.storage.unstructured import Object, child, children, meta, name_of, namespace_of
+from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, get_name, get_namespace
 
-UNOWNED = frozenset(
+UNMANAGED_PATHS = frozenset(
     {
         ("f:apiVersion",),
         ("f:kind",),
@@ -43,187 +43,217 @@ UNOWNED = frozenset(
         ),
     }
 )
-"""What nobody owns."""
+"""The fields that no manager owns."""
 
 
-class Manager(NamedTuple):
-    """``operation`` is Update or Apply."""
+class FieldManager(NamedTuple):
+    """The identity of a managedFields entry. `operation` is Update or Apply."""
 
     name: str
     operation: str = "Update"
     subresource: str = ""
 
 
-KUBECTL = "kubectl"
-"""The one manager for whom the annotation of a client-side apply counts."""
-LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+KUBECTL_MANAGER = "kubectl"
+"""The only manager that takes over the fields in the annotation of a client-side apply."""
+LAST_APPLIED_ANNOTATION = "kubectl.kubernetes.io/last-applied-configuration"
 
-BEFORE = Manager("before-first-apply")
-"""Who is said to have set what nobody owned when an object was first applied."""
+BEFORE_FIRST_APPLY_MANAGER = FieldManager("before-first-apply")
+"""The manager that is given the existing fields of an unmanaged object on its first apply."""
 
-Owners: TypeAlias = dict[Manager, set[Path]]
-
-
-def owners_of(obj: Object) -> Owners:
-    """The owners that the object names."""
-    return {_key(entry): from_tree(entry.get("fieldsV1") or {}) for entry in children(obj, "metadata", "managedFields")}
+ManagedFields: TypeAlias = dict[FieldManager, set[FieldPath]]
 
 
-def _key(entry: Object) -> Manager:
-    return Manager(entry.get("manager", ""), entry.get("operation", "Update"), entry.get("subresource", ""))
-
-
-def track(info: Resource, fresh: Object, current: Object | None, manager: Manager) -> None:
-    """Note in ``fresh`` who owns what after this write of ``manager``. Nothing is noted where nobody keeps account."""
-    kind, owners = schema.of(info), owners_of(fresh)
-    changed, removed = _difference(kind, current or {}, fresh, manager)
-    if not changed and not removed:
-        return
-    for other in owners.keys() - {manager}:
-        owners[other] = owners[other] - changed - removed
-    owners[manager] = (owners.get(manager, set()) - removed) | changed
-    _write(info, fresh, current or {}, owners, {manager})
-
-
-def _difference(kind: schema.Type, old: Object, new: Object, manager: Manager) -> tuple[set[Path], set[Path]]:
-    """(added or changed, removed), as far as such a write can touch it."""
-    before, after = fields_of(old, kind), fields_of(new, kind)
-    changed = {path for path, value in after.items() if path not in before or before[path] != value}
-    return _reachable(changed, manager), _reachable(before.keys() - after.keys(), manager)
-
-
-def _reachable(paths: Iterable[Path], manager: Manager) -> set[Path]:
-    """A write of the status reaches nothing else, and every other write does not reach the status."""
-    status = manager.subresource == "status"
+def decode_managed_fields(obj: JsonObject) -> ManagedFields:
+    """Return the field paths that each manager owns, from the object's managedFields."""
     return {
-        path
-        for path in paths
-        if path not in UNOWNED and path[:2] != ("f:metadata", "f:managedFields") and (path[0] == "f:status") == status
+        _parse_manager(entry): from_fields_v1(entry.get("fieldsV1") or {})
+        for entry in get_list(obj, "metadata", "managedFields")
     }
 
 
-def apply(info: Resource, live: Object | None, config: Object, manager: Manager, *, force: bool) -> Object:
-    """``live`` (None: there is none yet) with the configuration applied. 409 for a conflict, unless ``force``."""
-    kind, before = schema.of(info), live or {}
-    owners = owners_of(before)
-    if live is not None and not owners:
-        owners[BEFORE] = _reachable(fields_of(live, kind), BEFORE)
+def _parse_manager(entry: JsonObject) -> FieldManager:
+    return FieldManager(entry.get("manager", ""), entry.get("operation", "Update"), entry.get("subresource", ""))
+
+
+def track_update(resource: Resource, updated: JsonObject, current: JsonObject | None, manager: FieldManager) -> None:
+    """Update the managedFields of `updated` for a write by `manager`. Do nothing if no field has changed."""
+    type_def, managed = schema.get_resource_type(resource), decode_managed_fields(updated)
+    changed, removed = _diff_fields(type_def, current or {}, updated, manager)
+    if not changed and not removed:
+        return
+    for other in managed.keys() - {manager}:
+        managed[other] = managed[other] - changed - removed
+    managed[manager] = (managed.get(manager, set()) - removed) | changed
+    _encode_managed_fields(resource, updated, current or {}, managed, {manager})
+
+
+def _diff_fields(
+    type_def: schema.SchemaType, old: JsonObject, new: JsonObject, manager: FieldManager
+) -> tuple[set[FieldPath], set[FieldPath]]:
+    """Return the added or changed paths and the removed paths, limited to those that this manager can write."""
+    before, after = flatten_fields(old, type_def), flatten_fields(new, type_def)
+    changed = {path for path, value in after.items() if path not in before or before[path] != value}
+    return _filter_writable(changed, manager), _filter_writable(before.keys() - after.keys(), manager)
+
+
+def _filter_writable(paths: Iterable[FieldPath], manager: FieldManager) -> set[FieldPath]:
+    """Return the paths that the manager can own: only the status for the status subresource, and otherwise the rest."""
+    is_status = manager.subresource == "status"
+    return {
+        path
+        for path in paths
+        if path not in UNMANAGED_PATHS
+        and path[:2] != ("f:metadata", "f:managedFields")
+        and (path[0] == "f:status") == is_status
+    }
+
+
+def apply_config(
+    resource: Resource, live: JsonObject | None, config: JsonObject, manager: FieldManager, *, force: bool
+) -> JsonObject:
+    """Return `live` with the configuration applied. `live` is None for a new object.
+
+    Raise a 409 for a conflict, unless `force` is set.
+    """
+    type_def, before = schema.get_resource_type(resource), live or {}
+    managed = decode_managed_fields(before)
+    if live is not None and not managed:
+        managed[BEFORE_FIRST_APPLY_MANAGER] = _filter_writable(
+            flatten_fields(live, type_def), BEFORE_FIRST_APPLY_MANAGER
+        )
     try:
-        merged = merge(before, config, kind)
-    except Unmergeable as why:
-        raise _untyped(info, config, str(why)) from why
-    last = owners.get(manager, set[Path]())
-    owners[manager] = _reachable(fields_of(config, kind), manager)
-    merged = without(
-        merged, with_parents(last) - with_parents(path for owned in owners.values() for path in owned), kind
+        merged = merge(before, config, type_def)
+    except DuplicateKeyError as exc:
+        raise _build_typed_patch_error(resource, config, str(exc)) from exc
+    previously_owned = managed.get(manager, set[FieldPath]())
+    managed[manager] = _filter_writable(flatten_fields(config, type_def), manager)
+    merged = remove_paths(
+        merged,
+        with_parents(previously_owned) - with_parents(path for owned in managed.values() for path in owned),
+        type_def,
     )
-    changed, removed = _difference(kind, before, merged, manager)
-    allowed = _last_applied(info, before) if manager.name == KUBECTL else set[Path]()
-    conflicts = {other: owned & changed for other, owned in owners.items() if other != manager and owned & changed}
+    changed, removed = _diff_fields(type_def, before, merged, manager)
+    allowed = _find_client_side_fields(resource, before) if manager.name == KUBECTL_MANAGER else set[FieldPath]()
+    conflicts = {other: owned & changed for other, owned in managed.items() if other != manager and owned & changed}
     conflicts = {other: paths - allowed for other, paths in conflicts.items() if paths - allowed}
     if conflicts and not force:
-        raise _conflict(info, conflicts)
-    for other in owners.keys() - {manager}:
-        owners[other] = owners[other] - changed - removed
-    touched = {manager} if changed or removed or owners[manager] != last else set[Manager]()
-    if manager.name == KUBECTL and LAST_APPLIED in child(merged, "metadata", "annotations"):
+        raise _build_conflict_error(resource, conflicts)
+    for other in managed.keys() - {manager}:
+        managed[other] = managed[other] - changed - removed
+    touched = {manager} if changed or removed or managed[manager] != previously_owned else set[FieldManager]()
+    if manager.name == KUBECTL_MANAGER and LAST_APPLIED_ANNOTATION in get_map(merged, "metadata", "annotations"):
         text = json.dumps(config, separators=(",", ":")) + "\n"
-        annotations = {**child(merged, "metadata", "annotations"), LAST_APPLIED: text}
+        annotations = {**get_map(merged, "metadata", "annotations"), LAST_APPLIED_ANNOTATION: text}
         merged["metadata"] = {**merged["metadata"], "annotations": annotations}
-    _write(info, merged, before, owners, touched)
+    _encode_managed_fields(resource, merged, before, managed, touched)
     return merged
 
 
-def _last_applied(info: Resource, live: Object) -> set[Path]:
-    """What a client-side apply has set and nobody has changed since: ``kubectl apply --server-side`` takes it over."""
+def _find_client_side_fields(resource: Resource, live: JsonObject) -> set[FieldPath]:
+    """Return the fields that a client-side apply set and that are unchanged since.
+
+    `kubectl apply --server-side` takes these over without a conflict.
+    """
     try:
-        config = json.loads(child(live, "metadata", "annotations").get(LAST_APPLIED) or "{}")
-        if config.get("apiVersion") != info.api_version:
+        config = json.loads(get_map(live, "metadata", "annotations").get(LAST_APPLIED_ANNOTATION) or "{}")
+        if config.get("apiVersion") != resource.api_version:
             return set()
-        said, held = fields_of(config, schema.of(info)), fields_of(live, schema.of(info))
+        applied, current = (
+            flatten_fields(config, schema.get_resource_type(resource)),
+            flatten_fields(live, schema.get_resource_type(resource)),
+        )
     except (ValueError, AttributeError, TypeError):
-        return set()  # anybody may write an annotation
-    return {path for path, value in said.items() if path in held and held[path] == value}
+        return set()  # the annotation may hold anything
+    return {path for path, value in applied.items() if path in current and current[path] == value}
 
 
-def _untyped(info: Resource, config: Object, why: str) -> ApiError:
-    group = f"{info.group}/{info.version}" if info.group else f"/{info.version}"
-    named = f"{namespace_of(config)}/{name_of(config)}; {group}, Kind={info.kind}"
-    return ApiError(500, "", f"failed to create typed patch object ({named}): {why}")
+def _build_typed_patch_error(resource: Resource, config: JsonObject, reason: str) -> ApiError:
+    group_version = f"{resource.group}/{resource.version}" if resource.group else f"/{resource.version}"
+    subject = f"{get_namespace(config)}/{get_name(config)}; {group_version}, Kind={resource.kind}"
+    return ApiError(500, "", f"failed to create typed patch object ({subject}): {reason}")
 
 
-def not_declared(info: Resource, config: Object, path: str) -> ApiError:
-    """500: the configuration sets a field that the kind has not."""
-    return _untyped(info, config, f".{path}: field not declared in schema")
+def build_undeclared_field_error(resource: Resource, config: JsonObject, path: str) -> ApiError:
+    """Return the 500 for a configuration that sets a field which the kind does not have."""
+    return _build_typed_patch_error(resource, config, f".{path}: field not declared in schema")
 
 
-def _write(info: Resource, obj: Object, before: Object, owners: Owners, touched: set[Manager]) -> None:
-    """Write the owners into the object; those who are touched get the present time."""
-    known = {_key(entry): entry.get("time") for entry in children(before, "metadata", "managedFields")}
-    known |= {_key(entry): entry.get("time") for entry in children(obj, "metadata", "managedFields")}
-    entries: list[Object] = []
-    for manager, paths in owners.items():
+def _encode_managed_fields(
+    resource: Resource, obj: JsonObject, before: JsonObject, managed: ManagedFields, touched: set[FieldManager]
+) -> None:
+    """Write managedFields into the object. The entries of the `touched` managers get the current time."""
+    timestamps = {_parse_manager(entry): entry.get("time") for entry in get_list(before, "metadata", "managedFields")}
+    timestamps |= {_parse_manager(entry): entry.get("time") for entry in get_list(obj, "metadata", "managedFields")}
+    entries: list[JsonObject] = []
+    for manager, paths in managed.items():
         if not paths:
             continue
-        stamp = now() if manager in touched else known.get(manager)
-        entry: Object = {
+        timestamp = format_now() if manager in touched else timestamps.get(manager)
+        entry: JsonObject = {
             "manager": manager.name,
             "operation": manager.operation,
-            "apiVersion": info.api_version,
-            **({"time": stamp} if stamp else {}),
+            "apiVersion": resource.api_version,
+            **({"time": timestamp} if timestamp else {}),
             "fieldsType": "FieldsV1",
-            "fieldsV1": to_tree(paths),
+            "fieldsV1": to_fields_v1(paths),
         }
         entries.append({**entry, "subresource": manager.subresource} if manager.subresource else entry)
-    metadata = {**child(obj, "metadata"), "managedFields": sorted(entries, key=_order)}
+    metadata = {**get_map(obj, "metadata"), "managedFields": sorted(entries, key=_rank_entry)}
     if not entries:
         del metadata["managedFields"]
     obj["metadata"] = metadata
 
 
-def _order(entry: Object) -> tuple[Any, ...]:
-    """Who applied first, then by time."""
+def _rank_entry(entry: JsonObject) -> tuple[Any, ...]:
+    """Return a sort key that puts Apply entries first, and then orders by time and manager."""
     return entry["operation"] != "Apply", entry.get("time") or "", entry["manager"]
 
 
-def taken_over(fresh: Object, current: Object) -> None:
-    """The account of owners in an object to be written: its own where it brings one, else the stored one."""
-    given = child(fresh, "metadata").get("managedFields")
-    held = child(current, "metadata").get("managedFields")
-    if given in ([{}], []):
-        fresh["metadata"].pop("managedFields")  # a client that wants it forgotten
-    elif not given and held:
-        fresh["metadata"]["managedFields"] = copy.deepcopy(held)
+def inherit_managed_fields(updated: JsonObject, current: JsonObject) -> None:
+    """Give `updated` the stored managedFields, unless it has its own or clears them with `[]` or `[{}]`."""
+    submitted = get_map(updated, "metadata").get("managedFields")
+    stored = get_map(current, "metadata").get("managedFields")
+    if submitted in ([{}], []):
+        updated["metadata"].pop("managedFields")  # the client asks to reset the ownership
+    elif not submitted and stored:
+        updated["metadata"]["managedFields"] = copy.deepcopy(stored)
 
 
-def same(fresh: Object, current: Object) -> bool:
-    """Equal but for the times in the account of owners?"""
-    if {**fresh, "metadata": None} != {**current, "metadata": None}:
+def equals_ignoring_timestamps(updated: JsonObject, current: JsonObject) -> bool:
+    """Return whether the objects are equal apart from the timestamps in managedFields."""
+    if {**updated, "metadata": None} != {**current, "metadata": None}:
         return False
-    return _timeless(meta(fresh)) == _timeless(meta(current))
+    return _strip_timestamps(get_meta(updated)) == _strip_timestamps(get_meta(current))
 
 
-def _timeless(metadata: Object) -> Object:
+def _strip_timestamps(metadata: JsonObject) -> JsonObject:
     entries = [{**entry, "time": None} for entry in metadata.get("managedFields") or ()]
-    return {**metadata, "managedFields": sorted(entries, key=_order)}
+    return {**metadata, "managedFields": sorted(entries, key=_rank_entry)}
 
 
-def _conflict(info: Resource, conflicts: Owners) -> ApiError:
-    """409 with a cause for each field, in the words of the real server."""
+def _build_conflict_error(resource: Resource, conflicts: ManagedFields) -> ApiError:
+    """Return a 409 with one cause per conflicting field, and the message of a real API server."""
     lines: list[str] = []
-    causes: list[Object] = []
+    causes: list[JsonObject] = []
     for manager in sorted(conflicts):
-        who = _named(manager, info)
-        lines.append(f"conflicts with {who}:")
+        manager_label = _format_manager(manager, resource)
+        lines.append(f"conflicts with {manager_label}:")
         for path in sorted(conflicts[manager]):
-            lines.append(f"- {shown(path)}")
-            causes.append({"reason": "FieldManagerConflict", "message": f"conflict with {who}", "field": shown(path)})
-    words = f"{len(causes)} conflicts: " + "\n".join(lines)
+            lines.append(f"- {format_field_path(path)}")
+            causes.append(
+                {
+                    "reason": "FieldManagerConflict",
+                    "message": f"conflict with {manager_label}",
+                    "field": format_field_path(path),
+                }
+            )
+    summary = f"{len(causes)} conflicts: " + "\n".join(lines)
     if len(causes) == 1:
-        words = f"1 conflict: {causes[0]['message']}: {causes[0]['field']}"
-    return ApiError(409, "Conflict", f"Apply failed with {words}", {"causes": causes})
+        summary = f"1 conflict: {causes[0]['message']}: {causes[0]['field']}"
+    return ApiError(409, "Conflict", f"Apply failed with {summary}", {"causes": causes})
 
 
-def _named(manager: Manager, info: Resource) -> str:
-    who = json.dumps(manager.name) + (f' with subresource "{manager.subresource}"' if manager.subresource else "")
-    return who if manager.operation == "Apply" else f"{who} using {info.api_version}"
+def _format_manager(manager: FieldManager, resource: Resource) -> str:
+    label = json.dumps(manager.name) + (f' with subresource "{manager.subresource}"' if manager.subresource else "")
+    return label if manager.operation == "Apply" else f"{label} using {resource.api_version}"

@@ -1,7 +1,7 @@
-"""The fields of an object as Kubernetes' managedFields name them, and objects merged and cut by them.
+"""Field paths in the format of managedFields, and the merging and pruning of objects by those paths.
 
-A path is a tuple of elements: ``f:spec`` a field or a map's key, ``k:{"name":"zk"}`` an item of a list by its keys,
-``v:"x"`` an item of a set. What is atomic is one field, whatever is in it.
+A path is a tuple of elements. `f:spec` is a field or a map key, `k:{"name":"zk"}` is a list item identified by its
+keys, and `v:"x"` is an item of a set. An atomic value counts as one field, whatever it contains.
 """
 
 from __future__ import annotations
@@ -11,94 +11,98 @@ import json
 from collections.abc import Iterable, Iterator
 from typing import Any, TypeAlias, cast
 
-from zktui.demo.storage.schema import Type, part_of
-from zktui.demo.storage.unstructured import Object
+from zktui.demo.storage.schema import SchemaType, get_field_type
+from zktui.demo.storage.unstructured import JsonObject
 
-Path: TypeAlias = tuple[str, ...]
-ITEM = object()
-"""The value of a list's item as such: it is there."""
-
-
-class Unmergeable(Exception):
-    """A configuration that can't be told apart by fields; the message is the server's."""
+FieldPath: TypeAlias = tuple[str, ...]
+ITEM_PRESENT = object()
+"""The placeholder value for the path of a list item, which only records that the item exists."""
 
 
-def fields_of(value: Any, kind: Type | None) -> dict[Path, Any]:
-    """Path to value of every field that is set: leaves, what is atomic, what is empty, and the items of lists."""
-    return {path: part for path, part in _walk(value, kind, ()) if path}
+class DuplicateKeyError(Exception):
+    """A configuration has two list items with the same key. The message is that of a real API server."""
 
 
-def _walk(value: Any, kind: Type | None, path: Path) -> Iterator[tuple[Path, Any]]:
-    if kind is None or kind.atomic or kind.kind == "scalar" or not value:
+def flatten_fields(value: Any, type_def: SchemaType | None) -> dict[FieldPath, Any]:
+    """Return the value of every set field by path: leaves, atomic values, empty values and list items."""
+    return {path: part for path, part in _walk(value, type_def, ()) if path}
+
+
+def _walk(value: Any, type_def: SchemaType | None, path: FieldPath) -> Iterator[tuple[FieldPath, Any]]:
+    if type_def is None or type_def.atomic or type_def.kind == "scalar" or not value:
         yield path, value
-    elif kind.kind == "list":
+    elif type_def.kind == "list":
         for item in cast("list[Any]", value):
-            at = (*path, element(item, kind))
-            yield at, ITEM
-            if not kind.is_set:
-                yield from ((found, part) for found, part in _walk(item, kind.item, at) if found != at)
+            item_path = (*path, to_path_element(item, type_def))
+            yield item_path, ITEM_PRESENT
+            if not type_def.is_set:
+                yield from (
+                    (child_path, part)
+                    for child_path, part in _walk(item, type_def.item, item_path)
+                    if child_path != item_path
+                )
     else:
-        for key, part in cast("Object", value).items():
-            yield from _walk(part, part_of(kind, key), (*path, f"f:{key}"))
+        for key, part in cast("JsonObject", value).items():
+            yield from _walk(part, get_field_type(type_def, key), (*path, f"f:{key}"))
 
 
-def element(item: Any, kind: Type) -> str:
-    """How an item of a list is named in a path."""
-    key = item if kind.is_set else kind.key_of(item)
-    return f"{'v' if kind.is_set else 'k'}:{json.dumps(key, separators=(',', ':'), sort_keys=True)}"
+def to_path_element(item: Any, type_def: SchemaType) -> str:
+    """Return the path element that identifies a list item."""
+    key = item if type_def.is_set else type_def.get_item_key(item)
+    return f"{'v' if type_def.is_set else 'k'}:{json.dumps(key, separators=(',', ':'), sort_keys=True)}"
 
 
-def with_parents(paths: Iterable[Path]) -> set[Path]:
-    """The paths, and the fields that they are in."""
-    found: set[Path] = set()
+def with_parents(paths: Iterable[FieldPath]) -> set[FieldPath]:
+    """Return the paths together with the fields that contain them."""
+    result: set[FieldPath] = set()
     for path in paths:
-        found.add(path)
-        found.update(path[:end] for end in range(1, len(path)) if path[end - 1].startswith("f:"))
-    return found
+        result.add(path)
+        result.update(path[:end] for end in range(1, len(path)) if path[end - 1].startswith("f:"))
+    return result
 
 
-# -- as managedFields keep them ----------------------------------------------------------------------------
+# -- the fieldsV1 format -------------------------------------------------------------------------------
 
 
-def to_tree(paths: Iterable[Path]) -> Object:
-    """``fieldsV1``; an item that is named itself, and not only by what is in it, holds a ``.``."""
-    tree: Object = {}
+def to_fields_v1(paths: Iterable[FieldPath]) -> JsonObject:
+    """Encode paths as `fieldsV1`. An item that is owned itself, and not only through its fields, holds a `.` key."""
+    tree: JsonObject = {}
     for path in sorted(paths):
-        at = tree
-        for step in path:
-            at = at.setdefault(step, {})
+        node = tree
+        for element in path:
+            node = node.setdefault(element, {})
         if path[-1].startswith(("k:", "v:")):
-            at["."] = {}
-    return _plain(tree)
+            node["."] = {}
+    return _collapse_leaves(tree)
 
 
-def _plain(tree: Object) -> Object:
-    return {key: {} if part == {".": {}} else _plain(part) for key, part in tree.items()}
+def _collapse_leaves(tree: JsonObject) -> JsonObject:
+    return {key: {} if part == {".": {}} else _collapse_leaves(part) for key, part in tree.items()}
 
 
-def from_tree(tree: Object) -> set[Path]:
-    """The paths of ``fieldsV1``."""
-    return set(_branches(tree, ()))
+def from_fields_v1(tree: JsonObject) -> set[FieldPath]:
+    """Decode `fieldsV1` into paths."""
+    return set(_iter_tree_paths(tree, ()))
 
 
-def _branches(tree: Object, path: Path) -> Iterator[Path]:
+def _iter_tree_paths(tree: JsonObject, path: FieldPath) -> Iterator[FieldPath]:
     if path and (not tree or "." in tree):
         yield path
     for key, part in tree.items():
         if key != ".":
-            yield from _branches(part, (*path, key))
+            yield from _iter_tree_paths(part, (*path, key))
 
 
-def shown(path: Path) -> str:
-    """A path as messages name it: ``.spec.template.spec.containers[name="zk"].image``."""
+def format_field_path(path: FieldPath) -> str:
+    """Format a path as in error messages: `.spec.template.spec.containers[name="zk"].image`."""
     text = ""
-    for step in path:
-        if step.startswith("f:"):
-            text += f".{step[2:]}"
-        elif step.startswith("v:"):
-            text += f"[={step[2:]}]"
+    for element in path:
+        if element.startswith("f:"):
+            text += f".{element[2:]}"
+        elif element.startswith("v:"):
+            text += f"[={element[2:]}]"
         else:
-            keys = json.loads(step[2:])
+            keys = json.loads(element[2:])
             text += f"[{','.join(f'{key}={json.dumps(value)}' for key, value in keys.items())}]"
     return text
 
@@ -106,78 +110,85 @@ def shown(path: Path) -> str:
 # -- objects ---------------------------------------------------------------------------------------------
 
 
-def merge(live: Any, config: Any, kind: Type | None) -> Any:
-    """``live`` with all that ``config`` says; lists by their items. Raises :class:`Unmergeable`."""
-    if kind is None or kind.atomic or kind.kind == "scalar" or config is None or not live:
-        return _checked(copy.deepcopy(config), kind)
-    if kind.kind == "list":
-        return _merge_items(live, config, kind)
-    merged: Object = dict(live)
-    for key, part in cast("Object", config).items():
-        merged[key] = merge(merged.get(key), part, part_of(kind, key))
+def merge(live: Any, config: Any, type_def: SchemaType | None) -> Any:
+    """Return `live` with `config` merged into it, matching list items by key. Raise `DuplicateKeyError`."""
+    if type_def is None or type_def.atomic or type_def.kind == "scalar" or config is None or not live:
+        return _ensure_unique(copy.deepcopy(config), type_def)
+    if type_def.kind == "list":
+        return _merge_items(live, config, type_def)
+    merged: JsonObject = dict(live)
+    for key, part in cast("JsonObject", config).items():
+        merged[key] = merge(merged.get(key), part, get_field_type(type_def, key))
     return merged
 
 
-def _checked(config: Any, kind: Type | None) -> Any:
-    """The configuration itself; raises for an item that is in a list twice."""
-    fields_once(config, kind, ())
+def _ensure_unique(config: Any, type_def: SchemaType | None) -> Any:
+    """Return `config` after checking that no list has duplicate items."""
+    check_duplicates(config, type_def, ())
     return config
 
 
-def fields_once(value: Any, kind: Type | None, path: Path) -> None:
-    """Raise :class:`Unmergeable` for an item that is in a list twice."""
-    if kind is None or kind.atomic or not value:
+def check_duplicates(value: Any, type_def: SchemaType | None, path: FieldPath) -> None:
+    """Raise `DuplicateKeyError` if a list has the same item twice."""
+    if type_def is None or type_def.atomic or not value:
         return
-    if kind.kind == "list":
+    if type_def.kind == "list":
         seen: set[str] = set()
         for item in cast("list[Any]", value):
-            step = element(item, kind)
-            if step in seen:
-                named = shown((step,)).removeprefix(".")
-                raise Unmergeable(f"{shown(path)}: duplicate entries for key {named}")
-            seen.add(step)
-            fields_once(item, kind.item, (*path, step))
-    elif kind.kind in ("map", "object"):
-        for key, part in cast("Object", value).items():
-            fields_once(part, part_of(kind, key), (*path, f"f:{key}"))
+            element = to_path_element(item, type_def)
+            if element in seen:
+                formatted_key = format_field_path((element,)).removeprefix(".")
+                raise DuplicateKeyError(f"{format_field_path(path)}: duplicate entries for key {formatted_key}")
+            seen.add(element)
+            check_duplicates(item, type_def.item, (*path, element))
+    elif type_def.kind in ("map", "object"):
+        for key, part in cast("JsonObject", value).items():
+            check_duplicates(part, get_field_type(type_def, key), (*path, f"f:{key}"))
 
 
-def _merge_items(live: list[Any], config: list[Any], kind: Type) -> list[Any]:
-    """The items of both, those of ``config`` in its order; what is only there stays in its place before or after."""
-    _checked(config, kind)
-    held = {element(item, kind): item for item in live}
-    given = {element(item, kind): item for item in config}
-    fresh = {step: merge(held.get(step), item, kind.item) for step, item in given.items()}
-    if not held.keys() - given.keys():
-        return list(fresh.values())
-    merged = [fresh.get(step, item) for step, item in held.items()]
-    return merged + [item for step, item in fresh.items() if step not in held]
+def _merge_items(live: list[Any], config: list[Any], type_def: SchemaType) -> list[Any]:
+    """Merge two lists by item key.
+
+    If `config` names every live item, its order wins. Otherwise the live order is kept, and new items are appended.
+    """
+    _ensure_unique(config, type_def)
+    live_items = {to_path_element(item, type_def): item for item in live}
+    config_items = {to_path_element(item, type_def): item for item in config}
+    merged_items = {
+        element: merge(live_items.get(element), item, type_def.item) for element, item in config_items.items()
+    }
+    if not live_items.keys() - config_items.keys():
+        return list(merged_items.values())
+    merged = [merged_items.get(element, item) for element, item in live_items.items()]
+    return merged + [item for element, item in merged_items.items() if element not in live_items]
 
 
-def without(value: Any, gone: Iterable[Path], kind: Type) -> Any:
-    """A copy without the fields and items at these paths."""
+def remove_paths(value: Any, paths: Iterable[FieldPath], type_def: SchemaType) -> Any:
+    """Return a copy without the fields and items at these paths."""
     value = copy.deepcopy(value)
-    for path in sorted(gone, key=len):
-        _cut(value, path, kind)
+    for path in sorted(paths, key=len):
+        _remove_path(value, path, type_def)
     return value
 
 
-def _cut(value: Any, path: Path, kind: Type | None) -> None:
-    for place, step in enumerate(path):
-        last = place == len(path) - 1
-        if not value or kind is None:
+def _remove_path(value: Any, path: FieldPath, type_def: SchemaType | None) -> None:
+    for depth, element in enumerate(path):
+        is_last = depth == len(path) - 1
+        if not value or type_def is None:
             return
-        if kind.kind == "list":
-            at = next((at for at, item in enumerate(value) if element(item, kind) == step), None)
-            if at is None:
+        if type_def.kind == "list":
+            index = next(
+                (index for index, item in enumerate(value) if to_path_element(item, type_def) == element), None
+            )
+            if index is None:
                 return
-            if last:
-                del value[at]
+            if is_last:
+                del value[index]
                 return
-            value, kind = value[at], kind.item
+            value, type_def = value[index], type_def.item
         else:
-            key = step[2:]
-            if last:
+            key = element[2:]
+            if is_last:
                 value.pop(key, None)
                 return
-            value, kind = value.get(key), part_of(kind, key)
+            value, type_def = value.get(key), get_field_type(type_def, key)

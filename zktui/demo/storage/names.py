@@ -1,4 +1,4 @@
-"""Generated names, and times as Kubernetes writes them."""
+"""Generated names, pod ordinals, and timestamps in Kubernetes' formats."""
 
 from __future__ import annotations
 
@@ -6,27 +6,27 @@ import re
 import secrets
 from datetime import UTC, datetime
 
-ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
-"""What Kubernetes makes generated names of: no vowels, so no words."""
+NAME_ALPHABET = "bcdfghjklmnpqrstvwxz2456789"
+"""The characters of generated names. As in Kubernetes, there are no vowels, so that no words can form."""
 
 
-def random_suffix(length: int = 5) -> str:
-    """The end of a generated name."""
-    return "".join(secrets.choice(ALPHABET) for _ in range(length))
+def generate_suffix(length: int = 5) -> str:
+    """Return a random suffix for a generated name."""
+    return "".join(secrets.choice(NAME_ALPHABET) for _ in range(length))
 
 
-def now() -> str:
-    """The current time as Kubernetes writes a ``metav1.Time``: UTC, whole seconds."""
+def format_now() -> str:
+    """Return the current time as a `metav1.Time`: UTC, in whole seconds."""
     return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def now_micro() -> str:
-    """The current time as a ``metav1.MicroTime``."""
+def format_now_micro() -> str:
+    """Return the current time as a `metav1.MicroTime`."""
     return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def parse_time(text: str) -> datetime:
-    """The inverse of :func:`now` and :func:`now_micro`."""
+    """Parse a `metav1.Time` or `metav1.MicroTime`."""
     return datetime.fromisoformat(text)
 
 
@@ -35,15 +35,15 @@ def measure_age(text: str) -> float:
     return (datetime.now(UTC) - parse_time(text)).total_seconds()
 
 
-def is_time(text: str) -> bool:
-    """Is it one, with its zone?"""
+def is_valid_time(text: str) -> bool:
+    """Return whether the text is a timestamp with a time zone."""
     try:
         return parse_time(text).tzinfo is not None
     except ValueError:
         return False
 
 
-def ordinal(set_name: str, pod_name: str) -> int:
-    """The pod's number; -1 for a name that is not of this set."""
+def parse_ordinal(set_name: str, pod_name: str) -> int:
+    """Return the ordinal in a pod's name, or -1 if the name does not belong to this StatefulSet."""
     match = re.fullmatch(rf"{re.escape(set_name)}-(\d+)", pod_name)
     return int(match[1]) if match else -1

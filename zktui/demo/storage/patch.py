@@ -1,4 +1,4 @@
-"""The patches of an object: JSON (RFC 6902), merge (RFC 7386) and strategic merge."""
+"""The patch types: JSON Patch (RFC 6902), JSON Merge Patch (RFC 7386) and strategic merge patch."""
 
 from __future__ import annotations
 
@@ -9,99 +9,105 @@ import jsonpatch
 
 from zktui.demo.storage import errors
 from zktui.demo.storage.resources import Resource
-from zktui.demo.storage.schema import Type, of, part_of
-from zktui.demo.storage.unstructured import Object, children
+from zktui.demo.storage.schema import SchemaType, get_field_type, get_resource_type
+from zktui.demo.storage.unstructured import JsonObject, get_list
 
 JSON_PATCH = "application/json-patch+json"
 MERGE_PATCH = "application/merge-patch+json"
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"
 APPLY_PATCH = "application/apply-patch+yaml"
-TYPES = [JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, APPLY_PATCH]
+PATCH_TYPES = [JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, APPLY_PATCH]
 
 
-def apply_patch(info: Resource, obj: Object, media_type: str, body: Any) -> Object:
-    """A patched copy of ``obj``; 400 or 422 for a patch that can't be applied, 415 for an unknown type."""
+def apply_patch(resource: Resource, obj: JsonObject, media_type: str, body: Any) -> JsonObject:
+    """Return a patched copy of `obj`. Raise a 400 or 422 for an invalid patch, or a 415 for an unknown type."""
     target = copy.deepcopy(obj)
     if media_type == JSON_PATCH:
         if not isinstance(body, list) or not all(map(_is_decodable, cast("list[Any]", body))):
-            raise errors.bad_request("error decoding patch: json: cannot unmarshal object into a list of operations")
-        return json_patch(target, cast("list[Any]", body))
-    if media_type not in TYPES:
-        raise errors.unsupported_patch()
+            raise errors.new_bad_request(
+                "error decoding patch: json: cannot unmarshal object into a list of operations"
+            )
+        return apply_json_patch(target, cast("list[Any]", body))
+    if media_type not in PATCH_TYPES:
+        raise errors.new_unsupported_patch()
     if not isinstance(body, dict):
-        raise errors.bad_request("error decoding patch: json: cannot unmarshal array into an object")
+        raise errors.new_bad_request("error decoding patch: json: cannot unmarshal array into an object")
     if media_type == MERGE_PATCH:
-        return merge_patch(target, body)
-    return _strategic(target, cast("Object", body), of(info))
+        return apply_merge_patch(target, body)
+    return _apply_strategic_patch(target, cast("JsonObject", body), get_resource_type(resource))
 
 
-def merge_patch(target: Any, patch: Any) -> Any:
-    """RFC 7386: null removes, objects merge, everything else replaces."""
+def apply_merge_patch(target: Any, patch: Any) -> Any:
+    """Apply an RFC 7386 patch: null removes a key, objects are merged, and anything else replaces the value."""
     if not isinstance(patch, dict):
         return copy.deepcopy(patch)
-    merged: Object = cast("Object", target) if isinstance(target, dict) else {}
-    for key, value in cast("Object", patch).items():
+    merged: JsonObject = cast("JsonObject", target) if isinstance(target, dict) else {}
+    for key, value in cast("JsonObject", patch).items():
         if value is None:
             merged.pop(key, None)
         else:
-            merged[key] = merge_patch(merged.get(key), value)
+            merged[key] = apply_merge_patch(merged.get(key), value)
     return merged
 
 
 # -- strategic merge -----------------------------------------------------------------------------------
 
 
-def _strategic(target: Object, patch: Object, kind: Type | None) -> Object:
+def _apply_strategic_patch(target: JsonObject, patch: JsonObject, type_def: SchemaType | None) -> JsonObject:
     if patch.get("$patch") == "replace":
         return {key: copy.deepcopy(value) for key, value in patch.items() if key != "$patch"}
     if "$retainKeys" in patch:
-        kept = patch["$retainKeys"]
-        target = {key: value for key, value in target.items() if key in kept}
+        retained = patch["$retainKeys"]
+        target = {key: value for key, value in target.items() if key in retained}
     for key, value in patch.items():
         if key.startswith("$deleteFromPrimitiveList/"):
             field = key.partition("/")[2]
-            target[field] = [entry for entry in children(target, field) if entry not in value]
+            target[field] = [entry for entry in get_list(target, field) if entry not in value]
         elif key.startswith("$"):
             continue
         elif value is None:
             target.pop(key, None)
         elif isinstance(value, dict):
-            part = cast("Object", value)
+            part = cast("JsonObject", value)
             if part.get("$patch") == "delete":
                 target.pop(key, None)
             else:
-                held = target.get(key)
-                inside = cast("Object", held) if isinstance(held, dict) else {}
-                what = part_of(kind, key)
-                target[key] = _strategic({} if what and what.replaced else inside, part, what)
+                current = target.get(key)
+                nested = cast("JsonObject", current) if isinstance(current, dict) else {}
+                field_type = get_field_type(type_def, key)
+                target[key] = _apply_strategic_patch(
+                    {} if field_type and field_type.patch_replaced else nested, part, field_type
+                )
         elif isinstance(value, list):
-            target[key] = _merge_list(children(target, key), cast("list[Any]", value), part_of(kind, key))
+            target[key] = _merge_list(get_list(target, key), cast("list[Any]", value), get_field_type(type_def, key))
         else:
             target[key] = value
     return target
 
 
-def _merge_list(held: list[Any], patch: list[Any], kind: Type | None) -> list[Any]:
-    """A list that has keys is merged by the first of them, a set as such; every other list is replaced."""
-    if kind is None or kind.kind != "list" or not kind.merged:
+def _merge_list(current: list[Any], patch: list[Any], type_def: SchemaType | None) -> list[Any]:
+    """Merge a keyed list by its first key, and a set by its values. Replace any other list."""
+    if type_def is None or type_def.kind != "list" or not type_def.patch_merged:
         return copy.deepcopy(patch)
-    if not kind.is_set and not all(isinstance(entry, dict) for entry in patch):
-        raise errors.bad_request("error decoding patch: a list that is merged by a key has an item that is no object")
-    if kind.is_set:
-        return [*held, *(entry for entry in patch if entry not in held)]
-    key = kind.keys[0]
+    if not type_def.is_set and not all(isinstance(entry, dict) for entry in patch):
+        raise errors.new_bad_request(
+            "error decoding patch: a list that is merged by a key has an item that is no object"
+        )
+    if type_def.is_set:
+        return [*current, *(entry for entry in patch if entry not in current)]
+    key = type_def.keys[0]
     if {"$patch": "replace"} in patch:
         return [copy.deepcopy(entry) for entry in patch if entry != {"$patch": "replace"}]
-    merged = list(held)
-    for entry in cast("list[Object]", patch):
-        place = next((at for at, old in enumerate(merged) if old.get(key) == entry.get(key)), None)
+    merged = list(current)
+    for entry in cast("list[JsonObject]", patch):
+        index = next((i for i, old in enumerate(merged) if old.get(key) == entry.get(key)), None)
         if entry.get("$patch") == "delete":
-            if place is not None:
-                del merged[place]
-        elif place is None:
-            merged.append(_strategic({}, entry, kind.item))
+            if index is not None:
+                del merged[index]
+        elif index is None:
+            merged.append(_apply_strategic_patch({}, entry, type_def.item))
         else:
-            merged[place] = _strategic(merged[place], entry, kind.item)
+            merged[index] = _apply_strategic_patch(merged[index], entry, type_def.item)
     return merged
 
 
@@ -112,10 +118,10 @@ def _is_decodable(operation: Any) -> bool:
     """Return whether the API server's decoder accepts the operation's types. Like Go, it accepts null anywhere."""
     if not isinstance(operation, dict):
         return operation is None
-    return all(isinstance(cast("Object", operation).get(field), str | None) for field in ("op", "path", "from"))
+    return all(isinstance(cast("JsonObject", operation).get(field), str | None) for field in ("op", "path", "from"))
 
 
-def json_patch(target: Object, operations: list[Any]) -> Object:
+def apply_json_patch(target: JsonObject, operations: list[Any]) -> JsonObject:
     """Apply the operations to `target` in place. The first one that fails raises a 422, as in Kubernetes.
 
     This follows RFC 6902 where Kubernetes is more lenient: it rejects negative indexes, an operation without its
@@ -127,5 +133,5 @@ def json_patch(target: Object, operations: list[Any]) -> Object:
         message = "the server rejected our request due to an error in our request"
         raise errors.ApiError(422, "Invalid", message, {}) from error
     if not isinstance(patched, dict):
-        raise errors.bad_request("error decoding patch: the result is not an object")
-    return cast("Object", patched)
+        raise errors.new_bad_request("error decoding patch: the result is not an object")
+    return cast("JsonObject", patched)

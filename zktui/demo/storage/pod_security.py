@@ -1,23 +1,25 @@
-"""Play a part of Pod Security admission: the controls that ZooKeeper's manifests commonly violate."""
+"""A subset of Pod Security admission: the controls that ZooKeeper manifests commonly violate."""
 
 from __future__ import annotations
 
 from zktui.demo.storage import errors
-from zktui.demo.storage.unstructured import Object, child, children, labels_of, name_of
+from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_map, get_name
 
-ENFORCE = "pod-security.kubernetes.io/enforce"
+ENFORCE_LABEL = "pod-security.kubernetes.io/enforce"
 
 
-def check_pod_security(pod: Object, namespace: Object) -> None:
+def check_pod_security(pod: JsonObject, namespace: JsonObject) -> None:
     """Raise a 403 if the pod violates the level that its namespace enforces."""
-    level, spec = labels_of(namespace).get(ENFORCE), child(pod, "spec")
+    level, spec = get_labels(namespace).get(ENFORCE_LABEL), get_map(pod, "spec")
     if level not in ("baseline", "restricted"):
         return
-    containers = [*children(spec, "initContainers"), *children(spec, "containers")]
-    contexts = [{**child(spec, "securityContext"), **child(container, "securityContext")} for container in containers]
+    containers = [*get_list(spec, "initContainers"), *get_list(spec, "containers")]
+    contexts = [
+        {**get_map(spec, "securityContext"), **get_map(container, "securityContext")} for container in containers
+    ]
     violations = {
         "host namespaces": any(spec.get(name) for name in ("hostNetwork", "hostPID", "hostIPC")),
-        "hostPath volumes": any("hostPath" in volume for volume in children(spec, "volumes")),
+        "hostPath volumes": any("hostPath" in volume for volume in get_list(spec, "volumes")),
         "privileged": any(context.get("privileged") for context in contexts),
     }
     if level == "restricted":
@@ -25,4 +27,6 @@ def check_pod_security(pod: Object, namespace: Object) -> None:
         violations["allowPrivilegeEscalation != false"] = escalates
         violations["runAsNonRoot != true"] = any(not context.get("runAsNonRoot") for context in contexts)
     if violated := [name for name, is_violated in violations.items() if is_violated]:
-        raise errors.forbidden("pods", name_of(pod), f'violates PodSecurity "{level}:latest": {", ".join(violated)}')
+        raise errors.new_forbidden(
+            "pods", get_name(pod), f'violates PodSecurity "{level}:latest": {", ".join(violated)}'
+        )

@@ -1,15 +1,15 @@
-"""The table of what the rehearsal API server serves, in Kubernetes' names."""
+"""The table of resources that the demo API server serves."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
-ALL = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
+ALL_VERBS = ("create", "delete", "deletecollection", "get", "list", "patch", "update", "watch")
 
 
 @dataclass(frozen=True)
 class Subresource:
-    """``kind`` and its group and version are those of the body, where it differs from its parent's."""
+    """A subresource. `kind`, `group` and `version` describe its body, and are set only if that is not the parent's."""
 
     name: str
     verbs: tuple[str, ...]
@@ -20,16 +20,16 @@ class Subresource:
 
 @dataclass(frozen=True)
 class Resource:
-    """One served resource; ``key`` (``pods``, ``statefulsets.apps``) names it everywhere in the demo."""
+    """A served resource. Its `key` (`pods`, `statefulsets.apps`) identifies it throughout the demo cluster."""
 
     plural: str
     kind: str
     group: str = ""
     version: str = "v1"
     namespaced: bool = True
-    short: tuple[str, ...] = ()
+    short_names: tuple[str, ...] = ()
     categories: tuple[str, ...] = ()
-    verbs: tuple[str, ...] = ALL
+    verbs: tuple[str, ...] = ALL_VERBS
     subresources: tuple[Subresource, ...] = ()
 
     @property
@@ -45,51 +45,93 @@ class Resource:
         return self.kind.lower()
 
     @property
-    def kind_key(self) -> str:
-        """``StatefulSet.apps``, ``Pod``: how errors name a kind."""
+    def group_kind(self) -> str:
+        """The kind as errors name it, such as `StatefulSet.apps` or `Pod`."""
         return f"{self.kind}.{self.group}" if self.group else self.kind
 
     @property
     def has_status(self) -> bool:
         return any(sub.name == "status" for sub in self.subresources)
 
-    def subresource(self, name: str) -> Subresource | None:
+    def find_subresource(self, name: str) -> Subresource | None:
         return next((sub for sub in self.subresources if sub.name == name), None)
 
 
-STATUS = Subresource("status", ("get", "patch", "update"))
-SCALE = Subresource("scale", ("get", "patch", "update"), "Scale", "autoscaling", "v1")
+STATUS_SUBRESOURCE = Subresource("status", ("get", "patch", "update"))
+SCALE_SUBRESOURCE = Subresource("scale", ("get", "patch", "update"), "Scale", "autoscaling", "v1")
 POD_SUBRESOURCES = (
     Subresource("binding", ("create",), "Binding"),
     Subresource("eviction", ("create",), "Eviction", "policy", "v1"),
     Subresource("exec", ("create", "get"), "PodExecOptions"),
     Subresource("log", ("get",)),
     Subresource("portforward", ("create", "get"), "PodPortForwardOptions"),
-    STATUS,
+    STATUS_SUBRESOURCE,
 )
-EVERY = ("all",)
+CATEGORY_ALL = ("all",)
 
 RESOURCES: tuple[Resource, ...] = (
-    Resource("namespaces", "Namespace", namespaced=False, short=("ns",), subresources=(STATUS,)),
-    Resource("nodes", "Node", namespaced=False, short=("no",), subresources=(STATUS,)),
-    Resource("pods", "Pod", short=("po",), categories=EVERY, subresources=POD_SUBRESOURCES),
-    Resource("services", "Service", short=("svc",), categories=EVERY, subresources=(STATUS,)),
-    Resource("endpoints", "Endpoints", short=("ep",)),
-    Resource("events", "Event", short=("ev",)),
-    Resource("configmaps", "ConfigMap", short=("cm",)),
+    Resource("namespaces", "Namespace", namespaced=False, short_names=("ns",), subresources=(STATUS_SUBRESOURCE,)),
+    Resource("nodes", "Node", namespaced=False, short_names=("no",), subresources=(STATUS_SUBRESOURCE,)),
+    Resource("pods", "Pod", short_names=("po",), categories=CATEGORY_ALL, subresources=POD_SUBRESOURCES),
+    Resource("services", "Service", short_names=("svc",), categories=CATEGORY_ALL, subresources=(STATUS_SUBRESOURCE,)),
+    Resource("endpoints", "Endpoints", short_names=("ep",)),
+    Resource("events", "Event", short_names=("ev",)),
+    Resource("configmaps", "ConfigMap", short_names=("cm",)),
     Resource("secrets", "Secret"),
-    Resource("serviceaccounts", "ServiceAccount", short=("sa",)),
-    Resource("persistentvolumeclaims", "PersistentVolumeClaim", short=("pvc",), subresources=(STATUS,)),
-    Resource("persistentvolumes", "PersistentVolume", namespaced=False, short=("pv",), subresources=(STATUS,)),
-    Resource("statefulsets", "StatefulSet", "apps", short=("sts",), categories=EVERY, subresources=(SCALE, STATUS)),
-    Resource("daemonsets", "DaemonSet", "apps", short=("ds",), categories=EVERY, subresources=(STATUS,)),
-    Resource("deployments", "Deployment", "apps", short=("deploy",), categories=EVERY, subresources=(SCALE, STATUS)),
-    Resource("replicasets", "ReplicaSet", "apps", short=("rs",), categories=EVERY, subresources=(SCALE, STATUS)),
+    Resource("serviceaccounts", "ServiceAccount", short_names=("sa",)),
+    Resource(
+        "persistentvolumeclaims", "PersistentVolumeClaim", short_names=("pvc",), subresources=(STATUS_SUBRESOURCE,)
+    ),
+    Resource(
+        "persistentvolumes",
+        "PersistentVolume",
+        namespaced=False,
+        short_names=("pv",),
+        subresources=(STATUS_SUBRESOURCE,),
+    ),
+    Resource(
+        "statefulsets",
+        "StatefulSet",
+        "apps",
+        short_names=("sts",),
+        categories=CATEGORY_ALL,
+        subresources=(SCALE_SUBRESOURCE, STATUS_SUBRESOURCE),
+    ),
+    Resource(
+        "daemonsets",
+        "DaemonSet",
+        "apps",
+        short_names=("ds",),
+        categories=CATEGORY_ALL,
+        subresources=(STATUS_SUBRESOURCE,),
+    ),
+    Resource(
+        "deployments",
+        "Deployment",
+        "apps",
+        short_names=("deploy",),
+        categories=CATEGORY_ALL,
+        subresources=(SCALE_SUBRESOURCE, STATUS_SUBRESOURCE),
+    ),
+    Resource(
+        "replicasets",
+        "ReplicaSet",
+        "apps",
+        short_names=("rs",),
+        categories=CATEGORY_ALL,
+        subresources=(SCALE_SUBRESOURCE, STATUS_SUBRESOURCE),
+    ),
     Resource("controllerrevisions", "ControllerRevision", "apps"),
-    Resource("poddisruptionbudgets", "PodDisruptionBudget", "policy", short=("pdb",), subresources=(STATUS,)),
+    Resource(
+        "poddisruptionbudgets",
+        "PodDisruptionBudget",
+        "policy",
+        short_names=("pdb",),
+        subresources=(STATUS_SUBRESOURCE,),
+    ),
     Resource("leases", "Lease", "coordination.k8s.io"),
     Resource("endpointslices", "EndpointSlice", "discovery.k8s.io"),
-    Resource("storageclasses", "StorageClass", "storage.k8s.io", namespaced=False, short=("sc",)),
+    Resource("storageclasses", "StorageClass", "storage.k8s.io", namespaced=False, short_names=("sc",)),
     Resource(
         "selfsubjectaccessreviews",
         "SelfSubjectAccessReview",
@@ -113,28 +155,28 @@ RESOURCES: tuple[Resource, ...] = (
     ),
 )
 
-BY_KEY = {resource.key: resource for resource in RESOURCES}
-BY_PATH = {(resource.group, resource.version, resource.plural): resource for resource in RESOURCES}
-BY_KIND = {(resource.api_version, resource.kind): resource for resource in RESOURCES}
+RESOURCES_BY_KEY = {resource.key: resource for resource in RESOURCES}
+RESOURCES_BY_PATH = {(resource.group, resource.version, resource.plural): resource for resource in RESOURCES}
+RESOURCES_BY_KIND = {(resource.api_version, resource.kind): resource for resource in RESOURCES}
 
 
-def _versions() -> dict[str, frozenset[str]]:
-    """kind -> the API versions in which an object of it may be sent."""
-    found: dict[str, set[str]] = {"Eviction": {"policy/v1beta1"}}
+def _collect_versions() -> dict[str, frozenset[str]]:
+    """Return, for each kind, the API versions in which an object may be sent."""
+    by_kind: dict[str, set[str]] = {"Eviction": {"policy/v1beta1"}}
     for resource in RESOURCES:
-        found.setdefault(resource.kind, set()).add(resource.api_version)
+        by_kind.setdefault(resource.kind, set()).add(resource.api_version)
         for sub in resource.subresources:
             version = f"{sub.group}/{sub.version}" if sub.group else resource.api_version
-            found.setdefault(sub.kind or resource.kind, set()).add(version)
-    return {kind: frozenset(versions) for kind, versions in found.items()}
+            by_kind.setdefault(sub.kind or resource.kind, set()).add(version)
+    return {kind: frozenset(versions) for kind, versions in by_kind.items()}
 
 
-VERSIONS = _versions()
+VERSIONS_BY_KIND = _collect_versions()
 
 
-def groups() -> dict[tuple[str, str], list[Resource]]:
-    """(group, version) -> its resources, in the table's order; the core group is ``("", "v1")``."""
-    found: dict[tuple[str, str], list[Resource]] = {}
+def group_resources() -> dict[tuple[str, str], list[Resource]]:
+    """Return the resources by group and version, in the order of the table. The core group is `("", "v1")`."""
+    grouped: dict[tuple[str, str], list[Resource]] = {}
     for resource in RESOURCES:
-        found.setdefault((resource.group, resource.version), []).append(resource)
-    return found
+        grouped.setdefault((resource.group, resource.version), []).append(resource)
+    return grouped

@@ -1,102 +1,102 @@
-"""Label and field selectors, as query strings and as ``LabelSelector`` objects."""
+"""Label and field selectors, as query strings and as `LabelSelector` objects."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
 
-from zktui.demo.storage.errors import bad_request
-from zktui.demo.storage.unstructured import Object, child, children
+from zktui.demo.storage.errors import new_bad_request
+from zktui.demo.storage.unstructured import JsonObject, get_list, get_map
 
-Predicate = Callable[[Mapping[str, str]], bool]
+LabelPredicate = Callable[[Mapping[str, str]], bool]
 
-_SET = re.compile(r"^(?P<key>[^\s!=(),]+)\s+(?P<op>in|notin)\s*\((?P<values>[^()]*)\)$")
-_EQUAL = re.compile(r"^(?P<key>[^\s!=(),]+)\s*(?P<op>==|=|!=)\s*(?P<value>[^\s!=(),]*)$")
-_COMPARE = re.compile(r"^(?P<key>[^\s!=(),<>]+)\s*(?P<op>[<>])\s*(?P<value>-?\d+)$")
-_EXISTS = re.compile(r"^(?P<no>!?)\s*(?P<key>[^\s!=(),<>]+)$")
+_SET_PATTERN = re.compile(r"^(?P<key>[^\s!=(),]+)\s+(?P<op>in|notin)\s*\((?P<values>[^()]*)\)$")
+_EQUALITY_PATTERN = re.compile(r"^(?P<key>[^\s!=(),]+)\s*(?P<op>==|=|!=)\s*(?P<value>[^\s!=(),]*)$")
+_COMPARISON_PATTERN = re.compile(r"^(?P<key>[^\s!=(),<>]+)\s*(?P<op>[<>])\s*(?P<value>-?\d+)$")
+_EXISTS_PATTERN = re.compile(r"^(?P<no>!?)\s*(?P<key>[^\s!=(),<>]+)$")
 
 
-def _split(text: str) -> list[str]:
-    """Parts between commas that are not within parentheses."""
+def _split_terms(text: str) -> list[str]:
+    """Split the text at commas that are outside parentheses."""
     return [part.strip() for part in re.split(r",(?![^(]*\))", text)]
 
 
-def _label_term(term: str) -> Predicate:
-    if match := _SET.match(term):
-        key, wanted = match["key"], {value.strip() for value in match["values"].split(",")}
+def _parse_label_term(term: str) -> LabelPredicate:
+    if match := _SET_PATTERN.match(term):
+        key, values = match["key"], {value.strip() for value in match["values"].split(",")}
         if match["op"] == "in":
-            return lambda labels: labels.get(key) in wanted
-        return lambda labels: labels.get(key) not in wanted
-    if match := _EQUAL.match(term):
+            return lambda labels: labels.get(key) in values
+        return lambda labels: labels.get(key) not in values
+    if match := _EQUALITY_PATTERN.match(term):
         key, value = match["key"], match["value"]
         if match["op"] == "!=":
             return lambda labels: labels.get(key) != value
         return lambda labels: labels.get(key) == value
-    if match := _COMPARE.match(term):
-        return _compare(match["key"], match["op"], int(match["value"]))
-    if match := _EXISTS.match(term):
+    if match := _COMPARISON_PATTERN.match(term):
+        return _make_comparison(match["key"], match["op"], int(match["value"]))
+    if match := _EXISTS_PATTERN.match(term):
         key, absent = match["key"], bool(match["no"])
         return lambda labels: (key in labels) != absent
-    raise bad_request(f"unable to parse requirement: found {term!r}, expected an operator or a key")
+    raise new_bad_request(f"unable to parse requirement: found {term!r}, expected an operator or a key")
 
 
-def _compare(key: str, op: str, bound: int) -> Predicate:
-    """A label that is no whole number compares as neither."""
+def _make_comparison(key: str, op: str, bound: int) -> LabelPredicate:
+    """Return a predicate for `>` or `<`. A label that is not an integer matches neither."""
 
-    def holds(labels: Mapping[str, str]) -> bool:
+    def matches(labels: Mapping[str, str]) -> bool:
         try:
             value = int(labels.get(key, ""))
         except ValueError:
             return False
         return value > bound if op == ">" else value < bound
 
-    return holds
+    return matches
 
 
-def label_selector(text: str) -> Predicate:
-    """A predicate over labels for ``app=zk,tier in (a, b),!legacy``; empty matches everything.
+def parse_label_selector(text: str) -> LabelPredicate:
+    """Parse a selector such as `app=zk,tier in (a, b),!legacy` into a predicate over labels.
 
-    Raises a 400 for text that is no selector.
+    An empty selector matches everything. Raise a 400 for invalid text.
     """
-    terms = [_label_term(term) for term in _split(text)] if text.strip() else []
+    terms = [_parse_label_term(term) for term in _split_terms(text)] if text.strip() else []
     return lambda labels: all(term(labels) for term in terms)
 
 
-def matches_selector(selector: Object | None, labels: Mapping[str, str]) -> bool:
-    """Does a ``LabelSelector`` object (matchLabels, matchExpressions) select these labels?
+def matches_selector(selector: JsonObject | None, labels: Mapping[str, str]) -> bool:
+    """Return whether a `LabelSelector` object (matchLabels, matchExpressions) matches the labels.
 
-    None selects nothing, ``{}`` everything: the rule of every API but NetworkPolicy's.
+    None matches nothing and `{}` matches everything, as in every API except NetworkPolicy.
     """
     if selector is None:
         return False
-    if any(labels.get(key) != value for key, value in child(selector, "matchLabels").items()):
+    if any(labels.get(key) != value for key, value in get_map(selector, "matchLabels").items()):
         return False
-    for rule in children(selector, "matchExpressions"):
-        key, values = rule["key"], children(rule, "values")
-        held = {
+    for requirement in get_list(selector, "matchExpressions"):
+        key, values = requirement["key"], get_list(requirement, "values")
+        satisfied = {
             "In": labels.get(key) in values,
             "NotIn": labels.get(key) not in values,
             "Exists": key in labels,
             "DoesNotExist": key not in labels,
-            "Gt": _number(labels.get(key)) > _number(*values[:1]),
-            "Lt": _number(labels.get(key)) < _number(*values[:1]),
-        }.get(rule["operator"], False)
-        if not held:
+            "Gt": _parse_operand(labels.get(key)) > _parse_operand(*values[:1]),
+            "Lt": _parse_operand(labels.get(key)) < _parse_operand(*values[:1]),
+        }.get(requirement["operator"], False)
+        if not satisfied:
             return False
     return True
 
 
-def _number(text: str | None = None) -> float:
-    """A label's whole number for a node selector's Gt and Lt; what is none is neither more nor less than any."""
+def _parse_operand(text: str | None = None) -> float:
+    """Parse an integer for a node selector's Gt or Lt. Anything else becomes NaN, which fails both comparisons."""
     try:
         return float(int(text or ""))
     except ValueError:
         return float("nan")
 
 
-_FIELD = re.compile(r"^(?P<key>[\w.\-/]+)\s*(?P<op>==|=|!=)\s*(?P<value>.*)$")
-EVERYWHERE = frozenset({"metadata.name", "metadata.namespace"})
-FIELDS: dict[str, frozenset[str]] = {
+_FIELD_TERM_PATTERN = re.compile(r"^(?P<key>[\w.\-/]+)\s*(?P<op>==|=|!=)\s*(?P<value>.*)$")
+COMMON_SELECTABLE_FIELDS = frozenset({"metadata.name", "metadata.namespace"})
+SELECTABLE_FIELDS: dict[str, frozenset[str]] = {
     "pods": frozenset(
         {
             "spec.nodeName",
@@ -130,28 +130,28 @@ FIELDS: dict[str, frozenset[str]] = {
 }
 
 
-def _field_value(obj: Object, path: str) -> str:
-    *way, last = ("source.component" if path == "source" else path).split(".")
-    found = child(obj, *way).get(last)
-    if isinstance(found, bool):
-        return "true" if found else "false"
-    if found is None:
+def _get_field_value(obj: JsonObject, path: str) -> str:
+    *parents, last = ("source.component" if path == "source" else path).split(".")
+    value = get_map(obj, *parents).get(last)
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    if value is None:
         return "false" if path in ("spec.unschedulable", "spec.hostNetwork") else ""
-    return str(found)
+    return str(value)
 
 
-def field_selector(resource: str, text: str) -> Callable[[Object], bool]:
-    """A predicate over objects for ``spec.nodeName=node-1,status.phase!=Failed``; empty matches everything.
+def parse_field_selector(resource: str, text: str) -> Callable[[JsonObject], bool]:
+    """Parse a selector such as `spec.nodeName=node-1,status.phase!=Failed` into a predicate over objects.
 
-    Raises a 400 for a field that the resource can't be selected by, as a real server does.
+    An empty selector matches everything. As on a real server, an unsupported field raises a 400.
     """
-    known = EVERYWHERE | FIELDS.get(resource, frozenset())
+    supported = COMMON_SELECTABLE_FIELDS | SELECTABLE_FIELDS.get(resource, frozenset())
     terms: list[tuple[str, bool, str]] = []
-    for part in _split(text) if text.strip() else []:
-        match = _FIELD.match(part)
+    for part in _split_terms(text) if text.strip() else []:
+        match = _FIELD_TERM_PATTERN.match(part)
         if match is None:
-            raise bad_request(f"invalid selector: '{part}'; can't understand '{part}'")
-        if match["key"] not in known:
-            raise bad_request(f"field label not supported: {match['key']}")
+            raise new_bad_request(f"invalid selector: '{part}'; can't understand '{part}'")
+        if match["key"] not in supported:
+            raise new_bad_request(f"field label not supported: {match['key']}")
         terms.append((match["key"], match["op"] == "!=", match["value"].strip()))
-    return lambda obj: all((_field_value(obj, path) == value) != negate for path, negate, value in terms)
+    return lambda obj: all((_get_field_value(obj, path) == value) != negate for path, negate, value in terms)

@@ -1,12 +1,13 @@
-"""The one place where the rehearsal cluster's objects live: etcd and the registry in a few hundred lines.
+"""The demo cluster's object store, which stands in for etcd and the API server's registry.
 
-Objects are plain JSON dicts. **They are immutable by agreement**: what goes in is copied, what comes out is
-the stored object itself, and nobody changes it; ``copy.deepcopy`` it (:func:`thaw`), change that and hand it
-to :meth:`Store.update`, or use :meth:`Store.update_status` / :meth:`Store.change`. Everything is synchronous
-and belongs to one event loop. Each change gets the next resource version; versions are consecutive integers,
-so that the history can be looked into by position.
+Objects are plain JSON dicts, and are **immutable by convention**. Writes copy their input, but reads return the stored
+object, which callers must not modify. Modify a `deep_copy` and pass it to `ObjectStore.update` or `update_status`, or
+use `ObjectStore.modify`.
 
-What becomes of objects whose owner is deleted: cut loose (Orphan) or deleted before it (Foreground).
+All operations are synchronous and belong to one event loop. Each change gets the next resourceVersion. Versions are
+consecutive integers, so that the history can be indexed by position.
+
+This module also handles the dependents of a deleted owner, under the Orphan and Foreground propagation policies.
 """
 
 from __future__ import annotations
@@ -18,231 +19,249 @@ from typing import TYPE_CHECKING, Any
 
 from zktui.demo.storage import errors, selectors
 from zktui.demo.storage.defaults import apply_defaults
-from zktui.demo.storage.deletion import check_preconditions, grace_of, mark_deleted, wrong_uid
-from zktui.demo.storage.field_manager import Manager, apply, same, taken_over, track
-from zktui.demo.storage.names import now, random_suffix
+from zktui.demo.storage.deletion import check_preconditions, compute_grace_period, describe_uid_mismatch, mark_deleted
+from zktui.demo.storage.field_manager import (
+    FieldManager,
+    apply_config,
+    equals_ignoring_timestamps,
+    inherit_managed_fields,
+    track_update,
+)
+from zktui.demo.storage.names import format_now, generate_suffix
 from zktui.demo.storage.patch import apply_patch
 from zktui.demo.storage.pod_security import check_pod_security
-from zktui.demo.storage.resources import BY_KEY, Resource
-from zktui.demo.storage.unstructured import Object, children, labels_of, meta, name_of, namespace_of
+from zktui.demo.storage.resources import RESOURCES_BY_KEY, Resource
+from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_meta, get_name, get_namespace
 from zktui.demo.storage.validation import check_identity, check_shape, validate_create, validate_update
-from zktui.demo.storage.watch_history import SIZE, Change, ChangeCallback, History
+from zktui.demo.storage.watch_history import DEFAULT_HISTORY_SIZE, ChangeCallback, StoreChange, WatchHistory
 
-GENERATIONS = frozenset(
+RESOURCES_WITH_GENERATION = frozenset(
     {
         *("pods", "poddisruptionbudgets.policy", "endpointslices.discovery.k8s.io"),
         *("statefulsets.apps", "deployments.apps", "replicasets.apps", "daemonsets.apps"),
     }
 )
-"""Resources whose objects count the changes of their spec."""
+"""The resources whose objects count changes of their spec in `metadata.generation`."""
 
-CONTROLLERS = "kube-controller-manager"
-"""Who changes objects from within, where account is kept of it."""
+INTERNAL_MANAGER = "kube-controller-manager"
+"""The field manager of writes from inside the cluster. It is recorded only on objects that have managedFields."""
 
 
-def thaw(obj: Object) -> Object:
-    """A copy of a stored object that may be changed."""
+def deep_copy(obj: JsonObject) -> JsonObject:
+    """Return a copy of a stored object that the caller may modify."""
     return copy.deepcopy(obj)
 
 
-def _holds_content(info: Resource, obj: Object) -> bool:
-    """A namespace stays until its own finalizer is taken away, after everything in it is gone."""
-    return info.key == "namespaces" and bool(children(obj, "spec", "finalizers"))
+def _has_namespace_finalizer(resource_info: Resource, obj: JsonObject) -> bool:
+    """Return whether the object is a namespace with its spec finalizer, which is removed once it is empty."""
+    return resource_info.key == "namespaces" and bool(get_list(obj, "spec", "finalizers"))
 
 
-class Store:
-    """All objects, their history, and who wants to know of changes.
+class ObjectStore:
+    """Holds all objects and their change history, and notifies subscribers of changes.
 
-    Every method that takes ``resource`` takes a key of the resource table (``pods``, ``statefulsets.apps``);
-    ``ns`` is ``""`` for cluster-scoped resources. Refusals are :class:`ApiError`.
+    `resource` is always a key of the resource table (`pods`, `statefulsets.apps`), and `namespace` is "" for
+    cluster-scoped resources. Rejections raise `ApiError`.
     """
 
-    def __init__(self, *, history: int = SIZE) -> None:
-        self._objects: dict[str, dict[tuple[str, str], Object]] = {key: {} for key in BY_KEY}
-        self.history = History(history)
+    def __init__(self, *, history_size: int = DEFAULT_HISTORY_SIZE) -> None:
+        self._objects: dict[str, dict[tuple[str, str], JsonObject]] = {key: {} for key in RESOURCES_BY_KEY}
+        self.history = WatchHistory(history_size)
 
     # -- reading ---------------------------------------------------------------------------------------
 
     @property
     def version(self) -> int:
-        """The resource version of the latest change."""
+        """The resourceVersion of the latest change."""
         return self.history.version
 
-    def find(self, resource: str, ns: str, name: str) -> Object | None:
-        """The object, or None."""
-        return self._objects[resource].get((ns, name))
+    def find(self, resource: str, namespace: str, name: str) -> JsonObject | None:
+        """Return the object, or None if it does not exist."""
+        return self._objects[resource].get((namespace, name))
 
-    def get(self, resource: str, ns: str, name: str) -> Object:
-        """The object; 404 if there is none."""
-        found = self.find(resource, ns, name)
-        if found is None:
-            raise errors.not_found(resource, name)
-        return found
+    def get(self, resource: str, namespace: str, name: str) -> JsonObject:
+        """Return the object. Raise a 404 if it does not exist."""
+        obj = self.find(resource, namespace, name)
+        if obj is None:
+            raise errors.new_not_found(resource, name)
+        return obj
 
     def list(
         self,
         resource: str,
-        ns: str | None = None,
+        namespace: str | None = None,
         label_selector: str = "",
         field_selector: str = "",
         *,
-        at: int | None = None,
-    ) -> tuple[list[Object], str]:
-        """Objects in order of namespace and name, and the list's resource version.
+        at_version: int | None = None,
+    ) -> tuple[list[JsonObject], str]:
+        """Return the objects sorted by namespace and name, and the list's resourceVersion.
 
-        ``ns`` None or ``""`` means all namespaces; the selectors are those of a query;
-        ``at`` asks for the state at that resource version (410 once it is compacted).
+        A `namespace` of None or "" means all namespaces. The selectors are query strings. `at_version` requests the
+        state at that resourceVersion, and raises a 410 once it has been compacted.
         """
         objects = self._objects[resource]
-        if at is not None:
-            objects = self.history.rewind(resource, objects, at)
-        by_label = selectors.label_selector(label_selector)
-        by_field = selectors.field_selector(resource, field_selector)
-        found = [objects[place] for place in sorted(place for place in objects if not ns or place[0] == ns)]
+        if at_version is not None:
+            objects = self.history.rewind(resource, objects, at_version)
+        matches_labels = selectors.parse_label_selector(label_selector)
+        matches_fields = selectors.parse_field_selector(resource, field_selector)
+        items = [objects[key] for key in sorted(key for key in objects if not namespace or key[0] == namespace)]
         if label_selector:
-            found = [obj for obj in found if by_label(labels_of(obj))]
+            items = [obj for obj in items if matches_labels(get_labels(obj))]
         if field_selector:
-            found = list(filter(by_field, found))
-        return found, str(self.version if at is None else at)
+            items = list(filter(matches_fields, items))
+        return items, str(self.version if at_version is None else at_version)
 
-    def everything(self) -> list[tuple[str, Object]]:
-        """(resource, object) of all there is."""
+    def list_all(self) -> list[tuple[str, JsonObject]]:
+        """Return every object together with its resource key."""
         return [(resource, obj) for resource, objects in self._objects.items() for obj in objects.values()]
 
-    # -- being told ------------------------------------------------------------------------------------
+    # -- notifications ---------------------------------------------------------------------------------
 
-    def on_change(self, callback: ChangeCallback) -> Callable[[], None]:
-        """Call ``callback(type, resource, obj)`` after each change, at once and in order; returns its undoing.
+    def add_listener(self, callback: ChangeCallback) -> Callable[[], None]:
+        """Call `callback(type, resource, obj)` synchronously after each change. Return a function that unsubscribes.
 
-        A callback must not change the store: it would be told of its own change in the middle of another.
-        Set an :class:`asyncio.Event` and do the work in a task.
+        A callback must not change the store, because it would be notified of its own change in the middle of another.
+        Set an `asyncio.Event` and do the work in a task instead.
         """
-        return self.history.on_change(callback)
+        return self.history.add_listener(callback)
 
     async def subscribe(
-        self, resource: str, ns: str | None = None, since_rv: int | None = None
-    ) -> AsyncGenerator[Change, None]:
-        """Changes of one resource after the version ``since_rv`` (None: after now), for as long as it is read.
+        self, resource: str, namespace: str | None = None, since_rv: int | None = None
+    ) -> AsyncGenerator[StoreChange, None]:
+        """Yield the changes of one resource after the version `since_rv`, or from now on if that is None.
 
-        Raises 410 in Kubernetes' words when ``since_rv`` (or, for a slow reader, the place it has come to) is
-        older than the history.
+        Raise a 410 if `since_rv`, or the position of a slow reader, is older than the history.
         """
         async for change in self.history.subscribe(self.version if since_rv is None else since_rv):
-            if change.resource == resource and (not ns or namespace_of(change.obj) == ns):
+            if change.resource == resource and (not namespace or get_namespace(change.obj) == namespace):
                 yield change
 
     # -- writing ---------------------------------------------------------------------------------------
 
-    def create(self, resource: str, obj: Object, *, dry_run: bool = False, manager: Manager | None = None) -> Object:
-        """Store a new object with uid, creationTimestamp, generation 1 and defaults; returns it as stored.
+    def create(
+        self, resource: str, obj: JsonObject, *, dry_run: bool = False, manager: FieldManager | None = None
+    ) -> JsonObject:
+        """Store a new object with a uid, creationTimestamp, generation 1 and defaults, and return it as stored.
 
-        ``metadata.generateName`` is honoured. 404 for an unknown namespace, 409 for a name that is taken,
-        422 for an object that isn't valid. ``status`` of the given object is kept (controllers and tests
-        create pods with one); the HTTP server strips it as a real one does. Who owns its fields is kept account of
-        from when a ``manager`` has written it.
+        `metadata.generateName` is honored. Raise a 404 for an unknown namespace, a 409 for a name in use, or a 422 for
+        an invalid object. The object's `status` is kept, because controllers and tests create pods with one. The HTTP
+        server strips it first, as a real one does. Field ownership is tracked from the first write with a `manager`.
         """
-        info = BY_KEY[resource]
+        resource_info = RESOURCES_BY_KEY[resource]
         check_shape(obj)
-        fresh: Object = {"kind": info.kind, "apiVersion": info.api_version, **thaw(obj)}
-        fresh.update(kind=info.kind, apiVersion=info.api_version)
-        metadata = fresh.setdefault("metadata", {})
+        new_obj: JsonObject = {"kind": resource_info.kind, "apiVersion": resource_info.api_version, **deep_copy(obj)}
+        new_obj.update(kind=resource_info.kind, apiVersion=resource_info.api_version)
+        metadata = new_obj.setdefault("metadata", {})
         if not metadata.get("name") and metadata.get("generateName"):
-            metadata["name"] = metadata["generateName"] + random_suffix()
-        self._check_namespace(info, metadata)
+            metadata["name"] = metadata["generateName"] + generate_suffix()
+        self._check_namespace(resource_info, metadata)
         if metadata.get("name") and self.find(resource, metadata.get("namespace", ""), metadata["name"]):
-            raise errors.already_exists(resource, metadata["name"])
-        apply_defaults(info, fresh)
-        validate_create(info, fresh)
+            raise errors.new_already_exists(resource, metadata["name"])
+        apply_defaults(resource_info, new_obj)
+        validate_create(resource_info, new_obj)
         if resource == "pods":
-            check_pod_security(fresh, self.find("namespaces", "", metadata["namespace"]) or {})
+            check_pod_security(new_obj, self.find("namespaces", "", metadata["namespace"]) or {})
         metadata["uid"] = str(uuid.uuid4())
-        metadata["creationTimestamp"] = now()
-        if info.key in GENERATIONS:
+        metadata["creationTimestamp"] = format_now()
+        if resource_info.key in RESOURCES_WITH_GENERATION:
             metadata["generation"] = 1
         metadata.pop("deletionTimestamp", None)
         metadata.pop("deletionGracePeriodSeconds", None)
         if manager is not None:
-            track(info, fresh, None, manager)
-        return self._put("ADDED", info, fresh, None, dry_run)
+            track_update(resource_info, new_obj, None, manager)
+        return self._put("ADDED", resource_info, new_obj, None, dry_run)
 
-    def load(self, resource: str, obj: Object) -> Object:
-        """Store a complete new object as it is, its parts shared with others: for those that are made by thousands."""
-        return self._put("ADDED", BY_KEY[resource], obj, None, dry_run=False)
+    def insert_raw(self, resource: str, obj: JsonObject) -> JsonObject:
+        """Store a complete new object without copying or checking it, so that thousands of objects can share parts."""
+        return self._put("ADDED", RESOURCES_BY_KEY[resource], obj, None, dry_run=False)
 
-    def _check_namespace(self, info: Resource, metadata: Object) -> None:
-        if not info.namespaced:
+    def _check_namespace(self, resource_info: Resource, metadata: JsonObject) -> None:
+        if not resource_info.namespaced:
             metadata.pop("namespace", None)
             return
-        space = metadata.setdefault("namespace", "default")
-        found = self.find("namespaces", "", space)
-        if found is None:
-            raise errors.not_found("namespaces", space)
-        if meta(found).get("deletionTimestamp"):
-            words = f"unable to create new content in namespace {space} because it is being terminated"
-            told = f"namespace {space} is being terminated"
-            causes = [{"reason": "NamespaceTerminating", "message": told, "field": "metadata.namespace"}]
-            raise errors.forbidden(info.key, metadata.get("name", ""), words, causes)
+        namespace = metadata.setdefault("namespace", "default")
+        namespace_obj = self.find("namespaces", "", namespace)
+        if namespace_obj is None:
+            raise errors.new_not_found("namespaces", namespace)
+        if get_meta(namespace_obj).get("deletionTimestamp"):
+            detail = f"unable to create new content in namespace {namespace} because it is being terminated"
+            cause_message = f"namespace {namespace} is being terminated"
+            causes = [{"reason": "NamespaceTerminating", "message": cause_message, "field": "metadata.namespace"}]
+            raise errors.new_forbidden(resource_info.key, metadata.get("name", ""), detail, causes)
 
-    def update(self, resource: str, obj: Object, *, dry_run: bool = False, manager: Manager | None = None) -> Object:
-        """Replace everything but the status; ``metadata.generation`` grows when the spec (or data) changed.
+    def update(
+        self, resource: str, obj: JsonObject, *, dry_run: bool = False, manager: FieldManager | None = None
+    ) -> JsonObject:
+        """Replace everything except the status. `metadata.generation` increases if the spec has changed.
 
-        409 when ``metadata.resourceVersion`` (or ``uid``) is given and isn't the current one. An update that
-        changes nothing stores nothing. An object with a deletionTimestamp and no finalizer left, whose grace
-        is over, is removed.
+        Raise a 409 if `metadata.resourceVersion` or `uid` is given and is not the current one. An update that changes
+        nothing stores nothing. A terminating object is removed once it has no finalizers and no grace period left.
         """
-        info = BY_KEY[resource]
-        current, fresh = self._for_update(info, obj, manager)
-        return self._replace(info, fresh, current, dry_run, manager or Manager(CONTROLLERS))
+        resource_info = RESOURCES_BY_KEY[resource]
+        current, new_obj = self._prepare_update(resource_info, obj, manager)
+        return self._replace(resource_info, new_obj, current, dry_run, manager or FieldManager(INTERNAL_MANAGER))
 
     def _replace(
-        self, info: Resource, fresh: Object, current: Object, dry_run: bool, manager: Manager | None
-    ) -> Object:
-        if info.has_status:
-            fresh.pop("status", None)
+        self,
+        resource_info: Resource,
+        new_obj: JsonObject,
+        current: JsonObject,
+        dry_run: bool,
+        manager: FieldManager | None,
+    ) -> JsonObject:
+        if resource_info.has_status:
+            new_obj.pop("status", None)
             if "status" in current:
-                fresh["status"] = current["status"]
-        apply_defaults(info, fresh)
-        validate_update(info, fresh, current)
-        if fresh.get("spec") != current.get("spec") and "generation" in meta(current):
-            meta(fresh)["generation"] = meta(current)["generation"] + 1
-        return self._finish(info, fresh, current, dry_run, manager)
+                new_obj["status"] = current["status"]
+        apply_defaults(resource_info, new_obj)
+        validate_update(resource_info, new_obj, current)
+        if new_obj.get("spec") != current.get("spec") and "generation" in get_meta(current):
+            get_meta(new_obj)["generation"] = get_meta(current)["generation"] + 1
+        return self._commit_update(resource_info, new_obj, current, dry_run, manager)
 
     def update_status(
-        self, resource: str, obj: Object, *, dry_run: bool = False, manager: Manager | None = None
-    ) -> Object:
-        """Replace only the status (409 as in :meth:`update`)."""
-        info = BY_KEY[resource]
-        current, given = self._for_update(info, obj, manager)
-        fresh = thaw(current)
-        if "status" in given:
-            fresh["status"] = given["status"]
-            apply_defaults(info, fresh)
-        return self._finish(info, fresh, current, dry_run, manager or Manager(CONTROLLERS, subresource="status"))
+        self, resource: str, obj: JsonObject, *, dry_run: bool = False, manager: FieldManager | None = None
+    ) -> JsonObject:
+        """Replace only the status. Raise a 409 as `update` does."""
+        resource_info = RESOURCES_BY_KEY[resource]
+        current, submitted = self._prepare_update(resource_info, obj, manager)
+        new_obj = deep_copy(current)
+        if "status" in submitted:
+            new_obj["status"] = submitted["status"]
+            apply_defaults(resource_info, new_obj)
+        return self._commit_update(
+            resource_info, new_obj, current, dry_run, manager or FieldManager(INTERNAL_MANAGER, subresource="status")
+        )
 
-    def change(
-        self, resource: str, ns: str, name: str, mutate: Callable[[Object], None], *, status: bool = False
-    ) -> Object:
-        """Read, let ``mutate`` change a copy in place, write back; nothing can come in between."""
-        fresh = thaw(self.get(resource, ns, name))
-        mutate(fresh)
-        return self.update_status(resource, fresh) if status else self.update(resource, fresh)
+    def modify(
+        self, resource: str, namespace: str, name: str, mutate: Callable[[JsonObject], None], *, status: bool = False
+    ) -> JsonObject:
+        """Atomically read the object, let `mutate` change a copy in place, and write the copy back."""
+        new_obj = deep_copy(self.get(resource, namespace, name))
+        mutate(new_obj)
+        return self.update_status(resource, new_obj) if status else self.update(resource, new_obj)
 
-    def _for_update(self, info: Resource, obj: Object, manager: Manager | None) -> tuple[Object, Object]:
-        """The stored object, and a copy of the given one with the metadata that only the server sets.
+    def _prepare_update(
+        self, resource_info: Resource, obj: JsonObject, manager: FieldManager | None
+    ) -> tuple[JsonObject, JsonObject]:
+        """Return the stored object, and a copy of `obj` with the metadata that only the server sets.
 
-        From a ``manager`` it may bring an account of its fields' owners.
+        Only a write with a `manager` may supply its own managedFields.
         """
         check_shape(obj)
-        fresh = thaw(obj)
-        metadata = fresh.setdefault("metadata", {})
-        space = metadata.get("namespace", "") if info.namespaced else ""
-        current = self.get(info.key, space, metadata.get("name", ""))
-        given = metadata.get("resourceVersion")
-        if given and given != meta(current)["resourceVersion"]:
-            raise errors.conflict(info.key, metadata["name"])
-        if metadata.get("uid") and metadata["uid"] != meta(current)["uid"]:
-            raise errors.conflict(info.key, metadata["name"], wrong_uid(info, metadata, current))
-        fresh["apiVersion"], fresh["kind"] = info.api_version, info.kind
+        new_obj = deep_copy(obj)
+        metadata = new_obj.setdefault("metadata", {})
+        namespace = metadata.get("namespace", "") if resource_info.namespaced else ""
+        current = self.get(resource_info.key, namespace, metadata.get("name", ""))
+        version = metadata.get("resourceVersion")
+        if version and version != get_meta(current)["resourceVersion"]:
+            raise errors.new_conflict(resource_info.key, metadata["name"])
+        if metadata.get("uid") and metadata["uid"] != get_meta(current)["uid"]:
+            raise errors.new_conflict(
+                resource_info.key, metadata["name"], describe_uid_mismatch(resource_info, metadata, current)
+            )
+        new_obj["apiVersion"], new_obj["kind"] = resource_info.api_version, resource_info.kind
         for field in (
             "uid",
             "creationTimestamp",
@@ -252,198 +271,219 @@ class Store:
             "resourceVersion",
         ):
             metadata.pop(field, None)
-            if field in meta(current):
-                metadata[field] = meta(current)[field]
+            if field in get_meta(current):
+                metadata[field] = get_meta(current)[field]
         if manager is None:
             metadata.pop("managedFields", None)
-        taken_over(fresh, current)
-        return current, fresh
+        inherit_managed_fields(new_obj, current)
+        return current, new_obj
 
-    def _finish(self, info: Resource, fresh: Object, current: Object, dry_run: bool, manager: Manager | None) -> Object:
-        """``manager`` is None where the account is in order already."""
-        if same(fresh, current):
+    def _commit_update(
+        self,
+        resource_info: Resource,
+        new_obj: JsonObject,
+        current: JsonObject,
+        dry_run: bool,
+        manager: FieldManager | None,
+    ) -> JsonObject:
+        """Store an update, or remove the object if that completes its deletion.
+
+        `manager` is None if managedFields is already up to date.
+        """
+        if equals_ignoring_timestamps(new_obj, current):
             return current
-        if manager is not None and (manager.name != CONTROLLERS or "managedFields" in meta(fresh)):
-            track(info, fresh, current, manager)
-        held = meta(fresh).get("finalizers") or _holds_content(info, fresh)
-        leaving = meta(fresh).get("deletionTimestamp") and not held
-        if leaving and not meta(fresh).get("deletionGracePeriodSeconds") and not dry_run:
-            return self._drop(info, fresh, current)
-        return self._put("MODIFIED", info, fresh, current, dry_run)
+        if manager is not None and (manager.name != INTERNAL_MANAGER or "managedFields" in get_meta(new_obj)):
+            track_update(resource_info, new_obj, current, manager)
+        has_finalizers = get_meta(new_obj).get("finalizers") or _has_namespace_finalizer(resource_info, new_obj)
+        deletable = get_meta(new_obj).get("deletionTimestamp") and not has_finalizers
+        if deletable and not get_meta(new_obj).get("deletionGracePeriodSeconds") and not dry_run:
+            return self._remove(resource_info, new_obj, current)
+        return self._put("MODIFIED", resource_info, new_obj, current, dry_run)
 
     def patch(
         self,
         resource: str,
-        ns: str,
+        namespace: str,
         name: str,
         body: Any,
         *,
         patch_type: str,
         subresource: str | None = None,
         dry_run: bool = False,
-        manager: Manager | None = None,
-        decode: Callable[[Object], Object] | None = None,
-    ) -> Object:
-        """Apply a patch of media type ``patch_type`` (JSON, merge or strategic merge) and store the result.
+        manager: FieldManager | None = None,
+        decode: Callable[[JsonObject], JsonObject] | None = None,
+    ) -> JsonObject:
+        """Apply a patch of media type `patch_type` (JSON, merge or strategic merge) and store the result.
 
-        ``decode`` looks at the patched object, and may refuse it, before anything else does.
+        `decode` receives the patched object before it is validated, and may reject it.
         """
-        current = self.get(resource, ns, name)
-        patched = apply_patch(BY_KEY[resource], current, patch_type, body)
+        current = self.get(resource, namespace, name)
+        patched = apply_patch(RESOURCES_BY_KEY[resource], current, patch_type, body)
         check_shape(patched)
         patched = decode(patched) if decode is not None else patched
         metadata = patched.setdefault("metadata", {})
-        check_identity(BY_KEY[resource], metadata, current)
+        check_identity(RESOURCES_BY_KEY[resource], metadata, current)
         metadata["name"] = name
-        if ns:
-            metadata["namespace"] = ns
+        if namespace:
+            metadata["namespace"] = namespace
         write = self.update_status if subresource == "status" else self.update
         return write(resource, patched, dry_run=dry_run, manager=manager)
 
     def apply(
         self,
         resource: str,
-        config: Object,
+        config: JsonObject,
         *,
-        manager: Manager,
+        manager: FieldManager,
         force: bool = False,
         dry_run: bool = False,
-    ) -> tuple[Object, bool]:
-        """Server-side apply: what ``manager`` wants of an object; returns it as it is now, and whether it is new.
+    ) -> tuple[JsonObject, bool]:
+        """Apply `config` on the server side for `manager`. Return the stored object and whether it was created.
 
-        409 where another manager owns a field with another value, unless ``force``.
+        Raise a 409 if another manager owns a field with a different value, unless `force` is set.
         """
-        info, metadata = BY_KEY[resource], config["metadata"]
+        resource_info, metadata = RESOURCES_BY_KEY[resource], config["metadata"]
         current = self.find(resource, metadata.get("namespace", ""), metadata["name"])
         if current is None:
-            return self.create(resource, apply(info, None, config, manager, force=force), dry_run=dry_run), True
-        check_identity(info, {"uid": meta(current)["uid"], **metadata}, current)
-        fresh = thaw(apply(info, current, config, manager, force=force))
+            return self.create(
+                resource, apply_config(resource_info, None, config, manager, force=force), dry_run=dry_run
+            ), True
+        check_identity(resource_info, {"uid": get_meta(current)["uid"], **metadata}, current)
+        new_obj = deep_copy(apply_config(resource_info, current, config, manager, force=force))
         if manager.subresource == "status":
-            apply_defaults(info, fresh)
-            return self._finish(info, fresh, current, dry_run, None), False
-        return self._replace(info, fresh, current, dry_run, None), False
+            apply_defaults(resource_info, new_obj)
+            return self._commit_update(resource_info, new_obj, current, dry_run, None), False
+        return self._replace(resource_info, new_obj, current, dry_run, None), False
 
-    def _put(self, type_: str, info: Resource, fresh: Object, previous: Object | None, dry_run: bool) -> Object:
-        metadata = meta(fresh)
+    def _put(
+        self, event_type: str, resource_info: Resource, new_obj: JsonObject, previous: JsonObject | None, dry_run: bool
+    ) -> JsonObject:
+        metadata = get_meta(new_obj)
         if dry_run:
-            return fresh
-        metadata["resourceVersion"] = str(self.history.next_version())
-        self._objects[info.key][(metadata.get("namespace", ""), metadata["name"])] = fresh
-        self.history.record(type_, info.key, fresh, previous)
-        return fresh
+            return new_obj
+        metadata["resourceVersion"] = str(self.history.allocate_version())
+        self._objects[resource_info.key][(metadata.get("namespace", ""), metadata["name"])] = new_obj
+        self.history.record(event_type, resource_info.key, new_obj, previous)
+        return new_obj
 
     # -- deleting --------------------------------------------------------------------------------------
 
     def delete(
         self,
         resource: str,
-        ns: str,
+        namespace: str,
         name: str,
         *,
         grace_seconds: int | None = None,
         preconditions: Mapping[str, str] | None = None,
         propagation: str = "Background",
         dry_run: bool = False,
-    ) -> tuple[Object, bool]:
-        """Delete an object; returns (the object as it now is or last was, whether it is gone).
+    ) -> tuple[JsonObject, bool]:
+        """Delete an object. Return its current or last state, and whether it has been removed.
 
-        A scheduled, unfinished pod gets deletionTimestamp and deletionGracePeriodSeconds and stays until
-        :meth:`remove`; a second deletion can only shorten its grace. An object with finalizers stays until an
-        update takes the last one away. ``preconditions`` holds ``uid`` and ``resourceVersion`` (409).
-        ``propagation`` Orphan cuts the dependents' owner references first; Foreground deletes the dependents
-        first and the owner once the last is gone; Background leaves them to the garbage controller.
+        A scheduled, unfinished pod gets a deletionTimestamp and deletionGracePeriodSeconds, and remains until
+        `finish_deletion`. A second deletion can only shorten its grace period. An object with finalizers remains until
+        an update removes the last one. `preconditions` may hold `uid` and `resourceVersion`, and a mismatch raises a
+        409.
+
+        With `propagation` Orphan, the dependents lose their owner references first. With Foreground, the dependents are
+        deleted first, and the owner after the last of them. With Background, they are left to the garbage collector.
         """
-        info = BY_KEY[resource]
-        current = self.get(resource, ns, name)
-        check_preconditions(info, current, preconditions or {})
+        resource_info = RESOURCES_BY_KEY[resource]
+        current = self.get(resource, namespace, name)
+        check_preconditions(resource_info, current, preconditions or {})
         if propagation == "Orphan" and not dry_run:
-            orphan(self, current)
-        fresh = thaw(current)
-        metadata = meta(fresh)
-        if propagation == "Foreground" and not dry_run and delete(self, current):
+            orphan_dependents(self, current)
+        new_obj = deep_copy(current)
+        metadata = get_meta(new_obj)
+        if propagation == "Foreground" and not dry_run and delete_dependents(self, current):
             finalizers = metadata.setdefault("finalizers", [])
-            if FINALIZER not in finalizers:
-                finalizers.append(FINALIZER)
-        grace = grace_of(info, current, grace_seconds)
-        held = bool(metadata.get("finalizers") or _holds_content(info, fresh))
-        if grace == 0 and not held:
-            return (current if dry_run else self._drop_now(info, current, fresh)), True
+            if FOREGROUND_FINALIZER not in finalizers:
+                finalizers.append(FOREGROUND_FINALIZER)
+        grace = compute_grace_period(resource_info, current, grace_seconds)
+        has_finalizers = bool(metadata.get("finalizers") or _has_namespace_finalizer(resource_info, new_obj))
+        if grace == 0 and not has_finalizers:
+            return (current if dry_run else self._remove_immediately(resource_info, current, new_obj)), True
         if not mark_deleted(metadata, grace):
             return current, False
-        if info.key == "namespaces":
+        if resource_info.key == "namespaces":
             metadata.pop("deletionGracePeriodSeconds")
-            fresh["status"] = {**fresh.get("status", {}), "phase": "Terminating"}
-        return self._put("MODIFIED", info, fresh, current, dry_run), False
+            new_obj["status"] = {**new_obj.get("status", {}), "phase": "Terminating"}
+        return self._put("MODIFIED", resource_info, new_obj, current, dry_run), False
 
-    def remove(self, resource: str, ns: str, name: str, uid: str = "") -> None:
-        """The kubelet's last word: the pod's containers are gone. Does nothing for another uid or no object.
+    def finish_deletion(self, resource: str, namespace: str, name: str, uid: str = "") -> None:
+        """Remove a pod whose containers the kubelet has stopped. Do nothing if it is missing or has another UID.
 
-        A pod that still has finalizers stays, with a grace of 0, until they are taken away.
+        A pod that still has finalizers remains, with a grace period of 0, until they are removed.
         """
-        current = self.find(resource, ns, name)
-        if current is None or (uid and meta(current)["uid"] != uid):
+        current = self.find(resource, namespace, name)
+        if current is None or (uid and get_meta(current)["uid"] != uid):
             return
-        self.delete(resource, ns, name, grace_seconds=0)
+        self.delete(resource, namespace, name, grace_seconds=0)
 
-    def _drop_now(self, info: Resource, current: Object, fresh: Object) -> Object:
-        """Remove an object. A pod is first told to be deleted without grace, as by a real server."""
-        if info.key != "pods" or not mark_deleted(meta(fresh), 0):
-            return self._drop(info, current, current)
-        marked = self._put("MODIFIED", info, fresh, current, dry_run=False)
-        return self._drop(info, marked, marked)
+    def _remove_immediately(self, resource_info: Resource, current: JsonObject, new_obj: JsonObject) -> JsonObject:
+        """Remove an object. As on a real server, a pod is first updated to a deletion with no grace period."""
+        if resource_info.key != "pods" or not mark_deleted(get_meta(new_obj), 0):
+            return self._remove(resource_info, current, current)
+        marked = self._put("MODIFIED", resource_info, new_obj, current, dry_run=False)
+        return self._remove(resource_info, marked, marked)
 
-    def _drop(self, info: Resource, last: Object, previous: Object) -> Object:
-        metadata = meta(last)
-        self._objects[info.key].pop((metadata.get("namespace", ""), metadata["name"]), None)
-        version = str(self.history.next_version())
-        gone = {**last, "metadata": {**metadata, "resourceVersion": version}}
-        self.history.record("DELETED", info.key, gone, previous)
-        finish(self, children(metadata, "ownerReferences"))
-        return gone
+    def _remove(self, resource_info: Resource, last: JsonObject, previous: JsonObject) -> JsonObject:
+        metadata = get_meta(last)
+        self._objects[resource_info.key].pop((metadata.get("namespace", ""), metadata["name"]), None)
+        version = str(self.history.allocate_version())
+        deleted = {**last, "metadata": {**metadata, "resourceVersion": version}}
+        self.history.record("DELETED", resource_info.key, deleted, previous)
+        finish_foreground_deletions(self, get_list(metadata, "ownerReferences"))
+        return deleted
 
 
 if TYPE_CHECKING:
     pass
 
-FINALIZER = "foregroundDeletion"
+FOREGROUND_FINALIZER = "foregroundDeletion"
 
 
-def of(store: Store, uid: str) -> list[tuple[str, Object]]:
-    """(resource, object) of everything that names ``uid`` among its owners."""
+def list_dependents(store: ObjectStore, uid: str) -> list[tuple[str, JsonObject]]:
+    """Return every object that has `uid` among its owners, together with its resource key."""
     return [
         (resource, obj)
-        for resource, obj in store.everything()
-        if any(owner.get("uid") == uid for owner in children(meta(obj), "ownerReferences"))
+        for resource, obj in store.list_all()
+        if any(owner.get("uid") == uid for owner in get_list(get_meta(obj), "ownerReferences"))
     ]
 
 
-def orphan(store: Store, owner: Object) -> None:
-    """Take the owner out of their references."""
-    uid = meta(owner)["uid"]
-    for resource, obj in of(store, uid):
-        kept = [entry for entry in meta(obj)["ownerReferences"] if entry.get("uid") != uid]
-        store.change(
-            resource, namespace_of(obj), name_of(obj), lambda fresh, kept=kept: meta(fresh).update(ownerReferences=kept)
+def orphan_dependents(store: ObjectStore, owner: JsonObject) -> None:
+    """Remove the owner from its dependents' owner references."""
+    uid = get_meta(owner)["uid"]
+    for resource, obj in list_dependents(store, uid):
+        refs = [entry for entry in get_meta(obj)["ownerReferences"] if entry.get("uid") != uid]
+        store.modify(
+            resource,
+            get_namespace(obj),
+            get_name(obj),
+            lambda latest, refs=refs: get_meta(latest).update(ownerReferences=refs),
         )
 
 
-def delete(store: Store, owner: Object) -> bool:
-    """Delete them; is there one that takes time to go?"""
-    uid = meta(owner)["uid"]
-    for resource, obj in of(store, uid):
-        store.delete(resource, namespace_of(obj), name_of(obj))
-    return bool(of(store, uid))
+def delete_dependents(store: ObjectStore, owner: JsonObject) -> bool:
+    """Delete the owner's dependents, and return whether any of them are still terminating."""
+    uid = get_meta(owner)["uid"]
+    for resource, obj in list_dependents(store, uid):
+        store.delete(resource, get_namespace(obj), get_name(obj))
+    return bool(list_dependents(store, uid))
 
 
-def finish(store: Store, owners: list[Object]) -> None:
-    """Of these owners (references) those go that waited in foreground deletion for their last dependent."""
-    for reference in owners:
-        for resource, obj in store.everything():
-            waits = meta(obj)["uid"] == reference["uid"] and FINALIZER in children(meta(obj), "finalizers")
-            if waits and not of(store, meta(obj)["uid"]):
-                store.change(resource, namespace_of(obj), name_of(obj), _release)
+def finish_foreground_deletions(store: ObjectStore, owner_refs: list[JsonObject]) -> None:
+    """Release those of these owners that are in foreground deletion and have no dependents left."""
+    for owner_ref in owner_refs:
+        for resource, obj in store.list_all():
+            waiting = get_meta(obj)["uid"] == owner_ref["uid"] and FOREGROUND_FINALIZER in get_list(
+                get_meta(obj), "finalizers"
+            )
+            if waiting and not list_dependents(store, get_meta(obj)["uid"]):
+                store.modify(resource, get_namespace(obj), get_name(obj), _remove_foreground_finalizer)
 
 
-def _release(owner: Object) -> None:
-    meta(owner)["finalizers"].remove(FINALIZER)
+def _remove_foreground_finalizer(owner: JsonObject) -> None:
+    get_meta(owner)["finalizers"].remove(FOREGROUND_FINALIZER)

@@ -1,59 +1,59 @@
-"""Reading Kubernetes objects as decoded JSON, where any part may be absent or null."""
+"""Accessors for Kubernetes objects as decoded JSON, in which any part may be absent or null."""
 
 from __future__ import annotations
 
 from typing import Any, TypeAlias
 
-Object: TypeAlias = dict[str, Any]
+JsonObject: TypeAlias = dict[str, Any]
 """A Kubernetes object, or a part of one."""
 
 
-def child(obj: Object, *path: str) -> Object:
-    """The object at that path; an empty one where something on the way is absent or null."""
-    for step in path:
-        obj = obj.get(step) or {}
+def get_map(obj: JsonObject, *path: str) -> JsonObject:
+    """Return the nested object at `path`, or an empty dict if any step is absent or null."""
+    for key in path:
+        obj = obj.get(key) or {}
     return obj
 
 
-def children(obj: Object, *path: str) -> list[Any]:
-    """The list at that path; an empty one where something on the way is absent or null."""
-    return child(obj, *path[:-1]).get(path[-1]) or []
+def get_list(obj: JsonObject, *path: str) -> list[Any]:
+    """Return the nested list at `path`, or an empty list if any step is absent or null."""
+    return get_map(obj, *path[:-1]).get(path[-1]) or []
 
 
-def meta(obj: Object) -> Object:
-    """The object's metadata, which every stored object has."""
+def get_meta(obj: JsonObject) -> JsonObject:
+    """Return the object's metadata, which every stored object has."""
     return obj["metadata"]
 
 
-def name_of(obj: Object) -> str:
+def get_name(obj: JsonObject) -> str:
     return obj["metadata"]["name"]
 
 
-def namespace_of(obj: Object) -> str:
-    """The namespace; empty for a cluster-scoped object."""
+def get_namespace(obj: JsonObject) -> str:
+    """Return the namespace, or "" for a cluster-scoped object."""
     return obj["metadata"].get("namespace", "")
 
 
-def labels_of(obj: Object) -> dict[str, str]:
+def get_labels(obj: JsonObject) -> dict[str, str]:
     return obj["metadata"].get("labels") or {}
 
 
-def condition(obj: Object, kind: str) -> Object | None:
-    """The status condition of that type, or None."""
-    return next((entry for entry in children(obj, "status", "conditions") if entry.get("type") == kind), None)
+def find_condition(obj: JsonObject, condition_type: str) -> JsonObject | None:
+    """Return the status condition of this type, or None."""
+    return next((entry for entry in get_list(obj, "status", "conditions") if entry.get("type") == condition_type), None)
 
 
-def is_ready(pod: Object) -> bool:
-    """Does the pod (or the node) have the condition Ready=True?"""
-    found = condition(pod, "Ready")
-    return found is not None and found.get("status") == "True"
+def is_ready(pod: JsonObject) -> bool:
+    """Return whether the pod or node has the condition Ready=True."""
+    condition = find_condition(pod, "Ready")
+    return condition is not None and condition.get("status") == "True"
 
 
-def controller_of(obj: Object) -> Object | None:
-    """The owner reference that is the object's controller."""
-    return next((owner for owner in children(meta(obj), "ownerReferences") if owner.get("controller")), None)
+def get_controller_ref(obj: JsonObject) -> JsonObject | None:
+    """Return the owner reference of the object's controller, or None."""
+    return next((owner for owner in get_list(get_meta(obj), "ownerReferences") if owner.get("controller")), None)
 
 
-def is_terminating(obj: Object) -> bool:
+def is_terminating(obj: JsonObject) -> bool:
     """Return whether the object is being deleted."""
-    return bool(meta(obj).get("deletionTimestamp"))
+    return bool(get_meta(obj).get("deletionTimestamp"))

@@ -1,4 +1,4 @@
-"""The refusals of objects that aren't valid (422), as far as the rehearsal's users can run into them."""
+"""Validation of objects (422), limited to the errors that users of the demo cluster can run into."""
 
 from __future__ import annotations
 
@@ -6,198 +6,206 @@ import json
 import re
 
 from zktui.demo.storage import schema
-from zktui.demo.storage.errors import ApiError, Cause, bad_request, conflict, forbid_field, invalid
+from zktui.demo.storage.errors import ApiError, FieldCause, forbid_field, new_bad_request, new_conflict, new_invalid
 from zktui.demo.storage.resources import Resource
 from zktui.demo.storage.selectors import matches_selector
-from zktui.demo.storage.unstructured import Object, child, children
+from zktui.demo.storage.unstructured import JsonObject, get_list, get_map
 
-_SUBDOMAIN = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
-_SUBDOMAIN_WORDS = (
+_DNS_SUBDOMAIN_PATTERN = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*")
+_DNS_SUBDOMAIN_MESSAGE = (
     "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '-' or '.', and must "
     "start and end with an alphanumeric character (e.g. 'example.com', regex used for validation is "
     "'[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')"
 )
-_LABEL = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")
-_LABEL_WORDS = (
+_DNS_LABEL_PATTERN = re.compile(r"[a-z0-9]([-a-z0-9]*[a-z0-9])?")
+_DNS_LABEL_MESSAGE = (
     "a lowercase RFC 1123 label must consist of lower case alphanumeric characters or '-', and must start and end with "
     "an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is "
     "'[a-z0-9]([-a-z0-9]*[a-z0-9])?')"
 )
-_PERCENT = re.compile(r"[0-9]+%")
-_PERCENT_WORDS = (
+_PERCENT_PATTERN = re.compile(r"[0-9]+%")
+_PERCENT_MESSAGE = (
     "a valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for "
     "validation is '[0-9]+%')"
 )
-_STATEFUL_SET_FIXED = ("selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy")
-_POD_WORDS = (
+_IMMUTABLE_STATEFUL_SET_FIELDS = ("selector", "volumeClaimTemplates", "serviceName", "podManagementPolicy")
+_POD_UPDATE_MESSAGE = (
     "pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,"
     "`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),"
     "`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)"
 )
-_SELECTED = frozenset({"statefulsets", "deployments", "replicasets", "daemonsets"})
+_WORKLOAD_RESOURCES = frozenset({"statefulsets", "deployments", "replicasets", "daemonsets"})
 
 
-def check_shape(obj: Object) -> None:
-    """Raise a 400 where a part that must be an object is something else, as decoding into a type does."""
+def check_shape(obj: JsonObject) -> None:
+    """Raise a 400 if metadata, spec or status is not an object, as decoding into a Go type does."""
     for field in ("metadata", "spec", "status"):
         name = type(obj.get(field)).__name__
         if name not in ("dict", "NoneType"):
-            given = {"str": "string", "bool": "bool", "list": "array"}.get(name, "number")
+            json_type = {"str": "string", "bool": "bool", "list": "array"}.get(name, "number")
             kind = obj.get("kind", "Object")
-            raise bad_request(f"json: cannot unmarshal {given} into Go struct field {kind}.{field}")
+            raise new_bad_request(f"json: cannot unmarshal {json_type} into Go struct field {kind}.{field}")
 
 
-def check_identity(info: Resource, metadata: Object, current: Object) -> None:
-    """Raise for a patched object that would be another: 409 for a version, then 422 for a uid."""
-    held = current["metadata"]
-    given = metadata.get("resourceVersion")
-    if given and given != held["resourceVersion"]:
-        raise conflict(info.key, held["name"])
-    if metadata.get("uid") != held["uid"]:
-        words = f'Invalid value: "{metadata.get("uid") or ""}": field is immutable'
-        raise invalid(info.kind_key, held["name"], [("metadata.uid", "FieldValueInvalid", words)])
+def check_identity(resource: Resource, metadata: JsonObject, current: JsonObject) -> None:
+    """Reject a patch that changes the object's identity: a 409 for the resourceVersion, then a 422 for the UID."""
+    current_meta = current["metadata"]
+    version = metadata.get("resourceVersion")
+    if version and version != current_meta["resourceVersion"]:
+        raise new_conflict(resource.key, current_meta["name"])
+    if metadata.get("uid") != current_meta["uid"]:
+        message = f'Invalid value: "{metadata.get("uid") or ""}": field is immutable'
+        raise new_invalid(resource.group_kind, current_meta["name"], [("metadata.uid", "FieldValueInvalid", message)])
 
 
-def _required(field: str, words: str = "Required value") -> Cause:
-    return field, "FieldValueRequired", words
+def _build_required_cause(field: str, message: str = "Required value") -> FieldCause:
+    return field, "FieldValueRequired", message
 
 
-def _refuse(info: Resource, obj: Object, causes: list[Cause]) -> None:
+def _raise_if_invalid(resource: Resource, obj: JsonObject, causes: list[FieldCause]) -> None:
     if causes:
-        raise _error(info, obj, causes)
+        raise _build_invalid_error(resource, obj, causes)
 
 
-def _error(info: Resource, obj: Object, causes: list[Cause]) -> ApiError:
-    return invalid(info.kind_key, obj["metadata"].get("name", ""), causes)
+def _build_invalid_error(resource: Resource, obj: JsonObject, causes: list[FieldCause]) -> ApiError:
+    return new_invalid(resource.group_kind, obj["metadata"].get("name", ""), causes)
 
 
-def validate_create(info: Resource, obj: Object) -> None:
-    """Raise a 422 for an object that can't be created."""
+def validate_create(resource: Resource, obj: JsonObject) -> None:
+    """Raise a 422 for an object that cannot be created."""
     metadata = obj["metadata"]
     name = metadata.get("name", "")
-    causes: list[Cause] = []
+    causes: list[FieldCause] = []
     if not name:
-        causes.append(_required("metadata.name", "Required value: name or generateName is required"))
-    elif not isinstance(name, str) or not _SUBDOMAIN.fullmatch(name) or len(name) > 253:
-        causes.append(("metadata.name", "FieldValueInvalid", f'Invalid value: "{name}": {_SUBDOMAIN_WORDS}'))
-    spec = child(obj, "spec")
-    if info.plural in _SELECTED:
-        causes += _selector_causes(spec)
-    if info.key == "pods" and not spec.get("containers"):
-        causes.append(_required("spec.containers"))
-    if info.key == "poddisruptionbudgets.policy":
-        causes += _budget_causes(spec)
-    if info.key == "leases.coordination.k8s.io":
-        causes += _lease_causes(spec)
-    _refuse(info, obj, causes + _by_type(info, obj, causes))
+        causes.append(_build_required_cause("metadata.name", "Required value: name or generateName is required"))
+    elif not isinstance(name, str) or not _DNS_SUBDOMAIN_PATTERN.fullmatch(name) or len(name) > 253:
+        causes.append(("metadata.name", "FieldValueInvalid", f'Invalid value: "{name}": {_DNS_SUBDOMAIN_MESSAGE}'))
+    spec = get_map(obj, "spec")
+    if resource.plural in _WORKLOAD_RESOURCES:
+        causes += _validate_selector(spec)
+    if resource.key == "pods" and not spec.get("containers"):
+        causes.append(_build_required_cause("spec.containers"))
+    if resource.key == "poddisruptionbudgets.policy":
+        causes += _validate_pdb_spec(spec)
+    if resource.key == "leases.coordination.k8s.io":
+        causes += _validate_lease_spec(spec)
+    _raise_if_invalid(resource, obj, causes + _validate_schema(resource, obj, causes))
 
 
-def _by_type(info: Resource, obj: Object, told: list[Cause]) -> list[Cause]:
-    """What any object of that type needs, but for what is told already; and what a pod's parts need of each other."""
-    known = {field for field, _, _ in told}
-    found = [cause for cause in schema.faults(obj, schema.of(info)) if cause[0] not in known]
-    spec, path = child(obj, "spec"), "spec"
-    claims = {child(claim, "metadata").get("name", "") for claim in children(spec, "volumeClaimTemplates")}
-    if info.plural in _SELECTED:
-        spec, path = child(spec, "template", "spec"), "spec.template.spec"
-    return found + (_pod_causes(spec, path, claims) if info.plural in _SELECTED | {"pods"} else [])
+def _validate_schema(resource: Resource, obj: JsonObject, reported: list[FieldCause]) -> list[FieldCause]:
+    """Return the causes from the schema and from the pod spec. Schema causes for `reported` fields are omitted."""
+    reported_fields = {field for field, _, _ in reported}
+    causes = [
+        cause
+        for cause in schema.find_field_errors(obj, schema.get_resource_type(resource))
+        if cause[0] not in reported_fields
+    ]
+    spec, path = get_map(obj, "spec"), "spec"
+    claims = {get_map(claim, "metadata").get("name", "") for claim in get_list(spec, "volumeClaimTemplates")}
+    if resource.plural in _WORKLOAD_RESOURCES:
+        spec, path = get_map(spec, "template", "spec"), "spec.template.spec"
+    return causes + (
+        _validate_pod_spec(spec, path, claims) if resource.plural in _WORKLOAD_RESOURCES | {"pods"} else []
+    )
 
 
-def _pod_causes(spec: Object, path: str, claims: set[str]) -> list[Cause]:
-    """Volumes and containers have names of their own, labels of DNS; a mount names a volume that is there."""
-    causes: list[Cause] = []
-    for kind in ("volumes", "containers"):
-        names = [str(part.get("name") or "") for part in children(spec, kind)]
-        for place, name in enumerate(names):
-            where = f"{path}.{kind}[{place}].name"
-            if name and not (_LABEL.fullmatch(name) and len(name) <= 63):
-                causes.append((where, "FieldValueInvalid", f'Invalid value: "{name}": {_LABEL_WORDS}'))
-            elif name in names[:place]:
-                causes.append((where, "FieldValueDuplicate", f'Duplicate value: "{name}"'))
-    volumes = children(spec, "volumes")
-    for place, volume in enumerate(volumes):
+def _validate_pod_spec(spec: JsonObject, path: str, claims: set[str]) -> list[FieldCause]:
+    """Check that volume and container names are unique DNS labels, and that each mount names an existing volume."""
+    causes: list[FieldCause] = []
+    for field in ("volumes", "containers"):
+        names = [str(part.get("name") or "") for part in get_list(spec, field)]
+        for index, name in enumerate(names):
+            field_path = f"{path}.{field}[{index}].name"
+            if name and not (_DNS_LABEL_PATTERN.fullmatch(name) and len(name) <= 63):
+                causes.append((field_path, "FieldValueInvalid", f'Invalid value: "{name}": {_DNS_LABEL_MESSAGE}'))
+            elif name in names[:index]:
+                causes.append((field_path, "FieldValueDuplicate", f'Duplicate value: "{name}"'))
+    volumes = get_list(spec, "volumes")
+    for index, volume in enumerate(volumes):
         if volume.get("configMap") is not None and not volume["configMap"].get("name"):
-            causes.append(_required(f"{path}.volumes[{place}].configMap.name"))
-    known = claims | {volume.get("name") for volume in volumes}
-    for place, container in enumerate(children(spec, "containers")):
-        for at, mount in enumerate(children(container, "volumeMounts")):
-            if mount.get("name") not in known:
-                where = f"{path}.containers[{place}].volumeMounts[{at}].name"
-                causes.append((where, "FieldValueNotFound", f'Not found: "{mount.get("name", "")}"'))
+            causes.append(_build_required_cause(f"{path}.volumes[{index}].configMap.name"))
+    volume_names = claims | {volume.get("name") for volume in volumes}
+    for index, container in enumerate(get_list(spec, "containers")):
+        for mount_index, mount in enumerate(get_list(container, "volumeMounts")):
+            if mount.get("name") not in volume_names:
+                field_path = f"{path}.containers[{index}].volumeMounts[{mount_index}].name"
+                causes.append((field_path, "FieldValueNotFound", f'Not found: "{mount.get("name", "")}"'))
     return causes
 
 
-def _lease_causes(spec: Object) -> list[Cause]:
+def _validate_lease_spec(spec: JsonObject) -> list[FieldCause]:
     seconds = spec.get("leaseDurationSeconds")
     if seconds is None or seconds > 0:
         return []
     return [("spec.leaseDurationSeconds", "FieldValueInvalid", f"Invalid value: {seconds}: must be greater than 0")]
 
 
-def _selector_causes(spec: Object) -> list[Cause]:
-    selector, template = spec.get("selector"), child(spec, "template")
+def _validate_selector(spec: JsonObject) -> list[FieldCause]:
+    selector, template = spec.get("selector"), get_map(spec, "template")
     if not selector:
-        return [_required("spec.selector")]
-    labels = child(child(template, "metadata"), "labels")
+        return [_build_required_cause("spec.selector")]
+    labels = get_map(get_map(template, "metadata"), "labels")
     if not matches_selector(selector, labels):
-        words = f"Invalid value: {_as_json(labels)}: `selector` does not match template `labels`"
-        return [("spec.template.metadata.labels", "FieldValueInvalid", words)]
-    if not child(template, "spec").get("containers"):
-        return [_required("spec.template.spec.containers")]
+        message = f"Invalid value: {_to_json(labels)}: `selector` does not match template `labels`"
+        return [("spec.template.metadata.labels", "FieldValueInvalid", message)]
+    if not get_map(template, "spec").get("containers"):
+        return [_build_required_cause("spec.template.spec.containers")]
     return []
 
 
-def _budget_causes(spec: Object) -> list[Cause]:
+def _validate_pdb_spec(spec: JsonObject) -> list[FieldCause]:
     if spec.get("minAvailable") is not None and spec.get("maxUnavailable") is not None:
-        given = {
+        go_struct = {
             "MinAvailable": spec["minAvailable"],
             "Selector": spec.get("selector"),
             "MaxUnavailable": spec["maxUnavailable"],
             "UnhealthyPodEvictionPolicy": spec.get("unhealthyPodEvictionPolicy"),
         }
-        words = f"Invalid value: {_as_json(given)}: minAvailable and maxUnavailable cannot be both set"
-        return [("spec", "FieldValueInvalid", words)]
+        message = f"Invalid value: {_to_json(go_struct)}: minAvailable and maxUnavailable cannot be both set"
+        return [("spec", "FieldValueInvalid", message)]
     for field in ("minAvailable", "maxUnavailable"):
-        share = spec.get(field)
-        if isinstance(share, str) and not _PERCENT.fullmatch(share):
-            return [(f"spec.{field}", "FieldValueInvalid", f'Invalid value: "{share}": {_PERCENT_WORDS}')]
+        value = spec.get(field)
+        if isinstance(value, str) and not _PERCENT_PATTERN.fullmatch(value):
+            return [(f"spec.{field}", "FieldValueInvalid", f'Invalid value: "{value}": {_PERCENT_MESSAGE}')]
     policy = spec.get("unhealthyPodEvictionPolicy")
     if policy not in (None, "IfHealthyBudget", "AlwaysAllow"):
-        words = f'Unsupported value: "{policy}": supported values: "AlwaysAllow", "IfHealthyBudget"'
-        return [("spec.unhealthyPodEvictionPolicy", "FieldValueNotSupported", words)]
+        message = f'Unsupported value: "{policy}": supported values: "AlwaysAllow", "IfHealthyBudget"'
+        return [("spec.unhealthyPodEvictionPolicy", "FieldValueNotSupported", message)]
     return []
 
 
-def validate_update(info: Resource, obj: Object, old: Object) -> None:
-    """Raise a 422 for a change of something that can't be changed."""
-    spec, before = child(obj, "spec"), child(old, "spec")
-    causes: list[Cause] = []
-    if info.key == "statefulsets.apps":
-        fixed = [field for field in _STATEFUL_SET_FIXED if spec.get(field) != before.get(field)]
+def validate_update(resource: Resource, obj: JsonObject, old: JsonObject) -> None:
+    """Raise a 422 for an update that is invalid or changes an immutable field."""
+    spec, old_spec = get_map(obj, "spec"), get_map(old, "spec")
+    causes: list[FieldCause] = []
+    if resource.key == "statefulsets.apps":
+        changed = [field for field in _IMMUTABLE_STATEFUL_SET_FIELDS if spec.get(field) != old_spec.get(field)]
         causes += [
-            (f"spec.{field}", "FieldValueInvalid", f"Invalid value: {_as_json(spec.get(field))}: field is immutable")
-            for field in fixed
+            (f"spec.{field}", "FieldValueInvalid", f"Invalid value: {_to_json(spec.get(field))}: field is immutable")
+            for field in changed
         ]
-    if info.key == "pods" and _fixed_pod_spec(spec) != _fixed_pod_spec({**before, **_bound(spec, before)}):
-        causes.append(forbid_field("spec", _POD_WORDS))
-    if info.key == "poddisruptionbudgets.policy":
-        causes += _budget_causes(spec)
-    _refuse(info, obj, causes + _by_type(info, obj, causes))
+    if resource.key == "pods" and _strip_mutable_fields(spec) != _strip_mutable_fields(
+        {**old_spec, **_get_binding_change(spec, old_spec)}
+    ):
+        causes.append(forbid_field("spec", _POD_UPDATE_MESSAGE))
+    if resource.key == "poddisruptionbudgets.policy":
+        causes += _validate_pdb_spec(spec)
+    _raise_if_invalid(resource, obj, causes + _validate_schema(resource, obj, causes))
 
 
-def _as_json(value: object) -> str:
+def _to_json(value: object) -> str:
     return json.dumps(value, separators=(",", ":"))
 
 
-def _bound(spec: Object, before: Object) -> Object:
-    """The scheduler here binds a pod by an update; a pod without a node may get one."""
-    return {} if before.get("nodeName") or "nodeName" not in spec else {"nodeName": spec["nodeName"]}
+def _get_binding_change(spec: JsonObject, old_spec: JsonObject) -> JsonObject:
+    """Return the nodeName that an update assigns to an unscheduled pod, which is how the demo's scheduler binds."""
+    return {} if old_spec.get("nodeName") or "nodeName" not in spec else {"nodeName": spec["nodeName"]}
 
 
-def _fixed_pod_spec(spec: Object) -> Object:
-    free = ("activeDeadlineSeconds", "tolerations", "terminationGracePeriodSeconds")
-    fixed = {key: value for key, value in spec.items() if key not in free}
+def _strip_mutable_fields(spec: JsonObject) -> JsonObject:
+    mutable = ("activeDeadlineSeconds", "tolerations", "terminationGracePeriodSeconds")
+    immutable = {key: value for key, value in spec.items() if key not in mutable}
     for field in ("containers", "initContainers"):
-        if field in fixed:
-            fixed[field] = [{**container, "image": ""} for container in children(fixed, field)]
-    return fixed
+        if field in immutable:
+            immutable[field] = [{**container, "image": ""} for container in get_list(immutable, field)]
+    return immutable

@@ -1,4 +1,4 @@
-"""The changes of the store: kept for watches and consistent lists, and told to anyone who wants to know."""
+"""The store's change history, which serves watches and consistent lists and notifies listeners."""
 
 from __future__ import annotations
 
@@ -8,119 +8,119 @@ from collections.abc import AsyncGenerator, Callable
 from typing import NamedTuple
 
 from zktui.demo.storage import errors
-from zktui.demo.storage.unstructured import Object, name_of, namespace_of
+from zktui.demo.storage.unstructured import JsonObject, get_name, get_namespace
 
-SIZE = 4096
-"""Changes kept; older ones are gone, as after a compaction of etcd."""
+DEFAULT_HISTORY_SIZE = 4096
+"""The number of changes that are retained. Older ones are dropped, as after an etcd compaction."""
 
 
-class Change(NamedTuple):
-    """One change: ADDED, MODIFIED or DELETED; ``previous`` is None for ADDED.
+class StoreChange(NamedTuple):
+    """One change, whose `type` is ADDED, MODIFIED or DELETED. `previous` is None for ADDED.
 
-    The object of a DELETED change is the last state, under the resource version of the deletion.
+    The object of a DELETED change is its last state, with the resourceVersion of the deletion.
     """
 
     type: str
-    obj: Object
-    previous: Object | None
+    obj: JsonObject
+    previous: JsonObject | None
     resource: str
     version: int
 
 
-ChangeCallback = Callable[[str, str, Object], None]
+ChangeCallback = Callable[[str, str, JsonObject], None]
 
 
-class History:
-    """Consecutive integers as resource versions, so that a change is found by its place."""
+class WatchHistory:
+    """The recent changes. Their resourceVersions are consecutive integers, so a change can be found by position."""
 
-    def __init__(self, size: int = SIZE) -> None:
-        self._changes: deque[Change] = deque(maxlen=size)
+    def __init__(self, size: int = DEFAULT_HISTORY_SIZE) -> None:
+        self._changes: deque[StoreChange] = deque(maxlen=size)
         self._version = 1
         self._callbacks: list[ChangeCallback] = []
-        self._wake: set[asyncio.Event] = set()
+        self._waiters: set[asyncio.Event] = set()
 
     @property
     def version(self) -> int:
-        """The resource version of the latest change."""
+        """The resourceVersion of the latest change."""
         return self._version
 
     @property
-    def oldest(self) -> int:
-        """The resource version just before the oldest change still kept."""
+    def oldest_version(self) -> int:
+        """The resourceVersion just before the oldest retained change."""
         return self._changes[0].version - 1 if self._changes else self._version
 
     def compact(self) -> None:
-        """Forget all changes: watches and lists from before now get 410."""
+        """Drop all changes, so that watches and lists from an earlier version get a 410."""
         self._changes.clear()
 
-    def next_version(self) -> int:
-        """Claim the version of a change that :meth:`record` will tell."""
+    def allocate_version(self) -> int:
+        """Allocate the version for the change that `record` is about to store."""
         self._version += 1
         return self._version
 
-    def record(self, type_: str, resource: str, obj: Object, previous: Object | None) -> None:
-        """Keep the change of the version just claimed, and tell everybody."""
-        self._changes.append(Change(type_, obj, previous, resource, self._version))
-        for wake in self._wake:
-            wake.set()
+    def record(self, event_type: str, resource: str, obj: JsonObject, previous: JsonObject | None) -> None:
+        """Store the change under the version that was just allocated, and notify all waiters and listeners."""
+        self._changes.append(StoreChange(event_type, obj, previous, resource, self._version))
+        for waiter in self._waiters:
+            waiter.set()
         for callback in list(self._callbacks):
-            callback(type_, resource, obj)
+            callback(event_type, resource, obj)
 
-    def on_change(self, callback: ChangeCallback) -> Callable[[], None]:
-        """See :meth:`zktui.demo.storage.store.Store.on_change`."""
+    def add_listener(self, callback: ChangeCallback) -> Callable[[], None]:
+        """Register a callback as described in `ObjectStore.add_listener`."""
         self._callbacks.append(callback)
         return lambda: self._callbacks.remove(callback)
 
-    def after(self, version: int) -> list[Change]:
-        """Changes later than ``version``, oldest first; 410 in the words of a watch when they are gone."""
-        if version < self.oldest:
-            raise errors.expired(f"too old resource version: {version} ({self.oldest})")
-        held, count = len(self._changes), max(self._version - version, 0)
-        return [self._changes[place] for place in range(held - count, held)]
+    def list_changes_after(self, version: int) -> list[StoreChange]:
+        """Return the changes after `version`, oldest first. Raise a watch's 410 if they have been dropped."""
+        if version < self.oldest_version:
+            raise errors.new_resource_expired(f"too old resource version: {version} ({self.oldest_version})")
+        size, count = len(self._changes), max(self._version - version, 0)
+        return [self._changes[index] for index in range(size - count, size)]
 
-    async def wait(self, version: int, timeout: float | None = None) -> list[Change]:
-        """As :meth:`after`, but waits up to ``timeout`` seconds (None: for ever) for there to be a change."""
-        found = self.after(version)
-        if found:
-            return found
-        wake = asyncio.Event()
-        self._wake.add(wake)
+    async def wait_for_changes(self, version: int, timeout: float | None = None) -> list[StoreChange]:
+        """Return the changes after `version`, waiting up to `timeout` seconds (None for no limit) for the first."""
+        changes = self.list_changes_after(version)
+        if changes:
+            return changes
+        waiter = asyncio.Event()
+        self._waiters.add(waiter)
         try:
             async with asyncio.timeout(timeout):
-                await wake.wait()
+                await waiter.wait()
         except TimeoutError:
             return []
         finally:
-            self._wake.discard(wake)
-        return self.after(version)
+            self._waiters.discard(waiter)
+        return self.list_changes_after(version)
 
-    async def subscribe(self, version: int) -> AsyncGenerator[Change, None]:
-        """Every change after ``version``, for as long as it is read; 410 as :meth:`after`."""
+    async def subscribe(self, version: int) -> AsyncGenerator[StoreChange, None]:
+        """Yield every change after `version`, indefinitely. Raise a 410 as `list_changes_after` does."""
         while True:
-            for change in await self.wait(version):
+            for change in await self.wait_for_changes(version):
                 version = change.version
                 yield change
 
     def rewind(
-        self, resource: str, objects: dict[tuple[str, str], Object], version: int
-    ) -> dict[tuple[str, str], Object]:
-        """What ``objects`` of that resource were at ``version``: every later change taken back.
+        self, resource: str, objects: dict[tuple[str, str], JsonObject], version: int
+    ) -> dict[tuple[str, str], JsonObject]:
+        """Return the resource's `objects` as they were at `version`, by undoing every later change.
 
-        410 in the words of a list when the version is compacted, 504 when it is yet to come.
+        Raise a list's 410 if the version has been compacted, or a 504 if it is in the future.
         """
         if version > self._version:
-            raise errors.future_version(version, self._version)
-        if version < self.oldest:
-            raise errors.expired("The resourceVersion for the provided list is too old.")
+            raise errors.new_too_large_resource_version(version, self._version)
+        if version < self.oldest_version:
+            raise errors.new_resource_expired("The resourceVersion for the provided list is too old.")
         past = dict(objects)
         for change in reversed(self._changes):
             if change.version <= version:
                 break
             if change.resource != resource:
                 continue
-            place = (namespace_of(change.obj), name_of(change.obj))
+            key = (get_namespace(change.obj), get_name(change.obj))
             if change.previous is None:
-                past.pop(place, None)
+                past.pop(key, None)
             else:
-                past[place] = change.previous
+                past[key] = change.previous
         return past

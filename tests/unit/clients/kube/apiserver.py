@@ -13,7 +13,7 @@ from typing import Any
 from aiohttp import web
 
 from tests.deadline import DEADLINE
-from zktui.demo.certificates import Certificate
+from zktui.demo.certificates import KeyPair
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 ANY = "*"
@@ -23,10 +23,10 @@ ANY = "*"
 class ApiServer:
     """Answers by `routes`, (method, path) to handler; a path that is not there gets a 404 Status."""
 
-    def __init__(self, certificate: Certificate | None = None) -> None:
+    def __init__(self, certificate: KeyPair | None = None) -> None:
         """With a certificate it speaks TLS: clients tell nobody a credential in the clear."""
         self.certificate = certificate
-        self.tls = certificate.server_context() if certificate is not None else None
+        self.tls = certificate.create_server_context() if certificate is not None else None
         self.routes: dict[tuple[str, str], Handler] = {}
         self.seen: list[web.Request] = []
         self.bodies: list[Any] = []
@@ -57,7 +57,7 @@ class ApiServer:
 
     def kubeconfig(self, folder: Path, user: str = "{token: secret}") -> str:
         file = folder / "kubeconfig"
-        trust = f", certificate-authority-data: {self.certificate.base64()}" if self.certificate is not None else ""
+        trust = f", certificate-authority-data: {self.certificate.to_base64()}" if self.certificate is not None else ""
         file.write_text(
             "apiVersion: v1\nkind: Config\ncurrent-context: here\n"
             f"clusters: [{{name: c, cluster: {{server: '{self.url}'{trust}}}}}]\n"

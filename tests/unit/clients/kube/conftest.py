@@ -12,7 +12,7 @@ from zktui.clients.kube.api.heartbeat import HeartbeatIntervals
 from zktui.clients.kube.api.watch import WatchIntervals
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest.transport import Timeouts
-from zktui.demo.certificates import Certificate
+from zktui.demo.certificates import KeyPair
 
 QUICK = WatchIntervals(
     heartbeat=HeartbeatIntervals(0.05, DEADLINE),
@@ -29,7 +29,7 @@ SECURE = pytest.mark.parametrize("server", ["tls"], indirect=True)
 
 @pytest.fixture
 def server(request: pytest.FixtureRequest) -> Iterator[ApiServer]:
-    api = ApiServer(Certificate.self_signed("127.0.0.1") if getattr(request, "param", "") == "tls" else None)
+    api = ApiServer(KeyPair.create_self_signed("127.0.0.1") if getattr(request, "param", "") == "tls" else None)
     api.start()
     api.on("GET", "/livez", always("ok"))
     api.on("GET", "/version", always({"gitVersion": "v1.37.2"}))

@@ -10,7 +10,7 @@ import ssl
 import threading
 from collections.abc import Iterator
 
-from zktui.demo.certificates import Certificate
+from zktui.demo.certificates import KeyPair
 
 
 class ProxyServer:
@@ -23,13 +23,13 @@ class ProxyServer:
         *,
         account: tuple[str, str] | None = None,
         refusal: int | bytes = 0,
-        certificate: Certificate | None = None,
+        certificate: KeyPair | None = None,
     ) -> None:
         self.scheme = scheme
         self._target = target
         self._account = account
         self._refusal = refusal
-        self._tls = certificate.server_context() if certificate else None
+        self._tls = certificate.create_server_context() if certificate else None
         self.asked: list[str] = []
         """host:port of every tunnel, or the address of a request that was handed over."""
         self._listener = socket.create_server(("127.0.0.1", 0))

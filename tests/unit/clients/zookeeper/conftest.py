@@ -33,16 +33,16 @@ def scripted() -> Iterator[Callable[[Callable[[bytes, socket.socket], bytes | No
 
 
 @pytest.fixture(scope="session")
-def distribution() -> zk_distribution.Distribution:
+def distribution() -> zk_distribution.ZooKeeperDistribution:
     try:
-        return zk_distribution.find(print)
-    except zk_distribution.MissingSoftware as missing:
+        return zk_distribution.find_distribution(print)
+    except zk_distribution.MissingSoftwareError as missing:
         pytest.skip(str(missing))
 
 
 @pytest.fixture(scope="module")
 def zookeepers(
-    distribution: zk_distribution.Distribution, tmp_path_factory: pytest.TempPathFactory
+    distribution: zk_distribution.ZooKeeperDistribution, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[ZooKeepers]:
     servers = ZooKeepers(distribution, tmp_path_factory.mktemp("zookeeper"), 3, "srvr,mntr,conf,cons,dump")
     try:

@@ -16,14 +16,14 @@ from zktui.demo.kubelet import zk_distribution
 COPY_GOAL = zk_distribution.COPY_GOAL.replace("copy-dependencies", "copy")
 
 
-def find_release(current: zk_distribution.Distribution, version: str) -> zk_distribution.Distribution:
+def find_release(current: zk_distribution.ZooKeeperDistribution, version: str) -> zk_distribution.ZooKeeperDistribution:
     """Return that release. Its own jars come first on the class path, and the libraries are those of `current`."""
     if version == current.version:
         return current
-    directory = zk_distribution.cache_folder().with_name(f"zookeeper-server-{version}")
+    directory = zk_distribution.get_cache_dir().with_name(f"zookeeper-server-{version}")
     if not directory.is_dir():
         _download(version, directory)
-    return replace(current, classpath=f"{directory}/*:{current.classpath}", version=version, sharing=())
+    return replace(current, classpath=f"{directory}/*:{current.classpath}", version=version, cds_flags=())
 
 
 def _download(version: str, directory: Path) -> None:

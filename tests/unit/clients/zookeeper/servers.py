@@ -102,7 +102,7 @@ class ZooKeepers:
 
     def __init__(
         self,
-        found: zk_distribution.Distribution,
+        found: zk_distribution.ZooKeeperDistribution,
         folder: Path,
         count: int,
         words: str = "srvr",

@@ -31,7 +31,7 @@ class Lone(ZooKeepers):
 
 
 def test_it_is_read_and_not_changed(
-    distribution: zk_distribution.Distribution, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    distribution: zk_distribution.ZooKeeperDistribution, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("JAVA_TOOL_OPTIONS", "-Dreadonlymode.enabled=true")
     servers = Lone(distribution, tmp_path, 3, SETTINGS)

@@ -17,7 +17,7 @@ from tests.unit.clients.zookeeper.test_znode_client import place  # noqa: F401 -
 from zktui.clients.zookeeper.protocol.sasl import DigestMd5, SaslError, parse_fields
 from zktui.clients.zookeeper.znode_connect import PodConnector, connect
 from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, CreateOp, TlsFiles
-from zktui.demo.certificates import Authority
+from zktui.demo.certificates import CertificateAuthority
 from zktui.znodes.acl import OPEN_ACL
 from zktui.znodes.progress import Progress
 from zktui.znodes.walk import walk
@@ -26,7 +26,7 @@ from zktui.znodes.walk import walk
 class Front:
     """TLS in front of a server, as its own secureClientPort has it."""
 
-    def __init__(self, behind: tuple[str, int], folder: Path, authority: Authority) -> None:
+    def __init__(self, behind: tuple[str, int], folder: Path, authority: CertificateAuthority) -> None:
         issued = authority.issue(["127.0.0.1", "localhost"])
         pair = folder / "server.pem"
         pair.write_text(issued.certificate + issued.key)
@@ -67,19 +67,19 @@ class Front:
 
 
 @pytest.fixture
-def authority() -> Authority:
-    return Authority()
+def authority() -> CertificateAuthority:
+    return CertificateAuthority()
 
 
 @pytest.fixture
-def front(zookeepers: ZooKeepers, place: str, tmp_path: Path, authority: Authority) -> Iterator[Front]:  # noqa: F811
+def front(zookeepers: ZooKeepers, place: str, tmp_path: Path, authority: CertificateAuthority) -> Iterator[Front]:  # noqa: F811
     front = Front(zookeepers.addresses["zk-0"], tmp_path, authority)
     yield front
     front.close()
 
 
 @pytest.fixture
-def mine(tmp_path: Path, authority: Authority) -> TlsFiles:
+def mine(tmp_path: Path, authority: CertificateAuthority) -> TlsFiles:
     issued = authority.issue(["ann"])
     for name, text in (("ca", authority.certificate), ("ann", issued.certificate), ("key", issued.key)):
         (tmp_path / f"{name}.pem").write_text(text)
@@ -96,7 +96,7 @@ def test_a_client_with_a_certificate_reads_many_znodes(front: Front, mine: TlsFi
 
 
 def test_whom_nobody_vouches_for_is_refused(front: Front, mine: TlsFiles, tmp_path: Path) -> None:
-    (tmp_path / "other.pem").write_text(Authority().certificate)
+    (tmp_path / "other.pem").write_text(CertificateAuthority().certificate)
     with pytest.raises(ConnectionLostError, match="certificate is not trusted"):
         connect(
             f"127.0.0.1:{front.port}", ClientCredentials(tls=TlsFiles(str(tmp_path / "other.pem"), mine.cert, mine.key))

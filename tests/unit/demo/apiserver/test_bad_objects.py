@@ -13,11 +13,11 @@ import pytest
 
 from tests.deadline import DEADLINE
 from zktui.demo.controllers.base import Controller
-from zktui.demo.controllers.nodes import NodeController, create_node
-from zktui.demo.controllers.pv_binder import ClaimController
-from zktui.demo.kubelet.network import Network
+from zktui.demo.controllers.nodes import NodeController, register_node
+from zktui.demo.controllers.pv_binder import PersistentVolumeController
+from zktui.demo.kubelet.network import ClusterNetwork
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.store import Store, thaw
+from zktui.demo.storage.store import ObjectStore, deep_copy
 
 Object = dict[str, Any]
 Call = Callable[..., Awaitable[tuple[int, Object]]]
@@ -85,7 +85,7 @@ async def test_what_is_no_value_of_its_type(call: Call, path: str, obj: Object, 
 
 
 @pytest.mark.parametrize("body", [{"preconditions": "x"}, {"gracePeriodSeconds": "now"}, [], {"dryRun": 1}])
-async def test_options_of_a_deletion_that_are_none(call: Call, store: Store, body: Any) -> None:
+async def test_options_of_a_deletion_that_are_none(call: Call, store: ObjectStore, body: Any) -> None:
     code, status = await call("DELETE", f"{PODS}/zk-0", body or ["x"])
     assert (code, status["reason"]) == (400, "BadRequest")
     assert "deletionTimestamp" not in store.get("pods", "default", "zk-0")["metadata"]
@@ -116,7 +116,7 @@ async def test_a_limit_below_nothing_is_none(call: Call) -> None:
     assert (code, len(found["items"])) == (200, 3)
 
 
-async def test_a_status_has_what_its_type_always_has(http: aiohttp.ClientSession, store: Store) -> None:
+async def test_a_status_has_what_its_type_always_has(http: aiohttp.ClientSession, store: ObjectStore) -> None:
     patch = {"status": {"conditions": [{"type": "Ready"}, None], "addresses": [{"type": "InternalIP"}]}}
     headers = {"Content-Type": "application/merge-patch+json"}
     async with http.patch("/api/v1/nodes/node-1/status", json=patch, headers=headers) as reply:
@@ -149,7 +149,7 @@ async def test_what_no_controller_carries_out_is_told(http: aiohttp.ClientSessio
 class Stumbling(Controller):
     """Meets an object that it was not made for, once."""
 
-    watches = frozenset({"pods"})
+    watched_resources = frozenset({"pods"})
     again: asyncio.Event | None = None
 
     def reconcile(self) -> float | None:
@@ -161,9 +161,9 @@ class Stumbling(Controller):
 
 
 async def test_a_controller_goes_on_after_a_defect(
-    store: Store, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+    store: ObjectStore, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
-    monkeypatch.setattr("zktui.demo.controllers.base.RETRY", 0.01)
+    monkeypatch.setattr("zktui.demo.controllers.base.RETRY_SECONDS", 0.01)
     controller = Stumbling(store, EventRecorder(store))
     running = asyncio.create_task(controller.run())
     await asyncio.sleep(0)
@@ -173,20 +173,20 @@ async def test_a_controller_goes_on_after_a_defect(
     assert "Stumbling" in caplog.text
 
 
-def test_a_node_without_a_kubelet_takes_no_heartbeat_from_the_others(store: Store, tmp_path: Path) -> None:
+def test_a_node_without_a_kubelet_takes_no_heartbeat_from_the_others(store: ObjectStore, tmp_path: Path) -> None:
     store.create("namespaces", {"metadata": {"name": "kube-node-lease"}})
     store.create("nodes", {"metadata": {"name": "a-node-that-never-was"}})
-    network = Network(tmp_path)
-    create_node(store, network, 5, "v1.37.2")
+    network = ClusterNetwork(tmp_path)
+    register_node(store, network, 5, "v1.37.2")
     network.close()
     NodeController(store, EventRecorder(store)).reconcile()
     assert store.find("leases.coordination.k8s.io", "kube-node-lease", "node-5") is not None
 
 
 @pytest.mark.parametrize("namespace", ["..", "../..", ""])
-def test_a_volume_of_the_user_s_takes_no_folder_along(store: Store, tmp_path: Path, namespace: str) -> None:
+def test_a_volume_of_the_user_s_takes_no_folder_along(store: ObjectStore, tmp_path: Path, namespace: str) -> None:
     root = tmp_path / "state"
-    controller = ClaimController(store, EventRecorder(store), root)
+    controller = PersistentVolumeController(store, EventRecorder(store), root)
     kept = [root / "kept", tmp_path / "kept", root / "volumes" / "default" / "kept"]
     for folder in kept:
         folder.mkdir(parents=True)
@@ -199,7 +199,7 @@ def test_a_volume_of_the_user_s_takes_no_folder_along(store: Store, tmp_path: Pa
     assert store.find(VOLUMES, "", "waiting") is not None, "it was never bound"
 
 
-def test_a_claim_on_a_volume_by_name_waits_for_it(store: Store, tmp_path: Path) -> None:
+def test_a_claim_on_a_volume_by_name_waits_for_it(store: ObjectStore, tmp_path: Path) -> None:
     store.create("persistentvolumeclaims", {"metadata": {"name": "odd"}, "spec": {"volumeName": "elsewhere"}})
-    ClaimController(store, EventRecorder(store), tmp_path).reconcile()
-    assert thaw(store.get("persistentvolumeclaims", "default", "odd"))["status"]["phase"] == "Pending"
+    PersistentVolumeController(store, EventRecorder(store), tmp_path).reconcile()
+    assert deep_copy(store.get("persistentvolumeclaims", "default", "odd"))["status"]["phase"] == "Pending"

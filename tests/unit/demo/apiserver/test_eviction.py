@@ -9,7 +9,7 @@ import aiohttp
 import pytest
 
 from zktui.demo.apiserver.server import ApiServer
-from zktui.demo.storage.store import Store
+from zktui.demo.storage.store import ObjectStore
 
 Object = dict[str, Any]
 PDB = "poddisruptionbudgets.policy"
@@ -32,11 +32,11 @@ def evict(http: aiohttp.ClientSession) -> Evict:
     return evict
 
 
-def status_of(store: Store, name: str = "zk-pdb") -> Object:
+def status_of(store: ObjectStore, name: str = "zk-pdb") -> Object:
     return store.get(PDB, "default", name)["status"]
 
 
-async def test_an_allowed_eviction_spends_the_budget(evict: Evict, store: Store) -> None:
+async def test_an_allowed_eviction_spends_the_budget(evict: Evict, store: ObjectStore) -> None:
     code, body, _ = await evict("zk-0")
     assert code == 201
     assert body == {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201}
@@ -51,7 +51,7 @@ async def test_an_allowed_eviction_spends_the_budget(evict: Evict, store: Store)
     assert (allowed["status"], allowed["reason"]) == ("False", "InsufficientPods")
 
 
-async def test_a_closed_budget_refuses(evict: Evict, store: Store, budget_status: Callable[..., None]) -> None:
+async def test_a_closed_budget_refuses(evict: Evict, store: ObjectStore, budget_status: Callable[..., None]) -> None:
     budget_status(store, disruptionsAllowed=0, currentHealthy=2)
     code, body, retry = await evict("zk-0")
     assert code == 429
@@ -79,7 +79,7 @@ async def test_a_closed_budget_refuses(evict: Evict, store: Store, budget_status
     ],
 )
 async def test_the_words_of_a_closed_budget(
-    evict: Evict, store: Store, budget_status: Callable[..., None], condition: Object | None, words: str
+    evict: Evict, store: ObjectStore, budget_status: Callable[..., None], condition: Object | None, words: str
 ) -> None:
     conditions = [{"type": "DisruptionAllowed", "status": "False", **condition}] if condition else []
     budget_status(store, disruptionsAllowed=0, conditions=conditions)
@@ -87,7 +87,9 @@ async def test_the_words_of_a_closed_budget(
     assert body["details"]["causes"][0]["message"] == words
 
 
-async def test_a_budget_whose_status_is_behind(evict: Evict, store: Store, budget_status: Callable[..., None]) -> None:
+async def test_a_budget_whose_status_is_behind(
+    evict: Evict, store: ObjectStore, budget_status: Callable[..., None]
+) -> None:
     budget_status(store, observedGeneration=0)
     code, body, retry = await evict("zk-0")
     assert (code, retry) == (429, "10")
@@ -96,21 +98,21 @@ async def test_a_budget_whose_status_is_behind(evict: Evict, store: Store, budge
     assert body["details"]["causes"] == [{"reason": "DisruptionBudget", "message": cause}]
 
 
-async def test_numbers_that_make_no_sense(evict: Evict, store: Store, budget_status: Callable[..., None]) -> None:
+async def test_numbers_that_make_no_sense(evict: Evict, store: ObjectStore, budget_status: Callable[..., None]) -> None:
     budget_status(store, disruptionsAllowed=-1)
     code, body, _ = await evict("zk-0")
     assert (code, body["reason"]) == (403, "Forbidden")
     assert body["message"] == 'poddisruptionbudget.policy "zk-pdb" is forbidden: pdb disruptions allowed is negative'
 
 
-async def test_too_many_disrupted_pods(evict: Evict, store: Store, budget_status: Callable[..., None]) -> None:
+async def test_too_many_disrupted_pods(evict: Evict, store: ObjectStore, budget_status: Callable[..., None]) -> None:
     budget_status(store, disruptedPods={f"pod-{number}": "2026-01-01T00:00:00Z" for number in range(2001)})
     code, body, _ = await evict("zk-0")
     assert code == 403
     assert "DisruptedPods map too big" in body["message"]
 
 
-async def test_two_budgets(evict: Evict, store: Store) -> None:
+async def test_two_budgets(evict: Evict, store: ObjectStore) -> None:
     selector = {"matchLabels": {"app": "zk"}}
     store.create(PDB, {"metadata": {"name": "second"}, "spec": {"minAvailable": 1, "selector": selector}})
     code, body, _ = await evict("zk-0")
@@ -121,14 +123,14 @@ async def test_two_budgets(evict: Evict, store: Store) -> None:
     assert "reason" not in body
 
 
-async def test_an_empty_selector_selects_every_pod_and_none_selects_nothing(evict: Evict, store: Store) -> None:
+async def test_an_empty_selector_selects_every_pod_and_none_selects_nothing(evict: Evict, store: ObjectStore) -> None:
     store.create(PDB, {"metadata": {"name": "second"}, "spec": {"minAvailable": 1}})
     assert (await evict("zk-1"))[0] == 201
     store.create(PDB, {"metadata": {"name": "third"}, "spec": {"minAvailable": 1, "selector": {}}})
     assert (await evict("zk-0"))[0] == 500
 
 
-async def test_no_budget_always_says_yes(evict: Evict, store: Store) -> None:
+async def test_no_budget_always_says_yes(evict: Evict, store: ObjectStore) -> None:
     store.delete(PDB, "default", "zk-pdb")
     assert (await evict("zk-0"))[0] == 201
 
@@ -145,7 +147,7 @@ async def test_no_budget_always_says_yes(evict: Evict, store: Store) -> None:
 )
 async def test_an_unready_pod(
     evict: Evict,
-    store: Store,
+    store: ObjectStore,
     budget_status: Callable[..., None],
     make_member: Callable[..., Object],
     policy: str | None,
@@ -155,7 +157,7 @@ async def test_an_unready_pod(
 ) -> None:
     store.create("pods", make_member("zk-9", "node-4", ready=False))
     if policy:
-        store.change(PDB, "default", "zk-pdb", lambda pdb: pdb["spec"].update(unhealthyPodEvictionPolicy=policy))
+        store.modify(PDB, "default", "zk-pdb", lambda pdb: pdb["spec"].update(unhealthyPodEvictionPolicy=policy))
     budget_status(store, disruptionsAllowed=0, currentHealthy=healthy, desiredHealthy=desired, observedGeneration=2)
     assert (await evict("zk-9"))[0] == code
     assert status_of(store)["disruptionsAllowed"] == 0
@@ -165,7 +167,7 @@ async def test_an_unready_pod(
 @pytest.mark.parametrize("phase", ["Pending", "Failed", "Succeeded"])
 async def test_pods_that_need_no_budget(
     evict: Evict,
-    store: Store,
+    store: ObjectStore,
     budget_status: Callable[..., None],
     make_member: Callable[..., Object],
     phase: str,
@@ -176,14 +178,14 @@ async def test_pods_that_need_no_budget(
     assert not status_of(store).get("disruptedPods")
 
 
-async def test_a_terminating_pod_says_yes_again(evict: Evict, store: Store) -> None:
+async def test_a_terminating_pod_says_yes_again(evict: Evict, store: ObjectStore) -> None:
     assert (await evict("zk-0"))[0] == 201
     ends = store.get("pods", "default", "zk-0")["metadata"]["deletionTimestamp"]
     assert (await evict("zk-0"))[0] == 201
     assert store.get("pods", "default", "zk-0")["metadata"]["deletionTimestamp"] == ends
 
 
-async def test_a_wrong_uid_conflicts_and_still_spends_the_budget(evict: Evict, store: Store) -> None:
+async def test_a_wrong_uid_conflicts_and_still_spends_the_budget(evict: Evict, store: ObjectStore) -> None:
     uid = store.get("pods", "default", "zk-0")["metadata"]["uid"]
     code, body, _ = await evict("zk-0", preconditions={"uid": "other"})
     assert (code, body["reason"]) == (409, "Conflict")
@@ -197,7 +199,7 @@ async def test_a_wrong_uid_conflicts_and_still_spends_the_budget(evict: Evict, s
     assert (await evict("zk-0", preconditions={"uid": "other"}))[0] == 429
 
 
-async def test_the_right_uid_goes(evict: Evict, store: Store) -> None:
+async def test_the_right_uid_goes(evict: Evict, store: ObjectStore) -> None:
     uid = store.get("pods", "default", "zk-0")["metadata"]["uid"]
     assert (await evict("zk-0", preconditions={"uid": uid}))[0] == 201
 
@@ -207,7 +209,7 @@ async def test_a_pod_that_is_not_there(evict: Evict) -> None:
     assert (code, body["message"]) == (404, 'pods "zk-9" not found')
 
 
-async def test_a_dry_run_changes_nothing(evict: Evict, store: Store, budget_status: Callable[..., None]) -> None:
+async def test_a_dry_run_changes_nothing(evict: Evict, store: ObjectStore, budget_status: Callable[..., None]) -> None:
     before = store.version
     assert (await evict("zk-0", dryRun=["All"]))[0] == 201
     assert (await evict("zk-0", "?dryRun=All"))[0] == 201
@@ -216,7 +218,7 @@ async def test_a_dry_run_changes_nothing(evict: Evict, store: Store, budget_stat
     assert (await evict("zk-0", dryRun=["All"]))[0] == 429
 
 
-async def test_the_grace_of_an_eviction(evict: Evict, store: Store) -> None:
+async def test_the_grace_of_an_eviction(evict: Evict, store: ObjectStore) -> None:
     assert (await evict("zk-0", gracePeriodSeconds=7))[0] == 201
     assert store.get("pods", "default", "zk-0")["metadata"]["deletionGracePeriodSeconds"] == 7
 
@@ -228,7 +230,7 @@ async def test_the_name_must_be_the_url_s(http: aiohttp.ClientSession) -> None:
         assert (await reply.json())["message"] == "name in URL does not match name in Eviction object"
 
 
-async def test_no_permission(evict: Evict, server: ApiServer, store: Store) -> None:
+async def test_no_permission(evict: Evict, server: ApiServer, store: ObjectStore) -> None:
     server.deny("create", "pods/eviction")
     code, body, _ = await evict("zk-0")
     assert (code, body["reason"]) == (403, "Forbidden")

@@ -14,7 +14,7 @@ from tests.unit.demo.conftest import create_client_context
 from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.store import Store
+from zktui.demo.storage.store import ObjectStore
 
 Object = dict[str, Any]
 Call = Callable[..., Awaitable[tuple[int, Object]]]
@@ -119,7 +119,7 @@ async def test_what_is_not_served(http: aiohttp.ClientSession, call: Call) -> No
     assert (code, body["reason"]) == (406, "NotAcceptable")
 
 
-async def test_lists_in_pages_stay_consistent(call: Call, store: Store) -> None:
+async def test_lists_in_pages_stay_consistent(call: Call, store: ObjectStore) -> None:
     _, first = await call("GET", f"{PODS}?limit=2")
     assert names(first) == ["zk-0", "zk-1"]
     assert first["metadata"]["remainingItemCount"] == 1
@@ -130,7 +130,7 @@ async def test_lists_in_pages_stay_consistent(call: Call, store: Store) -> None:
     assert "continue" not in second["metadata"]
 
 
-async def test_an_old_continue_token_comes_with_a_fresh_one(call: Call, store: Store) -> None:
+async def test_an_old_continue_token_comes_with_a_fresh_one(call: Call, store: ObjectStore) -> None:
     _, first = await call("GET", f"{PODS}?limit=2")
     store.delete("pods", "default", "zk-2", grace_seconds=0)
     store.history.compact()
@@ -141,7 +141,7 @@ async def test_an_old_continue_token_comes_with_a_fresh_one(call: Call, store: S
     assert (code, names(rest)) == (200, [])
 
 
-async def test_an_exact_list_of_the_past(call: Call, store: Store) -> None:
+async def test_an_exact_list_of_the_past(call: Call, store: ObjectStore) -> None:
     then = store.version
     store.delete("pods", "default", "zk-2", grace_seconds=0)
     exact = f"{PODS}?resourceVersionMatch=Exact&resourceVersion={then}"
@@ -151,7 +151,7 @@ async def test_an_exact_list_of_the_past(call: Call, store: Store) -> None:
     assert (code, body["reason"]) == (410, "Expired")
 
 
-async def test_a_version_from_the_future(call: Call, store: Store) -> None:
+async def test_a_version_from_the_future(call: Call, store: ObjectStore) -> None:
     code, body = await call("GET", f"{PODS}?resourceVersion={store.version + 10}")
     assert (code, body["reason"]) == (504, "Timeout")
     assert body["details"]["causes"][0]["reason"] == "ResourceVersionTooLarge"
@@ -166,8 +166,8 @@ async def test_selectors(call: Call) -> None:
     assert (code, body["reason"]) == (400, "BadRequest")
 
 
-async def test_a_table(call: Call, store: Store) -> None:
-    store.change("nodes", "", "node-1", lambda node: node["spec"].update(unschedulable=True))
+async def test_a_table(call: Call, store: ObjectStore) -> None:
+    store.modify("nodes", "", "node-1", lambda node: node["spec"].update(unschedulable=True))
     _, table = await call("GET", "/api/v1/nodes", Accept=TABLE)
     assert table["kind"] == "Table"
     assert [column["name"] for column in table["columnDefinitions"]][:2] == ["Name", "Status"]
@@ -214,7 +214,7 @@ async def test_a_body_that_does_not_fit_the_url(call: Call) -> None:
 
 @pytest.mark.parametrize(("field", "value"), [("spec", "x"), ("metadata", []), ("status", 1)])
 async def test_a_part_of_the_wrong_shape(
-    http: aiohttp.ClientSession, call: Call, store: Store, field: str, value: Any
+    http: aiohttp.ClientSession, call: Call, store: ObjectStore, field: str, value: Any
 ) -> None:
     code, body = await call("POST", SETS, stateful_set() | {field: value})
     assert (code, body["reason"]) == (400, "BadRequest")
@@ -237,7 +237,7 @@ async def test_an_invalid_object(call: Call) -> None:
     assert body["details"]["causes"][0]["field"] == "metadata.name"
 
 
-async def test_cordon_as_kubectl_sends_it(http: aiohttp.ClientSession, store: Store) -> None:
+async def test_cordon_as_kubectl_sends_it(http: aiohttp.ClientSession, store: ObjectStore) -> None:
     async def patch(body: str) -> Object:
         headers = {"Content-Type": STRATEGIC}
         async with http.patch("/api/v1/nodes/node-1", data=body, headers=headers) as reply:
@@ -290,7 +290,7 @@ async def test_a_lease_is_renewed_only_by_who_has_read_it(call: Call) -> None:
     assert (code, refused["reason"]) == (409, "Conflict")
 
 
-async def test_a_pod_s_deletion_answers_with_the_pod(call: Call, store: Store) -> None:
+async def test_a_pod_s_deletion_answers_with_the_pod(call: Call, store: ObjectStore) -> None:
     uid = store.get("pods", "default", "zk-0")["metadata"]["uid"]
     code, refused = await call("DELETE", f"{PODS}/zk-0", {"preconditions": {"uid": "other"}})
     assert (code, refused["reason"]) == (409, "Conflict")
@@ -300,7 +300,7 @@ async def test_a_pod_s_deletion_answers_with_the_pod(call: Call, store: Store) -
     assert (code, refused["reason"]) == (422, "Invalid")
 
 
-async def test_delete_collection(call: Call, store: Store) -> None:
+async def test_delete_collection(call: Call, store: ObjectStore) -> None:
     code, body = await call("DELETE", f"{PODS}?fieldSelector=spec.nodeName%3Dnode-1&gracePeriodSeconds=0")
     assert (code, names(body)) == (200, ["zk-0"])
     assert len(store.list("pods")[0]) == 2
@@ -350,11 +350,11 @@ async def test_a_server_in_trouble(call: Call, server: ApiServer) -> None:
         assert request.transport is not None
         request.transport.abort()
 
-    server.intercept.append(trouble)
+    server.request_hooks.append(trouble)
     assert (await call("GET", "/api/v1/nodes"))[0] == 503
     with pytest.raises(aiohttp.ClientConnectionError):
         await call("GET", PODS)
-    server.intercept.clear()
+    server.request_hooks.clear()
     assert (await call("GET", PODS))[0] == 200
 
 
@@ -367,7 +367,7 @@ async def test_an_audit_hears_what_was_carried_out_and_a_reply_can_get_lost(call
             assert request.transport is not None
             request.transport.abort()
 
-    server.overhear.append(overhear)
+    server.response_hooks.append(overhear)
     with pytest.raises(aiohttp.ClientConnectionError):
         await call("POST", "/api/v1/namespaces", {"metadata": {"name": "lost"}})
     assert (await call("GET", "/api/v1/namespaces/lost"))[0] == 200, "its reply was lost, and it was carried out"
@@ -375,7 +375,7 @@ async def test_an_audit_hears_what_was_carried_out_and_a_reply_can_get_lost(call
     assert heard == [("create", "", 201), ("get", "lost", 200), ("get", "never", 404)]
 
 
-async def test_two_servers_side_by_side_and_stopping_twice(server: ApiServer, store: Store, runtime: Any) -> None:
+async def test_two_servers_side_by_side_and_stopping_twice(server: ApiServer, store: ObjectStore, runtime: Any) -> None:
     other = ApiServer(store, runtime)
     await other.start()
     assert other.url != server.url

@@ -13,9 +13,9 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.scenarios.cluster import kubectl_program
-from zktui.demo.cluster import CLIENT_SIDE, applied, manifest
-from zktui.demo.storage.field_manager import Manager
-from zktui.demo.storage.store import Store
+from zktui.demo.cluster import CLIENT_SIDE_APPLY_MANAGER, load_manifest, with_last_applied
+from zktui.demo.storage.field_manager import FieldManager
+from zktui.demo.storage.store import ObjectStore
 
 KUBECTL = kubectl_program()
 pytestmark = pytest.mark.skipif(KUBECTL is None, reason="kubectl is not on the PATH, and not built yet (make e2e)")
@@ -83,7 +83,7 @@ async def test_get_what_is_not_there(kubectl: Kubectl) -> None:
     assert output.strip() == 'Error from server (NotFound): pods "zk-9" not found'
 
 
-async def test_watching(kubectl: Kubectl, store: Store) -> None:
+async def test_watching(kubectl: Kubectl, store: ObjectStore) -> None:
     watching = asyncio.create_task(kubectl("get", "pods", "-w", "-o", "name", "--request-timeout=3s"))
     async with asyncio.timeout(DEADLINE):
         # The watch is there once a change made now and then has been printed: the output is read at the end.
@@ -91,7 +91,7 @@ async def test_watching(kubectl: Kubectl, store: Store) -> None:
         while not watching.done():
             number += 1
             label = {"n": str(number)}
-            store.change("pods", "default", "zk-1", lambda pod, new=label: pod["metadata"]["labels"].update(new))
+            store.modify("pods", "default", "zk-1", lambda pod, new=label: pod["metadata"]["labels"].update(new))
             await asyncio.wait({watching}, timeout=0.1)
     assert watching.result().count("pod/zk-1") > 2
 
@@ -112,7 +112,7 @@ async def test_describe(kubectl: Kubectl, kind: str, name: str, words: list[str]
     assert [word for word in words if word not in output] == []
 
 
-async def test_apply_twice_and_scale(kubectl: Kubectl, store: Store) -> None:
+async def test_apply_twice_and_scale(kubectl: Kubectl, store: ObjectStore) -> None:
     assert await kubectl("apply", "-f", "-", stdin=SET) == "statefulset.apps/zk created\n"
     assert await kubectl("apply", "-f", "-", stdin=SET) == "statefulset.apps/zk unchanged\n"
     changed = SET.replace("replicas: 3", "replicas: 5")
@@ -124,7 +124,7 @@ async def test_apply_twice_and_scale(kubectl: Kubectl, store: Store) -> None:
     assert (await kubectl("delete", "sts", "zk", "--wait=false")).startswith('statefulset.apps "zk" deleted')
 
 
-async def test_edit(kubectl: Kubectl, store: Store) -> None:
+async def test_edit(kubectl: Kubectl, store: ObjectStore) -> None:
     await kubectl("apply", "-f", "-", stdin=SET)
     edited = await kubectl("edit", "sts", "zk", KUBE_EDITOR="sed -i s/replicas:.3/replicas:\\ 4/")
     assert edited == "statefulset.apps/zk edited\n"
@@ -133,11 +133,11 @@ async def test_edit(kubectl: Kubectl, store: Store) -> None:
     assert "Edit cancelled" in cancelled
 
 
-async def test_delete_and_leave_its_pods(kubectl: Kubectl, store: Store) -> None:
+async def test_delete_and_leave_its_pods(kubectl: Kubectl, store: ObjectStore) -> None:
     await kubectl("apply", "-f", "-", stdin=SET)
     owner = store.get("statefulsets.apps", "default", "zk")
     reference = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "zk", "uid": owner["metadata"]["uid"]}
-    store.change("pods", "default", "zk-0", lambda pod: pod["metadata"].update(ownerReferences=[reference]))
+    store.modify("pods", "default", "zk-0", lambda pod: pod["metadata"].update(ownerReferences=[reference]))
     assert "deleted" in await kubectl("delete", "sts", "zk", "--cascade=orphan")
     assert (
         "ownerReferences" not in store.get("pods", "default", "zk-0")["metadata"]
@@ -153,13 +153,13 @@ async def test_apply_of_a_list(kubectl: Kubectl) -> None:
     assert await kubectl("apply", "-f", "-", stdin=listed) == "configmap/a unchanged\nconfigmap/b unchanged\n"
 
 
-async def test_applying_what_the_cluster_began_with_changes_nothing(kubectl: Kubectl, store: Store) -> None:
-    scripts = next(one for one in manifest() if one["kind"] == "ConfigMap")
-    store.create("configmaps", applied(scripts), manager=Manager(CLIENT_SIDE))
+async def test_applying_what_the_cluster_began_with_changes_nothing(kubectl: Kubectl, store: ObjectStore) -> None:
+    scripts = next(one for one in load_manifest() if one["kind"] == "ConfigMap")
+    store.create("configmaps", with_last_applied(scripts), manager=FieldManager(CLIENT_SIDE_APPLY_MANAGER))
     assert await kubectl("apply", "-f", "-", stdin=json.dumps(scripts)) == "configmap/zk-scripts unchanged\n"
 
 
-async def test_a_deployment_is_created_by_command(kubectl: Kubectl, store: Store) -> None:
+async def test_a_deployment_is_created_by_command(kubectl: Kubectl, store: ObjectStore) -> None:
     words = ("--image=pause", "--replicas=2", "--port=80", "--", "sleep", "9")
     assert await kubectl("create", "deployment", "x", *words) == "deployment.apps/x created\n"  # in protobuf
     spec = store.get("deployments.apps", "default", "x")["spec"]
@@ -211,7 +211,7 @@ async def test_server_side_apply_and_diff(kubectl: Kubectl) -> None:
     assert await kubectl(*apply, stdin=changed) == "statefulset.apps/zoo serverside-applied\n"
 
 
-async def test_the_tutorial_s_patch(kubectl: Kubectl, store: Store) -> None:
+async def test_the_tutorial_s_patch(kubectl: Kubectl, store: ObjectStore) -> None:
     resources = '{name: zookeeper, image: "zookeeper:3.9", resources: {requests: {cpu: "0.5"}}}'
     await kubectl("apply", "-f", "-", stdin=SET.replace('{name: zookeeper, image: "zookeeper:3.9"}', resources))
     path = "/spec/template/spec/containers/0/resources/requests/cpu"
@@ -299,22 +299,22 @@ async def test_cordon_and_uncordon(kubectl: Kubectl) -> None:
     assert rows(await kubectl("get", "node", "node-1"))[1][1] == "Ready"
 
 
-async def kubelet(store: Store) -> None:
+async def kubelet(store: ObjectStore) -> None:
     """Remove dying pods, as a kubelet whose containers end at once."""
     changed = asyncio.Event()
-    leave = store.on_change(lambda _type, _resource, _obj: changed.set())
+    leave = store.add_listener(lambda _type, _resource, _obj: changed.set())
     try:
         while True:
             changed.clear()
             for pod in store.list("pods")[0]:
                 if "deletionTimestamp" in pod["metadata"]:
-                    store.remove("pods", "default", pod["metadata"]["name"], pod["metadata"]["uid"])
+                    store.finish_deletion("pods", "default", pod["metadata"]["name"], pod["metadata"]["uid"])
             await changed.wait()
     finally:
         leave()
 
 
-async def test_drain(kubectl: Kubectl, store: Store) -> None:
+async def test_drain(kubectl: Kubectl, store: ObjectStore) -> None:
     removing = asyncio.create_task(kubelet(store))
     try:
         output = await kubectl("drain", "node-1", "--force", "--timeout=20s")

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from zktui.demo.storage.store import Store
+from zktui.demo.storage.store import ObjectStore
 
 # The client has no types: what comes from it is Any.
 client: Any = importlib.import_module("kubernetes.client")
@@ -42,7 +42,7 @@ async def test_calls_and_refusals(core: Any) -> None:
     assert (caught.value.status, caught.value.reason) == (404, "Not Found")
 
 
-async def test_a_watch(core: Any, store: Store) -> None:
+async def test_a_watch(core: Any, store: ObjectStore) -> None:
     seen: list[tuple[str, str]] = []
     listed = threading.Event()
 

@@ -8,7 +8,7 @@ from typing import Any
 import aiohttp
 import pytest
 
-from zktui.demo.storage.store import Store
+from zktui.demo.storage.store import ObjectStore
 
 Object = dict[str, Any]
 SETS = "/apis/apps/v1/namespaces/default/statefulsets"
@@ -156,7 +156,7 @@ async def test_items_are_told_apart_by_all_their_keys(client: Client) -> None:
     assert 'duplicate entries for key [containerPort=2181,protocol="TCP"]' in status["message"]
 
 
-async def test_a_dry_run_keeps_nothing(client: Client, store: Store) -> None:
+async def test_a_dry_run_keeps_nothing(client: Client, store: ObjectStore) -> None:
     shown = await client.apply(stateful_set(ZK, replicas=3), "deploy", 201, dryRun="All")
     assert shown["spec"]["podManagementPolicy"] == "OrderedReady"
     assert store.find("statefulsets.apps", "default", "zk") is None
@@ -177,13 +177,13 @@ async def test_the_status_has_owners_of_its_own(client: Client) -> None:
     assert (await client.apply(config, "deploy"))["status"]["readyReplicas"] == 2
 
 
-async def test_what_was_made_without_an_account_was_before(client: Client, store: Store) -> None:
+async def test_what_was_made_without_an_account_was_before(client: Client, store: ObjectStore) -> None:
     store.create("statefulsets.apps", stateful_set(ZK, replicas=3))
     status = await client.apply(stateful_set(ZK, replicas=4), "deploy", 409)
     assert 'conflict with "before-first-apply" using apps/v1' in status["message"]
 
 
-async def test_kubectl_takes_over_what_it_applied_before_and_nobody_changed(client: Client, store: Store) -> None:
+async def test_kubectl_takes_over_what_it_applied_before_and_nobody_changed(client: Client, store: ObjectStore) -> None:
     said = json.dumps(stateful_set(ZK, replicas=3))
     annotated = {"name": "zk", "annotations": {"kubectl.kubernetes.io/last-applied-configuration": said}}
     store.create("statefulsets.apps", {**stateful_set(ZK, replicas=3), "metadata": annotated})

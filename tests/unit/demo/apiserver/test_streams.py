@@ -12,7 +12,7 @@ import pytest
 
 from tests.deadline import DEADLINE
 from zktui.demo.apiserver import portforward
-from zktui.demo.storage.store import Store
+from zktui.demo.storage.store import ObjectStore
 
 POD = "/api/v1/namespaces/default/pods/zk-0"
 
@@ -48,7 +48,7 @@ async def test_logs_that_are_refused(http: aiohttp.ClientSession, query: str, co
     assert words in text
 
 
-async def test_logs_of_a_pod_without_a_node(http: aiohttp.ClientSession, store: Store, make_member: Any) -> None:
+async def test_logs_of_a_pod_without_a_node(http: aiohttp.ClientSession, store: ObjectStore, make_member: Any) -> None:
     store.create("pods", make_member("zk-9"))
     assert await get_text(http, POD.replace("zk-0", "zk-9") + "/log") == (204, "")
 
@@ -147,7 +147,7 @@ async def test_the_pods_end_is_heard_when_the_clients_side_had_its_time(
     http: aiohttp.ClientSession, echo: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """As through a kubelet, where what is still said in that second is still sent on."""
-    monkeypatch.setattr(portforward, "OTHER_DIRECTION_SECONDS", 0.3)
+    monkeypatch.setattr(portforward, "HALF_CLOSE_TIMEOUT", 0.3)
     async with http.ws_connect(f"{POD}/portforward?ports={echo}", protocols=("v4.channel.k8s.io",)) as socket:
         assert [(await receive(socket))[0] for _ in range(2)] == [0, 1]
         asked = asyncio.get_running_loop().time()
@@ -160,7 +160,7 @@ async def test_the_pods_end_is_heard_when_the_clients_side_had_its_time(
 async def test_the_pods_last_bytes_are_forwarded_without_waiting_for_the_close(
     http: aiohttp.ClientSession, echo: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(portforward, "OTHER_DIRECTION_SECONDS", 10 * DEADLINE)
+    monkeypatch.setattr(portforward, "HALF_CLOSE_TIMEOUT", 10 * DEADLINE)
     async with http.ws_connect(f"{POD}/portforward?ports={echo}", protocols=("v4.channel.k8s.io",)) as socket:
         assert [(await receive(socket))[0] for _ in range(2)] == [0, 1]
         await socket.send_bytes(b"\x00last\nbye\n")
@@ -170,7 +170,7 @@ async def test_the_pods_last_bytes_are_forwarded_without_waiting_for_the_close(
 async def test_a_client_that_leaves_ends_the_pods_connection_at_once(
     http: aiohttp.ClientSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(portforward, "OTHER_DIRECTION_SECONDS", 60.0)
+    monkeypatch.setattr(portforward, "HALF_CLOSE_TIMEOUT", 60.0)
     ended = asyncio.Event()
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

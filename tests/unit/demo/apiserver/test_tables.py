@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from zktui.demo.apiserver.pod_printer import pod_restarts, pod_status
-from zktui.demo.apiserver.tables import COLUMNS, selector_text, table
-from zktui.demo.storage.quantity import human_duration
+from zktui.demo.apiserver.pod_printer import format_pod_restarts, format_pod_status
+from zktui.demo.apiserver.tables import COLUMNS, build_table, format_selector
+from zktui.demo.storage.quantity import format_duration
 from zktui.demo.storage.resources import RESOURCES
-from zktui.demo.storage.store import Store
+from zktui.demo.storage.store import ObjectStore
 
 DELETED = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
 
@@ -42,21 +42,21 @@ def pod(phase: str = "Running", metadata: Any = None, reason: str = "", **state:
     ],
 )
 def test_pod_status(given: dict[str, Any], words: str) -> None:
-    assert pod_status(given) == words
+    assert format_pod_status(given) == words
 
 
 def test_init_containers_come_first() -> None:
     given = pod("Pending", waiting={"reason": "PodInitializing"})
     given["spec"]["initContainers"] = [{}, {}]
     given["status"]["initContainerStatuses"] = [{"state": {"terminated": {"exitCode": 0}}}, {"state": {"running": {}}}]
-    assert pod_status(given) == "Init:1/2"
+    assert format_pod_status(given) == "Init:1/2"
 
 
 def test_restarts_tell_when() -> None:
     ended = (datetime.now(UTC) - timedelta(seconds=42)).strftime("%Y-%m-%dT%H:%M:%SZ")
     given = pod(running={})
     given["status"]["containerStatuses"][0].update(restartCount=2, lastState={"terminated": {"finishedAt": ended}})
-    assert pod_restarts(given) in ("2 (42s ago)", "2 (43s ago)")
+    assert format_pod_restarts(given) in ("2 (42s ago)", "2 (43s ago)")
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,7 @@ def test_restarts_tell_when() -> None:
     ],
 )
 def test_human_duration(seconds: float, words: str) -> None:
-    assert human_duration(seconds) == words
+    assert format_duration(seconds) == words
 
 
 @pytest.mark.parametrize(
@@ -90,18 +90,18 @@ def test_human_duration(seconds: float, words: str) -> None:
     ],
 )
 def test_selector_text(selector: dict[str, Any], words: str) -> None:
-    assert selector_text(selector) == words
+    assert format_selector(selector) == words
 
 
 @pytest.mark.parametrize("resource", [entry for entry in RESOURCES if "list" in entry.verbs], ids=lambda one: one.key)
 def test_every_resource_has_a_table_for_the_barest_object(resource: Any) -> None:
     bare: dict[str, Any] = {"metadata": {"name": "x", "resourceVersion": "1"}, "status": {"phase": "Bound"}}
-    made = table(resource, [bare], {"resourceVersion": "1"})
+    made = build_table(resource, [bare], {"resourceVersion": "1"})
     assert len(made["rows"][0]["cells"]) == len(made["columnDefinitions"])
     assert "x" in made["rows"][0]["cells"]
 
 
-def test_the_columns_of_a_budget(store: Store) -> None:
+def test_the_columns_of_a_budget(store: ObjectStore) -> None:
     columns = [(name, cell) for name, _, cell in COLUMNS["poddisruptionbudgets.policy"]]
     budget = store.get("poddisruptionbudgets.policy", "default", "zk-pdb")
     cells = {name: cell(budget) for name, cell in columns}

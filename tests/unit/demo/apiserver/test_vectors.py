@@ -19,21 +19,21 @@ from tests.vectors import catalogue
 from tests.vectors.client import play
 from tests.vectors.compare import differences
 from zktui.demo.apiserver.server import ApiServer
-from zktui.demo.controllers.nodes import create_node
-from zktui.demo.kubelet.container_runner import Host
+from zktui.demo.controllers.nodes import register_node
+from zktui.demo.kubelet.container_runner import KubeletDeps
 from zktui.demo.kubelet.kubelet import Kubelet
-from zktui.demo.kubelet.network import Network
-from zktui.demo.kubelet.process import ProcessGuard
+from zktui.demo.kubelet.network import ClusterNetwork
+from zktui.demo.kubelet.process import ProcessSupervisor
 from zktui.demo.kubelet.runtime import PodRuntime
-from zktui.demo.kubelet.zk_distribution import Distribution
+from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.store import Store
+from zktui.demo.storage.store import ObjectStore
 
 
 class EmbeddedServer:
     """The embedded API server as :class:`tests.vectors.client.Server`: no controllers, as when it was recorded."""
 
-    def __init__(self, api: ApiServer, store: Store) -> None:
+    def __init__(self, api: ApiServer, store: ObjectStore) -> None:
         self._api, self._store = api, store
         trust = create_client_context(api.certificate)
         token = {"Authorization": f"Bearer {api.token}"}
@@ -59,7 +59,7 @@ class EmbeddedServer:
 
 @pytest.fixture
 async def embedded(runtime: PodRuntime) -> AsyncIterator[EmbeddedServer]:
-    store = Store()
+    store = ObjectStore()
     # A real server makes these itself.
     for name in ("default", "kube-system", "kube-public", "kube-node-lease"):
         store.create("namespaces", {"metadata": {"name": name}})
@@ -74,12 +74,12 @@ async def embedded(runtime: PodRuntime) -> AsyncIterator[EmbeddedServer]:
 @pytest.fixture
 async def with_node(tmp_path: Path) -> AsyncIterator[EmbeddedServer]:
     """A server with one node and its kubelet, whose containers are real processes."""
-    store, network, guard = Store(), Network(tmp_path / "run"), ProcessGuard()
+    store, network, guard = ObjectStore(), ClusterNetwork(tmp_path / "run"), ProcessSupervisor()
     for name in ("default", "kube-node-lease"):
         store.create("namespaces", {"metadata": {"name": name}})
-    create_node(store, network, 1, "v1")
-    distribution = Distribution(Path("/bin/false"), "", "3.9.4")
-    kubelet = Kubelet(Host(store, EventRecorder(store), network, guard, distribution, tmp_path))
+    register_node(store, network, 1, "v1")
+    distribution = ZooKeeperDistribution(Path("/bin/false"), "", "3.9.4")
+    kubelet = Kubelet(KubeletDeps(store, EventRecorder(store), network, guard, distribution, tmp_path))
     kubelet.start()
     api = ApiServer(store, kubelet)
     await api.start()

@@ -13,7 +13,7 @@ import aiohttp
 import pytest
 
 from tests.deadline import DEADLINE
-from zktui.demo.storage.store import Store
+from zktui.demo.storage.store import ObjectStore
 
 Object = dict[str, Any]
 PODS = "/api/v1/namespaces/default/pods"
@@ -34,20 +34,20 @@ def events(http: aiohttp.ClientSession) -> Open:
     return events
 
 
-def label(store: Store, name: str, **labels: str) -> None:
-    store.change("pods", "default", name, lambda pod: pod["metadata"]["labels"].update(labels))
+def label(store: ObjectStore, name: str, **labels: str) -> None:
+    store.modify("pods", "default", name, lambda pod: pod["metadata"]["labels"].update(labels))
 
 
 def short(event: Object) -> tuple[str, str]:
     return event["type"], event["object"]["metadata"]["name"]
 
 
-async def test_from_a_version_on(events: Open, store: Store) -> None:
+async def test_from_a_version_on(events: Open, store: ObjectStore) -> None:
     since = store.version
     label(store, "zk-0", a="1")
     async with aclosing(events(PODS, f"&resourceVersion={since}")) as stream:
         assert short(await anext(stream)) == ("MODIFIED", "zk-0")
-        store.change("nodes", "", "node-1", lambda node: node["spec"].update(unschedulable=True))
+        store.modify("nodes", "", "node-1", lambda node: node["spec"].update(unschedulable=True))
         store.delete("pods", "default", "zk-1", grace_seconds=0)
         going, gone = await anext(stream), await anext(stream)
         assert short(going) == ("MODIFIED", "zk-1")
@@ -56,14 +56,14 @@ async def test_from_a_version_on(events: Open, store: Store) -> None:
         assert gone["object"]["metadata"]["resourceVersion"] == str(store.version)
 
 
-async def test_without_a_version_the_present_comes_first(events: Open, store: Store) -> None:
+async def test_without_a_version_the_present_comes_first(events: Open, store: ObjectStore) -> None:
     async with aclosing(events(PODS)) as stream:
         assert [short(await anext(stream)) for _ in range(3)] == [("ADDED", f"zk-{number}") for number in range(3)]
         label(store, "zk-2", a="1")
         assert short(await anext(stream)) == ("MODIFIED", "zk-2")
 
 
-async def test_selectors_make_and_end_objects(events: Open, store: Store) -> None:
+async def test_selectors_make_and_end_objects(events: Open, store: ObjectStore) -> None:
     async with aclosing(events(PODS, f"&resourceVersion={store.version}&labelSelector=a%3D1")) as stream:
         label(store, "zk-0", b="1")
         label(store, "zk-0", a="1")
@@ -77,7 +77,7 @@ async def test_selectors_make_and_end_objects(events: Open, store: Store) -> Non
         assert left["object"]["metadata"]["resourceVersion"] == str(store.version)
 
 
-async def test_one_object_by_its_name(events: Open, store: Store) -> None:
+async def test_one_object_by_its_name(events: Open, store: ObjectStore) -> None:
     query = f"&resourceVersion={store.version}&fieldSelector=metadata.name%3Dzk-1"
     async with aclosing(events(PODS, query)) as stream:
         label(store, "zk-0", a="1")
@@ -85,9 +85,9 @@ async def test_one_object_by_its_name(events: Open, store: Store) -> None:
         assert short(await anext(stream)) == ("MODIFIED", "zk-1")
 
 
-async def test_bookmarks_only_for_who_wants_them(events: Open, store: Store) -> None:
+async def test_bookmarks_only_for_who_wants_them(events: Open, store: ObjectStore) -> None:
     async with aclosing(events(PODS, f"&resourceVersion={store.version}&allowWatchBookmarks=true")) as stream:
-        store.change("nodes", "", "node-1", lambda node: node["spec"].update(unschedulable=True))
+        store.modify("nodes", "", "node-1", lambda node: node["spec"].update(unschedulable=True))
         bookmark = await anext(stream)
         assert bookmark["type"] == "BOOKMARK"
         assert bookmark["object"]["metadata"]["resourceVersion"] == str(store.version)
@@ -95,7 +95,7 @@ async def test_bookmarks_only_for_who_wants_them(events: Open, store: Store) -> 
     assert plain == []
 
 
-async def test_a_watch_list(events: Open, store: Store) -> None:
+async def test_a_watch_list(events: Open, store: ObjectStore) -> None:
     query = "&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true"
     async with aclosing(events(PODS, query)) as stream:
         assert [(await anext(stream))["type"] for _ in range(3)] == ["ADDED"] * 3
@@ -105,7 +105,7 @@ async def test_a_watch_list(events: Open, store: Store) -> None:
         assert end["object"]["metadata"]["resourceVersion"] == str(store.version)
 
 
-async def test_a_lost_version_is_told_within_the_stream(events: Open, store: Store) -> None:
+async def test_a_lost_version_is_told_within_the_stream(events: Open, store: ObjectStore) -> None:
     label(store, "zk-0", a="1")
     store.history.compact()
     (event,) = [event async for event in events(PODS, "&resourceVersion=2")]
@@ -114,7 +114,7 @@ async def test_a_lost_version_is_told_within_the_stream(events: Open, store: Sto
     assert event["object"]["message"] == f"too old resource version: 2 ({store.version})"
 
 
-async def test_a_table_has_its_columns_once(events: Open, store: Store) -> None:
+async def test_a_table_has_its_columns_once(events: Open, store: ObjectStore) -> None:
     accept = "application/json;as=Table;v=v1;g=meta.k8s.io"
     async with aclosing(events(PODS, "", accept)) as stream:
         first, second = await anext(stream), await anext(stream)
@@ -123,7 +123,7 @@ async def test_a_table_has_its_columns_once(events: Open, store: Store) -> None:
         assert second["object"]["rows"][0]["cells"][0] == "zk-1"
 
 
-async def test_timeout_ends_the_stream(events: Open, store: Store) -> None:
+async def test_timeout_ends_the_stream(events: Open, store: ObjectStore) -> None:
     async def drain() -> int:
         return len([event async for event in events(PODS, "&timeoutSeconds=1")])
 
@@ -131,7 +131,7 @@ async def test_timeout_ends_the_stream(events: Open, store: Store) -> None:
 
 
 async def test_a_client_that_leaves_is_no_error(
-    events: Open, store: Store, http: aiohttp.ClientSession, caplog: pytest.LogCaptureFixture
+    events: Open, store: ObjectStore, http: aiohttp.ClientSession, caplog: pytest.LogCaptureFixture
 ) -> None:
     with caplog.at_level(logging.ERROR):
         async with aclosing(events(PODS)) as stream:

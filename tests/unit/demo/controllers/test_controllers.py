@@ -14,43 +14,45 @@ from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.disruption import DisruptionController
 from zktui.demo.controllers.endpoints import EndpointsController
 from zktui.demo.controllers.garbage_collector import GarbageCollector
-from zktui.demo.controllers.nodes import NodeController, create_node
-from zktui.demo.controllers.pv_binder import ClaimController
-from zktui.demo.kubelet.network import Network, published_names
-from zktui.demo.storage.errors import forbidden
+from zktui.demo.controllers.nodes import NodeController, register_node
+from zktui.demo.controllers.pv_binder import PersistentVolumeController
+from zktui.demo.kubelet.network import ClusterNetwork, list_dns_records
+from zktui.demo.storage.errors import new_forbidden
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.quantity import resolve_percentage
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import is_ready, meta
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import get_meta, is_ready
 
 BUDGETS = "poddisruptionbudgets.policy"
 
 
 @pytest.fixture
-def store() -> Store:
-    made = Store()
+def store() -> ObjectStore:
+    made = ObjectStore()
     for name in ("default", "kube-node-lease"):
         made.create("namespaces", {"metadata": {"name": name}})
     return made
 
 
 @pytest.fixture
-def events(store: Store) -> EventRecorder:
+def events(store: ObjectStore) -> EventRecorder:
     return EventRecorder(store)
 
 
-def stateful_set(store: Store, replicas: int = 3) -> dict[str, Any]:
+def stateful_set(store: ObjectStore, replicas: int = 3) -> dict[str, Any]:
     template = {"metadata": {"labels": {"app": "zk"}}, "spec": {"containers": [{"name": "c", "image": "zk:1"}]}}
     spec = {"replicas": replicas, "selector": {"matchLabels": {"app": "zk"}}, "template": template}
     return store.create("statefulsets.apps", {"metadata": {"name": "zk"}, "spec": spec})
 
 
-def pod(store: Store, name: str, *, ready: bool = True, owner: dict[str, Any] | None = None, ip: str = "") -> None:
+def pod(
+    store: ObjectStore, name: str, *, ready: bool = True, owner: dict[str, Any] | None = None, ip: str = ""
+) -> None:
     if store.find("nodes", "", "node-1") is None:
         store.create("nodes", {"metadata": {"name": "node-1"}})
     metadata: dict[str, Any] = {"name": name, "labels": {"app": "zk"}}
     if owner is not None:
-        reference = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "zk", "uid": meta(owner)["uid"]}
+        reference = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "zk", "uid": get_meta(owner)["uid"]}
         metadata["ownerReferences"] = [{**reference, "controller": True}]
     status: dict[str, Any] = {"phase": "Running", "conditions": [{"type": "Ready", "status": str(ready)}]}
     if ip:
@@ -64,12 +66,12 @@ def pod(store: Store, name: str, *, ready: bool = True, owner: dict[str, Any] | 
     store.create("pods", {"metadata": metadata, "spec": spec, "status": status})
 
 
-def budget(store: Store, **spec: Any) -> None:
+def budget(store: ObjectStore, **spec: Any) -> None:
     body = {"selector": {"matchLabels": {"app": "zk"}}, **spec}
     store.create(BUDGETS, {"metadata": {"name": "zk-pdb"}, "spec": body})
 
 
-def figures(store: Store) -> tuple[int, int, int, int]:
+def figures(store: ObjectStore) -> tuple[int, int, int, int]:
     """(expected, desired, healthy, allowed)"""
     status = store.get(BUDGETS, "default", "zk-pdb")["status"]
     assert status["observedGeneration"] == store.get(BUDGETS, "default", "zk-pdb")["metadata"]["generation"]
@@ -95,7 +97,7 @@ def figures(store: Store) -> tuple[int, int, int, int]:
     ],
 )
 def test_the_budgets_arithmetic(
-    store: Store, events: EventRecorder, spec: dict[str, Any], unready: int, expected: tuple[int, ...]
+    store: ObjectStore, events: EventRecorder, spec: dict[str, Any], unready: int, expected: tuple[int, ...]
 ):
     owner = stateful_set(store)
     for number in range(3):
@@ -105,7 +107,9 @@ def test_the_budgets_arithmetic(
     assert figures(store) == expected
 
 
-def test_max_unavailable_counts_from_the_scale_and_not_from_the_pods_there_are(store: Store, events: EventRecorder):
+def test_max_unavailable_counts_from_the_scale_and_not_from_the_pods_there_are(
+    store: ObjectStore, events: EventRecorder
+):
     owner = stateful_set(store)
     pod(store, "zk-0", owner=owner)
     pod(store, "zk-1", owner=owner)
@@ -114,7 +118,7 @@ def test_max_unavailable_counts_from_the_scale_and_not_from_the_pods_there_are(s
     assert figures(store) == (3, 2, 2, 0)
 
 
-def test_a_leaving_pod_is_not_healthy(store: Store, events: EventRecorder):
+def test_a_leaving_pod_is_not_healthy(store: ObjectStore, events: EventRecorder):
     owner = stateful_set(store)
     for number in range(3):
         pod(store, f"zk-{number}", owner=owner)
@@ -124,7 +128,9 @@ def test_a_leaving_pod_is_not_healthy(store: Store, events: EventRecorder):
     assert figures(store) == (3, 2, 2, 0)
 
 
-def test_an_allowed_eviction_counts_until_its_pod_leaves_or_two_minutes_are_over(store: Store, events: EventRecorder):
+def test_an_allowed_eviction_counts_until_its_pod_leaves_or_two_minutes_are_over(
+    store: ObjectStore, events: EventRecorder
+):
     owner = stateful_set(store)
     for number in range(3):
         pod(store, f"zk-{number}", owner=owner)
@@ -134,7 +140,7 @@ def test_an_allowed_eviction_counts_until_its_pod_leaves_or_two_minutes_are_over
     def disrupt(seconds_ago: float) -> None:
         stamp = (datetime.now(UTC) - timedelta(seconds=seconds_ago)).strftime("%Y-%m-%dT%H:%M:%SZ")
         change = {"disruptedPods": {"zk-2": stamp}}
-        store.change(BUDGETS, "default", "zk-pdb", lambda obj: obj["status"].update(change), status=True)
+        store.modify(BUDGETS, "default", "zk-pdb", lambda obj: obj["status"].update(change), status=True)
 
     disrupt(5)
     again = controller.reconcile()
@@ -152,20 +158,20 @@ def test_an_allowed_eviction_counts_until_its_pod_leaves_or_two_minutes_are_over
     assert figures(store) == (3, 2, 2, 0)
 
 
-def test_a_budget_over_nothing_allows_nothing(store: Store, events: EventRecorder):
+def test_a_budget_over_nothing_allows_nothing(store: ObjectStore, events: EventRecorder):
     budget(store, maxUnavailable=1)
     DisruptionController(store, events).reconcile()
     assert figures(store) == (0, 0, 0, 0)
 
 
-def test_a_budget_whose_scale_is_unknown_allows_nothing_and_stays_behind(store: Store, events: EventRecorder):
+def test_a_budget_whose_scale_is_unknown_allows_nothing_and_stays_behind(store: ObjectStore, events: EventRecorder):
     pod(store, "zk-0", owner={"metadata": {"uid": "of-another-set"}})
     budget(store, minAvailable=0)
     controller = DisruptionController(store, events)
     controller.reconcile()
     assert figures(store) == (1, 0, 1, 1)
     spec = {"minAvailable": None, "maxUnavailable": 1}
-    store.change(BUDGETS, "default", "zk-pdb", lambda obj: obj["spec"].update(spec))
+    store.modify(BUDGETS, "default", "zk-pdb", lambda obj: obj["spec"].update(spec))
     controller.reconcile()
     controller.reconcile()
     found = store.get(BUDGETS, "default", "zk-pdb")
@@ -186,7 +192,7 @@ def test_percentages_round_up(value: Any, total: int, expected: int):
 
 @pytest.mark.parametrize(("publish", "names"), [(True, ["zk-0", "zk-1"]), (False, ["zk-0"])])
 def test_a_headless_service_publishes_ready_pods_or_all(
-    store: Store, events: EventRecorder, publish: bool, names: list[str]
+    store: ObjectStore, events: EventRecorder, publish: bool, names: list[str]
 ):
     spec = {
         "clusterIP": "None",
@@ -199,16 +205,16 @@ def test_a_headless_service_publishes_ready_pods_or_all(
     pod(store, "zk-1", ip="127.9.2.2", ready=False)
     pod(store, "zk-2")
     EndpointsController(store, events).reconcile()
-    own = {name for _, name in published_names(store)} - {"zk-hs.default.svc.cluster.local"}
+    own = {name for _, name in list_dns_records(store)} - {"zk-hs.default.svc.cluster.local"}
     assert own == {f"{name}.zk-hs.default.svc.cluster.local" for name in names}
     subsets = store.get("endpoints", "default", "zk-hs")["subsets"][0]
     assert [entry["hostname"] for entry in subsets["addresses"]] == names
     store.delete("pods", "default", "zk-0", grace_seconds=0)
     EndpointsController(store, events).reconcile()
-    assert "zk-0.zk-hs.default.svc.cluster.local" not in {name for _, name in published_names(store)}
+    assert "zk-0.zk-hs.default.svc.cluster.local" not in {name for _, name in list_dns_records(store)}
 
 
-def test_a_service_s_port_may_be_called_by_its_name_in_the_pod(store: Store, events: EventRecorder):
+def test_a_service_s_port_may_be_called_by_its_name_in_the_pod(store: ObjectStore, events: EventRecorder):
     ports = [{"port": 80, "name": "web", "targetPort": "client"}, {"port": 81, "name": "lost", "targetPort": "nowhere"}]
     spec = {"clusterIP": "None", "selector": {"app": "zk"}, "ports": ports}
     store.create("services", {"metadata": {"name": "zk-cs"}, "spec": spec})
@@ -224,9 +230,9 @@ def test_a_service_s_port_may_be_called_by_its_name_in_the_pod(store: Store, eve
 
 
 def test_a_claim_gets_a_disk_keeps_it_while_in_use_and_takes_it_along(
-    store: Store, events: EventRecorder, tmp_path: Path
+    store: ObjectStore, events: EventRecorder, tmp_path: Path
 ):
-    controller = ClaimController(store, events, tmp_path)
+    controller = PersistentVolumeController(store, events, tmp_path)
     requests = {"requests": {"storage": "10Gi"}}
     body = {"accessModes": ["ReadWriteOnce"], "resources": requests}
     store.create("persistentvolumeclaims", {"metadata": {"name": "datadir-zk-0"}, "spec": body})
@@ -257,26 +263,26 @@ def test_a_claim_gets_a_disk_keeps_it_while_in_use_and_takes_it_along(
 # -- nodes, garbage ----------------------------------------------------------------------------------------
 
 
-def test_a_cordon_becomes_a_taint_and_its_end_takes_it_away(store: Store, events: EventRecorder, tmp_path: Path):
-    network = Network(tmp_path)
+def test_a_cordon_becomes_a_taint_and_its_end_takes_it_away(store: ObjectStore, events: EventRecorder, tmp_path: Path):
+    network = ClusterNetwork(tmp_path)
     try:
-        create_node(store, network, 1, "v1.37.2")
+        register_node(store, network, 1, "v1.37.2")
     finally:
         network.close()
     controller = NodeController(store, events)
     controller.reconcile()
     assert is_ready(store.get("nodes", "", "node-1"))
     assert store.get("leases.coordination.k8s.io", "kube-node-lease", "node-1")["spec"]["holderIdentity"] == "node-1"
-    store.change("nodes", "", "node-1", lambda node: node["spec"].update(unschedulable=True))
+    store.modify("nodes", "", "node-1", lambda node: node["spec"].update(unschedulable=True))
     controller.reconcile()
     taints = store.get("nodes", "", "node-1")["spec"]["taints"]
     assert [(taint["key"], taint["effect"]) for taint in taints] == [("node.kubernetes.io/unschedulable", "NoSchedule")]
-    store.change("nodes", "", "node-1", lambda node: node["spec"].pop("unschedulable"))
+    store.modify("nodes", "", "node-1", lambda node: node["spec"].pop("unschedulable"))
     controller.reconcile()
     assert "taints" not in store.get("nodes", "", "node-1")["spec"]
 
 
-def test_what_nobody_owns_any_more_goes_and_the_rest_stays(store: Store, events: EventRecorder):
+def test_what_nobody_owns_any_more_goes_and_the_rest_stays(store: ObjectStore, events: EventRecorder):
     owner = stateful_set(store)
     pod(store, "owned", owner=owner)
     pod(store, "free")
@@ -285,11 +291,11 @@ def test_what_nobody_owns_any_more_goes_and_the_rest_stays(store: Store, events:
     assert len(store.list("pods")[0]) == 2
     store.delete("statefulsets.apps", "default", "zk")
     collector.reconcile()
-    assert meta(store.get("pods", "default", "owned")).get("deletionTimestamp")
-    assert not meta(store.get("pods", "default", "free")).get("deletionTimestamp")
+    assert get_meta(store.get("pods", "default", "owned")).get("deletionTimestamp")
+    assert not get_meta(store.get("pods", "default", "free")).get("deletionTimestamp")
 
 
-def test_pods_of_a_deleted_node_go_at_once(store: Store, events: EventRecorder):
+def test_pods_of_a_deleted_node_go_at_once(store: ObjectStore, events: EventRecorder):
     pod(store, "p")
     collector = GarbageCollector(store, events)
     collector.reconcile()
@@ -299,16 +305,16 @@ def test_pods_of_a_deleted_node_go_at_once(store: Store, events: EventRecorder):
     assert store.find("pods", "default", "p") is None
 
 
-def test_a_new_owner_of_the_same_name_is_not_the_owner(store: Store, events: EventRecorder):
+def test_a_new_owner_of_the_same_name_is_not_the_owner(store: ObjectStore, events: EventRecorder):
     pod(store, "owned", owner=stateful_set(store))
     store.delete("statefulsets.apps", "default", "zk")
     stateful_set(store)
     GarbageCollector(store, events).reconcile()
-    assert meta(store.get("pods", "default", "owned")).get("deletionTimestamp")
+    assert get_meta(store.get("pods", "default", "owned")).get("deletionTimestamp")
 
 
 def test_every_namespace_has_its_service_account_and_a_deleted_one_takes_its_objects_along(
-    store: Store, events: EventRecorder
+    store: ObjectStore, events: EventRecorder
 ):
     store.create("namespaces", {"metadata": {"name": "other"}})
     store.create("configmaps", {"metadata": {"name": "c", "namespace": "other"}})
@@ -326,18 +332,20 @@ def test_every_namespace_has_its_service_account_and_a_deleted_one_takes_its_obj
 # -- the loop, events --------------------------------------------------------------------------------------
 
 
-async def test_a_controller_looks_again_after_a_change_and_survives_a_refusal(store: Store, events: EventRecorder):
+async def test_a_controller_looks_again_after_a_change_and_survives_a_refusal(
+    store: ObjectStore, events: EventRecorder
+):
     looks: list[int] = []
     looked = asyncio.Event()
 
     class Watcher(Controller):
-        watches = frozenset({"configmaps"})
+        watched_resources = frozenset({"configmaps"})
 
         def reconcile(self) -> float | None:
             looks.append(len(self.store.list("configmaps")[0]))
             looked.set()
             if len(looks) == 1:
-                raise forbidden("configmaps", "c", "no")
+                raise new_forbidden("configmaps", "c", "no")
             return None
 
     task = asyncio.ensure_future(Watcher(store, events).run())
@@ -350,7 +358,7 @@ async def test_a_controller_looks_again_after_a_change_and_survives_a_refusal(st
     assert looks[:2] == [0, 1]
 
 
-def test_the_same_words_are_one_event_with_a_count(store: Store, events: EventRecorder):
+def test_the_same_words_are_one_event_with_a_count(store: ObjectStore, events: EventRecorder):
     pod(store, "zk-0")
     about = store.get("pods", "default", "zk-0")
     for _ in range(3):

@@ -9,11 +9,11 @@ import pytest
 
 from zktui.demo.controllers import scheduler_filters
 from zktui.demo.controllers.scheduler import Scheduler
-from zktui.demo.controllers.scheduler_filters import tolerated
+from zktui.demo.controllers.scheduler_filters import is_tolerated
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.quantity import quantity
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import Object, condition
+from zktui.demo.storage.quantity import parse_quantity
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import JsonObject, find_condition
 
 APART = {
     "podAntiAffinity": {
@@ -26,7 +26,7 @@ APART = {
 
 class Cluster:
     def __init__(self, nodes: int = 4) -> None:
-        self.store = Store()
+        self.store = ObjectStore()
         self.store.create("namespaces", {"metadata": {"name": "default"}})
         for number in range(1, nodes + 1):
             self.node(f"node-{number}")
@@ -46,14 +46,14 @@ class Cluster:
         self.pod(f"zk-{number}", {"app": "zk"}, affinity=APART)
 
     def cordon(self, name: str) -> None:
-        self.store.change("nodes", "", name, lambda node: node["spec"].update(unschedulable=True))
+        self.store.modify("nodes", "", name, lambda node: node["spec"].update(unschedulable=True))
 
     def place(self, name: str) -> str | None:
         self.scheduler.reconcile()
         return self.store.get("pods", "default", name)["spec"].get("nodeName")
 
     def why(self, name: str) -> str:
-        found = condition(self.store.get("pods", "default", name), "PodScheduled")
+        found = find_condition(self.store.get("pods", "default", name), "PodScheduled")
         assert found is not None and found["status"] == "False" and found["reason"] == "Unschedulable"
         return found["message"]
 
@@ -89,9 +89,9 @@ def test_a_member_with_nowhere_to_go_waits_with_the_schedulers_words_and_goes_wh
         "preemption: 0/4 nodes are available: 1 Preemption is not helpful for scheduling, "
         "3 No preemption victims found for incoming pod."
     )
-    cluster.store.change("nodes", "", "node-4", lambda node: node["spec"].pop("unschedulable"))
+    cluster.store.modify("nodes", "", "node-4", lambda node: node["spec"].pop("unschedulable"))
     assert cluster.place("zk-3") == "node-4"
-    scheduled = condition(cluster.store.get("pods", "default", "zk-3"), "PodScheduled")
+    scheduled = find_condition(cluster.store.get("pods", "default", "zk-3"), "PodScheduled")
     assert scheduled is not None and scheduled["status"] == "True" and "message" not in scheduled
 
 
@@ -112,7 +112,7 @@ def test_a_leaving_pod_holds_its_node_until_it_is_gone():
     cluster.store.delete("pods", "default", "zk-0")
     cluster.member(1)
     assert cluster.place("zk-1") is None
-    cluster.store.remove("pods", "default", "zk-0")
+    cluster.store.finish_deletion("pods", "default", "zk-0")
     assert cluster.place("zk-1") == "node-1"
 
 
@@ -132,11 +132,11 @@ def test_each_pod_that_runs_is_asked_once_whom_it_keeps_away_however_many_nodes(
         cluster.pod(f"other-{number}", nodeName="node-1")
     asked: list[str] = []
 
-    def required(pod: Object, kind: str) -> list[Object]:
+    def required(pod: JsonObject, kind: str) -> list[JsonObject]:
         asked.append(pod["metadata"]["name"])
         return []
 
-    monkeypatch.setattr(scheduler_filters, "_required", required)
+    monkeypatch.setattr(scheduler_filters, "_get_required_terms", required)
     cluster.pod("zk-0")
     assert cluster.place("zk-0") == "node-10"
     assert {asked.count(f"other-{number}") for number in range(10)} == {1}
@@ -154,7 +154,7 @@ def test_requests_taints_and_selectors_are_heeded():
     assert "2 node(s) didn't match Pod's node affinity/selector" in cluster.why("lost")
     taint = {"key": "maintenance", "effect": "NoSchedule"}
     for name in ("node-1", "node-2"):
-        cluster.store.change("nodes", "", name, lambda node: node["spec"].update(taints=[taint]))
+        cluster.store.modify("nodes", "", name, lambda node: node["spec"].update(taints=[taint]))
     cluster.pod("shy")
     assert cluster.place("shy") is None
     assert "2 node(s) had untolerated taint {maintenance: }" in cluster.why("shy")
@@ -170,7 +170,7 @@ def test_a_pod_waits_for_its_claim():
     assert cluster.why("zk-0") == '0/1 nodes are available: persistentvolumeclaim "datadir" not found.'
     cluster.store.create("persistentvolumeclaims", {"metadata": {"name": "datadir"}, "spec": {}})
     assert cluster.place("zk-0") is None
-    cluster.store.change(
+    cluster.store.modify(
         "persistentvolumeclaims", "default", "datadir", lambda obj: obj["status"].update(phase="Bound"), status=True
     )
     assert cluster.place("zk-0") == "node-1"
@@ -201,7 +201,7 @@ def test_a_pod_goes_where_its_volume_can_be_reached():
         "0/4 nodes are available: 1 node(s) were unschedulable, 3 node(s) didn't match PersistentVolume's node "
         "affinity. preemption: 0/4 nodes are available: 4 Preemption is not helpful for scheduling."
     )
-    cluster.store.change("nodes", "", "node-3", lambda node: node["spec"].pop("unschedulable"))
+    cluster.store.modify("nodes", "", "node-3", lambda node: node["spec"].pop("unschedulable"))
     assert cluster.place("zk-0") == "node-3"
 
 
@@ -218,7 +218,7 @@ TERMS: list[tuple[list[dict[str, Any]], str | None]] = [
 @pytest.mark.parametrize(("terms", "node"), TERMS)
 def test_any_term_of_a_node_selector_is_enough_and_an_empty_one_selects_nothing(terms: Any, node: str | None):
     cluster = Cluster()
-    cluster.store.change("nodes", "", "node-3", lambda found: found["metadata"]["labels"].update(size="3"))
+    cluster.store.modify("nodes", "", "node-3", lambda found: found["metadata"]["labels"].update(size="3"))
     required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
     cluster.pod("zk-0", affinity={"nodeAffinity": required})
     assert cluster.place("zk-0") == node
@@ -228,12 +228,12 @@ def test_any_term_of_a_node_selector_is_enough_and_an_empty_one_selects_nothing(
     ("text", "value"), [("0.5", "0.5"), ("500m", "0.5"), ("1Gi", str(2**30)), ("2k", "2000"), (3, "3")]
 )
 def test_quantities(text: str, value: str):
-    assert quantity(text) == Decimal(value)
+    assert parse_quantity(text) == Decimal(value)
 
 
 def test_tolerations():
     taint = {"key": "a", "value": "1", "effect": "NoExecute"}
-    assert tolerated(taint, [{"operator": "Exists"}])
-    assert tolerated(taint, [{"key": "a", "value": "1"}])
-    assert not tolerated(taint, [{"key": "a", "value": "2"}])
-    assert not tolerated(taint, [{"key": "a", "operator": "Exists", "effect": "NoSchedule"}])
+    assert is_tolerated(taint, [{"operator": "Exists"}])
+    assert is_tolerated(taint, [{"key": "a", "value": "1"}])
+    assert not is_tolerated(taint, [{"key": "a", "value": "2"}])
+    assert not is_tolerated(taint, [{"key": "a", "operator": "Exists", "effect": "NoSchedule"}])

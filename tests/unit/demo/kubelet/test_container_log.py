@@ -9,22 +9,22 @@ import pytest
 
 from tests.unit.demo.kubelet.test_kubelet import Node, container
 from zktui.demo.kubelet.container_log import ContainerLog
-from zktui.demo.kubelet.runtime import LogOptions
+from zktui.demo.kubelet.runtime import PodLogOptions
 
 FAILING = ["start-zookeeper", "--nonsense=1"]
 
 
 @pytest.fixture
 async def node(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Node]:
-    monkeypatch.setattr("zktui.demo.kubelet.container_runner.BACK_OFF", 300.0)
+    monkeypatch.setattr("zktui.demo.kubelet.container_runner.INITIAL_BACKOFF", 300.0)
     result = Node(tmp_path)
     yield result
     await result.stop()
 
 
 async def read_log(node: Node, *, previous: bool) -> bytes:
-    options = LogOptions(previous=previous, timestamps=True)
-    return b"".join([chunk async for chunk in node.kubelet.logs("default", "zk-0", options)])
+    options = PodLogOptions(previous=previous, timestamps=True)
+    return b"".join([chunk async for chunk in node.kubelet.stream_logs("default", "zk-0", options)])
 
 
 async def test_previous_and_current_are_the_same_during_back_off(node: Node) -> None:
@@ -44,8 +44,8 @@ async def test_a_removed_container_gives_the_kubelets_error_as_its_log(node: Nod
 
 
 async def test_a_rotated_file_is_not_served(tmp_path: Path) -> None:
-    log = ContainerLog(tmp_path / "0.log", limit=10)
+    log = ContainerLog(tmp_path / "0.log", max_bytes=10)
     log.append(b"rotated")
     log.append(b"current")
     log.close()
-    assert [chunk async for chunk in log.read(LogOptions())] == [b"current\n"]
+    assert [chunk async for chunk in log.read(PodLogOptions())] == [b"current\n"]

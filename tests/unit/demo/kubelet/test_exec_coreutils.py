@@ -10,12 +10,12 @@ from typing import Any, cast
 
 import pytest
 
-from zktui.demo.cluster import manifest
-from zktui.demo.kubelet.container import Container
-from zktui.demo.kubelet.exec_commands import run
-from zktui.demo.kubelet.volumes import PodFiles
-from zktui.demo.kubelet.zk_config import command_words, parse
-from zktui.demo.storage.store import Store
+from zktui.demo.cluster import load_manifest
+from zktui.demo.kubelet.container import RunningContainer
+from zktui.demo.kubelet.exec_commands import start_command
+from zktui.demo.kubelet.volumes import PodFileSystem
+from zktui.demo.kubelet.zk_config import get_container_argv, parse_start_command
+from zktui.demo.storage.store import ObjectStore
 
 OWN = "zk-1.zk-hs.default.svc.cluster.local"
 OTHER = "zk-0.zk-hs.default.svc.cluster.local"
@@ -27,9 +27,9 @@ HOSTS = f"""127.0.0.1 localhost
 """
 
 
-def member(folder: Path, **security: int) -> Container:
+def member(folder: Path, **security: int) -> RunningContainer:
     """The manifest's member zk-1 with files of its own; nothing runs."""
-    sts = next(entry for entry in manifest() if entry["kind"] == "StatefulSet")
+    sts = next(entry for entry in load_manifest() if entry["kind"] == "StatefulSet")
     template = sts["spec"]["template"]["spec"]
     pod: dict[str, Any] = {
         "metadata": {"name": "zk-1", "namespace": "default", "uid": "u"},
@@ -42,27 +42,27 @@ def member(folder: Path, **security: int) -> Container:
         },
     }
     (spec,) = pod["spec"]["containers"]
-    files = PodFiles(folder, pod)
-    files.renew(spec)
-    files.mount(Store())
+    files = PodFileSystem(folder, pod)
+    files.reset_rootfs(spec)
+    files.mount_volumes(ObjectStore())
     hosts = folder / "hosts"
     hosts.write_text(HOSTS)
-    return Container(
+    return RunningContainer(
         pod=pod,
         spec=spec,
         files=files,
         ip="10.0.0.2",
-        hosts=hosts,
-        server=parse(pod, command_words(spec)),
-        main=cast("Any", None),  # nothing here asks for its processes
-        started=0.0,
+        hosts_file=hosts,
+        server=parse_start_command(pod, get_container_argv(spec)),
+        main_process=cast("Any", None),  # nothing here asks for its processes
+        started_at=0.0,
         distribution=cast("Any", None),
-        guard=cast("Any", None),
+        supervisor=cast("Any", None),
     )
 
 
-async def outcome(container: Container, *argv: str) -> tuple[str, str, int]:
-    process = await run(container, list(argv))
+async def outcome(container: RunningContainer, *argv: str) -> tuple[str, str, int]:
+    process = await start_command(container, list(argv))
     out = b"".join([chunk async for chunk in process.stdout])
     err = b"".join([chunk async for chunk in process.stderr])
     return out.decode(), err.decode(), await process.wait()
@@ -147,7 +147,7 @@ async def test_the_containers_own_layer(tmp_path: Path) -> None:
 
 async def test_bytes_used(tmp_path: Path) -> None:
     container = member(tmp_path)
-    folder = container.files.path(container.spec, "/var/lib/zookeeper/data/version-2")
+    folder = container.files.to_host_path(container.spec, "/var/lib/zookeeper/data/version-2")
     folder.mkdir(parents=True)
     (folder / "log.1").write_bytes(b"x" * 100_000)
     out, err, code = await outcome(container, "du", "-sk", "/var/lib/zookeeper/data")
@@ -158,7 +158,7 @@ async def test_bytes_used(tmp_path: Path) -> None:
 
 async def test_a_file_is_copied(tmp_path: Path) -> None:
     container = member(tmp_path)
-    files = container.files.path(container.spec, "/var/lib/zookeeper")
+    files = container.files.to_host_path(container.spec, "/var/lib/zookeeper")
     (files / "a").write_text("x\n")
     assert await outcome(container, "cp", "/var/lib/zookeeper/a", "/var/lib/zookeeper/b") == ("", "", 0)
     assert (files / "b").read_text() == "x\n"
@@ -178,7 +178,7 @@ async def test_a_path_that_is_not_there(tmp_path: Path, argv: tuple[str, ...], w
 
 async def test_when_a_file_was_written(tmp_path: Path) -> None:
     container = member(tmp_path)
-    written = container.files.path(container.spec, "/conf/zoo.cfg")
+    written = container.files.to_host_path(container.spec, "/conf/zoo.cfg")
     written.parent.mkdir(parents=True, exist_ok=True)
     written.write_text("clientPort=2181\n")
     os.utime(written, (1_700_000_000, 1_700_000_000))

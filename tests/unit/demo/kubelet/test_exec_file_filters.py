@@ -32,10 +32,14 @@ def container(tmp_path: Path):
 def test_a_pipeline_agrees_with_the_real_programs(container, tmp_path: Path, script: str) -> None:
     argv = ["sh", "-c", script, "sh", "file"]
     real = subprocess.run(argv, cwd=tmp_path, capture_output=True, check=False, timeout=DEADLINE)
-    played = exec_file_filters.run(container, argv)
-    assert (played.out, played.code, bool(played.err)) == (real.stdout.decode(), real.returncode, bool(real.stderr))
+    played = exec_file_filters.run_pipeline(container, argv)
+    assert (played.stdout, played.exit_code, bool(played.stderr)) == (
+        real.stdout.decode(),
+        real.returncode,
+        bool(real.stderr),
+    )
 
 
 @pytest.mark.parametrize("script", ["cat file | vim", "grep a file; id", "grep a $(id)", "grep a file > b", "cat a |"])
 def test_other_scripts_are_not_played(container, script: str) -> None:
-    assert exec_file_filters.run(container, ["sh", "-c", script]) is None
+    assert exec_file_filters.run_pipeline(container, ["sh", "-c", script]) is None

@@ -12,25 +12,25 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from zktui.demo.cluster import manifest
-from zktui.demo.controllers.nodes import create_node
+from zktui.demo.cluster import load_manifest
+from zktui.demo.controllers.nodes import register_node
 from zktui.demo.kubelet import prober
-from zktui.demo.kubelet.container import Container
+from zktui.demo.kubelet.container import RunningContainer
 from zktui.demo.kubelet.container_log import ContainerLog
-from zktui.demo.kubelet.container_runner import ContainerRunner, Host
-from zktui.demo.kubelet.exec_commands import run
+from zktui.demo.kubelet.container_runner import ContainerRunner, KubeletDeps
+from zktui.demo.kubelet.exec_commands import start_command
 from zktui.demo.kubelet.kubelet import Kubelet
-from zktui.demo.kubelet.network import Network
-from zktui.demo.kubelet.pod_status import pod_phase
-from zktui.demo.kubelet.process import ProcessGuard
-from zktui.demo.kubelet.runtime import CannotStart, LogOptions
-from zktui.demo.kubelet.volumes import PodFiles
-from zktui.demo.kubelet.zk_config import parse
-from zktui.demo.kubelet.zk_distribution import Distribution
+from zktui.demo.kubelet.network import ClusterNetwork
+from zktui.demo.kubelet.pod_status import compute_pod_phase
+from zktui.demo.kubelet.process import ProcessSupervisor
+from zktui.demo.kubelet.runtime import ExecStartError, PodLogOptions
+from zktui.demo.kubelet.volumes import PodFileSystem
+from zktui.demo.kubelet.zk_config import parse_start_command
+from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.store import Store
-from zktui.demo.storage.unstructured import Object, condition, is_ready
+from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.unstructured import JsonObject, find_condition, is_ready
 
 SERVING = "Zookeeper version: 3.9.4\nMode: follower\n"
 IDLE = "This ZooKeeper instance is not currently serving requests\n"
@@ -40,15 +40,15 @@ class Node:
     """A store with one node, and its kubelet."""
 
     def __init__(self, folder: Path) -> None:
-        self.store = Store()
+        self.store = ObjectStore()
         for name in ("default", "kube-node-lease"):
             self.store.create("namespaces", {"metadata": {"name": name}})
-        self.network = Network(folder / "run")
-        create_node(self.store, self.network, 1, "v1")
-        self.guard = ProcessGuard()
-        distribution = Distribution(Path("/bin/false"), "", "3.9.4")
+        self.network = ClusterNetwork(folder / "run")
+        register_node(self.store, self.network, 1, "v1")
+        self.guard = ProcessSupervisor()
+        distribution = ZooKeeperDistribution(Path("/bin/false"), "", "3.9.4")
         events = EventRecorder(self.store)
-        self.host = Host(self.store, events, self.network, self.guard, distribution, folder)
+        self.host = KubeletDeps(self.store, events, self.network, self.guard, distribution, folder)
         self.kubelet = Kubelet(self.host)
         self.kubelet.start()
 
@@ -57,13 +57,13 @@ class Node:
         await self.guard.close()
         self.network.close()
 
-    def pod(self, name: str = "p", command: list[str] | None = None, **spec: Any) -> Object:
+    def pod(self, name: str = "p", command: list[str] | None = None, **spec: Any) -> JsonObject:
         container = {"name": "c", "image": "busybox:1", "command": command or ["sleep", "600"]}
         container.update(spec.pop("container", {}))
         body = {"metadata": {"name": name}, "spec": {"nodeName": "node-1", "containers": [container], **spec}}
         return self.store.create("pods", body)
 
-    async def until(self, met: Callable[[Object], object], name: str = "p") -> Object:
+    async def until(self, met: Callable[[JsonObject], object], name: str = "p") -> JsonObject:
         """Wait for changes of the pod until ``met``."""
         async with asyncio.timeout(DEADLINE):
             changes = self.store.subscribe("pods")
@@ -80,20 +80,22 @@ class Node:
     async def until_gone(self, name: str = "p") -> None:
         async with asyncio.timeout(DEADLINE):
             gone = asyncio.Event()
-            undo = self.store.on_change(lambda kind, _resource, obj: self._note(kind, obj, name, gone))
+            undo = self.store.add_listener(lambda kind, _resource, obj: self._note(kind, obj, name, gone))
             if self.store.find("pods", "default", name) is not None:
                 await gone.wait()
             undo()
 
     @staticmethod
-    def _note(kind: str, obj: Object, name: str, gone: asyncio.Event) -> None:
+    def _note(kind: str, obj: JsonObject, name: str, gone: asyncio.Event) -> None:
         if kind == "DELETED" and obj["metadata"]["name"] == name:
             gone.set()
 
     async def until_told(self, reason: str) -> None:
         """Wait for an event of that reason."""
         told = asyncio.Event()
-        undo = self.store.on_change(lambda _kind, _resource, obj: told.set() if obj.get("reason") == reason else None)
+        undo = self.store.add_listener(
+            lambda _kind, _resource, obj: told.set() if obj.get("reason") == reason else None
+        )
         async with asyncio.timeout(DEADLINE):
             if reason not in self.reasons():
                 await told.wait()
@@ -110,7 +112,7 @@ async def node(tmp_path: Path) -> AsyncIterator[Node]:
     await made.stop()
 
 
-def container(pod: Object) -> Object:
+def container(pod: JsonObject) -> JsonObject:
     """The status of the pod's only container, also before the kubelet has seen the pod."""
     return pod["status"].get("containerStatuses", [{"restartCount": 0, "state": {}, "lastState": {}}])[0]
 
@@ -121,7 +123,7 @@ async def test_a_pod_runs_and_leaves_nothing_behind(node: Node, tmp_path: Path):
     assert running["status"]["phase"] == "Running"
     assert running["status"]["podIP"].startswith("127.") and running["status"]["hostIP"].startswith("127.")
     assert {entry["type"] for entry in running["status"]["conditions"]} >= {"Initialized", "ContainersReady", "Ready"}
-    pid = node.kubelet.pid("default", "p")
+    pid = node.kubelet.get_pid("default", "p")
     node.store.delete("pods", "default", "p")
     await node.until_gone()
     with pytest.raises(ProcessLookupError):
@@ -136,10 +138,10 @@ async def test_a_stubborn_container_is_killed_when_its_grace_is_over(node: Node,
     def command(_runner: ContainerRunner) -> tuple[list[str], None]:
         return script, None
 
-    monkeypatch.setattr(ContainerRunner, "_command", command)
+    monkeypatch.setattr(ContainerRunner, "_resolve_command", command)
     node.pod(terminationGracePeriodSeconds=60)
     await node.until(is_ready)
-    chunks = node.kubelet.logs("default", "p", LogOptions(follow=True))
+    chunks = node.kubelet.stream_logs("default", "p", PodLogOptions(follow=True))
     assert await anext(chunks) == b"ready\n"
     node.store.delete("pods", "default", "p")
     terminating = node.store.get("pods", "default", "p")
@@ -152,11 +154,11 @@ async def test_a_stubborn_container_is_killed_when_its_grace_is_over(node: Node,
 async def test_a_container_that_ends_is_restarted_at_once_and_then_with_back_off(node: Node):
     node.pod()
     await node.until(is_ready)
-    os.kill(node.kubelet.pid("default", "p"), signal.SIGKILL)
+    os.kill(node.kubelet.get_pid("default", "p"), signal.SIGKILL)
     again = await node.until(lambda pod: container(pod)["restartCount"] == 1 and is_ready(pod))
     assert container(again)["lastState"]["terminated"]["exitCode"] == 137
     assert container(again)["lastState"]["terminated"]["reason"] == "Error"
-    os.kill(node.kubelet.pid("default", "p"), signal.SIGKILL)
+    os.kill(node.kubelet.get_pid("default", "p"), signal.SIGKILL)
     waiting = await node.until(lambda pod: "waiting" in container(pod)["state"])
     assert container(waiting)["state"]["waiting"]["reason"] == "CrashLoopBackOff"
     assert "back-off 10s restarting failed container=c" in container(waiting)["state"]["waiting"]["message"]
@@ -170,7 +172,7 @@ async def test_a_pod_that_is_not_to_be_restarted_ends_and_keeps_its_log(node: No
     ended = await node.until(lambda pod: pod["status"]["phase"] == "Succeeded")
     assert container(ended)["state"]["terminated"]["reason"] == "Completed"
     assert container(ended)["restartCount"] == 0 and not is_ready(ended)
-    assert [chunk async for chunk in node.kubelet.logs("default", "p", LogOptions(follow=True))] == []
+    assert [chunk async for chunk in node.kubelet.stream_logs("default", "p", PodLogOptions(follow=True))] == []
     node.store.delete("pods", "default", "p")
     await node.until_gone()
     started = node.store.list("events", field_selector="reason=Started")[0]
@@ -185,21 +187,21 @@ async def test_a_pod_whose_only_run_fails_is_failed(node: Node):
 
 async def test_a_pod_of_the_same_name_waits_until_the_old_one_has_let_go(node: Node, monkeypatch: pytest.MonkeyPatch):
     steps: list[str] = []
-    start, clean_up = Network.new_pod_ip, PodFiles.delete
+    start, clean_up = ClusterNetwork.allocate_pod_ip, PodFileSystem.delete
 
-    def starting(network: Network, number: int) -> str:
+    def starting(network: ClusterNetwork, number: int) -> str:
         steps.append("start")
         return start(network, number)
 
-    def letting_go(files: PodFiles) -> None:
+    def letting_go(files: PodFileSystem) -> None:
         steps.append("let go")
         clean_up(files)
 
-    monkeypatch.setattr(Network, "new_pod_ip", starting)
-    monkeypatch.setattr(PodFiles, "delete", letting_go)
+    monkeypatch.setattr(ClusterNetwork, "allocate_pod_ip", starting)
+    monkeypatch.setattr(PodFileSystem, "delete", letting_go)
     node.pod()
     await node.until(is_ready)
-    old = node.kubelet.pid("default", "p")
+    old = node.kubelet.get_pid("default", "p")
     node.store.delete("pods", "default", "p", grace_seconds=0)
     uid = node.pod()["metadata"]["uid"]
     found = await node.until(is_ready)
@@ -233,7 +235,7 @@ async def test_a_full_disk_holds_the_pod_until_there_is_room(
     node: Node, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, blocked: str, reason: str
 ):
     """A file where a folder is to be made is refused as a full disk refuses it: by an OSError."""
-    monkeypatch.setattr("zktui.demo.kubelet.container_runner.BACK_OFF", 0.05)
+    monkeypatch.setattr("zktui.demo.kubelet.container_runner.INITIAL_BACKOFF", 0.05)
     (tmp_path / blocked).touch()
     node.pod(terminationGracePeriodSeconds=0)
     await node.until_told(reason)
@@ -244,13 +246,13 @@ async def test_a_full_disk_holds_the_pod_until_there_is_room(
 async def test_names_that_can_not_be_written_are_tried_again(node: Node, monkeypatch: pytest.MonkeyPatch):
     written, failures = asyncio.Event(), iter([OSError(28, "No space left on device")])
 
-    def publish(_store: Store) -> None:
+    def publish(_store: ObjectStore) -> None:
         for failure in failures:
             raise failure
         written.set()
 
-    monkeypatch.setattr("zktui.demo.kubelet.kubelet.AGAIN", 0.01)
-    monkeypatch.setattr(node.network, "publish", publish)
+    monkeypatch.setattr("zktui.demo.kubelet.kubelet.HOSTS_RETRY_SECONDS", 0.01)
+    monkeypatch.setattr(node.network, "write_hosts_files", publish)
     node.store.create("endpointslices.discovery.k8s.io", {"metadata": {"name": "s"}, "addressType": "IPv4"})
     await asyncio.wait_for(written.wait(), DEADLINE)
 
@@ -266,23 +268,23 @@ async def test_a_refused_command_is_a_container_that_says_so_and_fails(node: Nod
     node.pod("zk-0", command=["start-zookeeper", "--nonsense=1"])
     failed = await node.until(lambda pod: container(pod)["restartCount"] == 1, "zk-0")
     assert container(failed)["lastState"]["terminated"]["exitCode"] == 2
-    lines = [chunk async for chunk in node.kubelet.logs("default", "zk-0", LogOptions(previous=True))]
+    lines = [chunk async for chunk in node.kubelet.stream_logs("default", "zk-0", PodLogOptions(previous=True))]
     assert lines == [b"start-zookeeper: unknown flag --nonsense=1\n"]
 
 
 async def test_readiness_follows_the_probe(node: Node, monkeypatch: pytest.MonkeyPatch):
-    serving, monkeyed = True, prober.attempt
+    serving, monkeyed = True, prober.run_probe
 
-    async def attempt(spec: Object, where: Container) -> tuple[bool, str]:
+    async def attempt(spec: JsonObject, where: RunningContainer) -> tuple[bool, str]:
         return (await monkeyed(spec, where)) if serving else (False, "not today")
 
-    monkeypatch.setattr(prober, "attempt", attempt)
+    monkeypatch.setattr(prober, "run_probe", attempt)
     probe = {"exec": {"command": ["true"]}, "periodSeconds": 0.05, "failureThreshold": 1}
     node.pod(container={"readinessProbe": probe})
     await node.until(is_ready)
     serving = False
     unready = await node.until(lambda pod: not is_ready(pod))
-    found = condition(unready, "Ready")
+    found = find_condition(unready, "Ready")
     assert found is not None and found["reason"] == "ContainersNotReady"
     assert found["message"] == "containers with unready status: [c]"
     assert container(unready)["restartCount"] == 0
@@ -313,7 +315,7 @@ async def test_stopping_kills_all_and_a_port_of_a_stopped_pod_refuses(node: Node
     await node.until(is_ready)
     with pytest.raises(OSError):
         await node.kubelet.dial("default", "p", 2181)
-    pid = node.kubelet.pid("default", "p")
+    pid = node.kubelet.get_pid("default", "p")
     await node.kubelet.stop()
     with pytest.raises(ProcessLookupError):
         os.kill(pid, 0)
@@ -332,19 +334,19 @@ async def test_stopping_kills_all_and_a_port_of_a_stopped_pod_refuses(node: Node
 )
 def test_phases(restart: str, codes: list[int], phase: str):
     ended = [{"state": {"terminated": {"exitCode": code}}, "lastState": {}} for code in codes]
-    assert pod_phase(restart, ended) == phase
-    assert pod_phase(restart, [{"state": {"waiting": {}}, "lastState": {}}]) == "Pending"
+    assert compute_pod_phase(restart, ended) == phase
+    assert compute_pod_phase(restart, [{"state": {"waiting": {}}, "lastState": {}}]) == "Pending"
 
 
 # -- names and addresses -----------------------------------------------------------------------------------
 
 
 def test_two_networks_live_side_by_side_and_addresses_differ(tmp_path: Path):
-    networks = [Network(tmp_path / str(number)) for number in range(2)]
+    networks = [ClusterNetwork(tmp_path / str(number)) for number in range(2)]
     try:
-        addresses = [network.new_pod_ip(node) for network in networks for node in (1, 1, 2)]
+        addresses = [network.allocate_pod_ip(node) for network in networks for node in (1, 1, 2)]
         assert len(set(addresses)) == 6
-        again = [networks[0].new_pod_ip(1) for _ in range(600)]
+        again = [networks[0].allocate_pod_ip(1) for _ in range(600)]
         assert addresses[0] in again and len(set(again)) == 253
         assert all(2 <= int(address.rpartition(".")[2]) <= 254 for address in again)
     finally:
@@ -353,7 +355,7 @@ def test_two_networks_live_side_by_side_and_addresses_differ(tmp_path: Path):
 
 
 def test_a_hosts_file_has_the_pods_own_name_and_what_is_published(node: Node):
-    path = node.network.hosts_file("u", "zk-0.zk-hs.default.svc.cluster.local", "127.9.1.2")
+    path = node.network.register_hosts_file("u", "zk-0.zk-hs.default.svc.cluster.local", "127.9.1.2")
     endpoints = [
         {"addresses": ["127.9.1.2"], "hostname": "zk-0", "conditions": {"ready": True}},
         {"addresses": ["127.9.2.2"], "hostname": "zk-1", "conditions": {"ready": True}},
@@ -362,7 +364,7 @@ def test_a_hosts_file_has_the_pods_own_name_and_what_is_published(node: Node):
     metadata = {"name": "zk-hs-x", "labels": {"kubernetes.io/service-name": "zk-hs"}}
     body = {"metadata": metadata, "addressType": "IPv4", "endpoints": endpoints}
     node.store.create("endpointslices.discovery.k8s.io", body)
-    node.network.publish(node.store)
+    node.network.write_hosts_files(node.store)
     names = {name: line.split()[0] for line in path.read_text().splitlines() for name in line.split()[1:]}
     assert names["zk-0"] == names["zk-0.zk-hs.default.svc.cluster.local"] == "127.9.1.2"
     assert names["zk-1.zk-hs.default.svc.cluster.local"] == names["zk-1.zk-hs"] == "127.9.2.2"
@@ -371,14 +373,14 @@ def test_a_hosts_file_has_the_pods_own_name_and_what_is_published(node: Node):
 
 def test_a_short_name_is_of_the_pods_own_namespace(node: Node):
     """Two ensembles of one name: getent would print both addresses."""
-    path = node.network.hosts_file("u", "zk-0.zk-hs.here.svc.cluster.local", "127.9.1.2", "here")
+    path = node.network.register_hosts_file("u", "zk-0.zk-hs.here.svc.cluster.local", "127.9.1.2", "here")
     for space, address in (("here", "127.9.2.2"), ("there", "127.9.3.2")):
         node.store.create("namespaces", {"metadata": {"name": space}})
         endpoints = [{"addresses": [address], "hostname": "zk-1", "conditions": {"ready": True}}]
         metadata = {"name": "zk-hs-x", "namespace": space, "labels": {"kubernetes.io/service-name": "zk-hs"}}
         body = {"metadata": metadata, "addressType": "IPv4", "endpoints": endpoints}
         node.store.create("endpointslices.discovery.k8s.io", body)
-    node.network.publish(node.store)
+    node.network.write_hosts_files(node.store)
     lines = [line.split() for line in path.read_text().splitlines()]
     found = {name: [line[0] for line in lines if name in line[1:]] for name in ("zk-1.zk-hs", "zk-1.zk-hs.there.svc")}
     assert found == {"zk-1.zk-hs": ["127.9.2.2"], "zk-1.zk-hs.there.svc": ["127.9.3.2"]}
@@ -388,36 +390,36 @@ def test_a_short_name_is_of_the_pods_own_namespace(node: Node):
 
 
 @pytest.fixture
-async def member(node: Node, tmp_path: Path) -> Container:
+async def member(node: Node, tmp_path: Path) -> RunningContainer:
     """A pod zk-0 whose server is the test's, and whose process sleeps."""
-    spec: Object = {"name": "c", "image": "zookeeper:3.9"}
+    spec: JsonObject = {"name": "c", "image": "zookeeper:3.9"}
     pod = {
         "metadata": {"name": "zk-0", "namespace": "default", "uid": "u"},
         "spec": {"hostname": "zk-0", "subdomain": "zk-hs", "containers": [spec]},
     }
-    files = PodFiles(tmp_path, pod)
-    files.renew(spec)
-    files.path(spec, "/etc").mkdir()
-    files.path(spec, "/etc/motd").write_text("hello\n")
+    files = PodFileSystem(tmp_path, pod)
+    files.reset_rootfs(spec)
+    files.to_host_path(spec, "/etc").mkdir()
+    files.to_host_path(spec, "/etc/motd").write_text("hello\n")
     for folder in ("/usr/bin", "/opt/scripts"):
-        files.path(spec, folder).mkdir(parents=True)
-        files.path(spec, f"{folder}/zookeeper-ready").touch()
-    return Container(
+        files.to_host_path(spec, folder).mkdir(parents=True)
+        files.to_host_path(spec, f"{folder}/zookeeper-ready").touch()
+    return RunningContainer(
         pod=pod,
         spec=spec,
         files=files,
-        ip=node.network.node_ip(9),
-        hosts=node.network.hosts_file("u", "zk-0.zk-hs.default.svc.cluster.local", "127.9.1.2"),
-        server=parse(pod, ["start-zookeeper"]),
-        main=await node.guard.start(["sleep", "600"]),
-        started=0.0,
+        ip=node.network.get_node_ip(9),
+        hosts_file=node.network.register_hosts_file("u", "zk-0.zk-hs.default.svc.cluster.local", "127.9.1.2"),
+        server=parse_start_command(pod, ["start-zookeeper"]),
+        main_process=await node.guard.spawn(["sleep", "600"]),
+        started_at=0.0,
         distribution=node.host.distribution,
-        guard=node.guard,
+        supervisor=node.guard,
     )
 
 
-async def outcome(member: Container, *argv: str) -> tuple[str, str, int]:
-    process = await run(member, list(argv))
+async def outcome(member: RunningContainer, *argv: str) -> tuple[str, str, int]:
+    process = await start_command(member, list(argv))
     out = b"".join([chunk async for chunk in process.stdout])
     err = b"".join([chunk async for chunk in process.stderr])
     return out.decode(), err.decode(), await process.wait()
@@ -435,16 +437,16 @@ async def outcome(member: Container, *argv: str) -> tuple[str, str, int]:
         (["echo", "a", "b"], "a b\n", 0),
     ],
 )
-async def test_commands_answer_as_in_the_container(member: Container, argv: list[str], out: str, code: int):
+async def test_commands_answer_as_in_the_container(member: RunningContainer, argv: list[str], out: str, code: int):
     assert await outcome(member, *argv) == (out, "", code)
 
 
-async def test_a_program_that_is_not_there_can_not_be_started(member: Container):
-    with pytest.raises(CannotStart, match='exec: "vim": executable file not found in'):
-        await run(member, ["vim"])
+async def test_a_program_that_is_not_there_can_not_be_started(member: RunningContainer):
+    with pytest.raises(ExecStartError, match='exec: "vim": executable file not found in'):
+        await start_command(member, ["vim"])
 
 
-async def test_files_are_made_and_removed_in_the_container_only(member: Container):
+async def test_files_are_made_and_removed_in_the_container_only(member: RunningContainer):
     assert await outcome(member, "touch", "/etc/new", "/etc/../../../etc/motd") == ("", "", 0)
     assert await outcome(member, "ls", "/etc") == ("motd\nnew\n", "", 0)
     assert await outcome(member, "cat", "/etc/motd") == ("hello\n", "", 0)
@@ -466,7 +468,9 @@ async def test_files_are_made_and_removed_in_the_container_only(member: Containe
         (["sh", "-c", "cat /etc/motd; id"], "single commands only", 2),
     ],
 )
-async def test_what_is_not_there_fails_as_in_a_container(member: Container, argv: list[str], words: str, code: int):
+async def test_what_is_not_there_fails_as_in_a_container(
+    member: RunningContainer, argv: list[str], words: str, code: int
+):
     out, err, ended = await outcome(member, *argv)
     assert out == "" and words in err and ended == code
 
@@ -482,7 +486,7 @@ async def test_what_is_not_there_fails_as_in_a_container(member: Container, argv
         ("echo srvr | nc localhost 1 | grep -q Mode", "", 1),
     ],
 )
-async def test_a_word_by_nc(member: Container, pipeline: str, out: str, code: int):
+async def test_a_word_by_nc(member: RunningContainer, pipeline: str, out: str, code: int):
     """As people ask a member by hand, and as the readiness that a check offers does."""
 
     async def server(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -497,34 +501,34 @@ async def test_a_word_by_nc(member: Container, pipeline: str, out: str, code: in
     assert (await outcome(member, "sh", "-c", f"{script} > /etc/motd"))[2] == 2
 
 
-async def test_pkill_reaches_the_containers_own_process_and_no_other(member: Container, node: Node):
-    other = await node.guard.start(["sleep", "600"])
+async def test_pkill_reaches_the_containers_own_process_and_no_other(member: RunningContainer, node: Node):
+    other = await node.guard.spawn(["sleep", "600"])
     assert await outcome(member, "pkill", "python") == ("", "", 1)
-    assert member.main.running
+    assert member.main_process.is_running
     assert await outcome(member, "pkill", "-9", "java") == ("", "", 0)
-    assert member.main.running, "a process 1 is not killed from within its container"
+    assert member.main_process.is_running, "a process 1 is not killed from within its container"
     assert await outcome(member, "pkill", "java") == ("", "", 0)
-    assert await member.main.wait() == 143
-    assert other.running
+    assert await member.main_process.wait() == 143
+    assert other.is_running
 
 
-async def test_kill_takes_the_number_that_ps_shows(member: Container, node: Node):
-    other = await node.guard.start(["sleep", "600"])
+async def test_kill_takes_the_number_that_ps_shows(member: RunningContainer, node: Node):
+    other = await node.guard.spawn(["sleep", "600"])
     listing, _, _ = await outcome(member, "ps", "-ef")
     (number,) = [line.split()[1] for line in listing.splitlines() if "QuorumPeerMain" in line]
     assert await outcome(member, "kill", "4711") == ("", "kill: (4711): No such process\n", 1)
     assert (await outcome(member, "kill", "-9", number))[2] == 1
-    assert member.main.running
+    assert member.main_process.is_running
     assert await outcome(member, "kill", number) == ("", "", 0)
-    assert await member.main.wait() != 0
-    assert other.running
+    assert await member.main_process.wait() != 0
+    assert other.is_running
 
 
 @pytest.mark.parametrize(
     ("answer", "alive", "serving"),
     [(SERVING, 0, 0), (SERVING.replace("follower", "leader"), 0, 0), (IDLE, 0, 1), ("Mode: read-only\n", 0, 1)],
 )
-async def test_zookeeper_ready_asks_the_server(member: Container, answer: str, alive: int, serving: int):
+async def test_zookeeper_ready_asks_the_server(member: RunningContainer, answer: str, alive: int, serving: int):
     asked: list[bytes] = []
 
     async def server(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
@@ -545,7 +549,7 @@ async def test_zookeeper_ready_asks_the_server(member: Container, answer: str, a
 @pytest.mark.parametrize("answer", [SERVING, IDLE, "Mode: read-only\n", ""])
 @pytest.mark.parametrize("mode", [[], ["serving"]])
 async def test_the_manifests_probe_script_agrees_with_the_rehearsal(
-    member: Container, tmp_path: Path, answer: str, mode: list[str]
+    member: RunningContainer, tmp_path: Path, answer: str, mode: list[str]
 ):
     """The script is for a real cluster, and talks to 127.0.0.1 in its pod; here a played server answers there."""
 
@@ -556,27 +560,29 @@ async def test_the_manifests_probe_script_agrees_with_the_rehearsal(
         writer.close()
 
     script = tmp_path / "zookeeper-ready"
-    script.write_text(next(entry for entry in manifest() if entry["kind"] == "ConfigMap")["data"]["zookeeper-ready"])
+    script.write_text(
+        next(entry for entry in load_manifest() if entry["kind"] == "ConfigMap")["data"]["zookeeper-ready"]
+    )
     async with await asyncio.start_server(server, "127.0.0.1", 0) as listening:
         port = str(listening.sockets[0].getsockname()[1])
-        ran = await member.guard.start(["bash", str(script), port, *mode])
+        ran = await member.supervisor.spawn(["bash", str(script), port, *mode])
         real = await ran.wait()
     async with await asyncio.start_server(server, member.ip, 0) as listening:
         port = str(listening.sockets[0].getsockname()[1])
         assert (await outcome(member, "zookeeper-ready", port, *mode))[2] == real
-    closed = await member.guard.start(["bash", str(script), port, *mode])
+    closed = await member.supervisor.spawn(["bash", str(script), port, *mode])
     assert await closed.wait() == (await outcome(member, "zookeeper-ready", port, *mode))[2] == 1
 
 
-async def test_a_script_that_was_removed_is_not_found(member: Container):
+async def test_a_script_that_was_removed_is_not_found(member: RunningContainer):
     assert (await outcome(member, "rm", "/usr/bin/zookeeper-ready"))[2] == 0
     said = "sh: 1: zookeeper-ready: not found\n"
     assert await outcome(member, "sh", "-c", "zookeeper-ready 2181") == ("", said, 127)
-    with pytest.raises(CannotStart, match="executable file not found"):
+    with pytest.raises(ExecStartError, match="executable file not found"):
         await outcome(member, "zookeeper-ready", "2181")
 
 
-async def test_a_probe_that_takes_too_long_has_failed(member: Container):
+async def test_a_probe_that_takes_too_long_has_failed(member: RunningContainer):
     async def mute(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         await reader.read()
         writer.close()
@@ -584,8 +590,8 @@ async def test_a_probe_that_takes_too_long_has_failed(member: Container):
     async with await asyncio.start_server(mute, member.ip, 0) as listening:
         port = listening.sockets[0].getsockname()[1]
         spec = {"exec": {"command": ["zookeeper-ready", str(port)]}, "timeoutSeconds": 0.1}
-        ok, words = await prober.attempt(spec, member)
+        ok, words = await prober.run_probe(spec, member)
         assert not ok and "timed out" in words
-        assert await prober.attempt({"tcpSocket": {"port": port}}, member) == (True, "")
-    ok, words = await prober.attempt({"tcpSocket": {"port": port}}, member)
+        assert await prober.run_probe({"tcpSocket": {"port": port}}, member) == (True, "")
+    ok, words = await prober.run_probe({"tcpSocket": {"port": port}}, member)
     assert not ok

@@ -16,10 +16,10 @@ import pytest
 
 from tests.deadline import DEADLINE
 from zktui.demo.kubelet import process
-from zktui.demo.kubelet.container_log import ContainerLog, rfc3339_nano
-from zktui.demo.kubelet.process import GUARD, ProcessGuard
-from zktui.demo.kubelet.runtime import LogOptions
-from zktui.demo.state_dir import FolderInUse, StateFolder
+from zktui.demo.kubelet.container_log import ContainerLog, format_rfc3339_nano
+from zktui.demo.kubelet.process import WATCHDOG_SCRIPT, ProcessSupervisor
+from zktui.demo.kubelet.runtime import PodLogOptions
+from zktui.demo.state_dir import StateDir, StateDirInUseError
 
 
 def alive(pid: int) -> bool:
@@ -46,7 +46,7 @@ asyncio.run(main())
 """
 
 
-@pytest.mark.skipif(not process.LINUX, reason="the kernel's own way is Linux's")
+@pytest.mark.skipif(not process.IS_LINUX, reason="the kernel's own way is Linux's")
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
 def test_a_killed_parent_takes_its_children_along(number: signal.Signals):
     with subprocess.Popen([sys.executable, "-c", PARENT], stdout=subprocess.PIPE, text=True) as parent:
@@ -60,7 +60,7 @@ def test_a_killed_parent_takes_its_children_along(number: signal.Signals):
 
 def test_the_guard_for_other_systems_kills_what_is_left_when_its_pipe_ends():
     children = [subprocess.Popen(["sleep", "600"]) for _ in range(2)]
-    guard = subprocess.Popen([sys.executable, "-c", GUARD], stdin=subprocess.PIPE, text=True)
+    guard = subprocess.Popen([sys.executable, "-c", WATCHDOG_SCRIPT], stdin=subprocess.PIPE, text=True)
     told = f"+{children[0].pid}\n+{children[1].pid}\n-{children[1].pid}\n"
     guard.communicate(told, timeout=DEADLINE)
     assert children[0].wait(DEADLINE) == -signal.SIGKILL
@@ -70,54 +70,54 @@ def test_the_guard_for_other_systems_kills_what_is_left_when_its_pipe_ends():
 
 
 async def test_exit_codes_are_those_of_a_container_runtime():
-    guard = ProcessGuard()
-    assert await (await guard.start(["sh", "-c", "exit 3"])).wait() == 3
-    child = await guard.start(["sleep", "600"])
+    guard = ProcessSupervisor()
+    assert await (await guard.spawn(["sh", "-c", "exit 3"])).wait() == 3
+    child = await guard.spawn(["sleep", "600"])
     assert await child.stop(DEADLINE) == 143
     ready = textwrap.dedent("""
         trap '' TERM
         echo ready
         while :; do sleep 0.05; done
     """)
-    stubborn = await guard.start(["sh", "-c", ready])
-    assert await anext(stubborn.lines()) == b"ready"
+    stubborn = await guard.spawn(["sh", "-c", ready])
+    assert await anext(stubborn.iter_lines()) == b"ready"
     assert await stubborn.stop(0.2) == 137
     with pytest.raises(FileNotFoundError):
-        await guard.start(["/no/such/program"])
+        await guard.spawn(["/no/such/program"])
     await guard.close()
 
 
 async def test_a_deaf_child_ends_only_by_force_and_hears_other_signals():
-    guard = ProcessGuard()
-    child = await guard.start(["sleep", "600"], deaf=True)
+    guard = ProcessSupervisor()
+    child = await guard.spawn(["sleep", "600"], ignores_sigterm=True)
     assert await child.stop(0.2) == 137
-    child = await guard.start(["sleep", "600"], deaf=True)
-    child.signal(signal.SIGTERM)  # as pkill within the container sends it
+    child = await guard.spawn(["sleep", "600"], ignores_sigterm=True)
+    child.send_signal(signal.SIGTERM)  # as pkill within the container sends it
     assert await child.wait() == 143
 
 
 async def test_a_child_has_a_session_of_its_own_which_is_killed_as_a_whole():
-    guard = ProcessGuard()
-    child = await guard.start(["sh", "-c", "sleep 600 & echo $!; wait"])
-    grandchild = int(await anext(child.lines()))
+    guard = ProcessSupervisor()
+    child = await guard.spawn(["sh", "-c", "sleep 600 & echo $!; wait"])
+    grandchild = int(await anext(child.iter_lines()))
     assert os.getsid(child.pid) == child.pid != os.getsid(0)
     await guard.close()
     await asyncio.to_thread(wait_gone, grandchild)
 
 
 async def test_closing_kills_every_child():
-    guard = ProcessGuard()
-    children = [await guard.start(["sleep", "600"]) for _ in range(3)]
+    guard = ProcessSupervisor()
+    children = [await guard.spawn(["sleep", "600"]) for _ in range(3)]
     await guard.close()
     assert [await child.wait() for child in children] == [137, 137, 137]
-    assert not any(child.running for child in children)
+    assert not any(child.is_running for child in children)
 
 
 async def test_lines_come_whole_and_a_very_long_one_in_pieces():
-    guard = ProcessGuard()
+    guard = ProcessSupervisor()
     script = "import sys; sys.stdout.write('a\\nb\\rc\\n' + 'x' * 3_000_000 + '\\nlast')"
-    child = await guard.start([sys.executable, "-c", script])
-    lines = [line async for line in child.lines()]
+    child = await guard.spawn([sys.executable, "-c", script])
+    lines = [line async for line in child.iter_lines()]
     assert lines[:2] == [b"a", b"b\rc"]
     assert lines[-1] == b"last"
     assert sum(len(line) for line in lines[2:-1]) == 3_000_000
@@ -128,7 +128,7 @@ async def test_lines_come_whole_and_a_very_long_one_in_pieces():
 
 
 async def read(log: ContainerLog, **options: object) -> list[bytes]:
-    return [chunk async for chunk in log.read(LogOptions(**options))]  # type: ignore[arg-type] # as given
+    return [chunk async for chunk in log.read(PodLogOptions(**options))]  # type: ignore[arg-type] # as given
 
 
 @pytest.fixture
@@ -152,7 +152,7 @@ async def test_times_are_nanoseconds_that_only_grow_and_since_chooses_by_them(lo
     assert stamps == sorted(set(stamps)) and len(stamps[0]) == len(b"2026-01-01T00:00:00.000000000Z")
     assert await read(log, since=time.time() + 60) == []
     assert len(await read(log, since=time.time() - 60)) == 5
-    assert rfc3339_nano(1_700_000_000_000_000_001) == "2023-11-14T22:13:20.000000001Z"
+    assert format_rfc3339_nano(1_700_000_000_000_000_001) == "2023-11-14T22:13:20.000000001Z"
 
 
 async def test_a_follower_gets_what_comes_and_ends_with_the_container(log: ContainerLog):
@@ -160,7 +160,7 @@ async def test_a_follower_gets_what_comes_and_ends_with_the_container(log: Conta
     first = asyncio.Event()
 
     async def follow() -> None:
-        async for chunk in log.read(LogOptions(follow=True, tail=1)):
+        async for chunk in log.read(PodLogOptions(follow=True, tail=1)):
             seen.append(chunk)
             first.set()
 
@@ -179,12 +179,12 @@ def _sizes(folder: Path) -> list[int]:
 
 
 async def test_a_log_is_bounded_and_a_follower_loses_nothing_at_the_turn(tmp_path: Path):
-    log = ContainerLog(tmp_path / "0.log", limit=2000)
+    log = ContainerLog(tmp_path / "0.log", max_bytes=2000)
     seen: list[bytes] = []
     task: asyncio.Task[None] | None = None
 
     async def follow() -> None:
-        async for chunk in log.read(LogOptions(follow=True)):
+        async for chunk in log.read(PodLogOptions(follow=True)):
             seen.append(chunk)
 
     task = asyncio.ensure_future(follow())
@@ -205,24 +205,24 @@ async def test_a_log_is_bounded_and_a_follower_loses_nothing_at_the_turn(tmp_pat
 
 
 def test_a_kept_folder_serves_one_cluster_at_a_time_and_keeps_the_disks(tmp_path: Path):
-    first = StateFolder(tmp_path)
+    first = StateDir(tmp_path)
     (tmp_path / "volumes").mkdir()
     (tmp_path / "pods").mkdir()
-    with pytest.raises(FolderInUse, match="another rehearsal cluster runs on"):
-        StateFolder(tmp_path)
+    with pytest.raises(StateDirInUseError, match="another rehearsal cluster runs on"):
+        StateDir(tmp_path)
     first.close()
-    StateFolder(tmp_path).close()
+    StateDir(tmp_path).close()
     assert (tmp_path / "volumes").is_dir()
     assert not (tmp_path / "pods").exists()
 
 
 def test_what_a_killed_cluster_left_is_swept_and_what_runs_is_not(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    running = StateFolder(None)
+    running = StateDir(None)
     dead = tmp_path / "zktui-demo-dead"
     dead.mkdir()
     (dead / "lock").touch()
-    other = StateFolder(None)
+    other = StateDir(None)
     assert sorted(tmp_path.iterdir()) == sorted([running.path, other.path])
     running.close()
     other.close()

@@ -9,11 +9,19 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from zktui.demo.cluster import manifest, with_members
-from zktui.demo.kubelet.volumes import PodFiles
-from zktui.demo.kubelet.zk_config import BadCommand, Launch, command_words, is_zookeeper, keeps_its_shell, parse, unwrap
-from zktui.demo.kubelet.zk_distribution import Distribution
-from zktui.demo.storage.store import Store
+from zktui.demo.cluster import load_manifest, with_members
+from zktui.demo.kubelet.volumes import PodFileSystem
+from zktui.demo.kubelet.zk_config import (
+    InvalidCommandError,
+    StartScriptLauncher,
+    get_container_argv,
+    is_start_command,
+    keeps_shell,
+    parse_start_command,
+    unwrap_shell,
+)
+from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.storage.store import ObjectStore
 
 TUTORIAL = """clientPort=2181
 dataDir=/var/lib/zookeeper/data
@@ -34,7 +42,7 @@ server.3=zk-2.zk-hs.default.svc.cluster.local:2888:3888
 
 
 def objects(kind: str) -> dict[str, Any]:
-    return next(entry for entry in manifest() if entry["kind"] == kind)
+    return next(entry for entry in load_manifest() if entry["kind"] == kind)
 
 
 def pod(ordinal: int = 1) -> dict[str, Any]:
@@ -47,8 +55,8 @@ def pod(ordinal: int = 1) -> dict[str, Any]:
 
 def test_the_manifests_command_makes_the_tutorials_zoo_cfg():
     member = pod(1)
-    config = parse(member, command_words(member["spec"]["containers"][0]))
-    assert config.zoo_cfg() == TUTORIAL
+    config = parse_start_command(member, get_container_argv(member["spec"]["containers"][0]))
+    assert config.render_zoo_cfg() == TUTORIAL
     assert config.myid == 2
     assert config.client_port == 2181
 
@@ -64,7 +72,7 @@ def test_the_manifests_script_writes_what_the_rehearsal_writes(tmp_path: Path):
     for name, text in objects("ConfigMap")["data"].items():
         (tmp_path / name).write_text(text)
     script = tmp_path / "start-zookeeper"
-    words = command_words(pod()["spec"]["containers"][0])[1:]
+    words = get_container_argv(pod()["spec"]["containers"][0])[1:]
     folders = {"data_dir": tmp_path / "data", "data_log_dir": tmp_path / "data/log", "conf_dir": tmp_path / "conf"}
     flags = [word for word in words if word.split("=")[0].removeprefix("--") not in folders]
     flags += [f"--{name}={place}" for name, place in folders.items()]
@@ -83,30 +91,30 @@ def test_the_script_refuses_an_unknown_flag_as_the_rehearsal_does(tmp_path: Path
         ["bash", str(script), "--nonsense=1"], capture_output=True, text=True, timeout=DEADLINE, check=False
     )
     assert ran.returncode == 2
-    with pytest.raises(BadCommand) as refused:
-        parse(pod(), ["start-zookeeper", "--nonsense=1"])
+    with pytest.raises(InvalidCommandError) as refused:
+        parse_start_command(pod(), ["start-zookeeper", "--nonsense=1"])
     assert ran.stderr.strip() == str(refused.value)
 
 
 def test_a_launch_listens_only_on_the_pods_address_and_keeps_its_disk_in_the_claim(tmp_path: Path):
     member = pod(0)
-    store = Store()
+    store = ObjectStore()
     store.create("namespaces", {"metadata": {"name": "default"}})
     store.create("configmaps", objects("ConfigMap"))
-    files = PodFiles(tmp_path, member)
-    files.mount(store)
+    files = PodFileSystem(tmp_path, member)
+    files.mount_volumes(store)
     container = member["spec"]["containers"][0]
-    config = parse(member, command_words(container))
-    launch = Launch(config, member, container, files, "127.5.1.2", tmp_path / "hosts")
-    launch.prepare()
-    command = launch.command(Distribution(Path("/bin/java"), "/jars/*", "3.9.4"))
+    config = parse_start_command(member, get_container_argv(container))
+    launch = StartScriptLauncher(config, member, container, files, "127.5.1.2", tmp_path / "hosts")
+    launch.write_files()
+    command = launch.build_command(ZooKeeperDistribution(Path("/bin/java"), "/jars/*", "3.9.4"))
     real = Path(command[-1]).read_text().splitlines()
     assert "clientPortAddress=127.5.1.2" in real
     assert "admin.serverAddress=127.5.1.2" in real
-    data = files.path(container, "/var/lib/zookeeper/data")
+    data = files.to_host_path(container, "/var/lib/zookeeper/data")
     assert f"dataDir={data}" in real
     assert (data / "myid").read_text() == "1\n"
-    assert files.path(container, "/opt/zookeeper/conf/zoo.cfg").read_text() == TUTORIAL
+    assert files.to_host_path(container, "/opt/zookeeper/conf/zoo.cfg").read_text() == TUTORIAL
     assert "-Dsun.net.inetaddr.ttl=1" in command
     security = next(word for word in command if word.startswith("-Djava.security.properties="))
     assert Path(security.partition("=")[2]).read_text() == "networkaddress.cache.negative.ttl=0\n"
@@ -115,10 +123,10 @@ def test_a_launch_listens_only_on_the_pods_address_and_keeps_its_disk_in_the_cla
 
 def test_no_path_of_a_container_leads_out_of_its_folders(tmp_path: Path):
     member = pod()
-    files = PodFiles(tmp_path, member)
+    files = PodFileSystem(tmp_path, member)
     container = member["spec"]["containers"][0]
     for inside in ("/etc/passwd", "/../../etc/passwd", "/opt/../../../etc/passwd", "../etc/passwd"):
-        found = files.path(container, inside).resolve()
+        found = files.to_host_path(container, inside).resolve()
         assert found.is_relative_to(tmp_path.resolve()), found
 
 
@@ -132,13 +140,13 @@ def test_no_path_of_a_container_leads_out_of_its_folders(tmp_path: Path):
     ],
 )
 def test_a_shell_around_one_command_is_unwrapped(given: list[str], words: list[str]):
-    assert unwrap(given) == words
+    assert unwrap_shell(given) == words
 
 
 @pytest.mark.parametrize("script", ["a; b", "a && b", "a > f", "echo $HOME", "a | b", "`a`", "echo $(a)", "'"])
 def test_a_shell_script_is_refused_and_never_run(script: str):
-    with pytest.raises(BadCommand):
-        unwrap(["sh", "-c", script])
+    with pytest.raises(InvalidCommandError):
+        unwrap_shell(["sh", "-c", script])
 
 
 @pytest.mark.parametrize(
@@ -151,27 +159,27 @@ def test_a_shell_script_is_refused_and_never_run(script: str):
     ],
 )
 def test_which_shell_stays_process_1(command: list[str], kept: bool):
-    assert keeps_its_shell({"command": command}) is kept
-    assert keeps_its_shell({"command": command[:1], "args": command[1:]}) is kept
+    assert keeps_shell({"command": command}) is kept
+    assert keeps_shell({"command": command[:1], "args": command[1:]}) is kept
 
 
 def test_only_the_starting_command_makes_a_zookeeper():
-    assert is_zookeeper(["/opt/scripts/start-zookeeper"])
-    assert not is_zookeeper(["sleep", "1"])
-    assert not is_zookeeper([])
+    assert is_start_command(["/opt/scripts/start-zookeeper"])
+    assert not is_start_command(["sleep", "1"])
+    assert not is_start_command([])
 
 
 def test_a_pod_without_an_ordinal_is_refused():
     member = pod()
     member["spec"]["hostname"] = "lonely"
-    with pytest.raises(BadCommand, match="Failed to parse name and ordinal of Pod lonely"):
-        parse(member, ["start-zookeeper"])
+    with pytest.raises(InvalidCommandError, match="Failed to parse name and ordinal of Pod lonely"):
+        parse_start_command(member, ["start-zookeeper"])
 
 
 def test_another_number_of_members_changes_replicas_and_servers():
-    found = next(entry for entry in with_members(manifest(), 5) if entry["kind"] == "StatefulSet")
+    found = next(entry for entry in with_members(load_manifest(), 5) if entry["kind"] == "StatefulSet")
     member = pod()
     member["spec"]["containers"] = found["spec"]["template"]["spec"]["containers"]
-    config = parse(member, command_words(member["spec"]["containers"][0]))
+    config = parse_start_command(member, get_container_argv(member["spec"]["containers"][0]))
     assert found["spec"]["replicas"] == 5
-    assert config.zoo_cfg().count("\nserver.") == 5
+    assert config.render_zoo_cfg().count("\nserver.") == 5

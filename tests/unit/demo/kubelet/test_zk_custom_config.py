@@ -7,12 +7,17 @@ from typing import Any
 
 import pytest
 
-from zktui.demo.certificates import Authority
-from zktui.demo.kubelet.volumes import PodFiles
-from zktui.demo.kubelet.zk_config import BadCommand
-from zktui.demo.kubelet.zk_custom_config import OwnLaunch, is_played, served_by, serves
-from zktui.demo.kubelet.zk_distribution import Distribution
-from zktui.demo.storage.store import Store
+from zktui.demo.certificates import CertificateAuthority
+from zktui.demo.kubelet.volumes import PodFileSystem
+from zktui.demo.kubelet.zk_config import InvalidCommandError
+from zktui.demo.kubelet.zk_custom_config import (
+    CustomLauncher,
+    get_server_container_name,
+    has_custom_config,
+    is_server_container,
+)
+from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.storage.store import ObjectStore
 
 ZOO_CFG = """
 # a comment
@@ -22,8 +27,8 @@ tls=/etc/tls/store
 server.4=zoo-0.zoo:2888:3888;2281
 server.5={pod}.zoo:2888:3888;2281
 """
-AUTHORITY = Authority()
-JAVA = Distribution(Path("/java"), "/lib/*", "3.9.4")
+AUTHORITY = CertificateAuthority()
+JAVA = ZooKeeperDistribution(Path("/java"), "/lib/*", "3.9.4")
 
 
 def pod(name: str = "zoo-1", prefix: str = "zktui.demo/", **notes: str) -> dict[str, Any]:
@@ -35,15 +40,15 @@ def pod(name: str = "zoo-1", prefix: str = "zktui.demo/", **notes: str) -> dict[
 
 def launched(folder: Path, made: dict[str, Any]) -> tuple[list[str], dict[str, str], str, int]:
     """The JVM's command, what it reads, what the container shows, and the client port."""
-    spec, files = made["spec"]["containers"][1], PodFiles(folder, made)
-    files.mount(Store())
-    files.path(spec, "/etc/tls").mkdir(parents=True, exist_ok=True)
-    files.path(spec, "/etc/tls/store").touch()
-    command, config = OwnLaunch(made, spec, files, "127.1.2.3", folder / "hosts", AUTHORITY).prepare(JAVA)
+    spec, files = made["spec"]["containers"][1], PodFileSystem(folder, made)
+    files.mount_volumes(ObjectStore())
+    files.to_host_path(spec, "/etc/tls").mkdir(parents=True, exist_ok=True)
+    files.to_host_path(spec, "/etc/tls/store").touch()
+    command, config = CustomLauncher(made, spec, files, "127.1.2.3", folder / "hosts", AUTHORITY).prepare(JAVA)
     lines = Path(command[-1]).read_text().splitlines()
     read = {key: value for key, _, value in (line.partition("=") for line in lines)}
     assert (Path(read["dataDir"]) / "myid").read_text() == f"{config.myid}\n"
-    return command, read, files.path(spec, config.conf).read_text(), config.client_port
+    return command, read, files.to_host_path(spec, config.config_path).read_text(), config.client_port
 
 
 @pytest.mark.parametrize("prefix", ["zktui.demo/", "play/"])
@@ -113,11 +118,11 @@ def test_a_replica_sets_pod_has_a_number_only_by_chance(tmp_path: Path):
 
 def test_who_serves(tmp_path: Path):
     named, first, none = pod(zoo_cfg=ZOO_CFG, container="zoo"), pod(zoo_cfg=ZOO_CFG), pod(zoo_cfg="")
-    assert [served_by(one) for one in (named, first, none)] == ["zoo", "exporter", ""]
-    assert [is_played(one) for one in (named, first, none, pod())] == [True, True, True, False]
-    assert [serves(named, one) for one in named["spec"]["containers"]] == [False, True]
+    assert [get_server_container_name(one) for one in (named, first, none)] == ["zoo", "exporter", ""]
+    assert [has_custom_config(one) for one in (named, first, none, pod())] == [True, True, True, False]
+    assert [is_server_container(named, one) for one in named["spec"]["containers"]] == [False, True]
     typo = pod(zoo_cfg=ZOO_CFG, container="zo")
-    with pytest.raises(BadCommand, match="names zo, which this pod does not have"):
-        serves(typo, typo["spec"]["containers"][0])
-    with pytest.raises(BadCommand, match="takes a number, not one"):
+    with pytest.raises(InvalidCommandError, match="names zo, which this pod does not have"):
+        is_server_container(typo, typo["spec"]["containers"][0])
+    with pytest.raises(InvalidCommandError, match="takes a number, not one"):
         launched(tmp_path, pod(zoo_cfg=ZOO_CFG, first_id="one"))

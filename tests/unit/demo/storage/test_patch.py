@@ -8,9 +8,9 @@ import pytest
 
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.patch import JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, apply_patch
-from zktui.demo.storage.resources import BY_KEY
+from zktui.demo.storage.resources import RESOURCES_BY_KEY
 
-POD = BY_KEY["pods"]
+POD = RESOURCES_BY_KEY["pods"]
 
 
 def pod() -> dict[str, Any]:
@@ -137,5 +137,5 @@ def test_a_body_of_the_wrong_shape(media: str, body: Any) -> None:
 def test_a_budget_s_selector_is_replaced_as_a_whole() -> None:
     held = {"spec": {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "zk", "tier": "a"}}}}
     patch = {"spec": {"selector": {"matchLabels": {"app": "zk"}}}}
-    found = apply_patch(BY_KEY["poddisruptionbudgets.policy"], held, STRATEGIC_PATCH, patch)
+    found = apply_patch(RESOURCES_BY_KEY["poddisruptionbudgets.policy"], held, STRATEGIC_PATCH, patch)
     assert found["spec"] == {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "zk"}}}

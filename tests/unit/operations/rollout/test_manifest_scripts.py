@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from zktui.demo.kubelet.zk_config import LOGBACK, ServerConfig, parse
+from zktui.demo.kubelet.zk_config import LOGBACK_TEMPLATE, StartScriptConfig, parse_start_command
 from zktui.operations.rollout.manifest import DeploySpec, render_manifest
 
 HOSTNAME = '#!/bin/sh\n[ "$1" = -s ] && echo zk-1 || echo zk-hs.default.svc.cluster.local\n'
@@ -59,10 +59,10 @@ def test_the_server_it_becomes_and_what_it_writes_before(scripts: Path, tmp_path
         0,
         ["--config", str(conf), "start-foreground", str(conf), "1024"],
     )
-    expected: ServerConfig = parse(POD, ["start-zookeeper", *given])
-    assert (conf / "zoo.cfg").read_text() == expected.zoo_cfg()
+    expected: StartScriptConfig = parse_start_command(POD, ["start-zookeeper", *given])
+    assert (conf / "zoo.cfg").read_text() == expected.render_zoo_cfg()
     assert "server.2=zk-1.zk-hs.default.svc.cluster.local:2888:3888" in (conf / "zoo.cfg").read_text()
-    assert (conf / "logback.xml").read_text() == LOGBACK.format(level="WARN")
+    assert (conf / "logback.xml").read_text() == LOGBACK_TEMPLATE.format(level="WARN")
     assert (tmp_path / "data" / "myid").read_text() == "2\n"
 
 

@@ -9,7 +9,7 @@ import pytest
 from zktui.clients.kube.api.taints import build_taint_patch
 from zktui.core.kube.objects import Node, Taint
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.patch import json_patch
+from zktui.demo.storage.patch import apply_json_patch
 
 OUT = Taint("node.kubernetes.io/out-of-service", "NoExecute", "nodeshutdown")
 BLUE = {"key": "team", "value": "blue", "effect": "NoSchedule"}
@@ -28,10 +28,10 @@ def read(*taints: dict[str, str]) -> Node:
 
 
 def test_others_keep_theirs_with_every_field() -> None:
-    put = json_patch(document(BLUE, SILENT), build_taint_patch(read(BLUE, SILENT), OUT))
+    put = apply_json_patch(document(BLUE, SILENT), build_taint_patch(read(BLUE, SILENT), OUT))
     assert put["spec"]["taints"] == [BLUE, SILENT, OURS]
-    assert json_patch(document(), build_taint_patch(read(), OUT))["spec"]["taints"] == [OURS]
-    assert json_patch(put, build_taint_patch(read(BLUE, SILENT, OURS), OUT, present=False))["spec"]["taints"] == [
+    assert apply_json_patch(document(), build_taint_patch(read(), OUT))["spec"]["taints"] == [OURS]
+    assert apply_json_patch(put, build_taint_patch(read(BLUE, SILENT, OURS), OUT, present=False))["spec"]["taints"] == [
         BLUE,
         SILENT,
     ]
@@ -39,12 +39,15 @@ def test_others_keep_theirs_with_every_field() -> None:
 
 def test_one_that_came_meanwhile_stays_when_ours_goes() -> None:
     now = document(BLUE, OURS, SILENT)
-    assert json_patch(now, build_taint_patch(read(BLUE, OURS), OUT, present=False))["spec"]["taints"] == [BLUE, SILENT]
+    assert apply_json_patch(now, build_taint_patch(read(BLUE, OURS), OUT, present=False))["spec"]["taints"] == [
+        BLUE,
+        SILENT,
+    ]
 
 
 def test_ours_is_not_taken_for_another_that_stands_there_now() -> None:
     """The node controller took its own off meanwhile: refused, to be read again, and nobody's is removed instead."""
     now = document(OURS, BLUE)
     with pytest.raises(ApiError) as refused:
-        json_patch(now, build_taint_patch(read(SILENT, OURS), OUT, present=False))
+        apply_json_patch(now, build_taint_patch(read(SILENT, OURS), OUT, present=False))
     assert refused.value.code == 422

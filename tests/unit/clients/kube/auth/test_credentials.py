@@ -15,7 +15,7 @@ import yaml
 from zktui.clients.kube.auth import credentials
 from zktui.clients.kube.kubeconfig import loader
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
-from zktui.demo.certificates import Certificate
+from zktui.demo.certificates import KeyPair
 from zktui.util.errors import CredentialsRejectedError, UsageError
 
 SERVER = "https://127.0.0.1:6443"
@@ -46,7 +46,7 @@ def test_a_token_file_is_read_again_as_it_is_renewed(tmp_path: Path, monkeypatch
 
 
 def test_the_service_account_of_a_pod(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    own = Certificate.self_signed("10.0.0.1")
+    own = KeyPair.create_self_signed("10.0.0.1")
     for name, text in (("token", "pod"), ("ca.crt", own.certificate), ("namespace", "zoo\n")):
         (tmp_path / name).write_text(text)
     monkeypatch.setattr(loader, "SERVICE_ACCOUNT_DIR", tmp_path)
@@ -67,9 +67,9 @@ def test_the_service_account_of_a_pod(tmp_path: Path, monkeypatch: pytest.Monkey
 # -- TLS
 
 
-def handshake(client: ApiEndpoint, server: Certificate) -> str:
+def handshake(client: ApiEndpoint, server: KeyPair) -> str:
     """Why the two don't agree, as OpenSSL puts it; empty when they do."""
-    serving = server.server_context()
+    serving = server.create_server_context()
     up, down = ssl.MemoryBIO(), ssl.MemoryBIO()
     context = client.client.pool_manager.connection_pool_kw["ssl_context"]
     ends = [
@@ -87,9 +87,9 @@ def handshake(client: ApiEndpoint, server: Certificate) -> str:
 
 
 def test_a_key_with_a_password_is_refused_and_nobody_asked(tmp_path: Path) -> None:
-    own = Certificate.self_signed("127.0.0.1")
+    own = KeyPair.create_self_signed("127.0.0.1")
     begin, rest = own.key.replace(" PRIVATE KEY", " EC PRIVATE KEY").split("\n", 1)
     locked = f"{begin}\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,{'0' * 32}\n\n{rest}"
-    user = {"client-certificate-data": own.base64(), "client-key-data": base64.b64encode(locked.encode()).decode()}
+    user = {"client-certificate-data": own.to_base64(), "client-key-data": base64.b64encode(locked.encode()).decode()}
     with pytest.raises(UsageError, match="or the key has a password"):
         access(tmp_path, user).prepare()

@@ -30,7 +30,7 @@ from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest import endpoint
 from zktui.clients.kube.rest.transport import Timeouts
 from zktui.core.interfaces import ApiResource, DialError, NoResponse, Rejection, Reply, Success
-from zktui.demo.certificates import Certificate
+from zktui.demo.certificates import KeyPair
 
 pytestmark = SECURE
 Open = Callable[[str], ClusterConnection]
@@ -290,7 +290,7 @@ def test_a_renewed_certificate_makes_new_connections(
     server: ApiServer, tmp_path: Path, begin: Open, clock: Clock
 ) -> None:
     def certificate() -> dict[str, str]:
-        own = Certificate.self_signed("me")
+        own = KeyPair.create_self_signed("me")
         return {"clientCertificateData": own.certificate, "clientKeyData": own.key}
 
     gives(tmp_path, **certificate(), expirationTimestamp=in_an_hour())
@@ -308,7 +308,7 @@ def test_a_certificate_whose_file_is_renewed(
     monkeypatch.setattr(endpoint, "CERTIFICATE_RELOAD_INTERVAL", 0.0)
 
     def write() -> None:
-        own = Certificate.self_signed("me")
+        own = KeyPair.create_self_signed("me")
         (tmp_path / "both.pem").write_text(own.certificate + own.key)
 
     write()
@@ -357,7 +357,7 @@ def test_a_login_by_oidc_is_renewed_and_kept_for_kubectl(
         "idp-issuer-url": server.url,
         "client-id": "k",
         "client-secret": "s",
-        "idp-certificate-authority-data": server.certificate.base64(),
+        "idp-certificate-authority-data": server.certificate.to_base64(),
         "id-token": first,
         "refresh-token": "r1",
     }
@@ -388,7 +388,7 @@ def test_a_plugin_is_told_of_the_cluster_what_kubectl_tells(server: ApiServer, t
         "certificate-authority: ca.pem, tls-server-name: localhost, disable-compression: true",
         f"insecure-skip-tls-verify: true, extensions: [{{name: other, extension: {{b: 2}}}}, {own}]",
     ):
-        data = f"certificate-authority-data: {server.certificate.base64()}"
+        data = f"certificate-authority-data: {server.certificate.to_base64()}"
         text = file.read_text()
         file.write_text(text.replace(data, cluster))
         told: list[object] = []

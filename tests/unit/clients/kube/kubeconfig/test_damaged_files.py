@@ -6,7 +6,7 @@ import pytest
 
 from zktui.clients.kube.kubeconfig.loader import load_context
 from zktui.clients.kube.net import pem
-from zktui.demo.certificates import Certificate
+from zktui.demo.certificates import KeyPair
 from zktui.util.errors import UsageError
 
 CONFIG = """current-context: here
@@ -68,7 +68,7 @@ def test_a_kubeconfig_is_read_or_refused(seed, tmp_path):
 
 
 def test_a_certificate_is_found_beside_one_that_is_cut_anywhere():
-    whole, other = (Certificate.self_signed("127.0.0.1").certificate.encode() for _ in range(2))
+    whole, other = (KeyPair.create_self_signed("127.0.0.1").certificate.encode() for _ in range(2))
     for at in range(1, len(other) - 1):
         assert (
             pem.extract_certificates(other[:at] + b"\n" + whole + other[at:]) == pem.extract_certificates(whole) != []

@@ -24,7 +24,7 @@ from tests.unit.clients.kube.apiserver import ANY, ApiServer, always
 from tests.unit.clients.kube.kubeconfigs import FILES, SERVERS, Case
 from tests.unit.clients.kube.logins import LOGINS, PLUGINS
 from zktui.cli.main import main
-from zktui.demo.certificates import Authority, Certificate
+from zktui.demo.certificates import CertificateAuthority, KeyPair
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_USAGE
 
 # Threads of a command that has ended may tell of unverified connections a moment later.
@@ -45,10 +45,10 @@ class Ground:
     """API servers with and without TLS, and what is written for a case to lead there."""
 
     def __init__(self) -> None:
-        own, other = Certificate.self_signed("127.0.0.1"), Certificate.self_signed("other")
-        alice = Authority().issue(["alice"])
+        own, other = KeyPair.create_self_signed("127.0.0.1"), KeyPair.create_self_signed("other")
+        alice = CertificateAuthority().issue(["alice"])
         self.secure, self.plain = ApiServer(own), ApiServer()
-        root = Authority()
+        root = CertificateAuthority()
         leaf = root.issue(["127.0.0.1"])
         self.issued = ApiServer(leaf)
         assert self.secure.tls is not None
@@ -77,14 +77,14 @@ class Ground:
             "PLAIN": self.plain.url,
             "HOST": self.plain.url.removeprefix("http://"),
             "DEAD": f"127.0.0.1:{self.dead.getsockname()[1]}",
-            "CA": own.base64(),
+            "CA": own.to_base64(),
             "PEM": own.certificate,
             "SPACED": own.certificate.replace("\n", "\n\n"),
             "ISSUED": self.issued.url,
-            "LEAF": leaf.base64(),
-            "SIBLING": root.issue(["127.0.0.1"]).base64(),
+            "LEAF": leaf.to_base64(),
+            "SIBLING": root.issue(["127.0.0.1"]).to_base64(),
             "ALICE": alice.certificate,
-            "CERT": alice.base64(),
+            "CERT": alice.to_base64(),
             "KEY": encoded(alice.key),
             "OTHER": encoded(other.key),
             "PEMCERT": json.dumps(alice.certificate)[1:-1],

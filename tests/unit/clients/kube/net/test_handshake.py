@@ -18,7 +18,7 @@ from tests.unit.clients.kube.streaming.test_portforward import KEY
 from zktui.clients.kube.connect import connect
 from zktui.clients.kube.streaming.websocket import compute_accept
 from zktui.core.interfaces import DialError
-from zktui.demo.certificates import Certificate
+from zktui.demo.certificates import KeyPair
 
 PORT_ANNOUNCEMENTS = b"\x82\x03\x00\x85\x08" + b"\x82\x03\x01\x85\x08"
 
@@ -43,7 +43,7 @@ def dialer_for(tmp_path):
         stack.callback(listener.shutdown, socket.SHUT_RDWR)
         cluster = {"server": f"{'https' if certificate else 'http'}://127.0.0.1:{listener.getsockname()[1]}"}
         if certificate:
-            cluster["certificate-authority-data"] = certificate.base64()
+            cluster["certificate-authority-data"] = certificate.to_base64()
         config = {
             "current-context": "test",
             "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}],
@@ -103,11 +103,11 @@ def test_a_response_that_arrives_byte_by_byte_does_not_extend_the_timeout(dialer
 @pytest.mark.parametrize("connection", ["Upgrade", "Upgrade, close"])
 @pytest.mark.parametrize("size", [5, 60_000])
 def test_data_that_arrives_with_the_headers_is_kept(dialer_for, tls, connection, size):
-    certificate = Certificate.self_signed("127.0.0.1") if tls else None
+    certificate = KeyPair.create_self_signed("127.0.0.1") if tls else None
     early = random.Random(size).randbytes(size)
 
     def accept(plain):
-        with certificate.server_context().wrap_socket(plain, server_side=True) if tls else plain as sock:
+        with certificate.create_server_context().wrap_socket(plain, server_side=True) if tls else plain as sock:
             message = b"\x82\x7e" + (size + 1).to_bytes(2, "big") + b"\x00" + early
             sock.sendall(switching_protocols(read_request(sock), connection) + PORT_ANNOUNCEMENTS + message)
             sock.recv(100)
@@ -144,7 +144,7 @@ def test_a_reset_during_the_tls_handshake_is_not_a_refusal_of_the_protocol(diale
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
     with pytest.raises(DialError, match="was cut"):
-        dialer_for(reset, Certificate.self_signed("127.0.0.1")).dial(KEY, 2181, DEADLINE)
+        dialer_for(reset, KeyPair.create_self_signed("127.0.0.1")).dial(KEY, 2181, DEADLINE)
     assert len(connections) == 1
 
 

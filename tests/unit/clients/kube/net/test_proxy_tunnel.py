@@ -26,7 +26,7 @@ from zktui.clients.kube.net import http1, proxy_tunnel
 from zktui.clients.kube.net.proxy import ProxyError, find_proxy
 from zktui.clients.kube.rest.transport import ResponseStream, Timeouts
 from zktui.core.interfaces import DialError, NoResponse, Success
-from zktui.demo.certificates import Certificate
+from zktui.demo.certificates import KeyPair
 from zktui.util.errors import ConnectionFailedError
 
 PASSWORD = "p:w%/@ü"
@@ -34,12 +34,12 @@ WRITTEN = "ops:p%3Aw%25%2F%40%C3%BC"
 
 
 @pytest.fixture(scope="module")
-def certificate() -> Certificate:
-    return Certificate.self_signed("127.0.0.1")
+def certificate() -> KeyPair:
+    return KeyPair.create_self_signed("127.0.0.1")
 
 
 @pytest.fixture(scope="module", params=["http", "https"])
-def api(request: pytest.FixtureRequest, certificate: Certificate) -> Iterator[ApiServer]:
+def api(request: pytest.FixtureRequest, certificate: KeyPair) -> Iterator[ApiServer]:
     server = ApiServer(certificate if request.param == "https" else None)
     server.start()
     server.on("GET", "/version", always({"gitVersion": "v1.37.2"}))
@@ -50,11 +50,11 @@ def api(request: pytest.FixtureRequest, certificate: Certificate) -> Iterator[Ap
     server.stop()
 
 
-def through(folder: Path, server: str, proxy: str, certificate: Certificate | None = None) -> ClusterConnection:
+def through(folder: Path, server: str, proxy: str, certificate: KeyPair | None = None) -> ClusterConnection:
     """A connection by a kubeconfig with this proxy-url."""
     cluster: dict[str, Any] = {"server": server, "proxy-url": proxy}
     if certificate is not None:
-        cluster["certificate-authority-data"] = certificate.base64()
+        cluster["certificate-authority-data"] = certificate.to_base64()
     config = {
         "current-context": "here",
         "clusters": [{"name": "c", "cluster": cluster}],
@@ -70,7 +70,7 @@ def through(folder: Path, server: str, proxy: str, certificate: Certificate | No
 async def test_everything_goes_through_the_proxy(
     api: ApiServer,
     tmp_path: Path,
-    certificate: Certificate,
+    certificate: KeyPair,
     scheme: str,
     account: tuple[str, str] | None,
     monkeypatch: pytest.MonkeyPatch,
@@ -150,7 +150,7 @@ HERE = r"the proxy {scheme}://127\.0\.0\.1:\d+ \(proxy-url of the kubeconfig\) "
     ],
 )
 async def test_a_proxy_that_refuses_is_named(
-    tmp_path: Path, certificate: Certificate, scheme: str, account: Any, refusal: Any, said: str
+    tmp_path: Path, certificate: KeyPair, scheme: str, account: Any, refusal: Any, said: str
 ) -> None:
     with proxying(scheme, 1, account=account, refusal=refusal) as proxy:
         connection = through(tmp_path, "https://127.0.0.1:1", proxy.url(WRITTEN), certificate)
@@ -206,8 +206,8 @@ def test_a_silent_proxy_is_given_up_in_time(scheme: str, socket_timeouts: list[f
         assert max(socket_timeouts) <= 0.2
 
 
-def test_an_https_proxy_must_be_vouched_for(tmp_path: Path, certificate: Certificate) -> None:
-    with proxying("https", 1, certificate=Certificate.self_signed("127.0.0.1")) as proxy:
+def test_an_https_proxy_must_be_vouched_for(tmp_path: Path, certificate: KeyPair) -> None:
+    with proxying("https", 1, certificate=KeyPair.create_self_signed("127.0.0.1")) as proxy:
         connection = through(tmp_path, "https://127.0.0.1:1", proxy.url(), certificate)
         with pytest.raises(
             ConnectionFailedError, match="shows a certificate that the cluster's authority has not signed"

@@ -115,7 +115,9 @@ def test_a_redirected_change_is_refused_and_sent_once(server, open_to, status, l
 
 @SECURE
 def test_a_tls_failure_keeps_its_cause(server, open_to):
-    server.certificate = type(server.certificate).self_signed("127.0.0.1")  # the kubeconfig trusts a different CA
+    server.certificate = type(server.certificate).create_self_signed(
+        "127.0.0.1"
+    )  # the kubeconfig trusts a different CA
     reply = open_to()._transport.write("POST", "/change", {}, bytes)
     assert "shows a certificate that can't be trusted" in reply.error
     assert not reply.sent

@@ -17,19 +17,19 @@ from tests.unit.clients.kube.streaming.test_upgrade import NGINX
 from zktui.clients.kube.streaming import portforward
 from zktui.core.interfaces import DialError
 from zktui.demo.apiserver import spdy
-from zktui.demo.apiserver.portforward import BARE
+from zktui.demo.apiserver.portforward import SPDY_PROTOCOL
 
-Script = Callable[[spdy.Stream, spdy.Stream], Awaitable[object]]
+Script = Callable[[spdy.SpdyStream, spdy.SpdyStream], Awaitable[object]]
 
 
 def dial(server: ApiServer, open_to: Open, script: Script, *, hang_up: bool = False) -> socket.socket:
     """Connect over bare SPDY to a runtime that runs `script` on the data stream and the error stream."""
 
     async def runtime(request: web.Request) -> web.StreamResponse:
-        taken = await spdy.take_over(request, BARE)
-        connection = spdy.Connection(taken.write)
-        feeding = asyncio.create_task(spdy.pump(connection, taken.read))
-        error, data = await connection.opened.get(), await connection.opened.get()
+        taken = await spdy.upgrade_connection(request, SPDY_PROTOCOL)
+        connection = spdy.SpdyConnection(taken.write)
+        feeding = asyncio.create_task(spdy.pump_frames(connection, taken.read))
+        error, data = await connection.new_streams.get(), await connection.new_streams.get()
         assert error is not None
         assert data is not None
         await script(data, error)
@@ -54,7 +54,7 @@ def long_wait(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("long_wait")
 def test_an_error_after_the_data_stream_closed_is_reported(server: ApiServer, open_to: Open) -> None:
-    async def refuse(data: spdy.Stream, error: spdy.Stream) -> None:
+    async def refuse(data: spdy.SpdyStream, error: spdy.SpdyStream) -> None:
         await data.close()
         await asyncio.sleep(0.1)
         await error.write(b"dial tcp4 127.0.0.1:2181: connect: connection refused")
@@ -72,7 +72,7 @@ def test_a_refusal_that_precedes_the_question_is_no_broken_pipe(server: ApiServe
 
 @pytest.mark.usefixtures("long_wait")
 def test_two_empty_streams_are_a_plain_end_of_file(server: ApiServer, open_to: Open) -> None:
-    async def close(data: spdy.Stream, error: spdy.Stream) -> None:
+    async def close(data: spdy.SpdyStream, error: spdy.SpdyStream) -> None:
         await data.close()
         await error.close()
 
@@ -83,7 +83,7 @@ def test_two_empty_streams_are_a_plain_end_of_file(server: ApiServer, open_to: O
 @pytest.mark.usefixtures("long_wait")
 @pytest.mark.parametrize("error_first", [False, True])
 def test_a_reply_does_not_wait_for_the_error_stream(server: ApiServer, open_to: Open, error_first: bool) -> None:
-    async def reply(data: spdy.Stream, error: spdy.Stream) -> None:
+    async def reply(data: spdy.SpdyStream, error: spdy.SpdyStream) -> None:
         if error_first:
             await error.close()
             await asyncio.sleep(0.05)

@@ -34,7 +34,7 @@ from zktui.clients.kube.streaming.spdy_channels import SpdyChannels, TunneledSpd
 from zktui.clients.kube.streaming.websocket import FrameError
 from zktui.core.interfaces import DialError, Rejection, Success
 from zktui.demo.apiserver.pod_exec import serve_exec
-from zktui.demo.apiserver.portforward import TUNNEL, serve_portforward
+from zktui.demo.apiserver.portforward import TUNNEL_PROTOCOL, serve_portforward
 from zktui.util import spdy
 
 Open = Callable[..., ClusterConnection]
@@ -55,7 +55,7 @@ def pod_of(serve: Any) -> Handler:
 def way_of(request: web.Request) -> str:
     if request.headers["Upgrade"].lower() != "websocket":
         return "SPDY"
-    return "tunnel" if TUNNEL in request.headers["Sec-WebSocket-Protocol"] else "WebSocket"
+    return "tunnel" if TUNNEL_PROTOCOL in request.headers["Sec-WebSocket-Protocol"] else "WebSocket"
 
 
 def gateway(no: Handler, lets_through: str, serve: Any) -> Handler:

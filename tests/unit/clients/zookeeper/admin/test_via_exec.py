@@ -18,7 +18,7 @@ from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Reply, Success
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import MemberReport, ServerMode
-from zktui.demo.certificates import Authority
+from zktui.demo.certificates import CertificateAuthority
 
 pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="openssl is not on the PATH")
 WORD = """it's "$HOME" `x`"""
@@ -49,12 +49,12 @@ class Container:
 
 
 @pytest.fixture
-def authority() -> Authority:
-    return Authority()
+def authority() -> CertificateAuthority:
+    return CertificateAuthority()
 
 
 @pytest.fixture
-def server(authority: Authority) -> Iterator[Tls]:
+def server(authority: CertificateAuthority) -> Iterator[Tls]:
     server = Tls({b"srvr": LEADER}, authority)
     yield server
     server.close()
@@ -70,7 +70,7 @@ async def looks(server: Tls, conf: Path, times: int = 2) -> tuple[list[MemberRep
         members.close(1.0)
 
 
-def store(folder: Path, authority: Authority, kind: str) -> Path:
+def store(folder: Path, authority: CertificateAuthority, kind: str) -> Path:
     """A key store as charts make them."""
     issued = authority.issue(["zk-0"])
     pem = folder / "store.pem"
@@ -85,7 +85,7 @@ def store(folder: Path, authority: Authority, kind: str) -> Path:
 
 @pytest.mark.parametrize("said", ["PEM", "password", "passwordPath"])
 async def test_it_answers_a_client_with_its_own_certificate(
-    server: Tls, authority: Authority, tmp_path: Path, said: str
+    server: Tls, authority: CertificateAuthority, tmp_path: Path, said: str
 ) -> None:
     conf, held = tmp_path / "zoo.cfg", tmp_path / "word"
     held.write_text(f"{WORD}\n")
@@ -99,7 +99,7 @@ async def test_it_answers_a_client_with_its_own_certificate(
 
 async def test_one_whose_certificate_is_no_client_s_stays_unknown(server: Tls, tmp_path: Path) -> None:
     conf = tmp_path / "zoo.cfg"
-    conf.write_text(f"ssl.keyStore.location={store(tmp_path, Authority(), 'PEM')}\n")
+    conf.write_text(f"ssl.keyStore.location={store(tmp_path, CertificateAuthority(), 'PEM')}\n")
     reports, container = await looks(server, conf, 3)
     assert [report.mode for report in reports] == [ServerMode.UNKNOWN] * 3
     assert container.asked == 1, "and is not asked so again at each look"

@@ -24,7 +24,7 @@ from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.core.zookeeper.quorum import assemble_members, check_removal, evaluate_quorum
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
-from zktui.demo.certificates import Authority, Certificate
+from zktui.demo.certificates import CertificateAuthority, KeyPair
 
 NAMES: tuple[str, ...] = ("zk-0", "zk-1", "zk-2")
 ROLES: dict[str, str] = dict(zip(NAMES, ("follower", "leader", "follower"), strict=True))
@@ -141,8 +141,8 @@ async def test_without_a_word_of_weights_nobody_may_go(scripted: Make) -> None:
 class Tls:
     """A port that speaks TLS alone. With `wanted` it lets nobody in without a certificate of that authority."""
 
-    def __init__(self, replies: dict[bytes, str], wanted: Authority | None) -> None:
-        self._context = Certificate.self_signed("127.0.0.1").server_context()
+    def __init__(self, replies: dict[bytes, str], wanted: CertificateAuthority | None) -> None:
+        self._context = KeyPair.create_self_signed("127.0.0.1").create_server_context()
         if wanted is not None:
             self._context.verify_mode = ssl.CERT_REQUIRED
             self._context.load_verify_locations(cadata=wanted.certificate)
@@ -184,7 +184,7 @@ class Tls:
 
 @pytest.mark.parametrize("certificates", [False, True])
 async def test_a_port_that_turns_out_to_speak_tls_is_asked_so(plain: Bench, certificates: bool) -> None:
-    server = Tls({b"srvr": recorded("srvr-3.9.4-leader")}, Authority() if certificates else None)
+    server = Tls({b"srvr": recorded("srvr-3.9.4-leader")}, CertificateAuthority() if certificates else None)
     plain.ports.open["zk-0", 2181] = server.address
     try:
         first = (await plain.members.poll_for_display(plain.ensemble, plain.pods[0], 0.3, detail=False)).report
@@ -315,7 +315,7 @@ async def test_who_answers_nobody_has_said_its_role_in_its_log(
     scripted: Make, lines: tuple[str, ...], said: str
 ) -> None:
     """Clients need certificates, and there is no AdminServer. It is for people: nobody is counted as serving by it."""
-    server = Tls({b"srvr": ""}, Authority())
+    server = Tls({b"srvr": ""}, CertificateAuthority())
     with made(scripted, SECURED) as bench:
         bench.members.close(1.0)
         bench.members = PodMemberClient(bench.ports, RealClock(), logs=Said(*lines))

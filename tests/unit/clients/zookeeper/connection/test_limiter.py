@@ -295,7 +295,7 @@ class Relay:
 
 @pytest.fixture(scope="module")
 def standalone(
-    distribution: zk_distribution.Distribution, tmp_path_factory: pytest.TempPathFactory
+    distribution: zk_distribution.ZooKeeperDistribution, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Address]:
     """A server with `conf` closed, so that the limit is the one in the pod's spec."""
     servers = ZooKeepers(distribution, tmp_path_factory.mktemp("standalone"), 1)

@@ -27,7 +27,7 @@ Reading = tuple[tuple[Member, ...], EnsembleConfig, float]
 
 @pytest.fixture(scope="module")
 def servers(
-    distribution: zk_distribution.Distribution, tmp_path_factory: pytest.TempPathFactory
+    distribution: zk_distribution.ZooKeeperDistribution, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[ZooKeepers]:
     """Three that were started anew at once."""
     folder = tmp_path_factory.mktemp("counting")

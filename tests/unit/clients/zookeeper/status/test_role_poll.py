@@ -227,7 +227,7 @@ def test_replies_are_read_as_far_as_they_are_understood(reply: bytes, told: obje
 
 @pytest.fixture(scope="module")
 def servers(
-    distribution: zk_distribution.Distribution, tmp_path_factory: pytest.TempPathFactory
+    distribution: zk_distribution.ZooKeeperDistribution, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[ZooKeepers]:
     servers = ZooKeepers(distribution, tmp_path_factory.mktemp("standing"), 3, admin=True)
     try:
