@@ -14,7 +14,7 @@ DAY = 86400
 
 
 @dataclass(frozen=True)
-class Issued:
+class IssuedCertificate:
     key: ec.EllipticCurvePrivateKey
     certificate: x509.Certificate
 
@@ -26,14 +26,14 @@ class Issued:
     def key_pem(self) -> str:
         return self.key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()).decode()
 
-    def to_pkcs12(self, password: str, *authorities: Issued) -> bytes:
+    def to_pkcs12(self, password: str, *authorities: IssuedCertificate) -> bytes:
         encryption = serialization.BestAvailableEncryption(password.encode()) if password else NoEncryption()
         chain = [authority.certificate for authority in authorities]
         return pkcs12.serialize_key_and_certificates(b"zk", self.key, self.certificate, chain, encryption)
 
 
-def issue(name: str, not_after: float, issuer: Issued | None = None) -> Issued:
-    """Without an issuer, the result is a self-signed CA."""
+def issue_certificate(name: str, not_after: float, issuer: IssuedCertificate | None = None) -> IssuedCertificate:
+    """Return a new certificate with its key. Without an issuer, the certificate is a self-signed CA."""
     key, subject = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string(f"CN={name}")
     builder = x509.CertificateBuilder(
         issuer_name=issuer.certificate.subject if issuer else subject,
@@ -43,4 +43,4 @@ def issue(name: str, not_after: float, issuer: Issued | None = None) -> Issued:
         not_valid_before=datetime(2020, 1, 1, tzinfo=UTC),
         not_valid_after=datetime.fromtimestamp(not_after, UTC),
     ).add_extension(x509.BasicConstraints(ca=issuer is None, path_length=None), critical=True)
-    return Issued(key, builder.sign(issuer.key if issuer else key, hashes.SHA256()))
+    return IssuedCertificate(key, builder.sign(issuer.key if issuer else key, hashes.SHA256()))

@@ -1,4 +1,4 @@
-"""For all tests: the real cluster that several of them share; and a machine that judges (CI) leaves nothing out."""
+"""Shared hooks and fixtures: the real cluster, cleanup after each scenario, and failure on skipped tests in CI."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from typing import cast
 import pytest
 from _pytest.terminal import TerminalReporter
 
-from tests.scenarios.cluster import CLUSTER, Stage
+from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster
 from tests.tiers import pytest_itemcollected
 from tests.workers import pytest_xdist_auto_num_workers, pytest_xdist_make_scheduler
 
@@ -20,105 +20,108 @@ __all__ = ["pytest_itemcollected", "pytest_xdist_auto_num_workers", "pytest_xdis
 os.environ["TZ"] = "UTC"  # screens show local time
 time.tzset()
 
-BY_CHOICE = ("not on the embedded cluster: ", "not on real nodes: ", "NODES=kwok: ")
-"""How the reason of a skip begins that says nothing about the machine."""
+EXPECTED_SKIP_PREFIXES = ("not on the embedded cluster: ", "not on real nodes: ", "NODES=kwok: ")
+"""Prefixes of skip reasons that follow from the chosen cluster, not from something that the machine lacks."""
 
-TOLD = "told"
-"""A property whose value the last lines repeat, whatever became of its test."""
+SUMMARY_PROPERTY = "told"
+"""The user property whose value is printed in the terminal summary, whether its test passed or failed."""
 
-LONG = (
+SLOW_GROUPS = (
     "test_shapes",
     *("test_resume", "test_tutorial_process", "parity-2", "parity-1", "test_tutorial_drills", "test_tutorial_deploy"),
     *("test_drain", "test_takeover", "test_tutorial_keys", "test_proof", "test_harness", "test_check"),
     *("test_tutorial_beside", "test_tutorial_nodes", "test_roles", "test_tutorial_sanity", "test_trouble"),
     *("test_rollout", "test_vectors", "test_measure", "test_plan", "test_by_hand", "test_checks_pane", "test_budgets"),
 )
-"""Groups that take minutes on the real cluster. They begin first, so that none is left in the end to one worker, with
-the others idle."""
+"""The xdist groups that take minutes on the real cluster. They start first, so that no worker is still running one at
+the end while the others are idle.
+"""
 
-_left_out: list[str] = []
-_failed = pytest.StashKey[bool]()
+_unexpected_skips: list[str] = []
+_FAILED_KEY = pytest.StashKey[bool]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
-    """pytest accepts options only from this file when it is given no path, so the benchmark's are here."""
+    """Add the benchmark's options. Without a path argument, pytest accepts options only from this file."""
     parser.addoption("--quick", action="store_true", help="one round of each part of the benchmark, and no page")
     parser.addoption("--update", action="store_true", help="put the parts chosen by -k into the page")
 
 
 @pytest.fixture(scope="session")
-def real_stage(tmp_path_factory: pytest.TempPathFactory) -> Generator[Stage]:
-    """Four real nodes and three real members in quorum. Skips, saying what is missing, where that can't be."""
-    from tests.e2e.scenario_cluster import RealStage, need_real_nodes
+def real_cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[ScenarioCluster]:
+    """Four real nodes and three real members in quorum. Skips with the missing requirement if they cannot run."""
+    from tests.e2e.scenario_cluster import RealCluster, require_real_nodes
 
-    need_real_nodes()
-    playing = RealStage(tmp_path_factory.mktemp("real"))
+    require_real_nodes()
+    cluster = RealCluster(tmp_path_factory.mktemp("real"))
     try:
-        yield playing.ready()
+        yield cluster.wait_for_quorum()
     finally:
-        playing.strike()
+        cluster.stop()
 
 
-@pytest.hookimpl(trylast=True)  # once all have their groups
+@pytest.hookimpl(trylast=True)  # after every item has its group
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    if CLUSTER == "real":
-        items.sort(key=_turn)
+    if CLUSTER_KIND == "real":
+        items.sort(key=_get_start_rank)
 
 
 def pytest_collection_finish() -> None:
-    """Thousands of tests and their modules stay to the end: the collector need not walk them again and again."""
+    """Freeze the collected tests and modules, which live until the end, so that the garbage collector skips them."""
     gc.collect()
     gc.freeze()
     gc.set_threshold(50_000)  # Textual allocates so much that the default of 700 slows the UI tests down
 
 
-def _turn(item: pytest.Item) -> int:
-    found = item.get_closest_marker("xdist_group")
-    return LONG.index(found.args[0]) if found is not None and found.args[0] in LONG else len(LONG)
+def _get_start_rank(item: pytest.Item) -> int:
+    marker = item.get_closest_marker("xdist_group")
+    return (
+        SLOW_GROUPS.index(marker.args[0]) if marker is not None and marker.args[0] in SLOW_GROUPS else len(SLOW_GROUPS)
+    )
 
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     report = yield
-    item.stash[_failed] = item.stash.get(_failed, False) or report.failed
+    item.stash[_FAILED_KEY] = item.stash.get(_FAILED_KEY, False) or report.failed
     return report
 
 
 @pytest.fixture(autouse=True)
-def as_found(request: pytest.FixtureRequest) -> Generator[None]:
-    """What a scenario leaves on its cluster must not fail those that follow, however it ended."""
+def clean_cluster(request: pytest.FixtureRequest) -> Generator[None]:
+    """Clean up the cluster after a scenario, whatever its outcome, so that its leftovers cannot fail later ones."""
     yield
     scenario = cast(pytest.Function, request.node)  # pyright: ignore[reportUnknownMemberType]  pytest leaves it untyped
-    stage: Stage | None = scenario.funcargs.get("stage")  # none where it could not be raised
-    if stage is None:
+    cluster: ScenarioCluster | None = scenario.funcargs.get("stage")  # None if it could not be started
+    if cluster is None:
         return
-    from tests.scenarios.waits import put_back, restore
+    from tests.scenarios.waits import clear_leftovers, restore_cluster
 
-    if scenario.stash.get(_failed, False):
-        restore(stage)
+    if scenario.stash.get(_FAILED_KEY, False):
+        restore_cluster(cluster)
     else:
-        left = put_back(stage)
-        assert not left, f"it left behind: {', '.join(left)}"
+        leftovers = clear_leftovers(cluster)
+        assert not leftovers, f"it left behind: {', '.join(leftovers)}"
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
     if os.environ.get("CI") and report.skipped and isinstance(report.longrepr, tuple):
         reason = report.longrepr[2].removeprefix("Skipped: ")
-        if not reason.startswith(BY_CHOICE):
-            _left_out.append(f"{report.nodeid}: {reason}")
+        if not reason.startswith(EXPECTED_SKIP_PREFIXES):
+            _unexpected_skips.append(f"{report.nodeid}: {reason}")
 
 
 def pytest_terminal_summary(terminalreporter: TerminalReporter) -> None:
     for report in (*terminalreporter.getreports("passed"), *terminalreporter.getreports("failed")):
-        for name, told in report.user_properties:
-            if name == TOLD:
-                terminalreporter.line(f"{report.nodeid.partition('::')[0]}: {told}")
-    if _left_out:
+        for name, summary in report.user_properties:
+            if name == SUMMARY_PROPERTY:
+                terminalreporter.line(f"{report.nodeid.partition('::')[0]}: {summary}")
+    if _unexpected_skips:
         terminalreporter.section("skipped on a machine that judges", red=True)
-        for line in _left_out:
+        for line in _unexpected_skips:
             terminalreporter.line(line)
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:
-    if _left_out:
+    if _unexpected_skips:
         session.exitstatus = pytest.ExitCode.TESTS_FAILED

@@ -1,9 +1,9 @@
-"""`make quick`: the tests that a change can touch, in under two minutes. It says which it left out for want of time.
+"""`make quick`: run the tests that a change can affect in under two minutes, and list those that did not fit.
 
-A change is what differs from the commit at which this branch left the main one, in commits and in the working tree
-(`make quick ARGS=HEAD~3`: from that commit). By the graph of imports it touches each test that imports what has
-changed, directly or through others; the nearest are played first. A file that is no Python counts for the modules that
-name it, and for its folder.
+The change is every difference, committed or not, from the commit at which this branch left the main branch (`make quick
+ARGS=HEAD~3` compares with that commit instead). It affects each test that imports a changed module, directly or
+indirectly, and the nearest tests are selected first. A changed file that is not Python counts as a change to the
+modules that mention its name and to the modules in its folder.
 """
 
 from __future__ import annotations
@@ -19,101 +19,101 @@ from pathlib import Path
 import grimp
 
 from tests import durations, workers
-from tests.durations import REST
+from tests.durations import SHORT_TESTS_KEY
 
 ROOT = Path(__file__).parents[1]
-MAIN = ("origin/main", "main")
-SECONDS = 75.0
-"""For tests alone: importing and collecting them, and the start of clusters, take the rest of two minutes."""
-EVERYTHING = frozenset({"pyproject.toml", "requirements.lock", "requirements-dev.lock", "tests/conftest.py"})
-STARTED = {"tests.scenarios.cluster": ("zktui.__main__", "zktui.demo.__main__")}
-"""Programs that a module starts, which is as good as an import."""
-LONGEST = SECONDS / 2
-"""A test that takes longer is left out."""
-NAMED = 12
-"""Tests left out that are named one by one."""
+MAIN_BRANCHES = ("origin/main", "main")
+TIME_BUDGET = 75.0
+"""Seconds for the tests alone. Imports, collection and cluster startup take the rest of the two minutes."""
+GLOBAL_FILES = frozenset({"pyproject.toml", "requirements.lock", "requirements-dev.lock", "tests/conftest.py"})
+SUBPROCESS_IMPORTS = {"tests.scenarios.cluster": ("zktui.__main__", "zktui.demo.__main__")}
+"""The programs that a module starts as subprocesses, which count as its imports."""
+MAX_TEST_SECONDS = TIME_BUDGET / 2
+MAX_LISTED_OMISSIONS = 12
 
 
 @dataclass(frozen=True)
-class Part:
-    """One long test, or all short ones of a file."""
+class WorkUnit:
+    """One long test, or all the short tests of a file."""
 
     file: str
     test: str
     seconds: float
     distance: int
-    """Imports between it and what has changed."""
+    """The number of imports between the test and the nearest changed module."""
 
     def __str__(self) -> str:
         return f"{self.file}::{self.test}" if self.test else f"{self.file}, its short ones"
 
 
-def say(text: str) -> None:
+def echo(text: str) -> None:
     sys.stdout.write(f"{text}\n")
     sys.stdout.flush()
 
 
-def git(*words: str) -> str:
-    done = subprocess.run(["git", *words], cwd=ROOT, capture_output=True, text=True, check=False)
-    if done.returncode:
-        raise SystemExit(f"make quick needs git to know what has changed: {done.stderr.strip()}")
-    return done.stdout
+def run_git(*args: str) -> str:
+    result = subprocess.run(["git", *args], cwd=ROOT, capture_output=True, text=True, check=False)
+    if result.returncode:
+        raise SystemExit(f"make quick needs git to know what has changed: {result.stderr.strip()}")
+    return result.stdout
 
 
-def base() -> str:
-    known = git("for-each-ref", "--format=%(refname:short)", "refs/heads", "refs/remotes").split()
-    main = next((name for name in MAIN if name in known), "HEAD")
-    return git("merge-base", "HEAD", main).strip()
+def find_merge_base() -> str:
+    branches = run_git("for-each-ref", "--format=%(refname:short)", "refs/heads", "refs/remotes").split()
+    main = next((name for name in MAIN_BRANCHES if name in branches), "HEAD")
+    return run_git("merge-base", "HEAD", main).strip()
 
 
-def changed(since: str) -> set[str]:
-    """Paths from the root of what differs from that commit, new files with it."""
-    listed = git("diff", "--name-only", "-z", since, "--") + git("ls-files", "--others", "--exclude-standard", "-z")
-    return set(filter(None, listed.split("\0")))
+def list_changed_files(since: str) -> set[str]:
+    """Return the paths, relative to the root, of the files that differ from the commit or are untracked."""
+    output = run_git("diff", "--name-only", "-z", since, "--") + run_git(
+        "ls-files", "--others", "--exclude-standard", "-z"
+    )
+    return set(filter(None, output.split("\0")))
 
 
-def module_of(path: str) -> str:
+def to_module(path: str) -> str:
     return path.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
 
 
-def file_of(module: str) -> str:
+def to_path(module: str) -> str:
     return module.replace(".", "/") + ".py"
 
 
-def imports() -> dict[str, set[str]]:
-    """Module to those that import it, by whatever way."""
+def build_importer_graph() -> dict[str, set[str]]:
+    """Map each module to those that depend on it directly: by an import, as a conftest, or as a subprocess."""
     graph = grimp.build_graph("zktui", "tests", cache_dir=None)
-    found = {module: graph.find_modules_that_directly_import(module) for module in graph.modules}
+    importers_by_module = {module: graph.find_modules_that_directly_import(module) for module in graph.modules}
     for module in graph.modules:
         folder = module.rpartition(".")[0]
         while _is_test(module) and folder not in ("tests", ""):
-            if f"{folder}.conftest" in found:
-                found[f"{folder}.conftest"].add(module)
+            if f"{folder}.conftest" in importers_by_module:
+                importers_by_module[f"{folder}.conftest"].add(module)
             folder = folder.rpartition(".")[0]
-    for module, programs in STARTED.items():
+    for module, programs in SUBPROCESS_IMPORTS.items():
         for program in programs:
-            found[program].add(module)
-    # What all tests share starts clusters: through it, each would depend on everything.
-    return {module: importers - {"tests.conftest"} for module, importers in found.items()}
+            importers_by_module[program].add(module)
+    # The root conftest starts clusters, so through it every test would depend on everything.
+    return {module: importers - {"tests.conftest"} for module, importers in importers_by_module.items()}
 
 
-def modules(paths: Iterable[str], known: Collection[str]) -> set[str]:
-    """Those that have changed with these files."""
-    found = set[str]()
+def find_changed_modules(paths: Iterable[str], all_modules: Collection[str]) -> set[str]:
+    """Return the modules that count as changed when these files change."""
+    changed = set[str]()
     for path in paths:
         if path.endswith(".py"):
-            found.add(module_of(path))
+            changed.add(to_module(path))
             continue
-        name, folder = Path(path).name, module_of(str(Path(path).parent))
-        while folder and not any(module.startswith(f"{folder}.") for module in known):
+        name, folder = Path(path).name, to_module(str(Path(path).parent))
+        while folder and not any(module.startswith(f"{folder}.") for module in all_modules):
             folder = folder.rpartition(".")[0]
-        found |= {module for module in known if folder and module.rpartition(".")[0] == folder}
-        found |= {module for module in known if _names(module, name)}
-    return found & set(known)
+        changed |= {module for module in all_modules if folder and module.rpartition(".")[0] == folder}
+        changed |= {module for module in all_modules if _mentions(module, name)}
+    return changed & set(all_modules)
 
 
-def _names(module: str, name: str) -> bool:
-    source = ROOT / file_of(module)
+def _mentions(module: str, name: str) -> bool:
+    source = ROOT / to_path(module)
     return source.exists() and name in source.read_text()
 
 
@@ -121,80 +121,91 @@ def _is_test(module: str) -> bool:
     return module.rpartition(".")[2].startswith("test_")
 
 
-def distances(importers: Mapping[str, set[str]], origins: Iterable[str]) -> dict[str, int]:
-    """How many imports away from the origins each module is that they can touch."""
-    found = dict.fromkeys(origins, 0)
-    waiting = deque(found)
-    while waiting:
-        module = waiting.popleft()
+def compute_distances(importers: Mapping[str, set[str]], origins: Iterable[str]) -> dict[str, int]:
+    """Return each module that the origins can affect, with its distance from them in imports."""
+    distances = dict.fromkeys(origins, 0)
+    queue = deque(distances)
+    while queue:
+        module = queue.popleft()
         for importer in importers.get(module, ()):
-            if importer not in found:
-                found[importer] = found[module] + 1
-                waiting.append(importer)
-    return found
+            if importer not in distances:
+                distances[importer] = distances[module] + 1
+                queue.append(importer)
+    return distances
 
 
-def parts(touched: Mapping[str, int], measured: durations.Durations) -> list[Part]:
-    """The tests in them, the nearest first and of those the shortest."""
-    found = [
-        Part(file, test, seconds, distance)
-        for module, distance in touched.items()
+def list_work_units(distances: Mapping[str, int], measured: durations.Durations) -> list[WorkUnit]:
+    """Return the tests of the affected modules, sorted by distance and then by duration."""
+    units = [
+        WorkUnit(file, test, seconds, distance)
+        for module, distance in distances.items()
         if _is_test(module) and not module.startswith(("tests.e2e.", "tests.bench.", "tests.tour."))
-        for file in [file_of(module)]
-        for test, seconds in ({REST: 0.0} | measured.get(file, {})).items()
+        for file in [to_path(module)]
+        for test, seconds in ({SHORT_TESTS_KEY: 0.0} | measured.get(file, {})).items()
     ]
-    return sorted(found, key=lambda part: (part.distance, part.seconds, str(part)))
+    return sorted(units, key=lambda unit: (unit.distance, unit.seconds, str(unit)))
 
 
-def choose(touched: Iterable[Part], seconds: float) -> tuple[list[Part], list[Part]]:
-    """What fits into so many seconds of work, and what is left out."""
-    chosen, left = list[Part](), list[Part]()
-    for part in touched:
-        if part.seconds <= min(seconds, LONGEST):
-            seconds -= part.seconds
-            chosen.append(part)
+def select_within_budget(units: Iterable[WorkUnit], seconds: float) -> tuple[list[WorkUnit], list[WorkUnit]]:
+    """Return the units that fit into the given seconds of work, and the units that do not."""
+    selected, omitted = list[WorkUnit](), list[WorkUnit]()
+    for unit in units:
+        if unit.seconds <= min(seconds, MAX_TEST_SECONDS):
+            seconds -= unit.seconds
+            selected.append(unit)
         else:
-            left.append(part)
-    return chosen, left
+            omitted.append(unit)
+    return selected, omitted
 
 
-def arguments(chosen: Collection[Part], left: Collection[Part]) -> list[str]:
-    """For pytest: whole files, without the long tests that are left out, and single long tests of others."""
-    whole = {part.file for part in chosen if part.test == REST}
-    single = [f"{part.file}::{part.test}" for part in chosen if part.file not in whole]
-    return [*sorted(whole), *single, *(f"--deselect={part.file}::{part.test}" for part in left if part.file in whole)]
+def build_pytest_args(selected: Collection[WorkUnit], omitted: Collection[WorkUnit]) -> list[str]:
+    """Return pytest arguments for whole files without their omitted long tests, and for long tests of other files."""
+    whole_files = {unit.file for unit in selected if unit.test == SHORT_TESTS_KEY}
+    single_tests = [f"{unit.file}::{unit.test}" for unit in selected if unit.file not in whole_files]
+    return [
+        *sorted(whole_files),
+        *single_tests,
+        *(f"--deselect={unit.file}::{unit.test}" for unit in omitted if unit.file in whole_files),
+    ]
 
 
-def told(left: Collection[Part]) -> str:
-    longest = sorted(left, key=lambda part: -part.seconds)
-    lines = [f"  {part.seconds:4.0f} s  {part}" for part in longest[:NAMED]]
-    more = [f"          and {len(left) - NAMED} shorter ones"] if len(left) > NAMED else []
+def format_omitted(omitted: Collection[WorkUnit]) -> str:
+    longest = sorted(omitted, key=lambda unit: -unit.seconds)
+    lines = [f"  {unit.seconds:4.0f} s  {unit}" for unit in longest[:MAX_LISTED_OMISSIONS]]
+    more = (
+        [f"          and {len(omitted) - MAX_LISTED_OMISSIONS} shorter ones"]
+        if len(omitted) > MAX_LISTED_OMISSIONS
+        else []
+    )
     return "\n".join(
         ["Left out for want of time, though the change can touch them (make test-all runs them):", *lines, *more]
     )
 
 
 def main() -> int:
-    began = time.monotonic()
-    since = sys.argv[1] if len(sys.argv) > 1 else base()
-    files = changed(since)
+    started_at = time.monotonic()
+    since = sys.argv[1] if len(sys.argv) > 1 else find_merge_base()
+    files = list_changed_files(since)
     if not files:
-        say(f"Nothing has changed since {since[:12]}. make quick ARGS=HEAD~1 compares with the commit before.")
+        echo(f"Nothing has changed since {since[:12]}. make quick ARGS=HEAD~1 compares with the commit before.")
         return 0
-    importers = imports()
-    origins = set(importers) if files & EVERYTHING else modules(files, importers)
-    chosen, left = choose(parts(distances(importers, origins), durations.measured()), SECONDS * workers.count() / 2)
-    touched = {part.file for part in (*chosen, *left)}
-    say(f"{len(files)} files changed since {since[:12]}; they can touch {len(touched)} files of tests.")
-    if not chosen:
-        say(told(left) if left else "No test can be touched by that.")
+    importers = build_importer_graph()
+    origins = set(importers) if files & GLOBAL_FILES else find_changed_modules(files, importers)
+    selected, omitted = select_within_budget(
+        list_work_units(compute_distances(importers, origins), durations.load_durations()),
+        TIME_BUDGET * workers.count_workers() / 2,
+    )
+    affected_files = {unit.file for unit in (*selected, *omitted)}
+    echo(f"{len(files)} files changed since {since[:12]}; they can touch {len(affected_files)} files of tests.")
+    if not selected:
+        echo(format_omitted(omitted) if omitted else "No test can be touched by that.")
         return 0
     options = ["-q", "-n", "auto", "--dist", "loadfile", "-m", "not explore"]
-    command = [sys.executable, "-m", "pytest", *options, *arguments(chosen, left)]
+    command = [sys.executable, "-m", "pytest", *options, *build_pytest_args(selected, omitted)]
     code = subprocess.run(command, cwd=ROOT, check=False).returncode
-    if left:
-        say(told(left))
-    say(f"Played {len({part.file for part in chosen})} files of tests in {time.monotonic() - began:.0f} s.")
+    if omitted:
+        echo(format_omitted(omitted))
+    echo(f"Played {len({unit.file for unit in selected})} files of tests in {time.monotonic() - started_at:.0f} s.")
     return code
 
 

@@ -1,4 +1,4 @@
-"""`make screenshots`: the real program, driven by keys on a demo cluster, into screenshots/*.svg and *.png."""
+"""`make screenshots`: drive the real app by keys on a demo cluster, and write screenshots/*.svg and *.png."""
 
 from __future__ import annotations
 
@@ -19,21 +19,21 @@ from PIL import Image
 from textual.pilot import Pilot
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.cluster import Stage
-from tests.scenarios.znode_client import Znodes
-from tests.ui.pilots import screen_text
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.znode_client import ZnodeTestClient
+from tests.ui.pilots import read_screen
 from zktui.cli.bootstrap import open_session
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.config.settings import Settings
 from zktui.core.interfaces import Success
 from zktui.tui.app import ZktuiApp
 
-FOLDER = Path(__file__).resolve().parent.parent / "screenshots"
+OUTPUT_DIR = Path(__file__).resolve().parent.parent / "screenshots"
 SIZE = (120, 36)
-SMALL = (80, 23)
+SMALL_SIZE = (80, 23)
 FONT = "DejaVu Sans Mono"
 
-TREE = {
+KAFKA_ZNODES = {
     "/brokers": b"",
     "/brokers/ids": b"",
     "/brokers/ids/0": b'{"listener_security_protocol_map":{"PLAINTEXT":"PLAINTEXT"},"endpoints":["PLAINTEXT://kafka-0.kafka:9092"],'
@@ -49,212 +49,212 @@ TREE = {
 }
 
 
-class Photographer:
-    """One program on one demo, and where its pictures go."""
+class ScreenshotDriver:
+    """Drives one running app and saves its screenshots."""
 
     def __init__(self, pilot: Pilot[None]) -> None:
         self.pilot = pilot
 
-    async def see(self, *texts: str) -> None:
-        """Wait until the screen shows all of the texts. Raises AssertionError with the screen as it is."""
+    async def wait_for_text(self, *texts: str) -> None:
+        """Wait until the screen shows all of the texts. Raise AssertionError with the current screen on a timeout."""
         try:
             async with asyncio.timeout(CLUSTER_DEADLINE):
-                while not all(text in screen_text(self.pilot) for text in texts):
+                while not all(text in read_screen(self.pilot) for text in texts):
                     await self.pilot.pause(0.1)
         except TimeoutError:
-            raise AssertionError(f"waited in vain for {texts}:\n{screen_text(self.pilot)}") from None
+            raise AssertionError(f"waited in vain for {texts}:\n{read_screen(self.pilot)}") from None
 
     async def press(self, *keys: str) -> None:
         await self.pilot.press(*keys)
         await self.pilot.pause()
 
-    def svg(self) -> str:
+    def export_svg(self) -> str:
         svg = self.pilot.app.export_screenshot(title="zktui")
-        # The picture is to look the same without a network: the fonts are those of the machine that shows it.
+        # Use the fonts of the viewer's machine, so that the image looks the same without a network.
         return re.sub(r"@font-face\s*\{.*?\}", "", svg, flags=re.DOTALL).replace("Fira Code", FONT)
 
-    def shoot(self, name: str) -> None:
-        svg = self.svg()
-        FOLDER.mkdir(exist_ok=True)
-        (FOLDER / f"{name}.svg").write_text(svg)
-        (FOLDER / f"{name}.png").write_bytes(png(svg))
-        print(f"screenshots/{name}.png", flush=True)  # noqa: T201  # what a person who runs it wants to know
+    def save_screenshot(self, name: str) -> None:
+        svg = self.export_svg()
+        OUTPUT_DIR.mkdir(exist_ok=True)
+        (OUTPUT_DIR / f"{name}.svg").write_text(svg)
+        (OUTPUT_DIR / f"{name}.png").write_bytes(render_png(svg))
+        print(f"screenshots/{name}.png", flush=True)  # noqa: T201  # progress output for the user
 
 
-def png(svg: str) -> bytes:
+def render_png(svg: str) -> bytes:
     return bytes(resvg_py.svg_to_bytes(svg_string=svg, font_family=FONT, monospace_family=FONT, zoom=1))
 
 
-async def cast(shots: Photographer, node: str, frames: list[tuple[str, int]]) -> None:
-    """One maintenance: each frame with the milliseconds for which it is shown. The wait is played faster."""
+async def record_maintenance(driver: ScreenshotDriver, node: str, frames: list[tuple[str, int]]) -> None:
+    """Record one maintenance as frames, each with its duration in milliseconds. The wait is sped up."""
 
-    async def then(keys: str, *texts: str, lasting: int = 2000) -> None:
-        await shots.press(*keys.split())
-        await shots.see(*texts)
-        frames.append((shots.svg(), lasting))
+    async def add_frame(keys: str, *texts: str, duration_ms: int = 2000) -> None:
+        await driver.press(*keys.split())
+        await driver.wait_for_text(*texts)
+        frames.append((driver.export_svg(), duration_ms))
 
-    await then("", "zookeeper", "allows 1")
-    await then("m", "Which nodes?", lasting=800)
-    await cursor_to(shots, lambda line: line.startswith(f"▸ {node} "))
-    await then("space", lasting=1000)
-    await then("enter", "READY", lasting=4000)
-    await then("s", "Drain")
-    await shots.press("y")
+    await add_frame("", "zookeeper", "allows 1")
+    await add_frame("m", "Which nodes?", duration_ms=800)
+    await move_cursor_to(driver, lambda line: line.startswith(f"▸ {node} "))
+    await add_frame("space", duration_ms=1000)
+    await add_frame("enter", "READY", duration_ms=4000)
+    await add_frame("s", "Drain")
+    await driver.press("y")
     async with asyncio.timeout(CLUSTER_DEADLINE):
-        while "YOURS" not in screen_text(shots.pilot):
-            frames.append((shots.svg(), 500))
+        while "YOURS" not in read_screen(driver.pilot):
+            frames.append((driver.export_svg(), 500))
             await asyncio.sleep(1.0)
-    await then("", lasting=3000)
-    await then("u", "DONE", lasting=5000)
+    await add_frame("", duration_ms=3000)
+    await add_frame("u", "DONE", duration_ms=5000)
 
 
-def develop(frames: list[tuple[str, int]]) -> None:
-    first, *rest = (Image.open(io.BytesIO(png(svg))).convert("RGB").quantize(128) for svg, _ in frames)
-    first.save(FOLDER / "cast.gif", save_all=True, append_images=rest, duration=[ms for _, ms in frames], loop=0)
+def save_gif(frames: list[tuple[str, int]]) -> None:
+    first, *rest = (Image.open(io.BytesIO(render_png(svg))).convert("RGB").quantize(128) for svg, _ in frames)
+    first.save(OUTPUT_DIR / "cast.gif", save_all=True, append_images=rest, duration=[ms for _, ms in frames], loop=0)
 
 
-async def cursor_to(shots: Photographer, line: Callable[[str], bool]) -> None:
-    """Press Down until the line under the cursor is the wanted one."""
+async def move_cursor_to(driver: ScreenshotDriver, matches: Callable[[str], bool]) -> None:
+    """Press Down until the line under the cursor matches."""
     async with asyncio.timeout(CLUSTER_DEADLINE):
-        while not any(line(text) for text in screen_text(shots.pilot).splitlines() if text.startswith("▸ ")):
-            await shots.press("down")
+        while not any(matches(text) for text in read_screen(driver.pilot).splitlines() if text.startswith("▸ ")):
+            await driver.press("down")
 
 
-async def session(
-    stage: Stage,
+async def run_app(
+    cluster: ScenarioCluster,
     folder: Path,
-    take: Callable[[Photographer, Any], Any],
+    capture: Callable[[ScreenshotDriver, Any], Any],
     size: tuple[int, int],
     *,
-    first: tuple[str, ...] = ("quorum 3/3", "follower"),
-    leaves: bool = False,
+    initial_texts: tuple[str, ...] = ("quorum 3/3", "follower"),
+    detach: bool = False,
 ) -> None:
-    """Drive one program from when it shows what comes `first`. With `leaves` its run is left unattended at the end."""
-    settings = Settings(kubeconfig=str(stage.kubeconfig), state_dir=folder / ".local" / "state" / "zktui")
-    connection = connect(str(stage.kubeconfig))
+    """Start the app, wait for `initial_texts` and call `capture`. With `detach`, leave its run unattended."""
+    settings = Settings(kubeconfig=str(cluster.kubeconfig), state_dir=folder / ".local" / "state" / "zktui")
+    connection = connect(str(cluster.kubeconfig))
     connection.prepare()
-    async with open_session(settings, connection) as opened:
-        app = ZktuiApp(opened)
+    async with open_session(settings, connection) as session:
+        app = ZktuiApp(session)
         async with app.run_test(size=size) as pilot:
-            shots = Photographer(pilot)
-            await shots.see(*first)
-            await take(shots, connection)
-            if leaves:
-                await opened.maintenance.detach()
-            engine = opened.maintenance.engine
-            assert leaves or engine is None or engine.run.status.has_ended, "a run was left unfinished"
+            driver = ScreenshotDriver(pilot)
+            await driver.wait_for_text(*initial_texts)
+            await capture(driver, connection)
+            if detach:
+                await session.maintenance.detach()
+            engine = session.maintenance.engine
+            assert detach or engine is None or engine.run.status.has_ended, "a run was left unfinished"
 
 
-async def browse(shots: Photographer, _: ClusterConnection) -> None:
-    """Ensemble with everything beside it; znodes."""
-    await shots.press("3")
-    await shots.see("brokers")
-    await shots.press("g")
-    await shots.pilot.press(*"/brokers/ids/0")
-    await shots.press("enter")
-    await shots.see("PLAINTEXT")
-    await shots.press("1")
-    await shots.see("zk-pdb allows 1")
-    shots.shoot("ensemble")
-    await shots.press("3", "z")
-    await shots.see("jmx_port", "quorum 3/3")
-    shots.shoot("znodes")
-    await shots.press("4")
-    await shots.see("not run")
-    await shots.press("r")
-    await shots.see("looked at")
-    await shots.press("end")
-    await shots.see("maintenance.order ·", "quorum 3/3")
-    shots.shoot("checks")
+async def capture_panes(driver: ScreenshotDriver, _: ClusterConnection) -> None:
+    """Capture the main screen, the znode browser and the checks pane."""
+    await driver.press("3")
+    await driver.wait_for_text("brokers")
+    await driver.press("g")
+    await driver.pilot.press(*"/brokers/ids/0")
+    await driver.press("enter")
+    await driver.wait_for_text("PLAINTEXT")
+    await driver.press("1")
+    await driver.wait_for_text("zk-pdb allows 1")
+    driver.save_screenshot("ensemble")
+    await driver.press("3", "z")
+    await driver.wait_for_text("jmx_port", "quorum 3/3")
+    driver.save_screenshot("znodes")
+    await driver.press("4")
+    await driver.wait_for_text("not run")
+    await driver.press("r")
+    await driver.wait_for_text("looked at")
+    await driver.press("end")
+    await driver.wait_for_text("maintenance.order ·", "quorum 3/3")
+    driver.save_screenshot("checks")
 
 
-async def small(shots: Photographer, _: ClusterConnection) -> None:
-    await shots.see("zk-pdb")
-    shots.shoot("small")
+async def capture_small_screen(driver: ScreenshotDriver, _: ClusterConnection) -> None:
+    await driver.wait_for_text("zk-pdb")
+    driver.save_screenshot("small")
 
 
-async def maintain(shots: Photographer, connection: ClusterConnection, leader: Any) -> None:
-    """The plan of all nodes, and the leader's node on its way."""
-    await shots.press("m")
-    await shots.see("Which nodes?")
+async def capture_maintenance(driver: ScreenshotDriver, connection: ClusterConnection, leader: Any) -> None:
+    """Capture the plan for all nodes, a maintenance of the leader's node, and then its report and logs."""
+    await driver.press("m")
+    await driver.wait_for_text("Which nodes?")
     for number in range(4):
-        await shots.press("space")
+        await driver.press("space")
         if number < 3:
-            await shots.press("down")
-    await shots.press("enter")
-    await shots.see("election", "LANDS ON")
-    shots.shoot("plan")
-    await shots.press("escape")
-    await shots.see("Which nodes?")
-    await shots.press("x")
-    await shots.press("home")
-    await cursor_to(shots, lambda line: line.startswith(f"▸ {leader['node']} "))
-    await shots.press("space", "enter")
-    await shots.see("READY", "election")
-    await shots.press("s")
-    await shots.see("Drain")
-    await shots.press("y")
-    await shots.see("is on its way", "quorum 2/3")
-    await shots.see(" s of 10 s", "quorum 3/3")
-    shots.shoot("running")
-    await shots.see("YOURS")
-    await shots.press("u")
-    await shots.see("DONE")
-    shots.shoot("done")
-    await shots.press("enter")
-    await shots.see("Ensemble zk")
-    await shots.press("5")
-    await shots.see("In short", "members moved")
-    shots.shoot("runs")
-    await shots.press("escape")
-    await shots.see("Ensemble zk")
-    await shots.press("2", "z")
-    await shots.see("follow", "quorum 3/3")
-    await shots.press("slash")
-    await shots.pilot.press(*"state")
-    await shots.press("enter")
-    # By the filter: what a busy demo says after it would have scrolled it away.
-    await shots.see("/state", "Peer state changed: following - broadcast")
-    shots.shoot("logs")
-    await shots.press("H")
-    await shots.see("was elected leader")
-    shots.shoot("history")
+            await driver.press("down")
+    await driver.press("enter")
+    await driver.wait_for_text("election", "LANDS ON")
+    driver.save_screenshot("plan")
+    await driver.press("escape")
+    await driver.wait_for_text("Which nodes?")
+    await driver.press("x")
+    await driver.press("home")
+    await move_cursor_to(driver, lambda line: line.startswith(f"▸ {leader['node']} "))
+    await driver.press("space", "enter")
+    await driver.wait_for_text("READY", "election")
+    await driver.press("s")
+    await driver.wait_for_text("Drain")
+    await driver.press("y")
+    await driver.wait_for_text("is on its way", "quorum 2/3")
+    await driver.wait_for_text(" s of 10 s", "quorum 3/3")
+    driver.save_screenshot("running")
+    await driver.wait_for_text("YOURS")
+    await driver.press("u")
+    await driver.wait_for_text("DONE")
+    driver.save_screenshot("done")
+    await driver.press("enter")
+    await driver.wait_for_text("Ensemble zk")
+    await driver.press("5")
+    await driver.wait_for_text("In short", "members moved")
+    driver.save_screenshot("runs")
+    await driver.press("escape")
+    await driver.wait_for_text("Ensemble zk")
+    await driver.press("2", "z")
+    await driver.wait_for_text("follow", "quorum 3/3")
+    await driver.press("slash")
+    await driver.pilot.press(*"state")
+    await driver.press("enter")
+    # Filter the log, because the later lines of a busy demo would have scrolled this one away.
+    await driver.wait_for_text("/state", "Peer state changed: following - broadcast")
+    driver.save_screenshot("logs")
+    await driver.press("H")
+    await driver.wait_for_text("was elected leader")
+    driver.save_screenshot("history")
 
 
-async def held(shots: Photographer, connection: ClusterConnection, node: str) -> None:
-    """A run that holds a node, with a note."""
-    await shots.press("m")
-    await shots.see("Which nodes?")
-    await cursor_to(shots, lambda line: line.startswith(f"▸ {node} "))
-    await shots.press("space", "enter")
-    await shots.see("READY", "LANDS ON")
-    shots.shoot("small-review")
-    await shots.press("s")
-    await shots.see("Drain")
-    await shots.press("y")
-    await shots.see("YOURS")
-    shots.shoot("small-hold")
-    await shots.press("n")
-    await shots.see("wherever this run is listed")
-    await shots.pilot.press(*"swapping", "space", *"the", "space", *"disk")
-    await shots.press("enter")
-    await shots.see("the operator notes")
+async def capture_hold(driver: ScreenshotDriver, connection: ClusterConnection, node: str) -> None:
+    """Capture a run that holds a node, and add a note to it."""
+    await driver.press("m")
+    await driver.wait_for_text("Which nodes?")
+    await move_cursor_to(driver, lambda line: line.startswith(f"▸ {node} "))
+    await driver.press("space", "enter")
+    await driver.wait_for_text("READY", "LANDS ON")
+    driver.save_screenshot("small-review")
+    await driver.press("s")
+    await driver.wait_for_text("Drain")
+    await driver.press("y")
+    await driver.wait_for_text("YOURS")
+    driver.save_screenshot("small-hold")
+    await driver.press("n")
+    await driver.wait_for_text("wherever this run is listed")
+    await driver.pilot.press(*"swapping", "space", *"the", "space", *"disk")
+    await driver.press("enter")
+    await driver.wait_for_text("the operator notes")
 
 
-async def found(shots: Photographer, connection: ClusterConnection, node: str) -> None:
-    """The same run, found by the next program; resumed, and brought to its end."""
-    await shots.see("UNATTENDED", node)
-    shots.shoot("unfinished")
-    await shots.press("r")
-    await shots.see("Resume this run?")
-    await shots.press("y")
-    await shots.see("YOURS")
-    await shots.press("u")
-    await shots.see("DONE")
+async def capture_unfinished_run(driver: ScreenshotDriver, connection: ClusterConnection, node: str) -> None:
+    """Capture the run that `capture_hold` left unattended, and then resume and finish it."""
+    await driver.wait_for_text("UNATTENDED", node)
+    driver.save_screenshot("unfinished")
+    await driver.press("r")
+    await driver.wait_for_text("Resume this run?")
+    await driver.press("y")
+    await driver.wait_for_text("YOURS")
+    await driver.press("u")
+    await driver.wait_for_text("DONE")
 
 
-async def blocked(shots: Photographer, connection: ClusterConnection, ensemble: Any) -> None:
-    """Somebody has left two nodes cordoned and a member with nowhere to go."""
+async def capture_blocked_run(driver: ScreenshotDriver, connection: ClusterConnection, ensemble: Any) -> None:
+    """Capture a run that is blocked because two nodes are cordoned and a member cannot be scheduled."""
     first, second = (m for m in ensemble["members"] if m["role"] == "follower")
     used = {m["node"] for m in ensemble["members"]}
     spare = next(n for n in ("node-1", "node-2", "node-3", "node-4") if n not in used)
@@ -264,22 +264,22 @@ async def blocked(shots: Photographer, connection: ClusterConnection, ensemble: 
     assert isinstance(pods, Success)
     victim = next(pod for pod in pods.value if pod.name == first["pod"])
     assert isinstance(await connection.cluster.evict(victim.key), Success)
-    await shots.see("quorum 2/3")
-    await shots.press("m")
-    await shots.see("Which nodes?")
-    await cursor_to(shots, lambda line: line.startswith(f"▸ {second['node']} "))
-    await shots.press("space", "enter")
-    await shots.see("LANDS ON")
-    shots.shoot("review")
-    await shots.press("s")
-    await shots.see("Drain")
-    await shots.press("y")
-    await shots.see("BLOCKED")
-    shots.shoot("blocked")
-    await shots.press("a")
-    await shots.see("top")
-    await shots.press("y")
-    await shots.see("ABORTED")
+    await driver.wait_for_text("quorum 2/3")
+    await driver.press("m")
+    await driver.wait_for_text("Which nodes?")
+    await move_cursor_to(driver, lambda line: line.startswith(f"▸ {second['node']} "))
+    await driver.press("space", "enter")
+    await driver.wait_for_text("LANDS ON")
+    driver.save_screenshot("review")
+    await driver.press("s")
+    await driver.wait_for_text("Drain")
+    await driver.press("y")
+    await driver.wait_for_text("BLOCKED")
+    driver.save_screenshot("blocked")
+    await driver.press("a")
+    await driver.wait_for_text("top")
+    await driver.press("y")
+    await driver.wait_for_text("ABORTED")
     for name in (spare, first["node"]):
         await set_cordon(connection, name, cordoned=False)
 
@@ -290,49 +290,74 @@ async def set_cordon(connection: ClusterConnection, name: str, *, cordoned: bool
     assert isinstance(await connection.cluster.cordon(node.value, cordoned), Success)
 
 
-def plant(stage: Stage) -> None:
-    """Data that a Kafka would have there."""
-    znodes = Znodes(stage.kubeconfig)
-    leader = stage.member("leader")
+def seed_znodes(cluster: ScenarioCluster) -> None:
+    """Create the znodes that Kafka would have."""
+    znodes = ZnodeTestClient(cluster.kubeconfig)
+    leader = cluster.find_member("leader")
     try:
-        for path, data in TREE.items():
+        for path, data in KAFKA_ZNODES.items():
             znodes.create(leader, path, data)
     finally:
         znodes.close()
 
 
 def main() -> int:
-    wanted = set(sys.argv[1:])
-    # Whoever takes them: the pictures show somebody's desk, not this machine.
-    somebody = mock.patch.object(socket, "gethostname", return_value="desk")
-    with tempfile.TemporaryDirectory(prefix="zktui-shots-") as folder, somebody:
+    selected = set(sys.argv[1:])
+    # Keep the real hostname out of the screenshots.
+    fake_hostname = mock.patch.object(socket, "gethostname", return_value="desk")
+    with tempfile.TemporaryDirectory(prefix="zktui-shots-") as folder, fake_hostname:
         path = Path(folder)
-        stage = Stage(path)
+        cluster = ScenarioCluster(path)
         try:
-            stage.ready()
-            plant(stage)
-            os.environ.update(LOGNAME="ann", HOME=folder, KUBECONFIG=str(stage.kubeconfig))
-            if not wanted or "browse" in wanted:
-                asyncio.run(session(stage, path, browse, SIZE))
-                asyncio.run(session(stage, path, small, SMALL))
-            if not wanted or "cast" in wanted:
-                frames, leads = [], stage.member("leader")["node"]
-                asyncio.run(session(stage, path, lambda shots, _: cast(shots, leads, frames), (120, 30)))
-                develop(frames)
-            if not wanted or "maintain" in wanted:
-                leader = stage.member("leader")
-                asyncio.run(session(stage, path, lambda shots, to: maintain(shots, to, leader), SIZE))
-            if not wanted or "unfinished" in wanted:
-                node = stage.member("follower")["node"]
-                hold = session(stage, path, lambda shots, to: held(shots, to, node), SMALL, leaves=True)
+            cluster.wait_for_quorum()
+            seed_znodes(cluster)
+            os.environ.update(LOGNAME="ann", HOME=folder, KUBECONFIG=str(cluster.kubeconfig))
+            if not selected or "browse" in selected:
+                asyncio.run(run_app(cluster, path, capture_panes, SIZE))
+                asyncio.run(run_app(cluster, path, capture_small_screen, SMALL_SIZE))
+            if not selected or "cast" in selected:
+                frames, leader_node = [], cluster.find_member("leader")["node"]
+                asyncio.run(
+                    run_app(cluster, path, lambda driver, _: record_maintenance(driver, leader_node, frames), (120, 30))
+                )
+                save_gif(frames)
+            if not selected or "maintain" in selected:
+                leader = cluster.find_member("leader")
+                asyncio.run(
+                    run_app(
+                        cluster, path, lambda driver, connection: capture_maintenance(driver, connection, leader), SIZE
+                    )
+                )
+            if not selected or "unfinished" in selected:
+                node = cluster.find_member("follower")["node"]
+                hold = run_app(
+                    cluster,
+                    path,
+                    lambda driver, connection: capture_hold(driver, connection, node),
+                    SMALL_SIZE,
+                    detach=True,
+                )
                 asyncio.run(hold)
-                again = session(stage, path, lambda shots, to: found(shots, to, node), SIZE, first=("UNATTENDED",))
-                asyncio.run(again)
-            if not wanted or "blocked" in wanted:
-                ensemble = stage.status()
-                asyncio.run(session(stage, path, lambda shots, to: blocked(shots, to, ensemble), SIZE))
+                resume = run_app(
+                    cluster,
+                    path,
+                    lambda driver, connection: capture_unfinished_run(driver, connection, node),
+                    SIZE,
+                    initial_texts=("UNATTENDED",),
+                )
+                asyncio.run(resume)
+            if not selected or "blocked" in selected:
+                ensemble = cluster.read_ensemble()
+                asyncio.run(
+                    run_app(
+                        cluster,
+                        path,
+                        lambda driver, connection: capture_blocked_run(driver, connection, ensemble),
+                        SIZE,
+                    )
+                )
         finally:
-            stage.strike()
+            cluster.stop()
     return 0
 
 

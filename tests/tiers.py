@@ -12,7 +12,7 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 
 TESTS = Path(__file__).parent
-PORTABLE = ("cli", "clients/kube", "core", "operations/checks", "operations/rollout", "util")
+PORTABLE_PACKAGES = ("cli", "clients/kube", "core", "operations/checks", "operations/rollout", "util")
 DIRECTORY_MARKERS = {
     "scenarios": ("cluster", "scenario"),
     "embedded": ("cluster",),
@@ -20,7 +20,7 @@ DIRECTORY_MARKERS = {
     "e2e": ("cluster", "e2e"),
     "tour": ("cluster", "tour"),
     "bench": ("cluster", "bench"),
-    **{f"unit/{package}": ("portable",) for package in PORTABLE},
+    **{f"unit/{package}": ("portable",) for package in PORTABLE_PACKAGES},
 }
 
 
@@ -32,11 +32,11 @@ def pytest_itemcollected(item: pytest.Item) -> None:
     if "distribution" in getattr(item, "fixturenames", ()):  # the fixture that finds ZooKeeper
         item.add_marker("cluster")
     if item.get_closest_marker("timeout") is None:
-        item.add_marker(pytest.mark.timeout(_timeout(item)))
+        item.add_marker(pytest.mark.timeout(_choose_timeout(item)))
 
 
-def _timeout(item: pytest.Item) -> float:
-    """Return the limit for the whole test. It exceeds any single wait, whose own failure says more."""
+def _choose_timeout(item: pytest.Item) -> float:
+    """Return the timeout of the whole test. It exceeds any single wait, whose own failure is more informative."""
     if item.get_closest_marker("bench"):
         return 8 * CLUSTER_DEADLINE
     if item.get_closest_marker("cluster") or item.get_closest_marker("slow"):

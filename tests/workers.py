@@ -1,8 +1,8 @@
-"""For `pytest -n auto --dist loadfile`: how many workers there are, and which plays which file of tests, and when.
+"""The worker count and the scheduling of test files for `pytest -n auto --dist loadfile`.
 
-Tests of a running cluster mostly wait, the others compute. With two workers for each processor, one in four of them
-begins with what computes, so that the others find a processor free when what they wait for has come. Each begins with
-its longest file: what is left for the end is short.
+Tests against a running cluster mostly wait, and the others are CPU-bound. There are two workers for each processor.
+Only one in four starts with CPU-bound files, so that the others find a processor free when their wait ends. Each worker
+takes the longest file first, which leaves the short ones for the end.
 """
 
 from __future__ import annotations
@@ -17,33 +17,42 @@ from xdist.workermanage import WorkerController
 
 from tests import durations
 
-WAIT = ("tests/scenarios/", "tests/embedded/", "tests/chaos/", "tests/unit/clients/zookeeper/", "tests/unit/demo/")
-"""Folders whose tests mostly wait."""
-MOST = 8
-"""Threads, each with a cluster of its own in its memory."""
+IO_BOUND_DIRS = (
+    "tests/scenarios/",
+    "tests/embedded/",
+    "tests/chaos/",
+    "tests/unit/clients/zookeeper/",
+    "tests/unit/demo/",
+)
+"""The directories whose tests mostly wait."""
+MAX_WORKERS = 8
+"""The limit on workers, each of which keeps its own cluster in memory."""
 
 
-class Scheduler(LoadFileScheduling):
+class LongestFirstScheduler(LoadFileScheduling):
     def _assign_work_unit(self, node: WorkerController) -> None:
-        number = int(node.gateway.id.removeprefix("gw"))
+        worker_index = int(node.gateway.id.removeprefix("gw"))
         selected = {file: [nodeid.partition("::")[2] for nodeid in tests] for file, tests in self.workqueue.items()}
-        following = next_file(selected, waits=number % 4 != 0)
-        self.workqueue.move_to_end(following, last=False)
+        next_file = choose_next_file(selected, io_bound=worker_index % 4 != 0)
+        self.workqueue.move_to_end(next_file, last=False)
         super()._assign_work_unit(node)
 
 
-def next_file(files: Mapping[str, Sequence[str]], *, waits: bool) -> str:
-    """Return the file whose selected tests take longest, preferring the given kind."""
-    return max(files, key=lambda file: (file.startswith(WAIT) is waits, durations.of_tests(file, files[file])))
+def choose_next_file(files: Mapping[str, Sequence[str]], *, io_bound: bool) -> str:
+    """Return the file whose selected tests take longest, preferring files that match `io_bound`."""
+    return max(
+        files,
+        key=lambda file: (file.startswith(IO_BOUND_DIRS) is io_bound, durations.estimate_seconds(file, files[file])),
+    )
 
 
-def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> Scheduler | None:
-    return Scheduler(config, log) if config.getoption("dist") == "loadfile" else None
+def pytest_xdist_make_scheduler(config: pytest.Config, log: Producer) -> LongestFirstScheduler | None:
+    return LongestFirstScheduler(config, log) if config.getoption("dist") == "loadfile" else None
 
 
-def count() -> int:
-    return min(2 * (os.cpu_count() or 1), MOST)
+def count_workers() -> int:
+    return min(2 * (os.cpu_count() or 1), MAX_WORKERS)
 
 
 def pytest_xdist_auto_num_workers() -> int:
-    return count()
+    return count_workers()

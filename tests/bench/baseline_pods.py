@@ -1,4 +1,7 @@
-"""``python -m tests.bench.baseline_pods``: reads the list of all pods page by page, and does nothing with it."""
+"""A baseline that reads the list of all pods page by page and discards it.
+
+Usage: python -m tests.bench.baseline_pods
+"""
 
 from __future__ import annotations
 
@@ -6,21 +9,23 @@ import re
 
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
 
-PAGES = "/api/v1/pods?limit=500"
-NEXT = re.compile(rb'"continue":\s*"([^"]+)"')
+LIST_PATH = "/api/v1/pods?limit=500"
+CONTINUE_PATTERN = re.compile(rb'"continue":\s*"([^"]+)"')
 
 
 def main() -> None:
-    access = ApiEndpoint.from_kubeconfig(None, None, None)
-    access.prepare()
-    headers = {**dict(access.build_headers()), "Accept": "application/json"}
-    following = ""
+    endpoint = ApiEndpoint.from_kubeconfig(None, None, None)
+    endpoint.prepare()
+    headers = {**dict(endpoint.build_headers()), "Accept": "application/json"}
+    token = ""
     while True:
-        url = access.server + PAGES + (f"&continue={following}" if following else "")
-        found = NEXT.search(access.client.pool_manager.request("GET", url, headers=headers, retries=False).data)
-        if found is None:
+        url = endpoint.server + LIST_PATH + (f"&continue={token}" if token else "")
+        match = CONTINUE_PATTERN.search(
+            endpoint.client.pool_manager.request("GET", url, headers=headers, retries=False).data
+        )
+        if match is None:
             return
-        following = found[1].decode()
+        token = match[1].decode()
 
 
 if __name__ == "__main__":

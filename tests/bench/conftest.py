@@ -1,4 +1,7 @@
-"""The clusters, the tools beside zktui, and the page: a run of all parts writes it, a run of some prints its tables."""
+"""Fixtures for the benchmark: the clusters, the tools that zktui is compared with, and the results page.
+
+A full run writes the page, and a partial run prints its tables.
+"""
 
 from __future__ import annotations
 
@@ -13,100 +16,106 @@ import pytest
 from _pytest.terminal import TerminalReporter
 
 from tests.bench import tools
-from tests.bench.page import Page, table
-from tests.bench.resource_usage import Others
-from tests.bench.terminal import LIVING
-from tests.scenarios.cluster import CLUSTER, Stage
+from tests.bench.page import ResultsPage, format_table
+from tests.bench.resource_usage import BackgroundLoadMeter
+from tests.bench.terminal import OPEN_PROGRAMS
+from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster
 
-PAGE = Path(__file__).parents[2] / "docs" / "speed.md"
-HERE = Path(__file__).parent
-ORDER = (
+PAGE_PATH = Path(__file__).parents[2] / "docs" / "speed.md"
+BENCH_DIR = Path(__file__).parent
+MODULE_ORDER = (
     "test_start",
-    "test_rest",
+    "test_idle_with_healthy_ensemble",
     "test_reaction",
     "test_line",
-    "test_requests",
+    "test_maintenance_requests",
     "test_logs",
-    "test_znodes",
+    "test_znode_reads",
     "test_release",
     "test_large",
 )
 
-_page = pytest.StashKey[Page]()
-_chosen = pytest.StashKey[bool]()
+_page_key = pytest.StashKey[ResultsPage]()
+_deselected_key = pytest.StashKey[bool]()
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    config.stash[_page] = Page(quick=bool(config.getoption("--quick")))
+    config.stash[_page_key] = ResultsPage(quick=bool(config.getoption("--quick")))
 
 
 def pytest_deselected(items: list[pytest.Item]) -> None:
     if items:
-        items[0].config.stash[_chosen] = True
+        items[0].config.stash[_deselected_key] = True
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """The large cluster comes last: it would run beside what is measured on the small one."""
-    items.sort(key=_position)
+    """Run the large cluster last, so that it does not load the machine during measurements on the small one."""
+    items.sort(key=_get_position)
 
 
-def _position(item: pytest.Item) -> int:
-    return ORDER.index(item.path.stem) if item.path.parent == HERE and item.path.stem in ORDER else -1
-
-
-@pytest.fixture(scope="session")
-def page(pytestconfig: pytest.Config) -> Page:
-    return pytestconfig.stash[_page]
+def _get_position(item: pytest.Item) -> int:
+    return (
+        MODULE_ORDER.index(item.path.stem) if item.path.parent == BENCH_DIR and item.path.stem in MODULE_ORDER else -1
+    )
 
 
 @pytest.fixture(scope="session")
-def beside(page: Page) -> tools.Tools:
-    """Built first, so that nothing is built while something is measured."""
-    found = tools.Tools(*(tools.build(tool) for tool in ("kubectl", "k9s", "stern")))
-    page.left_out += found.missing()
-    return found
+def page(pytestconfig: pytest.Config) -> ResultsPage:
+    return pytestconfig.stash[_page_key]
+
+
+@pytest.fixture(scope="session")
+def other_tools(page: ResultsPage) -> tools.OtherTools:
+    """The tools to compare with. They are built first, so that no build runs during a measurement."""
+    built = tools.OtherTools(*(tools.build(tool) for tool in ("kubectl", "k9s", "stern")))
+    page.omitted += built.describe_missing()
+    return built
 
 
 @pytest.fixture(autouse=True)
-def others(request: pytest.FixtureRequest, page: Page) -> Generator[None]:
-    """How busy the rest of the machine was. Of what is built and started before, it sees nothing."""
+def background_load(request: pytest.FixtureRequest, page: ResultsPage) -> Generator[None]:
+    """Record the load from other programs during a test, excluding the builds and cluster starts before it."""
     for name in ("beside", "small", "large"):
         if name in request.fixturenames:
             request.getfixturevalue(name)
-    watching = Others()
+    meter = BackgroundLoadMeter()
     yield
-    page.others.append(watching.share())
-    for program in tuple(LIVING):
+    page.background_loads.append(meter.read_share())
+    for program in tuple(OPEN_PROGRAMS):
         program.close()
 
 
 @pytest.fixture(scope="session")
-def small(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest) -> Generator[Stage]:
-    """Four nodes, three members."""
-    if CLUSTER == "real":
-        yield request.getfixturevalue("real_stage")
+def small_cluster(
+    tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest
+) -> Generator[ScenarioCluster]:
+    """A cluster with four nodes and three members."""
+    if CLUSTER_KIND == "real":
+        yield request.getfixturevalue("real_cluster")
         return
-    playing = Stage(tmp_path_factory.mktemp("small"))
+    cluster = ScenarioCluster(tmp_path_factory.mktemp("small"))
     try:
-        yield playing.ready()
+        yield cluster.wait_for_quorum()
     finally:
-        playing.strike()
+        cluster.stop()
 
 
 @pytest.fixture(scope="session")
-def large(tmp_path_factory: pytest.TempPathFactory) -> Generator[Stage]:
-    """1,000 nodes, three members, and 10,000 pods that only seem to run."""
-    playing = Stage(tmp_path_factory.mktemp("large"), 1000, 3, "--sleeping", "10000")
+def large_cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[ScenarioCluster]:
+    """A cluster with 1,000 nodes, three members, and 10,000 pods that are reported as running but have no process."""
+    cluster = ScenarioCluster(tmp_path_factory.mktemp("large"), 1000, 3, "--sleeping", "10000")
     try:
-        yield playing.ready()
+        yield cluster.wait_for_quorum()
     finally:
-        playing.strike()
+        cluster.stop()
 
 
-def machine() -> str:
-    """What it was measured on, without its name."""
+def describe_machine() -> str:
+    """Describe the machine and the cluster of the measurement, without the host name."""
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
-    cluster = "a real Kubernetes 1.37" if CLUSTER == "real" else "the embedded cluster, with real ZooKeeper servers"
+    cluster = (
+        "a real Kubernetes 1.37" if CLUSTER_KIND == "real" else "the embedded cluster, with real ZooKeeper servers"
+    )
     return (
         f"Measured on {datetime.now(UTC):%-d %B %Y} on {os.cpu_count()} processors and {memory:.0f} GB, Python "
         f"{platform.python_version()}, against {cluster}, on the same machine."
@@ -114,20 +123,24 @@ def machine() -> str:
 
 
 def pytest_terminal_summary(terminalreporter: TerminalReporter, config: pytest.Config) -> None:
-    made = config.stash[_page]
-    for what, reports in terminalreporter.stats.items():
-        if what in ("failed", "error"):
-            made.left_out += [f"{report.nodeid.rpartition('::')[2]} failed" for report in reports]
-    if not made.rows:
+    page = config.stash[_page_key]
+    for outcome, reports in terminalreporter.stats.items():
+        if outcome in ("failed", "error"):
+            page.omitted += [f"{report.nodeid.rpartition('::')[2]} failed" for report in reports]
+    if not page.rows:
         return
-    if made.quick or config.stash.get(_chosen, False) or [Path(one).resolve() for one in config.args] != [HERE]:
-        for part, rows in made.rows.items():
-            terminalreporter.write_line(f"\n{part}\n{table(rows)}")
-        terminalreporter.write_line(f"\n{machine()} {made.others}")
-        if config.getoption("--update") and not made.quick:
+    if (
+        page.quick
+        or config.stash.get(_deselected_key, False)
+        or [Path(arg).resolve() for arg in config.args] != [BENCH_DIR]
+    ):
+        for section, rows in page.rows.items():
+            terminalreporter.write_line(f"\n{section}\n{format_table(rows)}")
+        terminalreporter.write_line(f"\n{describe_machine()} {page.background_loads}")
+        if config.getoption("--update") and not page.quick:
             passed = [report.nodeid.rpartition("::")[2] for report in terminalreporter.getreports("passed")]
-            PAGE.write_text(made.within(PAGE.read_text(), machine(), passed))
+            PAGE_PATH.write_text(page.merge_into(PAGE_PATH.read_text(), describe_machine(), passed))
         return
-    PAGE.write_text(made.text(machine()))
-    terminalreporter.write_line(f"wrote {PAGE.relative_to(Path.cwd())}")
+    PAGE_PATH.write_text(page.render(describe_machine()))
+    terminalreporter.write_line(f"wrote {PAGE_PATH.relative_to(Path.cwd())}")
     sys.stdout.flush()

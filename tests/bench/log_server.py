@@ -1,6 +1,9 @@
-"""An API server in front of a cluster's own, whose three members have long and fast logs. It ends with its input.
+"""A proxy for a cluster's API server that generates long, fast logs for three members.
 
-python -m tests.bench.log_server KUBECONFIG LINES RATE: so many lines of the last half hour, then so many a second.
+Usage: python -m tests.bench.log_server KUBECONFIG LINES RATE
+
+The logs have LINES lines from the last half hour, and then RATE lines per second. The proxy exits when its standard
+input closes.
 """
 
 from __future__ import annotations
@@ -17,43 +20,44 @@ from urllib.parse import parse_qsl, urlsplit
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.demo.kubelet.container_log import format_rfc3339_nano
 
-MEMBERS, TICK, LONGEST = 3, 0.05, 120
-LINE = "{} 2026-01-01 00:00:00,000 [myid:1] - INFO  [CommitProcessor:1:LeaderSessionTracker@104] - "
-LINE += "Committing global session 0x1000{:011x}\n"
-STAMP = 31
+MEMBER_COUNT, TICK_SECONDS, MAX_FOLLOW_SECONDS = 3, 0.05, 120
+LINE_TEMPLATE = "{} 2026-01-01 00:00:00,000 [myid:1] - INFO  [CommitProcessor:1:LeaderSessionTracker@104] - "
+LINE_TEMPLATE += "Committing global session 0x1000{:011x}\n"
+STAMP_LENGTH = 31
 
 
-def lines(count, begin, seconds):
+def make_lines(count, start, seconds):
     return [
-        LINE.format(format_rfc3339_nano(int((begin + seconds * n / count) * 1e9)), n).encode() for n in range(count)
+        LINE_TEMPLATE.format(format_rfc3339_nano(int((start + seconds * n / count) * 1e9)), n).encode()
+        for n in range(count)
     ]
 
 
-class Handler(BaseHTTPRequestHandler):
+class ProxyHandler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
 
     def log_message(self, *_):
         pass
 
     def do_GET(self):
-        url, access = urlsplit(self.path), self.server.access
+        url, endpoint = urlsplit(self.path), self.server.access
         if "Upgrade" in self.headers:
             self.send_error(403)
             return
         if url.path.endswith("/log"):
-            code, kind, chunks = 200, "text/plain", self._log(dict(parse_qsl(url.query)))
+            code, content_type, chunks = 200, "text/plain", self._generate_log(dict(parse_qsl(url.query)))
         else:
-            headers = dict(access.build_headers()) | {
+            headers = dict(endpoint.build_headers()) | {
                 key: self.headers.get(key, "*/*") for key in ("Accept", "Content-Type")
             }
             body = self.rfile.read(int(self.headers.get("Content-Length", 0))) or None
-            target = access.server + self.path
-            reply = access.client.pool_manager.request(
+            target = endpoint.server + self.path
+            reply = endpoint.client.pool_manager.request(
                 self.command, target, body=body, headers=headers, preload_content=False
             )
-            code, kind, chunks = reply.status, reply.headers.get("Content-Type", ""), reply.stream()
+            code, content_type, chunks = reply.status, reply.headers.get("Content-Type", ""), reply.stream()
         self.send_response(code)
-        self.send_header("Content-Type", kind)
+        self.send_header("Content-Type", content_type)
         self.send_header("Transfer-Encoding", "chunked")
         self.end_headers()
         with suppress(OSError):
@@ -61,28 +65,32 @@ class Handler(BaseHTTPRequestHandler):
                 self.wfile.write(b"%x\r\n%b\r\n" % (len(chunk), chunk))
 
     def do_POST(self):
-        """k9s asks what it may do."""
+        """Proxy a POST, which k9s sends to check its permissions."""
         self.do_GET()
 
-    def _log(self, query):
-        def joined(some):
-            return b"".join(some if query.get("timestamps") == "true" else (line[STAMP:] for line in some))
+    def _generate_log(self, query):
+        def join_lines(lines):
+            return b"".join(lines if query.get("timestamps") == "true" else (line[STAMP_LENGTH:] for line in lines))
 
         past = self.server.past
         first = bisect_left(past, query.get("sinceTime", "")[:19].encode())
-        for at in range(max(first, len(past) - int(query.get("tailLines", len(past)))), len(past), 400):
-            yield joined(past[at : at + 400])
-        begun = time.time()
-        for tick in range(int(LONGEST / TICK) if query.get("follow") == "true" else 0):
-            time.sleep(max(0.0, begun + (tick + 1) * TICK - time.time()))
-            yield joined(lines(round(self.server.rate * TICK / MEMBERS), begun + tick * TICK, TICK))
+        for offset in range(max(first, len(past) - int(query.get("tailLines", len(past)))), len(past), 400):
+            yield join_lines(past[offset : offset + 400])
+        start = time.time()
+        for tick in range(int(MAX_FOLLOW_SECONDS / TICK_SECONDS) if query.get("follow") == "true" else 0):
+            time.sleep(max(0.0, start + (tick + 1) * TICK_SECONDS - time.time()))
+            yield join_lines(
+                make_lines(
+                    round(self.server.rate * TICK_SECONDS / MEMBER_COUNT), start + tick * TICK_SECONDS, TICK_SECONDS
+                )
+            )
 
 
 if __name__ == "__main__":
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+    server = ThreadingHTTPServer(("127.0.0.1", 0), ProxyHandler)
     server.access = ApiEndpoint.from_kubeconfig(sys.argv[1], None, None)
     server.access.prepare()
-    server.past, server.rate = lines(int(sys.argv[2]) // MEMBERS, time.time() - 1800, 1790), int(sys.argv[3])
+    server.past, server.rate = make_lines(int(sys.argv[2]) // MEMBER_COUNT, time.time() - 1800, 1790), int(sys.argv[3])
     threading.Thread(target=server.serve_forever, daemon=True).start()
     print(server.server_port, flush=True)  # noqa: T201
     sys.stdin.read()

@@ -1,4 +1,4 @@
-"""The page that a run of the benchmark writes: medians, their spread, and ratios to what stands beside them."""
+"""The results page of the benchmark: medians, their ranges, and ratios to other tools."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import statistics
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-Taken = Sequence[float]
+Samples = Sequence[float]
 
 INTRODUCTION = """\
 # What zktui costs beside other tools
@@ -18,91 +18,100 @@ seconds. Processor time is that of the program itself, memory its largest reside
 
 
 @dataclass(frozen=True)
-class Row:
-    what: str
+class ResultRow:
+    label: str
     unit: str
-    ours: Taken
-    beside: Mapping[str, Taken | str]
-    """By tool; a text says why there is none."""
+    ours: Samples
+    baselines: Mapping[str, Samples | str]
+    """The samples of each other tool, or the reason why there are none."""
 
 
 @dataclass
-class Page:
-    rows: dict[str, list[Row]] = field(default_factory=dict[str, list[Row]])
-    """By part."""
-    left_out: list[str] = field(default_factory=list[str])
-    others: list[float] = field(default_factory=list[float])
-    """The share of the machine's processors that other programs took, for each part."""
+class ResultsPage:
+    rows: dict[str, list[ResultRow]] = field(default_factory=dict[str, list[ResultRow]])
+    """The rows of each section."""
+    omitted: list[str] = field(default_factory=list[str])
+    background_loads: list[float] = field(default_factory=list[float])
+    """The share of the machine's CPUs that other programs used during each test."""
 
     quick: bool = False
 
-    def rounds(self, wanted: int) -> int:
-        """How often to measure: so often, or once for a quick look."""
-        return 1 if self.quick else wanted
+    def get_rounds(self, full_rounds: int) -> int:
+        """Return the number of rounds to measure: `full_rounds`, or 1 in a quick run."""
+        return 1 if self.quick else full_rounds
 
-    def add(self, part: str, what: str, unit: str, ours: Taken, beside: Mapping[str, Taken | str] | None = None) -> Row:
-        row = Row(what, unit, tuple(ours), beside or {})
-        self.rows.setdefault(part, []).append(row)
+    def add(
+        self, section: str, label: str, unit: str, ours: Samples, baselines: Mapping[str, Samples | str] | None = None
+    ) -> ResultRow:
+        row = ResultRow(label, unit, tuple(ours), baselines or {})
+        self.rows.setdefault(section, []).append(row)
         return row
 
-    def text(self, machine: str) -> str:
-        parts = [INTRODUCTION, f"{machine} {busy(self.others)}\n"]
-        for part, rows in self.rows.items():
-            parts.append(f"## {part}\n\n{table(rows)}\n")
-        if self.left_out:
-            parts.append("## Left out\n\n" + "\n".join(f"- {one}" for one in self.left_out) + "\n")
+    def render(self, machine: str) -> str:
+        parts = [INTRODUCTION, f"{machine} {describe_background_load(self.background_loads)}\n"]
+        for section, rows in self.rows.items():
+            parts.append(f"## {section}\n\n{format_table(rows)}\n")
+        if self.omitted:
+            parts.append("## Left out\n\n" + "\n".join(f"- {reason}" for reason in self.omitted) + "\n")
         return "\n".join(parts)
 
-    def within(self, old: str, machine: str, passed: Sequence[str]) -> str:
-        """An earlier page with the parts that were measured now, each with its own date."""
-        head, *sections = old.split("\n## ")
-        parts = dict(section.split("\n", 1) for section in sections)
-        left = parts.pop("Left out", "")
+    def merge_into(self, old: str, machine: str, passed: Sequence[str]) -> str:
+        """Return an earlier page with the sections of this run replaced, each with its own date."""
+        head, *blocks = old.split("\n## ")
+        sections = dict(block.split("\n", 1) for block in blocks)
+        omitted = sections.pop("Left out", "")
         for name in passed:
-            left = left.replace(f"- {name} failed\n", "")
-        parts |= {part: f"\n{table(rows)}\n\n{machine} {busy(self.others)}\n" for part, rows in self.rows.items()}
-        parts |= {"Left out": left} if left.strip() else {}
-        return "\n## ".join([head, *(f"{part}\n{text}" for part, text in parts.items())])
+            omitted = omitted.replace(f"- {name} failed\n", "")
+        sections |= {
+            section: f"\n{format_table(rows)}\n\n{machine} {describe_background_load(self.background_loads)}\n"
+            for section, rows in self.rows.items()
+        }
+        sections |= {"Left out": omitted} if omitted.strip() else {}
+        return "\n## ".join([head, *(f"{section}\n{text}" for section, text in sections.items())])
 
 
-def table(rows: Sequence[Row]) -> str:
-    """In Markdown: a line for each figure and tool."""
+def format_table(rows: Sequence[ResultRow]) -> str:
+    """Return a Markdown table with one line for each metric and tool."""
     lines = ["| | zktui | beside it | ratio |", "|---|---|---|---|"]
     for row in rows:
-        ours = spread(row.ours, row.unit)
-        if not row.beside:
-            lines.append(f"| {row.what} | {ours} | | |")
-        for number, (tool, theirs) in enumerate(row.beside.items()):
-            what = row.what if number == 0 else ""
-            mine = ours if number == 0 else ""
+        ours = format_spread(row.ours, row.unit)
+        if not row.baselines:
+            lines.append(f"| {row.label} | {ours} | | |")
+        for number, (tool, theirs) in enumerate(row.baselines.items()):
+            label = row.label if number == 0 else ""
+            our_cell = ours if number == 0 else ""
             if isinstance(theirs, str):
-                lines.append(f"| {what} | {mine} | {tool}: {theirs} | |")
+                lines.append(f"| {label} | {our_cell} | {tool}: {theirs} | |")
             else:
-                lines.append(f"| {what} | {mine} | {tool}: {spread(theirs, row.unit)} | {ratio(row.ours, theirs)} |")
+                lines.append(
+                    f"| {label} | {our_cell} | {tool}: {format_spread(theirs, row.unit)} | {format_ratio(row.ours, theirs)} |"
+                )
     return "\n".join(lines)
 
 
-def spread(taken: Taken, unit: str) -> str:
-    """The median, then the least and the most where they differ in what is shown."""
-    middle, least, most = (number(one) for one in (statistics.median(taken), min(taken), max(taken)))
-    return f"{middle} {unit}" + (f" ({least} to {most})" if least != most else "")
+def format_spread(samples: Samples, unit: str) -> str:
+    """Format the median, followed by the minimum and maximum if they differ after rounding."""
+    median, minimum, maximum = (
+        format_number(value) for value in (statistics.median(samples), min(samples), max(samples))
+    )
+    return f"{median} {unit}" + (f" ({minimum} to {maximum})" if minimum != maximum else "")
 
 
-def number(value: float) -> str:
-    """Three digits at most, two after the point at most."""
+def format_number(value: float) -> str:
+    """Format a number with about three significant digits and at most two decimals."""
     if abs(value) >= 99.95:
         return f"{value:,.0f}"
     return f"{value:.1f}" if abs(value) >= 9.995 else f"{value:.2f}"
 
 
-def ratio(ours: Taken, theirs: Taken) -> str:
-    """Of the medians; none where the other is next to nothing."""
-    other = statistics.median(theirs)
-    return number(statistics.median(ours) / other) if other >= 0.005 else "–"
+def format_ratio(ours: Samples, theirs: Samples) -> str:
+    """Format the ratio of the medians, or a dash if the divisor is close to zero."""
+    their_median = statistics.median(theirs)
+    return format_number(statistics.median(ours) / their_median) if their_median >= 0.005 else "–"
 
 
-def busy(others: Taken) -> str:
-    if not others:
+def describe_background_load(loads: Samples) -> str:
+    if not loads:
         return ""
-    middle, least, most = (f"{one:.0%}" for one in (statistics.median(others), min(others), max(others)))
-    return f"Other programs took {middle} of its processors meanwhile ({least} to {most}, by part)."
+    median, minimum, maximum = (f"{value:.0%}" for value in (statistics.median(loads), min(loads), max(loads)))
+    return f"Other programs took {median} of its processors meanwhile ({minimum} to {maximum}, by part)."

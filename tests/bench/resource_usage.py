@@ -1,4 +1,4 @@
-"""What programs use of this machine, as Linux counts it."""
+"""Measures the CPU time and memory of processes, as Linux accounts for them."""
 
 from __future__ import annotations
 
@@ -10,40 +10,40 @@ from contextlib import suppress
 from pathlib import Path
 from typing import NamedTuple
 
-TICKS = os.sysconf("SC_CLK_TCK")
+TICKS_PER_SECOND = os.sysconf("SC_CLK_TCK")
 
 
 class Cost(NamedTuple):
-    """Of a whole command, from its start to its end."""
+    """The wall time, CPU time and memory of one command, from its start to its exit."""
 
     wall: float
-    processor: float
+    cpu: float
     megabytes: float
-    """The largest resident set."""
+    """The peak resident set size."""
 
 
-def command(words: Sequence[str], environment: Mapping[str, str], expected: Sequence[int] = (0,)) -> Cost:
-    """Run it, with nobody reading what it prints. Fails unless it ends with an expected exit code."""
-    begun = time.monotonic()
+def measure_command(argv: Sequence[str], environment: Mapping[str, str], expected_codes: Sequence[int] = (0,)) -> Cost:
+    """Run a command with its output discarded, and return its cost. Fail if the exit code is not expected."""
+    start = time.monotonic()
     process = subprocess.Popen(
-        words, env=dict(environment), stdout=subprocess.DEVNULL, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE
+        argv, env=dict(environment), stdout=subprocess.DEVNULL, stdin=subprocess.DEVNULL, stderr=subprocess.PIPE
     )
-    most = 0.0
-    # Looked up while it runs, the last word taken: what came before its exec was the size of this process.
-    while (ended := os.wait4(process.pid, os.WNOHANG))[0] == 0:
-        most = memory(process.pid) or most
+    peak_memory = 0.0
+    # Poll while the command runs and keep the last value. Before its exec, the peak is that of this process.
+    while (wait_result := os.wait4(process.pid, os.WNOHANG))[0] == 0:
+        peak_memory = read_peak_memory(process.pid) or peak_memory
         time.sleep(0.005)
-    wall = time.monotonic() - begun
-    _, status, used = ended
+    wall = time.monotonic() - start
+    _, status, usage = wait_result
     process.returncode = os.waitstatus_to_exitcode(status)
     assert process.stderr is not None
     with process.stderr:
-        assert process.returncode in expected, f"{words}: {process.returncode}: {process.stderr.read().decode()}"
-    return Cost(wall, used.ru_utime + used.ru_stime, most)
+        assert process.returncode in expected_codes, f"{argv}: {process.returncode}: {process.stderr.read().decode()}"
+    return Cost(wall, usage.ru_utime + usage.ru_stime, peak_memory)
 
 
-def memory(pid: int) -> float:
-    """The largest resident set so far, in MB; 0 once it has ended."""
+def read_peak_memory(pid: int) -> float:
+    """Return the peak resident set size so far in MB, or 0 if the process has exited."""
     with suppress(OSError):
         for line in Path(f"/proc/{pid}/status").read_text().splitlines():
             if line.startswith("VmHWM:"):
@@ -51,47 +51,47 @@ def memory(pid: int) -> float:
     return 0.0
 
 
-def processor(pid: int, *, ended_children: bool = False) -> float:
-    """Seconds of processor time that a process has used; 0 once it has ended."""
+def read_cpu_time(pid: int, *, include_exited_children: bool = False) -> float:
+    """Return the CPU seconds that a process has used, or 0 if it has exited."""
     try:
         fields = Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split()
     except OSError:
         return 0.0
-    return sum(map(int, fields[11 : 15 if ended_children else 13])) / TICKS
+    return sum(map(int, fields[11 : 15 if include_exited_children else 13])) / TICKS_PER_SECOND
 
 
-def children(pid: int) -> list[int]:
+def list_children(pid: int) -> list[int]:
     with suppress(OSError):
-        return [int(child) for task in Path(f"/proc/{pid}/task").iterdir() for child in _listed(task / "children")]
+        return [int(child) for task in Path(f"/proc/{pid}/task").iterdir() for child in _read_pids(task / "children")]
     return []
 
 
-def _listed(path: Path) -> list[str]:
+def _read_pids(path: Path) -> list[str]:
     with suppress(OSError):
         return path.read_text().split()
     return []
 
 
-def family(pid: int) -> float:
-    """Seconds that a process and all that it has started have used."""
-    return processor(pid, ended_children=True) + sum(map(family, children(pid)))
+def read_tree_cpu_time(pid: int) -> float:
+    """Return the CPU seconds that a process and all its descendants have used."""
+    return read_cpu_time(pid, include_exited_children=True) + sum(map(read_tree_cpu_time, list_children(pid)))
 
 
-def everybody() -> float:
-    """Seconds that all programs on this machine have used, on all its processors."""
+def read_system_cpu_time() -> float:
+    """Return the CPU seconds that all processes have used, summed over all CPUs."""
     fields = Path("/proc/stat").read_text().split("\n", 1)[0].split()[1:]
-    user, nice, system, _idle, _waiting, *interrupts = map(int, fields[:8])
-    return (user + nice + system + sum(interrupts)) / TICKS
+    user, nice, system, _idle, _iowait, *interrupts = map(int, fields[:8])
+    return (user + nice + system + sum(interrupts)) / TICKS_PER_SECOND
 
 
-class Others:
-    """How much of this machine's processors programs take that the benchmark has not started."""
+class BackgroundLoadMeter:
+    """Measures the share of the machine's CPUs used by programs that the benchmark did not start."""
 
     def __init__(self) -> None:
-        self._begun = (time.monotonic(), everybody(), family(os.getpid()))
+        self._baseline = (time.monotonic(), read_system_cpu_time(), read_tree_cpu_time(os.getpid()))
 
-    def share(self) -> float:
-        """Since this was made: 0 to 1."""
-        at, everybody_then, family_then = self._begun
-        spent = everybody() - everybody_then - (family(os.getpid()) - family_then)
-        return max(0.0, spent / (time.monotonic() - at) / (os.cpu_count() or 1))
+    def read_share(self) -> float:
+        """Return the share since the meter was created, from 0 to 1."""
+        start, system_before, own_before = self._baseline
+        background_seconds = read_system_cpu_time() - system_before - (read_tree_cpu_time(os.getpid()) - own_before)
+        return max(0.0, background_seconds / (time.monotonic() - start) / (os.cpu_count() or 1))

@@ -1,6 +1,6 @@
-"""A program in a terminal of the harness's own: all that it writes is kept with the moment at which it came.
+"""Runs a program in a pty, and records all its output with the time of arrival.
 
-The screen is drawn from that later, so that looking at it neither delays a measured moment nor moves it.
+The screen is rendered from that record later, so that inspecting it neither delays nor shifts a measurement.
 """
 
 from __future__ import annotations
@@ -18,21 +18,21 @@ from typing import NamedTuple
 
 import pyte
 
-from tests.scenarios.latency_proxy import Line
+from tests.scenarios.latency_proxy import SimulatedLink
 
-LOOK = 0.02
-LIVING: list[Watched] = []
-"""What was not closed yet: a part that fails leaves programs behind."""
+POLL_INTERVAL = 0.02
+OPEN_PROGRAMS: list[TerminalProgram] = []
+"""The programs that are not closed yet. A failed test leaves its programs running."""
 
 
-class Came(NamedTuple):
+class OutputChunk(NamedTuple):
     at: float
-    """`time.monotonic` at which it was on the screen."""
+    """The `time.monotonic` value at which the data reached the screen."""
     data: bytes
 
 
-class Screen:
-    """What a terminal of that size shows after what came. Escape sequences it does not know draw nothing."""
+class VirtualScreen:
+    """An emulated terminal screen of a fixed size. Unknown escape sequences draw nothing."""
 
     def __init__(self, columns: int, rows: int) -> None:
         self._screen = pyte.Screen(columns, rows)
@@ -41,14 +41,15 @@ class Screen:
     def feed(self, data: bytes) -> None:
         self._stream.feed(data)
 
-    def text(self) -> str:
+    def get_text(self) -> str:
         return "\n".join(self._screen.display)
 
 
-class Watched:
-    """Runs in a pty until `close`. Linux's setsid gives it the terminal, since some programs open /dev/tty.
+class TerminalProgram:
+    """A program that runs in a pty until `close`.
 
-    With lines, what it writes and what is typed travel over them first.
+    Linux's setsid makes the pty its controlling terminal, since some programs open /dev/tty. With `links`, the input
+    and the output first travel over those simulated links.
     """
 
     def __init__(
@@ -58,26 +59,26 @@ class Watched:
         *,
         columns: int = 120,
         rows: int = 36,
-        lines: tuple[Line, Line] | None = None,
+        links: tuple[SimulatedLink, SimulatedLink] | None = None,
     ) -> None:
-        self.came: list[Came] = []
-        self._drawn = 0
-        self._screen = Screen(columns, rows)
-        self._typing, self._showing = lines or (Line(), Line())
-        self._terminal, inside = pty.openpty()
-        termios.tcsetwinsize(self._terminal, (rows, columns))
-        LIVING.append(self)
-        self.begun = time.monotonic()
+        self.chunks: list[OutputChunk] = []
+        self._rendered_count = 0
+        self._screen = VirtualScreen(columns, rows)
+        self._input_link, self._output_link = links or (SimulatedLink(), SimulatedLink())
+        self._master_fd, slave_fd = pty.openpty()
+        termios.tcsetwinsize(self._master_fd, (rows, columns))
+        OPEN_PROGRAMS.append(self)
+        self.started_at = time.monotonic()
         try:
             self.process = subprocess.Popen(
                 ["setsid", "--ctty", *command],
                 env={**environment, "TERM": "xterm-256color", "COLORTERM": "truecolor"},
-                stdin=inside,
-                stdout=inside,
-                stderr=inside,
+                stdin=slave_fd,
+                stdout=slave_fd,
+                stderr=slave_fd,
             )
         finally:
-            os.close(inside)
+            os.close(slave_fd)
         self._reader = threading.Thread(target=self._read, name="terminal", daemon=True)
         self._reader.start()
 
@@ -86,57 +87,60 @@ class Watched:
         return self.process.pid
 
     def _read(self) -> None:
-        with suppress(OSError):  # the other end is closed when the program has ended
-            while data := os.read(self._terminal, 65536):
-                self.came.append(Came(self._showing.arrival(time.monotonic(), len(data)), data))
+        with suppress(OSError):  # the other end closes when the program exits
+            while data := os.read(self._master_fd, 65536):
+                self.chunks.append(OutputChunk(self._output_link.schedule(time.monotonic(), len(data)), data))
 
     def press(self, keys: str) -> float:
-        """Type that, as the bytes that a terminal sends. The moment at which the key went down."""
+        """Send the keys as the bytes that a terminal would send, and return the time of the key press."""
         data, now = keys.encode(), time.monotonic()
-        time.sleep(max(0.0, self._typing.arrival(now, len(data)) - time.monotonic()))
-        os.write(self._terminal, data)
+        time.sleep(max(0.0, self._input_link.schedule(now, len(data)) - time.monotonic()))
+        os.write(self._master_fd, data)
         return now
 
-    def first(self) -> float:
-        """Seconds from the start to the first byte."""
-        return self.came[0].at - self.begun
+    def get_time_to_first_byte(self) -> float:
+        """Return the seconds from the start to the first byte of output."""
+        return self.chunks[0].at - self.started_at
 
-    def wait(self, what: str, shown: Callable[[str], object], deadline: float = 60.0, since: float = 0.0) -> float:
-        """The moment at which the screen first showed it, as `shown` judges its text, and not before `since`."""
-        end = time.monotonic() + deadline
+    def wait(
+        self, description: str, predicate: Callable[[str], object], timeout: float = 60.0, since: float = 0.0
+    ) -> float:
+        """Return the first time, not before `since`, at which the screen's text satisfied `predicate`."""
+        deadline = time.monotonic() + timeout
         while True:
-            if over := self.process.poll() is not None:
-                self._reader.join(1.0)  # what it wrote last may still be on its way
-            while self._drawn < len(self.came):
-                at, data = self.came[self._drawn]
-                self._drawn += 1
+            if exited := self.process.poll() is not None:
+                self._reader.join(1.0)  # its last output may still be in the pty
+            while self._rendered_count < len(self.chunks):
+                at, data = self.chunks[self._rendered_count]
+                self._rendered_count += 1
                 self._screen.feed(data)
-                if at >= since and shown(self._screen.text()):
+                if at >= since and predicate(self._screen.get_text()):
                     return at
-            if over or time.monotonic() > end:
-                raise AssertionError(f"waited in vain for {what} ({self.process.args}):\n{self._screen.text()}")
-            time.sleep(LOOK)
+            if exited or time.monotonic() > deadline:
+                raise AssertionError(
+                    f"waited in vain for {description} ({self.process.args}):\n{self._screen.get_text()}"
+                )
+            time.sleep(POLL_INTERVAL)
 
-    def screen(self) -> str:
-        """As it is now."""
+    def read_screen(self) -> str:
+        """Return the current text of the screen."""
         with suppress(AssertionError):
             self.wait("", lambda _: False, 0.0)
-        return self._screen.text()
+        return self._screen.get_text()
 
-    def written(self, since: float) -> int:
-        """Bytes that came since that moment."""
-        return sum(len(data) for at, data in self.came if at >= since)
+    def count_bytes_since(self, since: float) -> int:
+        return sum(len(data) for at, data in self.chunks if at >= since)
 
     def close(self, keys: str = "") -> None:
-        """Leave it by these keys; one that does not go is killed."""
-        LIVING.remove(self)
+        """Send the keys that quit the program, and kill it if it does not exit."""
+        OPEN_PROGRAMS.remove(self)
         with suppress(OSError):
             if keys:
-                os.write(self._terminal, keys.encode())
+                os.write(self._master_fd, keys.encode())
         try:
             self.process.wait(10 if keys else 0)
         except subprocess.TimeoutExpired:
             self.process.send_signal(signal.SIGKILL)
             self.process.wait(10)
         self._reader.join(5)
-        os.close(self._terminal)
+        os.close(self._master_fd)

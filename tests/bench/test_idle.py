@@ -1,4 +1,4 @@
-"""What a screen costs that nobody touches."""
+"""Benchmarks for the cost of an idle screen."""
 
 from __future__ import annotations
 
@@ -10,90 +10,94 @@ from typing import Any, NamedTuple
 import pytest
 
 from tests.bench import resource_usage, tools
-from tests.bench.page import Page
-from tests.bench.terminal import Watched
-from tests.scenarios.cluster import Stage, eventually, run
+from tests.bench.page import ResultsPage
+from tests.bench.terminal import TerminalProgram
+from tests.scenarios.cluster import ScenarioCluster, run_command, wait_for
 from zktui.demo.cluster import load_manifest, with_members
 
-SETTLE = 10.0
-"""Seconds that the start still costs."""
-WINDOWS, WINDOW = 4, 5.0
+SETTLE_SECONDS = 10.0
+"""The time to wait until the startup work is over."""
+WINDOW_COUNT, WINDOW_SECONDS = 4, 5.0
 
 
-class Rest(NamedTuple):
-    processor: list[float]
-    """Percent of one core."""
+class IdleCost(NamedTuple):
+    cpu: list[float]
+    """The CPU usage in percent of one core."""
     written: list[float]
-    """Kilobytes a second, to the terminal."""
+    """The output to the terminal in kB/s."""
     memory: list[float]
 
 
-def at_rest(program: Watched, shown: Callable[[str], object], leave: str) -> Rest:
-    """Watch it from when it shows what it is to show, and end it."""
-    program.wait("the members", shown)
-    time.sleep(SETTLE)
-    rest = Rest([], [], [])
-    for _ in range(WINDOWS):
-        begun, used = time.monotonic(), resource_usage.processor(program.pid)
-        time.sleep(WINDOW)
-        took = time.monotonic() - begun
-        rest.processor.append((resource_usage.processor(program.pid) - used) / took * 100)
-        rest.written.append(program.written(begun) / took / 1000)
-    rest.memory.append(resource_usage.memory(program.pid))
-    program.close(leave)
-    return rest
+def measure_idle(program: TerminalProgram, is_ready: Callable[[str], object], quit_keys: str) -> IdleCost:
+    """Measure the program from the time its screen is ready, and then close it."""
+    program.wait("the members", is_ready)
+    time.sleep(SETTLE_SECONDS)
+    cost = IdleCost([], [], [])
+    for _ in range(WINDOW_COUNT):
+        start, cpu_before = time.monotonic(), resource_usage.read_cpu_time(program.pid)
+        time.sleep(WINDOW_SECONDS)
+        elapsed = time.monotonic() - start
+        cost.cpu.append((resource_usage.read_cpu_time(program.pid) - cpu_before) / elapsed * 100)
+        cost.written.append(program.count_bytes_since(start) / elapsed / 1000)
+    cost.memory.append(resource_usage.read_peak_memory(program.pid))
+    program.close(quit_keys)
+    return cost
 
 
-def add_rest(page: Page, part: str, ours: Rest, theirs: Rest | str, tool: str = "k9s") -> None:
-    for place, (what, unit) in enumerate(
+def add_idle_rows(page: ResultsPage, section: str, ours: IdleCost, theirs: IdleCost | str, tool: str = "k9s") -> None:
+    for index, (label, unit) in enumerate(
         (("share of a core", "%"), ("written to the terminal", "kB/s"), ("memory", "MB"))
     ):
-        page.add(part, what, unit, ours[place], {tool: theirs if isinstance(theirs, str) else theirs[place]})
+        page.add(section, label, unit, ours[index], {tool: theirs if isinstance(theirs, str) else theirs[index]})
 
 
-def test_rest(small: Stage, beside: tools.Tools, page: Page) -> None:
-    where = tools.environment(small)
-    ours = at_rest(tools.zktui(where=where), tools.roles, "q")
-    theirs = beside.k9s
+def test_idle_with_healthy_ensemble(
+    small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage
+) -> None:
+    env = tools.build_env(small_cluster)
+    ours = measure_idle(tools.start_zktui(env=env), tools.shows_roles, "q")
+    theirs = other_tools.k9s
     if not isinstance(theirs, str):
-        theirs = at_rest(Watched([str(theirs)], where), tools.pods, tools.CTRL_C)
-    add_rest(page, "A quiet ensemble on screen", ours, theirs)
+        theirs = measure_idle(TerminalProgram([str(theirs)], env), tools.shows_pods, tools.CTRL_C)
+    add_idle_rows(page, "A quiet ensemble on screen", ours, theirs)
 
 
 @pytest.fixture
-def stuck(small: Stage) -> Generator[None]:
-    """Five more members, of another ensemble, that no node can take: nobody makes volumes of their storage class."""
+def unschedulable_ensemble(small_cluster: ScenarioCluster) -> Generator[None]:
+    """A second ensemble of five members that cannot be scheduled, because their storage class has no provisioner."""
     objects: Any = json.loads(json.dumps(with_members(load_manifest(), 5)).replace('"zk', '"zkstuck'))
     for entry in objects:
         if entry["kind"] == "StatefulSet":
             for claim in entry["spec"]["volumeClaimTemplates"]:
                 claim["spec"]["storageClassName"] = "none"
-    path = small.folder / "stuck.json"
+    path = small_cluster.folder / "stuck.json"
     path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
     kubectl = tools.build("kubectl")
     if isinstance(kubectl, str):
         pytest.skip(f"kubectl {kubectl}")
-    where = tools.environment(small)
-    made = run([str(kubectl), "apply", "-f", str(path)], where)
-    assert made.code == 0, made
+    env = tools.build_env(small_cluster)
+    result = run_command([str(kubectl), "apply", "-f", str(path)], env)
+    assert result.code == 0, result
 
-    def pending() -> bool:
-        return run([str(kubectl), "get", "pods"], where).out.count("Pending") == 5
+    def are_all_pending() -> bool:
+        return run_command([str(kubectl), "get", "pods"], env).out.count("Pending") == 5
 
     try:
-        eventually("five pods that wait for volumes", pending)
+        wait_for("five pods that wait for volumes", are_all_pending)
         yield
     finally:
-        run([str(kubectl), "delete", "-f", str(path)], where)
+        run_command([str(kubectl), "delete", "-f", str(path)], env)
         claims = [f"pvc/datadir-zkstuck-{ordinal}" for ordinal in range(5)]
-        run([str(kubectl), "delete", "--ignore-not-found", *claims], where)
+        run_command([str(kubectl), "delete", "--ignore-not-found", *claims], env)
 
 
-@pytest.mark.usefixtures("stuck")
-def test_rest_beside_trouble(small: Stage, beside: tools.Tools, page: Page) -> None:
-    where = tools.environment(small)
-    ours = at_rest(tools.zktui(where=where), tools.roles, "q")
-    theirs = beside.k9s
+@pytest.mark.usefixtures("unschedulable_ensemble")
+def test_idle_with_unschedulable_ensemble(
+    small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage
+) -> None:
+    env = tools.build_env(small_cluster)
+    ours = measure_idle(tools.start_zktui(env=env), tools.shows_roles, "q")
+    theirs = other_tools.k9s
     if not isinstance(theirs, str):
-        theirs = at_rest(Watched([str(theirs)], where), tools.pods, tools.CTRL_C)
-    add_rest(page, "The same with five members of another ensemble that no node can take", ours, theirs)
+        theirs = measure_idle(TerminalProgram([str(theirs)], env), tools.shows_pods, tools.CTRL_C)
+    add_idle_rows(page, "The same with five members of another ensemble that no node can take", ours, theirs)

@@ -1,4 +1,4 @@
-"""A large cluster: 10,000 pods on 1,000 nodes, of which zktui shows three members and the nodes."""
+"""Benchmarks on a cluster of 10,000 pods and 1,000 nodes, of which zktui shows three members and the nodes."""
 
 from __future__ import annotations
 
@@ -9,71 +9,89 @@ from collections import defaultdict
 from collections.abc import Sequence
 
 from tests.bench import resource_usage, tools
-from tests.bench.page import Page
-from tests.bench.terminal import Watched
-from tests.bench.test_idle import Rest, add_rest, at_rest
-from tests.scenarios.cluster import Stage
+from tests.bench.page import ResultsPage
+from tests.bench.terminal import TerminalProgram
+from tests.bench.test_idle import IdleCost, add_idle_rows, measure_idle
+from tests.scenarios.cluster import ScenarioCluster
 
-ROUNDS, COMMANDS = 3, 7
-EVERYWHERE = "--all-namespaces"
-PART = "10,000 pods on 1,000 nodes"
-BARE = (sys.executable, "-m", "tests.bench.baseline_pods")
-"""Reads the list and nothing more: what the server needs."""
-
-
-def in_k9s(screen: str) -> bool:
-    """All of them, by the title's count."""
-    found = re.search(r"pods\(all\)\[([\d,]+)", screen)
-    return found is not None and int(found[1].replace(",", "")) >= 10_000
+ROUNDS, COMMAND_ROUNDS = 3, 7
+ALL_NAMESPACES = "--all-namespaces"
+SECTION = "10,000 pods on 1,000 nodes"
+BASELINE_COMMAND = (sys.executable, "-m", "tests.bench.baseline_pods")
+"""A command that only reads the list, to measure the server's own time."""
 
 
-def test_large_start_and_rest(large: Stage, beside: tools.Tools, page: Page) -> None:
-    where = tools.environment(large)
-    ours, theirs, lists, bare = list[float](), list[float](), list[float](), list[float]()
-    used = defaultdict[str, list[float]](list)
-    for _ in range(1 + page.rounds(ROUNDS)):
-        bare.append(resource_usage.command(BARE, where).wall)
-        program = tools.zktui(EVERYWHERE, where=where)
-        ours.append(program.wait("roles", tools.roles) - program.begun)
-        used["zktui"].append(resource_usage.processor(program.pid))
+def shows_all_pods_in_k9s(screen: str) -> bool:
+    """Return whether the count in k9s's title includes all the pods."""
+    match = re.search(r"pods\(all\)\[([\d,]+)", screen)
+    return match is not None and int(match[1].replace(",", "")) >= 10_000
+
+
+def test_large_cluster_start_and_idle(
+    large_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage
+) -> None:
+    env = tools.build_env(large_cluster)
+    ours, theirs, kubectl_times, baseline_times = list[float](), list[float](), list[float](), list[float]()
+    cpu_times = defaultdict[str, list[float]](list)
+    for _ in range(1 + page.get_rounds(ROUNDS)):
+        baseline_times.append(resource_usage.measure_command(BASELINE_COMMAND, env).wall)
+        program = tools.start_zktui(ALL_NAMESPACES, env=env)
+        ours.append(program.wait("roles", tools.shows_roles) - program.started_at)
+        cpu_times["zktui"].append(resource_usage.read_cpu_time(program.pid))
         program.close("q")
-        if not isinstance(beside.kubectl, str):
-            lists.append(resource_usage.command([str(beside.kubectl), "get", "pods", EVERYWHERE], where).wall)
-        if not isinstance(beside.k9s, str):
-            program = Watched([str(beside.k9s), EVERYWHERE], where)
-            theirs.append(program.wait("all pods", in_k9s, 120) - program.begun)
-            used["k9s"].append(resource_usage.processor(program.pid))
+        if not isinstance(other_tools.kubectl, str):
+            kubectl_times.append(
+                resource_usage.measure_command([str(other_tools.kubectl), "get", "pods", ALL_NAMESPACES], env).wall
+            )
+        if not isinstance(other_tools.k9s, str):
+            program = TerminalProgram([str(other_tools.k9s), ALL_NAMESPACES], env)
+            theirs.append(program.wait("all pods", shows_all_pods_in_k9s, 120) - program.started_at)
+            cpu_times["k9s"].append(resource_usage.read_cpu_time(program.pid))
             program.close(tools.CTRL_C)
     page.add(
-        PART,
+        SECTION,
         "the members with their roles on screen",
         "s",
         ours[1:],
         {
-            "a bare paged list": bare[1:],
-            "kubectl get pods": lists[1:] or str(beside.kubectl),
-            "k9s": theirs[1:] or str(beside.k9s),
+            "a bare paged list": baseline_times[1:],
+            "kubectl get pods": kubectl_times[1:] or str(other_tools.kubectl),
+            "k9s": theirs[1:] or str(other_tools.k9s),
         },
     )
-    page.add(PART, "processor time until then", "s", used["zktui"][1:], {"k9s": used["k9s"][1:] or str(beside.k9s)})
-    rest = at_rest(tools.zktui(EVERYWHERE, where=where), tools.roles, "q")
-    other: Rest | str = str(beside.k9s)
-    if not isinstance(beside.k9s, str):
-        other = at_rest(Watched([str(beside.k9s), EVERYWHERE], where), in_k9s, tools.CTRL_C)
-    add_rest(page, f"{PART}, at rest", rest, other)
+    page.add(
+        SECTION,
+        "processor time until then",
+        "s",
+        cpu_times["zktui"][1:],
+        {"k9s": cpu_times["k9s"][1:] or str(other_tools.k9s)},
+    )
+    our_idle = measure_idle(tools.start_zktui(ALL_NAMESPACES, env=env), tools.shows_roles, "q")
+    their_idle: IdleCost | str = str(other_tools.k9s)
+    if not isinstance(other_tools.k9s, str):
+        their_idle = measure_idle(
+            TerminalProgram([str(other_tools.k9s), ALL_NAMESPACES], env), shows_all_pods_in_k9s, tools.CTRL_C
+        )
+    add_idle_rows(page, f"{SECTION}, at rest", our_idle, their_idle)
 
 
-def test_large_commands(small: Stage, large: Stage, page: Page) -> None:
-    """The same commands there and on four nodes; the run drains an empty node and takes it back into service."""
+def test_large_cluster_commands(
+    small_cluster: ScenarioCluster, large_cluster: ScenarioCluster, page: ResultsPage
+) -> None:
+    """Time the same commands on both clusters. The run drains an empty node and uncordons it."""
     commands: dict[str, tuple[Sequence[str], tuple[int, ...]]] = {
         "`zktui status`": (("status",), (0,)),
         "a plan": (("maintain", "node-4", "--plan"), (0,)),
         "a run": (("maintain", "node-4", "--yes", "--hold", "0s"), (0,)),
     }
-    for what, (words, expected) in commands.items():
-        there, here = list[float](), list[float]()
-        for _ in range(1 + page.rounds(COMMANDS)):
-            for stage, taken in ((large, there), (small, here)):
-                taken.append(resource_usage.command([*tools.ZKTUI, *words], tools.environment(stage), expected).wall)
+    for label, (args, expected_codes) in commands.items():
+        large_times, small_times = list[float](), list[float]()
+        for _ in range(1 + page.get_rounds(COMMAND_ROUNDS)):
+            for cluster, times in ((large_cluster, large_times), (small_cluster, small_times)):
+                times.append(
+                    resource_usage.measure_command(
+                        [*tools.ZKTUI_COMMAND, *args], tools.build_env(cluster), expected_codes
+                    ).wall
+                )
                 time.sleep(0.5)
-        page.add(f"{PART}, beside four nodes", what, "s", there[1:], {"on four nodes": here[1:]})
+        page.add(f"{SECTION}, beside four nodes", label, "s", large_times[1:], {"on four nodes": small_times[1:]})

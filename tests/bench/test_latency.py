@@ -1,4 +1,4 @@
-"""How soon the screen tells, and how soon it answers a key."""
+"""Benchmarks for how soon the screen shows a failure, and how soon it responds to a key."""
 
 from __future__ import annotations
 
@@ -6,124 +6,136 @@ import time
 from collections.abc import Callable
 
 from tests.bench import tools
-from tests.bench.page import Page
-from tests.bench.terminal import Watched
-from tests.scenarios.cluster import Stage
+from tests.bench.page import ResultsPage
+from tests.bench.terminal import TerminalProgram
+from tests.scenarios.cluster import ScenarioCluster
 from zktui.demo import fault_client
 
 ROUNDS = 4
-KEYS = 20
+KEY_PRESSES = 20
 DOWN, UP = "\x1b[B", "\x1b[A"
-PART = "Reaction"
+SECTION = "Reaction"
 
 
-def row(screen: str, pod: str) -> str:
-    """What a list says of a pod, without its age; the last column but one in zktui, the last in k9s."""
+def find_row(screen: str, pod: str) -> str:
+    """Return the screen's row for the pod, or "" if there is none."""
     return next((line.strip("│▸ ") for line in screen.splitlines() if line.strip("│▸ ").startswith(f"{pod} ")), "")
 
 
-def test_reaction_to_a_death(small: Stage, beside: tools.Tools, page: Page) -> None:
-    """A follower's process is killed, and its kubelet starts it again; then the leader is frozen."""
-    where = tools.environment(small)
-    ours = tools.zktui(where=where)
-    theirs = None if isinstance(beside.k9s, str) else Watched([str(beside.k9s)], where)
-    ours.wait("roles", tools.roles)
+def test_member_failure_latency(
+    small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage
+) -> None:
+    """Kill a follower's process, which its kubelet restarts, and then freeze the leader."""
+    env = tools.build_env(small_cluster)
+    ours = tools.start_zktui(env=env)
+    theirs = None if isinstance(other_tools.k9s, str) else TerminalProgram([str(other_tools.k9s)], env)
+    ours.wait("roles", tools.shows_roles)
     if theirs is not None:
-        theirs.wait("pods", tools.pods)
-    dead, dead_in_k9s, frozen = list[float](), list[float](), list[float]()
-    for number in range(1 + page.rounds(ROUNDS)):
-        whole(ours)
-        # In turns: a kubelet waits twice as long before each further start of the same container.
-        follower = [pod for pod in ("zk-0", "zk-1", "zk-2") if "● follower" in row(ours.screen(), pod)][number % 2]
-        counted = _counted(row(ours.screen(), follower))
-        restarts = _restarts(theirs.screen(), follower) if theirs is not None else ""
-        begun = time.monotonic()
-        fault_client.call_fault_api(small.kubeconfig, {"break": "kill-member", "target": follower})
+        theirs.wait("pods", tools.shows_pods)
+    kill_latencies, k9s_kill_latencies, freeze_latencies = list[float](), list[float](), list[float]()
+    for number in range(1 + page.get_rounds(ROUNDS)):
+        wait_for_stable_quorum(ours)
+        # Alternate the followers, because the kubelet doubles its back-off for each restart of one container.
+        follower = [pod for pod in ("zk-0", "zk-1", "zk-2") if "● follower" in find_row(ours.read_screen(), pod)][
+            number % 2
+        ]
+        restart_count = _parse_restart_count(find_row(ours.read_screen(), follower))
+        k9s_status = _parse_k9s_status(theirs.read_screen(), follower) if theirs is not None else ""
+        start = time.monotonic()
+        fault_client.call_fault_api(small_cluster.kubeconfig, {"break": "kill-member", "target": follower})
 
-        def gone(screen: str, pod: str = follower, before: list[str] = counted) -> bool:
-            """A first restart can be over between two questions: then its count shows it, as in k9s."""
-            return bool(found := row(screen, pod)) and ("● follower" not in found or _counted(found) != before)
+        def shows_failure(screen: str, pod: str = follower, before: list[str] = restart_count) -> bool:
+            """A first restart can finish between two polls. The restart count then shows it, as in k9s."""
+            return bool(row := find_row(screen, pod)) and (
+                "● follower" not in row or _parse_restart_count(row) != before
+            )
 
-        dead.append(ours.wait("its death", gone) - begun)
+        kill_latencies.append(ours.wait("its death", shows_failure) - start)
         if theirs is not None:
 
-            def restarted(screen: str, pod: str = follower, before: str = restarts) -> bool:
-                return _restarts(screen, pod) not in ("", before)
+            def shows_restart(screen: str, pod: str = follower, before: str = k9s_status) -> bool:
+                return _parse_k9s_status(screen, pod) not in ("", before)
 
-            dead_in_k9s.append(theirs.wait("its restart", restarted) - begun)
-    for _ in range(1 + page.rounds(ROUNDS // 2)):
-        whole(ours)
-        leader = next(pod for pod in ("zk-0", "zk-1", "zk-2") if "★ leader" in row(ours.screen(), pod))
-        begun = time.monotonic()
-        fault_client.call_fault_api(small.kubeconfig, {"break": "freeze-member", "target": leader})
+            k9s_kill_latencies.append(theirs.wait("its restart", shows_restart) - start)
+    for _ in range(1 + page.get_rounds(ROUNDS // 2)):
+        wait_for_stable_quorum(ours)
+        leader = next(pod for pod in ("zk-0", "zk-1", "zk-2") if "★ leader" in find_row(ours.read_screen(), pod))
+        start = time.monotonic()
+        fault_client.call_fault_api(small_cluster.kubeconfig, {"break": "freeze-member", "target": leader})
 
-        def silent(screen: str, pod: str = leader) -> bool:
-            return bool(found := row(screen, pod)) and "★ leader" not in found
+        def shows_leader_lost(screen: str, pod: str = leader) -> bool:
+            return bool(row := find_row(screen, pod)) and "★ leader" not in row
 
-        frozen.append(ours.wait("its silence", silent) - begun)
-        fault_client.call_fault_api(small.kubeconfig, {"mend": True})
+        freeze_latencies.append(ours.wait("its silence", shows_leader_lost) - start)
+        fault_client.call_fault_api(small_cluster.kubeconfig, {"mend": True})
     ours.close("q")
     if theirs is not None:
         theirs.close(tools.CTRL_C)
-    in_k9s: dict[str, list[float] | str] = {"k9s": str(beside.k9s) if theirs is None else dead_in_k9s[1:]}
-    page.add(PART, "a member's death on screen", "s", dead[1:], in_k9s)
-    page.add(PART, "a frozen leader on screen", "s", frozen[1:])
+    baselines: dict[str, list[float] | str] = {
+        "k9s": str(other_tools.k9s) if theirs is None else k9s_kill_latencies[1:]
+    }
+    page.add(SECTION, "a member's death on screen", "s", kill_latencies[1:], baselines)
+    page.add(SECTION, "a frozen leader on screen", "s", freeze_latencies[1:])
 
 
-def whole(ours: Watched) -> None:
-    """Wait until all serve, for longer than a moment."""
-    end = time.monotonic() + 90
+def wait_for_stable_quorum(program: TerminalProgram) -> None:
+    """Wait until all members are shown as serving in five consecutive polls."""
+    deadline = time.monotonic() + 90
     steady = 0
     while steady < 5:
-        steady = steady + 1 if tools.roles(ours.screen()) else 0
-        assert time.monotonic() < end, ours.screen()
+        steady = steady + 1 if tools.shows_roles(program.read_screen()) else 0
+        assert time.monotonic() < deadline, program.read_screen()
         time.sleep(0.5)
 
 
-def _counted(line: str) -> list[str]:
-    """The column RST of zktui."""
+def _parse_restart_count(line: str) -> list[str]:
+    """Return zktui's RST column from a row."""
     return line.partition("│")[0].split()[-3:-2]
 
 
-def _restarts(screen: str, pod: str) -> str:
-    """READY, STATUS and RESTARTS of a pod in k9s."""
-    return " ".join(row(screen, pod).split()[2:5])
+def _parse_k9s_status(screen: str, pod: str) -> str:
+    """Return the READY, STATUS and RESTARTS columns of a pod in k9s."""
+    return " ".join(find_row(screen, pod).split()[2:5])
 
 
-def test_reaction_to_a_key(small: Stage, beside: tools.Tools, page: Page) -> None:
-    """The help, on and off the screen: it has the same key in both."""
-    where = tools.environment(small)
-    theirs: list[float] | str = beside.k9s if isinstance(beside.k9s, str) else []
-    ours = tools.zktui(where=where)
-    ours.wait("roles", tools.roles)
+def test_key_latency(small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:
+    """Open and close the help, which has the same key in zktui and k9s."""
+    env = tools.build_env(small_cluster)
+    theirs: list[float] | str = other_tools.k9s if isinstance(other_tools.k9s, str) else []
+    ours = tools.start_zktui(env=env)
+    ours.wait("roles", tools.shows_roles)
     time.sleep(5)
-    shown = helped(ours, lambda screen: tools.HELP in screen, tools.roles)
-    moved = list[float]()
-    for number in range(KEYS):
+    help_latencies = measure_help_latency(ours, lambda screen: tools.ZKTUI_HELP_TEXT in screen, tools.shows_roles)
+    move_latencies = list[float]()
+    for number in range(KEY_PRESSES):
         down = number % 2 == 0
-        at = ours.press(DOWN if down else UP)
-        under = "▸ zk-1" if down else "▸ zk-0"
-        moved.append(ours.wait(under, lambda screen, text=under: text in screen, since=at) - at)
+        pressed_at = ours.press(DOWN if down else UP)
+        cursor_text = "▸ zk-1" if down else "▸ zk-0"
+        move_latencies.append(
+            ours.wait(cursor_text, lambda screen, text=cursor_text: text in screen, since=pressed_at) - pressed_at
+        )
         time.sleep(0.2)
     ours.close("q")
-    if not isinstance(beside.k9s, str):
-        program = Watched([str(beside.k9s)], where)
-        program.wait("pods", tools.pods)
+    if not isinstance(other_tools.k9s, str):
+        program = TerminalProgram([str(other_tools.k9s)], env)
+        program.wait("pods", tools.shows_pods)
         time.sleep(5)
-        theirs = helped(program, lambda screen: tools.HELP_IN_K9S in screen, tools.pods)
+        theirs = measure_help_latency(program, lambda screen: tools.K9S_HELP_TEXT in screen, tools.shows_pods)
         program.close(tools.CTRL_C)
-    page.add(PART, "from a key to its paint: the help", "ms", shown, {"k9s": theirs})
-    page.add(PART, "from a key to its paint: the next line", "ms", [one * 1000 for one in moved])
+    page.add(SECTION, "from a key to its paint: the help", "ms", help_latencies, {"k9s": theirs})
+    page.add(SECTION, "from a key to its paint: the next line", "ms", [seconds * 1000 for seconds in move_latencies])
 
 
-def helped(program: Watched, shown: Callable[[str], object], back: Callable[[str], object]) -> list[float]:
-    """Milliseconds from the key to the whole help, several times."""
-    taken = list[float]()
-    for _ in range(KEYS // 2):
-        at = program.press("?")
-        taken.append((program.wait("the help", shown, since=at) - at) * 1000)
+def measure_help_latency(
+    program: TerminalProgram, shows_help: Callable[[str], object], shows_list: Callable[[str], object]
+) -> list[float]:
+    """Return several samples of the milliseconds from the key press to the complete help."""
+    latencies = list[float]()
+    for _ in range(KEY_PRESSES // 2):
+        pressed_at = program.press("?")
+        latencies.append((program.wait("the help", shows_help, since=pressed_at) - pressed_at) * 1000)
         time.sleep(0.3)
-        at = program.press("\x1b")
-        program.wait("the list", lambda screen: back(screen) and not shown(screen), since=at)
+        pressed_at = program.press("\x1b")
+        program.wait("the list", lambda screen: shows_list(screen) and not shows_help(screen), since=pressed_at)
         time.sleep(0.3)
-    return taken
+    return latencies

@@ -1,4 +1,4 @@
-"""Logs by the half million, and 20,000 lines a second, beside stern, kubectl and k9s on the same server."""
+"""Benchmarks for 500,000 log lines and for 20,000 lines per second, against stern, kubectl and k9s on one server."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ import time
 from contextlib import contextmanager
 
 from tests.bench import resource_usage, tools
-from tests.bench.terminal import Watched
-from tests.bench.test_start import add_costs
+from tests.bench.terminal import TerminalProgram
+from tests.bench.test_start import add_cost_rows
 
-PART = "Logs of three members, from a server that makes them up"
-ROUNDS, KEYS = 5, 100
-FIRST, THREE = "0x100000000000000", re.compile(r"\d of 3\b|\b3 matches")
+SECTION = "Logs of three members, from a server that makes them up"
+ROUNDS, KEY_PRESSES = 5, 100
+OLDEST_SESSION_ID, THREE_MATCHES_PATTERN = "0x100000000000000", re.compile(r"\d of 3\b|\b3 matches")
 
 
 @contextmanager
-def chattering(stage, lines, rate=0):
-    command = [sys.executable, "-m", "tests.bench.log_server", str(stage.kubeconfig), str(lines), str(rate)]
+def run_log_server(cluster, lines, rate=0):
+    command = [sys.executable, "-m", "tests.bench.log_server", str(cluster.kubeconfig), str(lines), str(rate)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as server:
         clusters = [{"name": "c", "cluster": {"server": f"http://127.0.0.1:{int(server.stdout.readline())}"}}]
         config = {
@@ -29,84 +29,88 @@ def chattering(stage, lines, rate=0):
             "clusters": clusters,
             "contexts": [{"name": "c", "context": {"cluster": "c"}}],
         }
-        (file := stage.folder / "chatter").write_text(json.dumps({"apiVersion": "v1", "kind": "Config", **config}))
-        yield tools.environment(stage, file)
+        (file := cluster.folder / "chatter").write_text(json.dumps({"apiVersion": "v1", "kind": "Config", **config}))
+        yield tools.build_env(cluster, file)
 
 
-def held(screen):
-    found = re.search(r"([\d,]+) lines", screen)
-    return int(found[1].replace(",", "")) if found else 0
+def parse_line_count(screen):
+    match = re.search(r"([\d,]+) lines", screen)
+    return int(match[1].replace(",", "")) if match else 0
 
 
-def following(where):
-    program = tools.zktui(where=where)
-    program.wait("the first lines", lambda screen: held(screen) >= 6000)
+def open_log_pane(env):
+    program = tools.start_zktui(env=env)
+    program.wait("the first lines", lambda screen: parse_line_count(screen) >= 6000)
     program.press("2")
     program.wait("the keys of the logs", lambda screen: "space pause" in screen)
     return program
 
 
-def on_screen(where, lines):
-    """From the key that asks for the last hour; and the seconds of a search afterwards."""
-    program = following(where)
-    used, asked = resource_usage.processor(program.pid), program.press("g1h\r")
-    shown = program.wait("all of them", lambda screen: held(screen) >= lines - 3, 180)
+def measure_history(env, lines):
+    """Return the cost of loading the last hour, measured from the key press, and the seconds of a later search."""
+    program = open_log_pane(env)
+    cpu_before, pressed_at = resource_usage.read_cpu_time(program.pid), program.press("g1h\r")
+    shown_at = program.wait("all of them", lambda screen: parse_line_count(screen) >= lines - 3, 180)
     cost = resource_usage.Cost(
-        shown - asked, resource_usage.processor(program.pid) - used, resource_usage.memory(program.pid)
+        shown_at - pressed_at,
+        resource_usage.read_cpu_time(program.pid) - cpu_before,
+        resource_usage.read_peak_memory(program.pid),
     )
-    asked = program.press(f"\x06{FIRST}\r")
-    found = program.wait("the oldest line of each", THREE.search, since=asked) - asked
+    pressed_at = program.press(f"\x06{OLDEST_SESSION_ID}\r")
+    search_seconds = (
+        program.wait("the oldest line of each", THREE_MATCHES_PATTERN.search, since=pressed_at) - pressed_at
+    )
     program.close("q")
-    return cost, found
+    return cost, search_seconds
 
 
-def test_history(small, beside, page):
-    with chattering(small, 500_000) as where:
+def test_log_history(small_cluster, other_tools, page):
+    with run_log_server(small_cluster, 500_000) as env:
 
-        def printed(tool, *words):
-            return None if isinstance(tool, str) else resource_usage.command([str(tool), *words], where)
+        def measure_tool(tool, *args):
+            return None if isinstance(tool, str) else resource_usage.measure_command([str(tool), *args], env)
 
         rounds = [
             (
-                *on_screen(where, 500_000),
-                printed(beside.stern, "zk-", "--no-follow"),
-                printed(beside.kubectl, "logs", "-l", "app=zk", "--tail=-1"),
-                resource_usage.command([*tools.ZKTUI, "logs"], where),
+                *measure_history(env, 500_000),
+                measure_tool(other_tools.stern, "zk-", "--no-follow"),
+                measure_tool(other_tools.kubectl, "logs", "-l", "app=zk", "--tail=-1"),
+                resource_usage.measure_command([*tools.ZKTUI_COMMAND, "logs"], env),
             )
-            for _ in range(1 + page.rounds(ROUNDS))
+            for _ in range(1 + page.get_rounds(ROUNDS))
         ]
-    shown, found, stern, kubectl, ours = zip(*rounds[1:], strict=True)
-    theirs = {"stern": stern if all(stern) else beside.stern}
-    add_costs(page, PART, "500,000 lines on screen: ", shown, theirs)
-    page.add(PART, "a search through all of them", "s", found, {"k9s": "reads only the end of a log"})
-    theirs["kubectl logs, unmerged"] = kubectl if all(kubectl) else beside.kubectl
-    add_costs(page, PART, "printed: ", ours, theirs)
-    with chattering(small, 2_000_000) as where:
-        page.add(PART, "2,000,000 lines held: memory", "MB", [on_screen(where, 2_000_000)[0].megabytes])
+    load_costs, search_times, stern, kubectl, ours = zip(*rounds[1:], strict=True)
+    theirs = {"stern": stern if all(stern) else other_tools.stern}
+    add_cost_rows(page, SECTION, "500,000 lines on screen: ", load_costs, theirs)
+    page.add(SECTION, "a search through all of them", "s", search_times, {"k9s": "reads only the end of a log"})
+    theirs["kubectl logs, unmerged"] = kubectl if all(kubectl) else other_tools.kubectl
+    add_cost_rows(page, SECTION, "printed: ", ours, theirs)
+    with run_log_server(small_cluster, 2_000_000) as env:
+        page.add(SECTION, "2,000,000 lines held: memory", "MB", [measure_history(env, 2_000_000)[0].megabytes])
 
 
-def toggling(program, key, words, leave):
-    """Share of a core, each answer, and their 99th percentile. The key shows and hides the words in turn."""
-    used, begun, answers = resource_usage.processor(program.pid), time.monotonic(), []
-    for number in range(KEYS):
+def measure_toggling(program, key, text, quit_keys):
+    """Press a key that shows and hides `text`. Return the CPU share, the latencies and their 99th percentile."""
+    cpu_before, start, latencies = resource_usage.read_cpu_time(program.pid), time.monotonic(), []
+    for number in range(KEY_PRESSES):
         time.sleep(0.1)
-        pressed, on = program.press(key), number % 2 == 0
-        shown = program.wait(words, lambda screen, on=on: (words in screen) == on, since=pressed)
-        answers.append(1000 * (shown - pressed))
-    share = 100 * (resource_usage.processor(program.pid) - used) / (time.monotonic() - begun)
-    program.close(leave)
-    return [share], answers, statistics.quantiles(answers, n=100, method="inclusive")[-1:]
+        pressed_at, visible = program.press(key), number % 2 == 0
+        shown_at = program.wait(text, lambda screen, visible=visible: (text in screen) == visible, since=pressed_at)
+        latencies.append(1000 * (shown_at - pressed_at))
+    share = 100 * (resource_usage.read_cpu_time(program.pid) - cpu_before) / (time.monotonic() - start)
+    program.close(quit_keys)
+    return [share], latencies, statistics.quantiles(latencies, n=100, method="inclusive")[-1:]
 
 
-def test_flood(small, beside, page):
-    with chattering(small, 6000, 20_000) as where:
-        ours, theirs = toggling(following(where), "x", "[myid:1]", "q"), [beside.k9s] * 3
-        if not isinstance(beside.k9s, str):
-            program = Watched([str(beside.k9s), "--splashless", "-c", "sts"], where)
+def test_log_flood(small_cluster, other_tools, page):
+    with run_log_server(small_cluster, 6000, 20_000) as env:
+        ours, theirs = measure_toggling(open_log_pane(env), "x", "[myid:1]", "q"), [other_tools.k9s] * 3
+        if not isinstance(other_tools.k9s, str):
+            program = TerminalProgram([str(other_tools.k9s), "--splashless", "-c", "sts"], env)
             program.wait("the StatefulSet", lambda screen: "3/3" in screen)
             program.press("l")
             program.wait("its logs", lambda screen: "[myid:1]" in screen)
-            theirs = toggling(program, "t", "Timestamps:On", tools.CTRL_C)
-    page.add(PART, "following 20,000 lines a second: share of a core", "%", ours[0], {"k9s": theirs[0]})
-    page.add(PART, "from a key to its paint meanwhile", "ms", ours[1], {"k9s": theirs[1]})
-    page.add(PART, "its 99th percentile", "ms", ours[2], {"k9s": theirs[2]})
+            theirs = measure_toggling(program, "t", "Timestamps:On", tools.CTRL_C)
+    page.add(SECTION, "following 20,000 lines a second: share of a core", "%", ours[0], {"k9s": theirs[0]})
+    page.add(SECTION, "from a key to its paint meanwhile", "ms", ours[1], {"k9s": theirs[1]})
+    page.add(SECTION, "its 99th percentile", "ms", ours[2], {"k9s": theirs[2]})

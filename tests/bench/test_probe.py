@@ -1,4 +1,4 @@
-"""The CPU time that `zktui probe` uses while it holds a session with each of three members."""
+"""A benchmark for the CPU time that `zktui probe` uses while it holds a session with each of three members."""
 
 from __future__ import annotations
 
@@ -7,20 +7,20 @@ import time
 import pytest
 
 from tests.bench import resource_usage
-from tests.scenarios.cluster import Stage
-from tests.scenarios.test_run_records import probing
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.test_run_records import start_probe
 
-WARM_UP, WINDOW = 1.0, 5.0
+WARM_UP_SECONDS, WINDOW_SECONDS = 1.0, 5.0
 MAX_CPU_SHARE = 0.10
 
 
 @pytest.mark.sample
-def test_probe(small: Stage) -> None:
-    with probing(small, "--output", "text") as process:
+def test_probe(small_cluster: ScenarioCluster) -> None:
+    with start_probe(small_cluster, "--output", "text") as process:
         assert process.stdout is not None
         assert "3 sessions" in process.stdout.readline()
-        time.sleep(WARM_UP)
-        cpu_before, started = resource_usage.processor(process.pid), time.monotonic()
-        time.sleep(WINDOW)
-        share = (resource_usage.processor(process.pid) - cpu_before) / (time.monotonic() - started)
+        time.sleep(WARM_UP_SECONDS)
+        cpu_before, started = resource_usage.read_cpu_time(process.pid), time.monotonic()
+        time.sleep(WINDOW_SECONDS)
+        share = (resource_usage.read_cpu_time(process.pid) - cpu_before) / (time.monotonic() - started)
     assert share < MAX_CPU_SHARE, f"{share:.1%} of a core"

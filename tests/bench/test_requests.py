@@ -1,4 +1,4 @@
-"""What a maintenance asks the API server for, by verb, as its own audit log would count it."""
+"""A benchmark that counts the API requests of one maintenance by verb, as the server's audit log would."""
 
 from __future__ import annotations
 
@@ -8,55 +8,59 @@ from pathlib import Path
 from urllib.parse import parse_qsl, urlsplit
 
 from tests.bench import resource_usage, tools
-from tests.bench.page import Page
-from tests.scenarios.cluster import Stage
-from tests.scenarios.fault_proxy import Between
+from tests.bench.page import ResultsPage
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.fault_proxy import FaultProxy
 from zktui.demo.apiserver.request_info import parse_request
 
-PART = "Requests of one maintenance, a member's node drained and taken back"
+SECTION = "Requests of one maintenance, a member's node drained and taken back"
 DWELL = "5s"
-COUNTED = {
+VERB_GROUPS = {
     "lists": ("list",),
     "objects read": ("get",),
     "watches": ("watch",),
     "changes": ("create", "update", "patch"),
     "connections to members": ("portforward",),
 }
-"""By what the API server calls them; a port-forward is none of its `get`s."""
+"""The API server's verbs for each row. A port-forward is not counted as a `get`."""
 
 
-def verb(line: str) -> str:
+def parse_verb(line: str) -> str:
     method, _, url = line.split(" [", maxsplit=1)[0].partition(" ")
     parts = urlsplit(url)
-    info = parse_request(method, parts.path, dict(parse_qsl(parts.query)))
-    if info is None:
+    request = parse_request(method, parts.path, dict(parse_qsl(parts.query)))
+    if request is None:
         return "document"
-    return info.subresource if info.subresource == "portforward" else info.verb
+    return request.subresource if request.subresource == "portforward" else request.verb
 
 
-def test_requests(small: Stage, beside: tools.Tools, page: Page, tmp_path: Path) -> None:
+def test_maintenance_requests(
+    small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage, tmp_path: Path
+) -> None:
     ours, theirs = defaultdict[str, list[float]](list), defaultdict[str, list[float]](list)
 
-    def note(taken: dict[str, list[float]], *commands: Callable[[str, str], Sequence[str]]) -> None:
-        member = small.member("follower")
-        with Between(small.kubeconfig, tmp_path / "between") as way:
-            where: Mapping[str, str] = tools.environment(small, way.kubeconfig)
-            took = [resource_usage.command(each(member["node"], member["pod"]), where).wall for each in commands]
-        counts = Counter(map(verb, way.asked))
-        taken["took"].append(sum(took))
-        for name, verbs in COUNTED.items():
-            taken[name].append(sum(counts[each] for each in verbs))
-        small.ready()
+    def measure(samples: dict[str, list[float]], *commands: Callable[[str, str], Sequence[str]]) -> None:
+        member = small_cluster.find_member("follower")
+        with FaultProxy(small_cluster.kubeconfig, tmp_path / "between") as proxy:
+            env: Mapping[str, str] = tools.build_env(small_cluster, proxy.kubeconfig)
+            durations = [
+                resource_usage.measure_command(command(member["node"], member["pod"]), env).wall for command in commands
+            ]
+        counts = Counter(map(parse_verb, proxy.requests))
+        samples["took"].append(sum(durations))
+        for name, verbs in VERB_GROUPS.items():
+            samples[name].append(sum(counts[verb] for verb in verbs))
+        small_cluster.wait_for_quorum()
 
-    kubectl = str(beside.kubectl)
-    note(ours, lambda node, _: [*tools.ZKTUI, "maintain", node, "--yes", "--hold", "0s", "--dwell", DWELL])
-    if not isinstance(beside.kubectl, str):
-        note(
+    kubectl = str(other_tools.kubectl)
+    measure(ours, lambda node, _: [*tools.ZKTUI_COMMAND, "maintain", node, "--yes", "--hold", "0s", "--dwell", DWELL])
+    if not isinstance(other_tools.kubectl, str):
+        measure(
             theirs,
             lambda node, _: [kubectl, "drain", node, "--ignore-daemonsets", "--delete-emptydir-data"],
             lambda node, _: [kubectl, "uncordon", node],
             lambda _, pod: [kubectl, "wait", "--for=condition=Ready", f"pod/{pod}"],
         )
-    for name in ("took", *COUNTED):
+    for name in ("took", *VERB_GROUPS):
         unit = "s" if name == "took" else ""
-        page.add(PART, name, unit, ours[name], {"kubectl drain, uncordon, wait": theirs[name] or kubectl})
+        page.add(SECTION, name, unit, ours[name], {"kubectl drain, uncordon, wait": theirs[name] or kubectl})

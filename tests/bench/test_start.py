@@ -1,4 +1,4 @@
-"""How long one waits: a screen with the members, and a command that prints them."""
+"""Benchmarks for the time until the screen shows the members, and until a command prints them."""
 
 from __future__ import annotations
 
@@ -7,73 +7,97 @@ from collections import defaultdict
 from collections.abc import Callable
 
 from tests.bench import resource_usage, tools
-from tests.bench.page import Page
-from tests.bench.terminal import Watched
-from tests.scenarios.cluster import Stage
+from tests.bench.page import ResultsPage
+from tests.bench.terminal import TerminalProgram
+from tests.scenarios.cluster import ScenarioCluster
 
 ROUNDS = 5
-COMMANDS = 9
-A_LINE = re.compile(r"^\d\d:\d\d:\d\d\.\d{3} zk-\d", re.MULTILINE)
-"""Of a server's log, as zktui's log pane shows it."""
+COMMAND_ROUNDS = 9
+ZKTUI_LINE_PATTERN = re.compile(r"^\d\d:\d\d:\d\d\.\d{3} zk-\d", re.MULTILINE)
+"""Matches a server's log line in zktui's log pane."""
 
-THEIR_LINE = re.compile(r"^zk-\d \S+ \d{4}-\d\d-\d\d ", re.MULTILINE)
-"""As stern shows it."""
+STERN_LINE_PATTERN = re.compile(r"^zk-\d \S+ \d{4}-\d\d-\d\d ", re.MULTILINE)
+"""Matches a server's log line in stern's output."""
 
 
-def test_start(small: Stage, beside: tools.Tools, page: Page) -> None:
-    """From the command to the members with their roles, and to the first line of their logs."""
-    where = tools.environment(small)
-    wall, used = defaultdict[str, list[float]](list), defaultdict[str, list[float]](list)
+def test_start(small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:
+    """Measure the time until the members appear with their roles, and until the first log line appears."""
+    env = tools.build_env(small_cluster)
+    wall, cpu = defaultdict[str, list[float]](list), defaultdict[str, list[float]](list)
 
-    def watch(name: str, program: Watched, shown: Callable[[str], object], leave: str) -> None:
-        wall[name].append(program.wait(name, shown) - program.begun)
-        used[name].append(resource_usage.processor(program.pid))
-        wall[f"{name}, first byte"].append(program.first())
+    def measure(name: str, program: TerminalProgram, is_ready: Callable[[str], object], quit_keys: str) -> None:
+        wall[name].append(program.wait(name, is_ready) - program.started_at)
+        cpu[name].append(resource_usage.read_cpu_time(program.pid))
+        wall[f"{name}, first byte"].append(program.get_time_to_first_byte())
         if name == "zktui":
-            wall["log"].append(program.wait("a line of a log", A_LINE.search) - program.begun)
-        program.close(leave)
+            wall["log"].append(program.wait("a line of a log", ZKTUI_LINE_PATTERN.search) - program.started_at)
+        program.close(quit_keys)
 
-    for _ in range(1 + page.rounds(ROUNDS)):
-        watch("zktui", tools.zktui(where=where), tools.roles, "q")
-        if not isinstance(beside.k9s, str):
-            watch("k9s as shipped", Watched([str(beside.k9s)], where), tools.pods, tools.CTRL_C)
-            watch("k9s --splashless", Watched([str(beside.k9s), "--splashless"], where), tools.pods, tools.CTRL_C)
-        if not isinstance(beside.stern, str):
-            follow = [str(beside.stern), "zk-", "--tail", "20"]
-            watch("stern", Watched(follow, where), THEIR_LINE.search, tools.CTRL_C)
+    for _ in range(1 + page.get_rounds(ROUNDS)):
+        measure("zktui", tools.start_zktui(env=env), tools.shows_roles, "q")
+        if not isinstance(other_tools.k9s, str):
+            measure("k9s as shipped", TerminalProgram([str(other_tools.k9s)], env), tools.shows_pods, tools.CTRL_C)
+            measure(
+                "k9s --splashless",
+                TerminalProgram([str(other_tools.k9s), "--splashless"], env),
+                tools.shows_pods,
+                tools.CTRL_C,
+            )
+        if not isinstance(other_tools.stern, str):
+            follow = [str(other_tools.stern), "zk-", "--tail", "20"]
+            measure("stern", TerminalProgram(follow, env), STERN_LINE_PATTERN.search, tools.CTRL_C)
 
-    part = "Start"
+    section = "Start"
     shipped, splashless = "k9s as shipped", "k9s --splashless"
 
-    def theirs(taken: dict[str, list[float]], *names: str, ending: str = "") -> dict[str, list[float] | str]:
-        found = {"k9s": beside.k9s, "stern": beside.stern}
-        return {n: why if isinstance(why := found[n.split()[0]], str) else taken[n + ending][1:] for n in names}
+    def select_baselines(
+        samples: dict[str, list[float]], *names: str, suffix: str = ""
+    ) -> dict[str, list[float] | str]:
+        binaries = {"k9s": other_tools.k9s, "stern": other_tools.stern}
+        return {
+            name: reason if isinstance(reason := binaries[name.split()[0]], str) else samples[name + suffix][1:]
+            for name in names
+        }
 
-    page.add(part, "first byte", "s", wall["zktui, first byte"][1:], theirs(wall, shipped, ending=", first byte"))
-    page.add(part, "the members with their roles on screen", "s", wall["zktui"][1:], theirs(wall, shipped, splashless))
-    page.add(part, "processor time until then", "s", used["zktui"][1:], theirs(used, shipped, splashless))
-    page.add(part, "a line of their logs on screen", "s", wall["log"][1:], theirs(wall, "stern"))
+    page.add(
+        section,
+        "first byte",
+        "s",
+        wall["zktui, first byte"][1:],
+        select_baselines(wall, shipped, suffix=", first byte"),
+    )
+    page.add(
+        section,
+        "the members with their roles on screen",
+        "s",
+        wall["zktui"][1:],
+        select_baselines(wall, shipped, splashless),
+    )
+    page.add(section, "processor time until then", "s", cpu["zktui"][1:], select_baselines(cpu, shipped, splashless))
+    page.add(section, "a line of their logs on screen", "s", wall["log"][1:], select_baselines(wall, "stern"))
 
 
-def test_status(small: Stage, beside: tools.Tools, page: Page) -> None:
-    """`zktui status` asks the members too; `kubectl get pods` can't."""
-    where = tools.environment(small)
+def test_status(small_cluster: ScenarioCluster, other_tools: tools.OtherTools, page: ResultsPage) -> None:
+    """`zktui status` also queries the members, which `kubectl get pods` cannot do."""
+    env = tools.build_env(small_cluster)
     ours, theirs = list[resource_usage.Cost](), list[resource_usage.Cost]()
-    for _ in range(1 + page.rounds(COMMANDS)):
-        ours.append(resource_usage.command([*tools.ZKTUI, "status"], where))
-        if not isinstance(beside.kubectl, str):
-            theirs.append(resource_usage.command([str(beside.kubectl), "get", "pods"], where))
-    add_costs(page, "`zktui status`", "", ours[1:], {"kubectl get pods": theirs[1:] or str(beside.kubectl)})
+    for _ in range(1 + page.get_rounds(COMMAND_ROUNDS)):
+        ours.append(resource_usage.measure_command([*tools.ZKTUI_COMMAND, "status"], env))
+        if not isinstance(other_tools.kubectl, str):
+            theirs.append(resource_usage.measure_command([str(other_tools.kubectl), "get", "pods"], env))
+    add_cost_rows(page, "`zktui status`", "", ours[1:], {"kubectl get pods": theirs[1:] or str(other_tools.kubectl)})
 
 
-def add_costs(
-    page: Page,
-    part: str,
-    what: str,
+def add_cost_rows(
+    page: ResultsPage,
+    section: str,
+    label: str,
     ours: list[resource_usage.Cost],
     theirs: dict[str, list[resource_usage.Cost] | str],
 ) -> None:
-    """Three rows: time, processor time and memory of commands."""
-    for place, (name, unit) in enumerate((("time", "s"), ("processor time", "s"), ("memory", "MB"))):
-        found = {t: cs if isinstance(cs, str) else [c[place] for c in cs] for t, cs in theirs.items()}
-        page.add(part, f"{what}{name}", unit, [cost[place] for cost in ours], found)
+    """Add three rows for the commands: wall time, CPU time and memory."""
+    for index, (name, unit) in enumerate((("time", "s"), ("processor time", "s"), ("memory", "MB"))):
+        baselines = {
+            tool: costs if isinstance(costs, str) else [cost[index] for cost in costs] for tool, costs in theirs.items()
+        }
+        page.add(section, f"{label}{name}", unit, [cost[index] for cost in ours], baselines)

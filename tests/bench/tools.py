@@ -1,4 +1,4 @@
-"""The tools that stand beside zktui, in the versions that tests/e2e/go pins, and how each is started."""
+"""Builds and starts zktui and the tools that it is compared with, in the versions that tests/e2e/go pins."""
 
 from __future__ import annotations
 
@@ -8,74 +8,76 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.bench.terminal import Watched
+from tests.bench.terminal import TerminalProgram
 from tests.e2e import gobuild
-from tests.scenarios.cluster import Stage
-from tests.scenarios.latency_proxy import Line
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.latency_proxy import SimulatedLink
 
-MODULES = {"kubectl": "kubernetes", "k9s": "k9s", "stern": "stern"}
-ZKTUI = (sys.executable, "-m", "zktui")
+GO_MODULES = {"kubectl": "kubernetes", "k9s": "k9s", "stern": "stern"}
+ZKTUI_COMMAND = (sys.executable, "-m", "zktui")
 CTRL_C = "\x03"
-HELP, HELP_IN_K9S = "Keys and marks", "GENERAL"
-GO_MISSING = "left out: this machine has no Go to build it with"
+ZKTUI_HELP_TEXT, K9S_HELP_TEXT = "Keys and marks", "GENERAL"
+GO_MISSING_MESSAGE = "left out: this machine has no Go to build it with"
 
-K9S = """\
+K9S_CONFIG = """\
 k9s:
   skipLatestRevCheck: true
 """
-"""As shipped, but that it would ask for its newest release, outside of this machine."""
+"""The default configuration of k9s, without the check for a new release, which would use the network."""
 
 
 def build(tool: str) -> Path | str:
-    """The program, built unless the cache has it; or why there is none. Minutes the first time."""
-    module = MODULES[tool]
-    program = gobuild.binaries(module) / tool
+    """Return the path of the tool, or the reason why it is unavailable. The first build takes minutes and is cached."""
+    module = GO_MODULES[tool]
+    program = gobuild.get_bin_dir(module) / tool
     if not program.exists():
         if shutil.which("go") is None:
-            return GO_MISSING
+            return GO_MISSING_MESSAGE
         try:
-            gobuild.build((module,), _say)
-        except gobuild.BuildFailed as why:
-            _say(str(why))
+            gobuild.build((module,), _log)
+        except gobuild.BuildError as error:
+            _log(str(error))
             return "left out: it could not be built"
     return program
 
 
-def _say(line: str) -> None:
+def _log(line: str) -> None:
     sys.stderr.write(f"{line}\n")
     sys.stderr.flush()
 
 
 @dataclass(frozen=True)
-class Tools:
-    """Each a program, or why there is none."""
+class OtherTools:
+    """The path of each tool, or the reason why it is unavailable."""
 
     kubectl: Path | str
     k9s: Path | str
     stern: Path | str
 
-    def missing(self) -> list[str]:
-        return [f"{tool} {found}" for tool, found in vars(self).items() if isinstance(found, str)]
+    def describe_missing(self) -> list[str]:
+        return [f"{tool} {reason}" for tool, reason in vars(self).items() if isinstance(reason, str)]
 
 
-def environment(stage: Stage, kubeconfig: Path | None = None) -> Mapping[str, str]:
-    """Of all programs alike; k9s finds its configuration in it."""
-    folder = stage.folder / "k9s"
+def build_env(cluster: ScenarioCluster, kubeconfig: Path | None = None) -> Mapping[str, str]:
+    """Return the environment for all the programs. It also points k9s to its configuration."""
+    folder = cluster.folder / "k9s"
     folder.mkdir(exist_ok=True)
-    (folder / "config.yaml").write_text(K9S)
-    found = {**stage.environment(), "K9S_CONFIG_DIR": str(folder), "K9S_LOGS_DIR": str(folder)}
-    return {**found, "KUBECONFIG": str(kubeconfig or stage.kubeconfig)}
+    (folder / "config.yaml").write_text(K9S_CONFIG)
+    env = {**cluster.build_env(), "K9S_CONFIG_DIR": str(folder), "K9S_LOGS_DIR": str(folder)}
+    return {**env, "KUBECONFIG": str(kubeconfig or cluster.kubeconfig)}
 
 
-def zktui(*arguments: str, where: Mapping[str, str], lines: tuple[Line, Line] | None = None) -> Watched:
-    return Watched([*ZKTUI, *arguments], where, lines=lines)
+def start_zktui(
+    *arguments: str, env: Mapping[str, str], links: tuple[SimulatedLink, SimulatedLink] | None = None
+) -> TerminalProgram:
+    return TerminalProgram([*ZKTUI_COMMAND, *arguments], env, links=links)
 
 
-def roles(screen: str) -> bool:
-    """Three members with their roles, as zktui shows them."""
+def shows_roles(screen: str) -> bool:
+    """Return whether zktui's screen shows three members with their roles."""
     return screen.count("● follower") == 2 and "★ leader" in screen
 
 
-def pods(screen: str) -> bool:
-    """The same three members in k9s: it can't tell their roles."""
+def shows_pods(screen: str) -> bool:
+    """Return whether k9s's screen shows the three members as running. k9s does not show roles."""
     return all(name in screen for name in ("zk-0", "zk-1", "zk-2")) and screen.count("Running") >= 3

@@ -1,4 +1,4 @@
-"""`make chaos`: every play in every storm, and a soak; docs/faults.md tells what was tried and seen."""
+"""`make chaos`: run every workload under every fault, or a soak test. The results go to docs/faults.md."""
 
 from __future__ import annotations
 
@@ -13,63 +13,67 @@ from pathlib import Path
 
 from tests.chaos import table
 from tests.chaos.faults import FAULTS
-from tests.chaos.soak import soak
-from tests.chaos.workloads import PLAYS, Seen, play
-from tests.scenarios.cluster import Stage
-from tests.scenarios.waits import restore
+from tests.chaos.soak import run_soak
+from tests.chaos.workloads import WORKLOADS, WorkloadResult, run_workload
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.waits import restore_cluster
 
-LANES = 4
-"""Clusters side by side: most of the time a play waits for its members."""
+PARALLEL_CLUSTERS = 4
+"""Several clusters run in parallel, because a workload spends most of its time waiting for members."""
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="make chaos ARGS=")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--play", action="append", choices=PLAYS, help="only this one")
+    parser.add_argument("--play", action="append", choices=WORKLOADS, help="only this one")
     parser.add_argument("--fault", action="append", choices=FAULTS, help="only this one")
     parser.add_argument("--soak", type=float, metavar="SECONDS", help="instead: one screen for so long")
-    chosen = parser.parse_args()
+    args = parser.parse_args()
     folder = Path(tempfile.mkdtemp(prefix="zktui-chaos-"))
-    if chosen.soak:
-        soaked = soak(folder, chosen.soak, chosen.seed)
-        table.keep_soak(soaked)
-        sys.stdout.write(str(soaked))
-        return 1 if soaked.wrong else 0
-    began = time.monotonic()
-    # Those that take longest stand last.
-    work = iter([(name, fault) for name in reversed(chosen.play or [*PLAYS]) for fault in chosen.fault or FAULTS])
-    with ThreadPoolExecutor(LANES) as lanes:
-        lane = [lanes.submit(_lane, folder / f"{number}", work, chosen.seed) for number in range(LANES)]
-        seen = [each for done in lane for each in done.result()]
-    wrong = [each for each in seen if each.wrong]
-    table.keep(seen)
-    sys.stdout.write(f"{len(seen)} storms in {time.monotonic() - began:.0f} s, {len(wrong)} with something wrong\n")
-    return 1 if wrong else 0
+    if args.soak:
+        soak_result = run_soak(folder, args.soak, args.seed)
+        table.save_soak_result(soak_result)
+        sys.stdout.write(str(soak_result))
+        return 1 if soak_result.problems else 0
+    started_at = time.monotonic()
+    # The longest workloads are listed last, so start from the end.
+    jobs = iter([(name, fault) for name in reversed(args.play or [*WORKLOADS]) for fault in args.fault or FAULTS])
+    with ThreadPoolExecutor(PARALLEL_CLUSTERS) as executor:
+        futures = [
+            executor.submit(_run_worker, folder / f"{number}", jobs, args.seed) for number in range(PARALLEL_CLUSTERS)
+        ]
+        results = [result for future in futures for result in future.result()]
+    failures = [result for result in results if result.problems]
+    table.save_results(results)
+    sys.stdout.write(
+        f"{len(results)} storms in {time.monotonic() - started_at:.0f} s, {len(failures)} with something wrong\n"
+    )
+    return 1 if failures else 0
 
 
-def _lane(folder: Path, work: Iterator[tuple[str, str]], seed: int) -> list[Seen]:
-    """What is next, one after another, on a cluster of its own. Where that does not come up, others do it."""
+def _run_worker(folder: Path, jobs: Iterator[tuple[str, str]], seed: int) -> list[WorkloadResult]:
+    """Run jobs from the shared iterator on a new cluster. If it does not start, leave them to the other workers."""
     folder.mkdir()
-    stage = Stage(folder)
-    seen: list[Seen] = []
+    cluster = ScenarioCluster(folder)
+    results: list[WorkloadResult] = []
     try:
         try:
-            stage.ready()
+            cluster.wait_for_quorum()
         except AssertionError as error:
             sys.stdout.write(f"{error}\n")
-            return seen
-        while (following := next(work, None)) is not None:
-            name, fault = following
+            return results
+        while (job := next(jobs, None)) is not None:
+            name, fault = job
             try:
-                seen.append(play(stage, name, fault, seed, folder))
+                results.append(run_workload(cluster, name, fault, seed, folder))
             except (AssertionError, subprocess.TimeoutExpired) as error:
-                seen.append(Seen(name, fault, seed, 0.0, 0, 1, "", (f"it could not be judged: {error}",)))
-                restore(stage)
-            sys.stdout.write(f"{seen[-1]}\n")
+                results.append(WorkloadResult(name, fault, seed, 0.0, 0, 1, "", (f"it could not be judged: {error}",)))
+                restore_cluster(cluster)
+            sys.stdout.write(f"{results[-1]}\n")
             sys.stdout.flush()
     finally:
-        stage.strike()
-    return seen
+        cluster.stop()
+    return results
 
 
 if __name__ == "__main__":

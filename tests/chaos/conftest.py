@@ -1,3 +1,3 @@
-from tests.scenarios.conftest import folder, stage
+from tests.scenarios.conftest import cluster, folder
 
-__all__ = ["folder", "stage"]
+__all__ = ["cluster", "folder"]

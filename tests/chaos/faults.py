@@ -1,4 +1,4 @@
-"""Faults of the wire between zktui and the API server, for some seconds from a chosen request on."""
+"""Network faults between zktui and the API server that start at a chosen request and last for some seconds."""
 
 from __future__ import annotations
 
@@ -8,13 +8,13 @@ import time
 from collections import Counter
 from dataclasses import dataclass, field
 
-from tests.scenarios.fault_proxy import DELAYED, GARBAGE, LOST, REPLY_LOST, STALLED, THROTTLED, TRUNCATED
+from tests.scenarios.fault_proxy import DELAYED, GARBAGE, REPLY_LOST, REQUEST_LOST, STALLED, THROTTLED, TRUNCATED
 
 FAULTS = {
     "answers come late": DELAYED,
     "no answer": STALLED,
     "answers are cut": TRUNCATED,
-    "connections are reset": LOST,
+    "connections are reset": REQUEST_LOST,
     "answers are lost": REPLY_LOST,
     "401": "unauthorized",
     "403": "forbidden",
@@ -25,26 +25,33 @@ FAULTS = {
     "503": "503",
     "no JSON": GARBAGE,
 }
-"""As people say it, and as the wire knows it."""
+"""Each fault's display name, mapped to its name in `FaultProxy`."""
 
 
 @dataclass
-class Storm:
-    """What `Between` asks: the fault for a `share` of the requests, for `seconds` from the first that `begins`."""
+class FaultStorm:
+    """A `FaultProxy.choose_fault` callback that injects one fault into a `share` of the requests.
+
+    The storm starts at the first request that matches `trigger`, and lasts for `seconds`.
+    """
 
     fault: str
     seconds: float
     rng: random.Random
-    begins: str = ""
+    trigger: str = ""
     share: float = 0.7
-    hit: Counter[str] = field(default_factory=Counter[str])
-    """What it has befallen."""
-    since: float | None = None
+    hits: Counter[str] = field(default_factory=Counter[str])
+    """The number of faults injected, by method and path."""
+    started_at: float | None = None
 
     def __call__(self, line: str) -> str:
-        if self.since is None and re.search(self.begins, line):
-            self.since = time.monotonic()
-        if self.since is None or time.monotonic() - self.since > self.seconds or self.rng.random() >= self.share:
+        if self.started_at is None and re.search(self.trigger, line):
+            self.started_at = time.monotonic()
+        if (
+            self.started_at is None
+            or time.monotonic() - self.started_at > self.seconds
+            or self.rng.random() >= self.share
+        ):
             return ""
-        self.hit[line.partition("?")[0]] += 1
+        self.hits[line.partition("?")[0]] += 1
         return FAULTS[self.fault]

@@ -1,4 +1,4 @@
-"""A screen that stays open while members, nodes, the API server and the way to it come and go."""
+"""A soak test that keeps the TUI open while members, nodes, the API server and the network fail and recover."""
 
 from __future__ import annotations
 
@@ -12,29 +12,29 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.chaos.faults import FAULTS, Storm
+from tests.chaos.faults import FAULTS, FaultStorm
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.cluster import Stage, eventually
-from tests.scenarios.fault_proxy import Between
+from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.fault_proxy import FaultProxy
 from tests.scenarios.terminal import Terminal
-from tests.scenarios.waits import serving
+from tests.scenarios.waits import wait_for_serving
 from zktui.demo import fault_client
 from zktui.demo.kubelet.container_runner import MAX_BACKOFF
 
-BREAKS = ("cut-member", "freeze-member", "kill-member", "stop-node", "restart-api", "stall-api")
-"""What happens to the cluster, by the rehearsal's own names."""
-STORM, QUIET = 6.0, 8.0
-"""Seconds of each in turn."""
+CLUSTER_FAULTS = ("cut-member", "freeze-member", "kill-member", "stop-node", "restart-api", "stall-api")
+"""The faults to inject into the cluster, by their names in the demo's fault API."""
+STORM_SECONDS, QUIET_SECONDS = 6.0, 8.0
+"""Storms and quiet periods alternate."""
 KEYS = ("Down", "Up", "Tab", "?", "Escape")
-GROWS, MORE_OPEN = 1.05, 3
-"""The last third may hold so much of the second's memory, and end with so many file descriptors more than any other."""
-REST = 90
-"""Seconds with all members serving after each third. Descriptors are compared there, as each member takes several."""
+MAX_MEMORY_RATIO, MAX_EXTRA_DESCRIPTORS = 1.05, 3
+"""Limits on the last third: its memory relative to the second, and its final descriptors above any other third's."""
+IDLE_SECONDS = 90
+"""Seconds with all members serving after each third. Descriptors are compared then, as each member takes several."""
 
 
 @dataclass(frozen=True)
-class Sample:
-    """What the program held after a while of quiet."""
+class ResourceSample:
+    """The program's resource usage after a quiet period."""
 
     seconds: float
     megabytes: float
@@ -43,136 +43,152 @@ class Sample:
 
 
 @dataclass(frozen=True)
-class Soaked:
-    """What came of it."""
-
+class SoakResult:
     seed: int
     seconds: float
     storms: int
-    breaks: int
-    samples: tuple[Sample, ...]
-    at_rest: tuple[int, ...]
-    """File descriptors after each third."""
-    wrong: tuple[str, ...]
+    cluster_faults: int
+    samples: tuple[ResourceSample, ...]
+    idle_descriptors: tuple[int, ...]
+    """The number of file descriptors after each third."""
+    problems: tuple[str, ...]
 
     def __str__(self) -> str:
         third = max(1, len(self.samples) // 3)
         rows = ["| | first third | second | last |", "|---|--:|--:|--:|"]
-        parts = (self.samples[:third], self.samples[third:-third], self.samples[-third:])
+        thirds = (self.samples[:third], self.samples[third:-third], self.samples[-third:])
         for name, unit in (("megabytes", "MB"), ("descriptors", "file descriptors"), ("threads", "threads")):
-            cells = [f"{statistics.median(getattr(s, name) for s in part or self.samples):.0f}" for part in parts]
+            cells = [f"{statistics.median(getattr(s, name) for s in part or self.samples):.0f}" for part in thirds]
             rows.append(f"| {unit} | {' | '.join(cells)} |")
-        rows.append(f"| file descriptors after it, all members serving | {' | '.join(map(str, self.at_rest))} |")
-        what = f"{self.storms} storms on the wire and {self.breaks} of members, nodes and the API server itself"
-        end = "; ".join(self.wrong) or "The picture was right after each third, and the program left with 0."
+        rows.append(
+            f"| file descriptors after it, all members serving | {' | '.join(map(str, self.idle_descriptors))} |"
+        )
+        fault_summary = (
+            f"{self.storms} storms on the wire and {self.cluster_faults} of members, nodes and the API server itself"
+        )
+        outcome = "; ".join(self.problems) or "The picture was right after each third, and the program left with 0."
         return (
-            f"{self.seconds:.0f} s under one screen (seed {self.seed}): {what}.\n\n" + "\n".join(rows) + f"\n\n{end}\n"
+            f"{self.seconds:.0f} s under one screen (seed {self.seed}): {fault_summary}.\n\n"
+            + "\n".join(rows)
+            + f"\n\n{outcome}\n"
         )
 
 
-def soak(folder: Path, seconds: float, seed: int) -> Soaked:
+def run_soak(folder: Path, seconds: float, seed: int) -> SoakResult:
     rng = random.Random(seed)
-    stage = Stage(folder)
-    samples: list[Sample] = []
-    at_rest: list[int] = []
-    wrong: list[str] = []
-    storm: Storm | None = None
-    storms = breaks = 0
-    took = 0.0
+    cluster = ScenarioCluster(folder)
+    samples: list[ResourceSample] = []
+    idle_descriptors: list[int] = []
+    problems: list[str] = []
+    storm: FaultStorm | None = None
+    storms = cluster_faults = 0
+    elapsed = 0.0
     try:
-        stage.ready()
-        with Between(stage.kubeconfig, folder / "way", storm=lambda line: storm(line) if storm else "") as way:
-            environment = {**stage.environment(), "KUBECONFIG": str(way.kubeconfig)}
+        cluster.wait_for_quorum()
+        with FaultProxy(
+            cluster.kubeconfig, folder / "way", choose_fault=lambda line: storm(line) if storm else ""
+        ) as proxy:
+            environment = {**cluster.build_env(), "KUBECONFIG": str(proxy.kubeconfig)}
             terminal = Terminal([sys.executable, "-m", "zktui"], environment, folder)
             try:
-                terminal.wait("quorum 3/3", deadline=CLUSTER_DEADLINE)
-                while len(at_rest) < 3:
-                    began = time.monotonic()
-                    storm = Storm(rng.choice(sorted(FAULTS)), STORM, rng)
+                terminal.wait_for_text("quorum 3/3", deadline=CLUSTER_DEADLINE)
+                while len(idle_descriptors) < 3:
+                    started_at = time.monotonic()
+                    storm = FaultStorm(rng.choice(sorted(FAULTS)), STORM_SECONDS, rng)
                     storms += 1
                     if rng.random() < 0.7:
-                        _break(stage, rng)
-                        breaks += 1
+                        _inject_cluster_fault(cluster, rng)
+                        cluster_faults += 1
                     for _ in range(3):
                         terminal.press(rng.choice(KEYS))
-                        time.sleep(STORM / 3)
-                    fault_client.call_fault_api(stage.kubeconfig, {"mend": True})
-                    time.sleep(QUIET)
-                    took += time.monotonic() - began
-                    samples.append(_sample(terminal.pid, took))
+                        time.sleep(STORM_SECONDS / 3)
+                    fault_client.call_fault_api(cluster.kubeconfig, {"mend": True})
+                    time.sleep(QUIET_SECONDS)
+                    elapsed += time.monotonic() - started_at
+                    samples.append(_sample_resources(terminal.pid, elapsed))
                     sys.stdout.write(f"{samples[-1]}\n")
                     sys.stdout.flush()
-                    if took >= seconds * (len(at_rest) + 1) / 3:
+                    if elapsed >= seconds * (len(idle_descriptors) + 1) / 3:
                         storm = None
-                        wrong += _recovered(stage, terminal)
-                        at_rest.append(_resting(terminal.pid))
-                wrong += _left(stage, terminal)
+                        problems += _check_recovery(cluster, terminal)
+                        idle_descriptors.append(_count_idle_descriptors(terminal.pid))
+                problems += _check_exit(cluster, terminal)
             finally:
                 terminal.close()
     finally:
-        stage.strike()
-    return Soaked(seed, took, storms, breaks, tuple(samples), tuple(at_rest), (*wrong, *_grown(samples, at_rest)))
+        cluster.stop()
+    return SoakResult(
+        seed,
+        elapsed,
+        storms,
+        cluster_faults,
+        tuple(samples),
+        tuple(idle_descriptors),
+        (*problems, *_check_leaks(samples, idle_descriptors)),
+    )
 
 
-def _break(stage: Stage, rng: random.Random) -> None:
-    """One thing, of what there is now."""
-    there = fault_client.call_fault_api(stage.kubeconfig)
-    name = rng.choice(BREAKS)
-    targets = {"member": there["members"], "node": there["nodes"], "seconds": ["3"]}
-    kind = next(fault["target"] for fault in there["faults"] if fault["name"] == name)
-    with suppress(fault_client.FaultApiError):  # it has ended by itself meanwhile
-        fault_client.call_fault_api(stage.kubeconfig, {"break": name, "target": rng.choice(targets[kind] or [""])})
+def _inject_cluster_fault(cluster: ScenarioCluster, rng: random.Random) -> None:
+    """Inject one random fault into a random target that currently exists."""
+    state = fault_client.call_fault_api(cluster.kubeconfig)
+    name = rng.choice(CLUSTER_FAULTS)
+    targets = {"member": state["members"], "node": state["nodes"], "seconds": ["3"]}
+    kind = next(fault["target"] for fault in state["faults"] if fault["name"] == name)
+    with suppress(fault_client.FaultApiError):  # the target is already gone
+        fault_client.call_fault_api(cluster.kubeconfig, {"break": name, "target": rng.choice(targets[kind] or [""])})
 
 
-def _sample(pid: int, seconds: float) -> Sample:
-    """As Linux counts it."""
-    told = dict(line.split(":", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines())
-    held = int(told["VmRSS"].split()[0]) / 1024
-    return Sample(round(seconds), round(held, 1), len([*Path(f"/proc/{pid}/fd").iterdir()]), int(told["Threads"]))
+def _sample_resources(pid: int, seconds: float) -> ResourceSample:
+    """Read the process's resource usage from Linux's /proc."""
+    status = dict(line.split(":", 1) for line in Path(f"/proc/{pid}/status").read_text().splitlines())
+    megabytes = int(status["VmRSS"].split()[0]) / 1024
+    return ResourceSample(
+        round(seconds), round(megabytes, 1), len([*Path(f"/proc/{pid}/fd").iterdir()]), int(status["Threads"])
+    )
 
 
-def _resting(pid: int) -> int:
-    """The descriptors that stay once all is connected again. On a busy machine those dialled ahead come and go."""
+def _count_idle_descriptors(pid: int) -> int:
+    """Return the lowest descriptor count after reconnecting. On a busy machine, pre-dialed connections vary it."""
     counts: list[int] = []
-    for second in range(REST):
+    for second in range(IDLE_SECONDS):
         time.sleep(1.0)
-        counts.append(_sample(pid, second).descriptors)
+        counts.append(_sample_resources(pid, second).descriptors)
     sys.stdout.write(f"At rest: {counts}\n")
     return min(counts[15:])
 
 
-def _recovered(stage: Stage, terminal: Terminal) -> Iterator[str]:
-    """The trouble is over: the screen tells each member as the cluster does."""
+def _check_recovery(cluster: ScenarioCluster, terminal: Terminal) -> Iterator[str]:
+    """Yield a problem unless the screen shows every member's actual role once the faults have ended."""
     try:
-        members = serving(stage, MAX_BACKOFF + CLUSTER_DEADLINE)["members"]  # one may be in CrashLoopBackOff
+        members = wait_for_serving(cluster, MAX_BACKOFF + CLUSTER_DEADLINE)["members"]  # one may be in CrashLoopBackOff
     except AssertionError as error:
-        yield f"the picture was not judged, as the ensemble did not recover: {error}\n{terminal.screen()}"
+        yield f"the picture was not judged, as the ensemble did not recover: {error}\n{terminal.read_screen()}"
         return
 
-    def right() -> bool:
+    def is_screen_current() -> bool:
         terminal.press("Escape")
-        screen = terminal.screen()
-        rows = all(re.search(rf"{m['pod']} .*{m['role']}", screen) for m in members)
-        return rows and "quorum 3/3" in screen and "stale" not in screen
+        screen = terminal.read_screen()
+        roles_match = all(re.search(rf"{m['pod']} .*{m['role']}", screen) for m in members)
+        return roles_match and "quorum 3/3" in screen and "stale" not in screen
 
     try:
-        eventually("the picture to be right", right, every=0.5)
+        wait_for("the picture to be right", is_screen_current, interval=0.5)
     except AssertionError as error:
-        yield f"{error}\n{terminal.screen()}"
+        yield f"{error}\n{terminal.read_screen()}"
 
 
-def _left(stage: Stage, terminal: Terminal) -> Iterator[str]:
+def _check_exit(cluster: ScenarioCluster, terminal: Terminal) -> Iterator[str]:
     terminal.press("q")
-    if code := terminal.exit_code():
+    if code := terminal.wait_for_exit():
         yield f"it left with {code}"
-    yield from (f"a fault of its own: {file.read_text()[-1500:]}" for file in stage.folder.glob("state/zktui/fault*"))
+    yield from (f"a fault of its own: {file.read_text()[-1500:]}" for file in cluster.folder.glob("state/zktui/fault*"))
 
 
-def _grown(samples: Sequence[Sample], at_rest: Sequence[int]) -> Iterator[str]:
+def _check_leaks(samples: Sequence[ResourceSample], idle_descriptors: Sequence[int]) -> Iterator[str]:
     third = len(samples) // 3
     before, after = samples[third:-third], samples[-third:]
-    held = [statistics.median(sample.megabytes for sample in part) for part in (before, after)]
-    if held[1] > GROWS * held[0]:
-        yield f"its memory grew from {held[0]:.0f} to {held[1]:.0f} MB"
-    if at_rest[-1] > min(at_rest) + MORE_OPEN:
-        yield f"its open files grew from {min(at_rest)} to {at_rest[-1]}"
+    medians = [statistics.median(sample.megabytes for sample in part) for part in (before, after)]
+    if medians[1] > MAX_MEMORY_RATIO * medians[0]:
+        yield f"its memory grew from {medians[0]:.0f} to {medians[1]:.0f} MB"
+    if idle_descriptors[-1] > min(idle_descriptors) + MAX_EXTRA_DESCRIPTORS:
+        yield f"its open files grew from {min(idle_descriptors)} to {idle_descriptors[-1]}"

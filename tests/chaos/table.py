@@ -1,4 +1,7 @@
-"""docs/faults.md, from what was seen: a line for each play and fault, and the soak. Each run replaces its own."""
+"""Write the results to docs/faults.md: a row for each workload and fault, and a section for the soak test.
+
+A run replaces only the results that it produced.
+"""
 
 from __future__ import annotations
 
@@ -7,11 +10,11 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from tests.chaos.faults import FAULTS
-from tests.chaos.soak import Soaked
-from tests.chaos.workloads import PLAYS, Seen
+from tests.chaos.soak import SoakResult
+from tests.chaos.workloads import WORKLOADS, WorkloadResult
 
-PAGE = Path(__file__).parents[2] / "docs" / "faults.md"
-HEAD = """# What zktui does when the way to the cluster is in trouble
+PAGE_PATH = Path(__file__).parents[2] / "docs" / "faults.md"
+INTRO_TEMPLATE = """# What zktui does when the way to the cluster is in trouble
 
 Made by `make chaos`, which plays each line on the embedded cluster with real ZooKeeper servers. Between zktui and the
 API server stands a wire that does this to seven of ten requests, port-forwards among them:
@@ -27,46 +30,60 @@ journal says how it ended; and what was left half done can be ended once the tro
 A soak fails if its last third holds 5 % more memory than its second, or if it ends with over 3 file descriptors more
 than at an earlier rest. Run it on a quiet machine: on a busy one zktui dials ahead, at three descriptors a connection.
 """
-COLUMNS = "| trouble | requests hit | exit | after | last words |\n|---|--:|--:|--:|---|"
-SOAK = "For longer: `make chaos SOAK=SECONDS`"
+TABLE_HEADER = "| trouble | requests hit | exit | after | last words |\n|---|--:|--:|--:|---|"
+SOAK_TITLE = "For longer: `make chaos SOAK=SECONDS`"
 
 
-def keep(seen: Sequence[Seen]) -> None:
-    parts = _parts()
-    for name in {each.play for each in seen}:
-        rows = {row.split(" | ")[0].removeprefix("| "): row for row in parts.get(_title(name), "").splitlines()}
-        rows |= {each.fault: _row(each) for each in seen if each.play == name}
-        parts[_title(name)] = "\n".join((COLUMNS, *(rows[fault] for fault in FAULTS if fault in rows)))
-    _write(parts)
+def save_results(results: Sequence[WorkloadResult]) -> None:
+    sections = _read_sections()
+    for name in {result.workload for result in results}:
+        rows = {
+            row.split(" | ")[0].removeprefix("| "): row for row in sections.get(_format_title(name), "").splitlines()
+        }
+        rows |= {result.fault: _format_row(result) for result in results if result.workload == name}
+        sections[_format_title(name)] = "\n".join((TABLE_HEADER, *(rows[fault] for fault in FAULTS if fault in rows)))
+    _write_page(sections)
 
 
-def keep_soak(soaked: Soaked) -> None:
-    _write({**_parts(), SOAK: str(soaked)})
+def save_soak_result(soak_result: SoakResult) -> None:
+    _write_page({**_read_sections(), SOAK_TITLE: str(soak_result)})
 
 
-def _parts() -> dict[str, str]:
-    """By title, as they are."""
-    text = PAGE.read_text() if PAGE.exists() else ""
+def _read_sections() -> dict[str, str]:
+    """Return the page's current sections by title."""
+    text = PAGE_PATH.read_text() if PAGE_PATH.exists() else ""
     return dict(re.findall(r"(?ms)^## (.*?)\n\n(.*?)(?=\n## |\Z)", text))
 
 
-def _write(parts: dict[str, str]) -> None:
-    method = "\n".join(f"| {name} | {_from(play.begins)} | {play.seconds:.0f} s |" for name, play in PLAYS.items())
-    order = (*map(_title, PLAYS), SOAK)
-    sections = (f"## {title}\n\n{parts[title].strip()}\n" for title in order if title in parts)
-    PAGE.write_text("\n".join((HEAD.format(method=method), *sections)))
+def _write_page(sections: dict[str, str]) -> None:
+    method = "\n".join(
+        f"| {name} | {_describe_trigger(workload.trigger)} | {workload.seconds:.0f} s |"
+        for name, workload in WORKLOADS.items()
+    )
+    order = (*map(_format_title, WORKLOADS), SOAK_TITLE)
+    rendered = (f"## {title}\n\n{sections[title].strip()}\n" for title in order if title in sections)
+    PAGE_PATH.write_text("\n".join((INTRO_TEMPLATE.format(method=method), *rendered)))
 
 
-def _title(name: str) -> str:
-    return f"{name.capitalize()}: `{f'zktui {PLAYS[name].command}'.strip()}`"
+def _format_title(name: str) -> str:
+    return f"{name.capitalize()}: `{f'zktui {WORKLOADS[name].command}'.strip()}`"
 
 
-def _from(begins: str) -> str:
-    known = {"": "its first request", "eviction": "the eviction", "watch=true": "the first watch", "limit=": "a list"}
-    return known.get(begins, "the StatefulSet's turn")
+def _describe_trigger(trigger: str) -> str:
+    descriptions = {
+        "": "its first request",
+        "eviction": "the eviction",
+        "watch=true": "the first watch",
+        "limit=": "a list",
+    }
+    return descriptions.get(trigger, "the StatefulSet's turn")
 
 
-def _row(seen: Seen) -> str:
-    said = re.sub(r" --kubeconfig \S+|(?<=127\.0\.0\.1):\d+", "", seen.said).replace("|", "\\|").replace("<", "&lt;")
-    told = f"**wrong: {seen.wrong[0].splitlines()[0]}**" if seen.wrong else said
-    return f"| {seen.fault} | {seen.hit} | {seen.code} | {seen.seconds:.0f} s | {told} |"
+def _format_row(result: WorkloadResult) -> str:
+    last_line = (
+        re.sub(r" --kubeconfig \S+|(?<=127\.0\.0\.1):\d+", "", result.last_line)
+        .replace("|", "\\|")
+        .replace("<", "&lt;")
+    )
+    outcome = f"**wrong: {result.problems[0].splitlines()[0]}**" if result.problems else last_line
+    return f"| {result.fault} | {result.hits} | {result.code} | {result.seconds:.0f} s | {outcome} |"

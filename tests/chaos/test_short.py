@@ -1,4 +1,4 @@
-"""The short form of `make chaos`: some plays, each in one storm. ZKTUI_SEED=17 chooses others."""
+"""The short form of `make chaos`: a few workloads, each under one fault. ZKTUI_SEED=17 picks other faults."""
 
 from __future__ import annotations
 
@@ -9,19 +9,21 @@ from pathlib import Path
 import pytest
 
 from tests.chaos.faults import FAULTS
-from tests.chaos.workloads import play
-from tests.scenarios.cluster import Stage
+from tests.chaos.workloads import run_workload
+from tests.scenarios.cluster import ScenarioCluster
 
 SEED = int(os.environ.get("ZKTUI_SEED", "1"))
-PLAYS = ("status", "deploy", "maintenance")
-SLOW = "no answer"
-"""Each takes as long as the program's patience: for `make chaos`."""
-FATES = random.Random(SEED).sample(sorted(FAULTS.keys() - {SLOW}), len(PLAYS))
+WORKLOAD_NAMES = ("status", "deploy", "maintenance")
+SLOW_FAULT = "no answer"
+"""Left to `make chaos`, because each stalled request lasts until the program's timeout."""
+CHOSEN_FAULTS = random.Random(SEED).sample(sorted(FAULTS.keys() - {SLOW_FAULT}), len(WORKLOAD_NAMES))
 
 
-@pytest.mark.parametrize(("name", "fault"), list(zip(PLAYS, FATES, strict=True)))
+@pytest.mark.parametrize(("name", "fault"), list(zip(WORKLOAD_NAMES, CHOSEN_FAULTS, strict=True)))
 @pytest.mark.sample
-def test_a_wire_in_trouble(stage: Stage, folder: Path, name: str, fault: str) -> None:
-    seen = play(stage, name, fault, SEED, folder)
-    assert seen.hit
-    assert not seen.wrong, f"{seen}\nAgain: ZKTUI_SEED={SEED} .venv/bin/pytest tests/chaos"
+def test_workload_keeps_invariants_under_network_fault(
+    cluster: ScenarioCluster, folder: Path, name: str, fault: str
+) -> None:
+    result = run_workload(cluster, name, fault, SEED, folder)
+    assert result.hits
+    assert not result.problems, f"{result}\nAgain: ZKTUI_SEED={SEED} .venv/bin/pytest tests/chaos"

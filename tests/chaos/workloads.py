@@ -1,4 +1,4 @@
-"""What is done while the wire is in trouble, and what has to be true whatever came of it."""
+"""The commands to run under network faults, and the invariants that must hold whatever their outcome."""
 
 from __future__ import annotations
 
@@ -13,193 +13,215 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from tests.chaos.faults import Storm
+from tests.chaos.faults import FaultStorm
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage
-from tests.scenarios.fault_proxy import Between
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.fault_proxy import FaultProxy
 from tests.scenarios.terminal import Terminal
-from tests.scenarios.waits import PODS, is_ready, put_back, serving
+from tests.scenarios.waits import PODS_PATH, clear_leftovers, is_ready, wait_for_serving
 
-OWN = ("fault of zktui's own", "Traceback", "zktui failed to")
-CLIENTS = "/api/v1/namespaces/default/services/zk-cs"
-CODES = (0, 1, 3, 4)
-"""As docs/json.md has them, without those for wrong usage and for Ctrl-C."""
-NEXT = r"(?i)not known|nothing (was|is left|had)|try |check |log in|ask for|look |see |kubectl |zktui (resume|rollout)"
-"""What was not changed, what is not known, or what to do next."""
+CRASH_MARKERS = ("fault of zktui's own", "Traceback", "zktui failed to")
+CLIENT_SERVICE_PATH = "/api/v1/namespaces/default/services/zk-cs"
+ALLOWED_EXIT_CODES = (0, 1, 3, 4)
+"""The codes of docs/json.md, except those for a usage error and for Ctrl-C."""
+GUIDANCE_PATTERN = (
+    r"(?i)not known|nothing (was|is left|had)|try |check |log in|ask for|look |see |kubectl |zktui (resume|rollout)"
+)
+"""Matches output that states what was not changed, what is unknown, or what to do next."""
 
 
 @dataclass(frozen=True)
-class Play:
+class ChaosWorkload:
     command: str
-    """`NODE` is that of a follower."""
-    begins: str = ""
-    """The request at which the trouble begins."""
+    """The zktui arguments, or "" for the TUI. `NODE` is replaced with a follower's node."""
+    trigger: str = ""
+    """A pattern for the request at which the faults start."""
     seconds: float = 3.0
-    moves: int = 0
-    """Members that may be moved."""
-    lacks: str = ""
-    """What is taken away before, for the command to make again."""
-    mends: str = ""
-    """What ends well once the trouble is over, if the command itself did not."""
+    max_moves: int = 0
+    """The number of members that the command may replace."""
+    delete_first: str = ""
+    """The API path of an object to delete beforehand, for the command to recreate."""
+    recovery_command: str = ""
+    """The command that must succeed after the faults end, if `command` failed."""
 
 
-PLAYS = {
-    "start": Play("status"),
-    "status": Play("status", "limit="),
-    "diff": Play("deploy --diff", "/statefulsets/"),
-    "deploy": Play("deploy --yes", "PATCH .*/statefulsets", lacks=CLIENTS, mends="deploy --yes"),
-    "maintenance": Play(
-        "maintain NODE --yes --dwell 2s --hold 1s --timeout 90s", "eviction", 6.0, 1, mends="resume --yes"
+WORKLOADS = {
+    "start": ChaosWorkload("status"),
+    "status": ChaosWorkload("status", "limit="),
+    "diff": ChaosWorkload("deploy --diff", "/statefulsets/"),
+    "deploy": ChaosWorkload(
+        "deploy --yes", "PATCH .*/statefulsets", delete_first=CLIENT_SERVICE_PATH, recovery_command="deploy --yes"
     ),
-    "rollout": Play(
-        "rollout restart --yes --dwell 2s --timeout 90s", "PATCH .*/statefulsets", 6.0, 3, mends="rollout resume --yes"
+    "maintenance": ChaosWorkload(
+        "maintain NODE --yes --dwell 2s --hold 1s --timeout 90s", "eviction", 6.0, 1, recovery_command="resume --yes"
     ),
-    "screen": Play("", r"watch=true", 6.0),
+    "rollout": ChaosWorkload(
+        "rollout restart --yes --dwell 2s --timeout 90s",
+        "PATCH .*/statefulsets",
+        6.0,
+        3,
+        recovery_command="rollout resume --yes",
+    ),
+    "screen": ChaosWorkload("", r"watch=true", 6.0),
 }
 
 
 @dataclass(frozen=True)
-class Seen:
-    """What came of one play in one storm."""
+class WorkloadResult:
+    """The result of one workload under one fault."""
 
-    play: str
+    workload: str
     fault: str
     seed: int
     seconds: float
-    hit: int
+    hits: int
     code: int
-    said: str
-    """Its last words."""
-    wrong: tuple[str, ...]
+    last_line: str
+    """The last line of the command's output."""
+    problems: tuple[str, ...]
 
     def __str__(self) -> str:
-        head = f"{self.play}, {self.fault}, seed {self.seed}: {self.code} after {self.seconds:.0f} s, {self.hit} hit"
-        return "\n  ".join((f"{head}: {self.said}", *self.wrong))
+        head = (
+            f"{self.workload}, {self.fault}, seed {self.seed}: {self.code} after {self.seconds:.0f} s, {self.hits} hit"
+        )
+        return "\n  ".join((f"{head}: {self.last_line}", *self.problems))
 
 
-def play(stage: Stage, name: str, fault: str, seed: int, folder: Path) -> Seen:
-    """One storm. Leaves the cluster as it was, whatever happens."""
-    what, rng = PLAYS[name], random.Random(f"{seed} {name} {fault}")
-    storm = Storm(fault, what.seconds, rng, what.begins)
-    mine = folder / uuid.uuid4().hex[:8]
-    mine.mkdir()
-    state = mine / "state"
-    before = serving(stage)
+def run_workload(cluster: ScenarioCluster, name: str, fault: str, seed: int, folder: Path) -> WorkloadResult:
+    """Run one workload under one fault, check the invariants, and clear its leftovers from the cluster."""
+    workload, rng = WORKLOADS[name], random.Random(f"{seed} {name} {fault}")
+    storm = FaultStorm(fault, workload.seconds, rng, workload.trigger)
+    work_dir = folder / uuid.uuid4().hex[:8]
+    work_dir.mkdir()
+    state_dir = work_dir / "state"
+    before = wait_for_serving(cluster)
     node = next(member["node"] for member in before["members"] if member["role"] == "follower")
-    with Between(stage.kubeconfig, mine / "config", storm=storm) as way, Witness(stage) as witness:
-        if what.lacks:
-            witness.api.delete(what.lacks)
-        environment = {"KUBECONFIG": str(way.kubeconfig), "XDG_STATE_HOME": str(state)}
-        began = time.monotonic()
-        if what.command:
-            words = what.command.replace("NODE", node).split()
-            ended = stage.zktui(*words, **environment)
-            code, said = ended.code, f"{ended.out}\n{ended.err}"
+    with (
+        FaultProxy(cluster.kubeconfig, work_dir / "config", choose_fault=storm) as proxy,
+        PodWatcher(cluster) as watcher,
+    ):
+        if workload.delete_first:
+            watcher.api.delete(workload.delete_first)
+        environment = {"KUBECONFIG": str(proxy.kubeconfig), "XDG_STATE_HOME": str(state_dir)}
+        started_at = time.monotonic()
+        if workload.command:
+            args = workload.command.replace("NODE", node).split()
+            result = cluster.zktui(*args, **environment)
+            code, output = result.code, f"{result.out}\n{result.err}"
         else:
-            code, said = _look(stage, environment, storm, mine)
-        took = time.monotonic() - began
-        wrong = [*_words(code, said, state), *_promises(stage, witness, what, said, code, state)]
+            code, output = _run_tui(cluster, environment, storm, work_dir)
+        elapsed = time.monotonic() - started_at
+        problems = [
+            *_check_output(code, output, state_dir),
+            *_check_invariants(cluster, watcher, workload, output, code, state_dir),
+        ]
         if code and fault == "429":
-            wrong.append("it did not wait for a busy server")
-        if code and what.mends:
-            wrong += _mended(stage, what, state)
-    if wrong:
-        wrong.append(said[-3000:])
-    put_back(stage)
-    lines = [line.strip() for line in said.splitlines() if line.strip()]
-    return Seen(name, fault, seed, took, storm.hit.total(), code, lines[-1] if lines else "", tuple(wrong))
+            problems.append("it did not wait for a busy server")
+        if code and workload.recovery_command:
+            problems += _check_recovery(cluster, workload, state_dir)
+    if problems:
+        problems.append(output[-3000:])
+    clear_leftovers(cluster)
+    lines = [line.strip() for line in output.splitlines() if line.strip()]
+    return WorkloadResult(
+        name, fault, seed, elapsed, storm.hits.total(), code, lines[-1] if lines else "", tuple(problems)
+    )
 
 
-def _words(code: int, said: str, state: Path) -> Iterator[str]:
-    yield from (word for word in OWN if word in said)
-    yield from (f"a fault file: {file.read_text()[-1500:]}" for file in state.glob("zktui/fault*"))
-    if code not in CODES:
+def _check_output(code: int, output: str, state_dir: Path) -> Iterator[str]:
+    yield from (marker for marker in CRASH_MARKERS if marker in output)
+    yield from (f"a fault file: {file.read_text()[-1500:]}" for file in state_dir.glob("zktui/fault*"))
+    if code not in ALLOWED_EXIT_CODES:
         yield f"exit code {code}"
-    if code and not re.search(NEXT, said):
+    if code and not re.search(GUIDANCE_PATTERN, output):
         yield "it does not say what to do next"
 
 
-def _promises(stage: Stage, witness: Witness, what: Play, said: str, code: int, state: Path) -> Iterator[str]:
-    """No member beyond those that had to go, none twice, never two at once; what it leaves is as it says."""
-    if len(witness.born) > what.moves:
-        yield f"{len(witness.born)} pods were made anew, and {what.moves} had to be"
-    if witness.lowest < witness.members - 1:
-        yield f"only {witness.lowest} members were Ready at once"
-    if not witness.looks:
+def _check_invariants(
+    cluster: ScenarioCluster, watcher: PodWatcher, workload: ChaosWorkload, output: str, code: int, state_dir: Path
+) -> Iterator[str]:
+    """Yield a problem if too many members were replaced, two were down at once, or the end state is misreported."""
+    if len(watcher.new_uids) > workload.max_moves:
+        yield f"{len(watcher.new_uids)} pods were made anew, and {workload.max_moves} had to be"
+    if watcher.min_ready < watcher.members - 1:
+        yield f"only {watcher.min_ready} members were Ready at once"
+    if not watcher.is_running:
         yield "nobody has watched the members"
-    nodes = witness.api.get("/api/v1/nodes")["items"]
+    nodes = watcher.api.get("/api/v1/nodes")["items"]
     cordoned = {node["metadata"]["name"] for node in nodes if node["spec"].get("unschedulable")}
-    yield from (f"{node} is cordoned, and it does not say so" for node in cordoned if f"cordon {node}" not in said)
-    if any(state.glob("zktui/runs/*.jsonl")):
-        told = stage.zktui("runs", "last", "-o", "json", XDG_STATE_HOME=str(state)).json()
-        if (told["status"] == "done") != (code == 0) or not cordoned <= {*told["cordoned"]}:
-            yield f"its journal says {told['status']}, {told['cordoned']}; it ended with {code}, cordoned: {cordoned}"
+    yield from (f"{node} is cordoned, and it does not say so" for node in cordoned if f"cordon {node}" not in output)
+    if any(state_dir.glob("zktui/runs/*.jsonl")):
+        report = cluster.zktui("runs", "last", "-o", "json", XDG_STATE_HOME=str(state_dir)).json()
+        if (report["status"] == "done") != (code == 0) or not cordoned <= {*report["cordoned"]}:
+            yield f"its journal says {report['status']}, {report['cordoned']}; it ended with {code}, cordoned: {cordoned}"
 
 
-def _mended(stage: Stage, what: Play, state: Path) -> Iterator[str]:
-    """The trouble is over: whatever was left half done can be ended."""
-    if what.moves == 1 and stage.zktui("where", XDG_STATE_HOME=str(state)).code == 0:
+def _check_recovery(cluster: ScenarioCluster, workload: ChaosWorkload, state_dir: Path) -> Iterator[str]:
+    """Yield a problem unless the unfinished work can be completed once the faults have ended."""
+    if workload.max_moves == 1 and cluster.zktui("where", XDG_STATE_HOME=str(state_dir)).code == 0:
         return
-    ended = stage.zktui(*what.mends.split(), XDG_STATE_HOME=str(state))
-    if ended.code:
-        yield f"zktui {what.mends} ends with {ended.code} later: {ended.out[-1500:]}{ended.err[-1500:]}"
+    result = cluster.zktui(*workload.recovery_command.split(), XDG_STATE_HOME=str(state_dir))
+    if result.code:
+        yield f"zktui {workload.recovery_command} ends with {result.code} later: {result.out[-1500:]}{result.err[-1500:]}"
 
 
-class Witness:
-    """Looks at the members' pods while it is open, past the wire in trouble."""
+class PodWatcher:
+    """Polls the members' pods while it is open, bypassing the fault proxy."""
 
-    def __init__(self, stage: Stage) -> None:
-        self.api = Api(stage.kubeconfig)
-        self.born = set[str]()
-        """UIDs of pods that were made since."""
-        self._over = threading.Event()
+    def __init__(self, cluster: ScenarioCluster) -> None:
+        self.api = RawApiClient(cluster.kubeconfig)
+        self.new_uids = set[str]()
+        """The UIDs of the pods created since the watcher was opened."""
+        self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._watch, daemon=True)
 
     @property
-    def looks(self) -> bool:
+    def is_running(self) -> bool:
         return self._thread.is_alive()
 
-    def __enter__(self) -> Witness:
-        self._old = {pod["metadata"]["uid"] for pod in self._pods()}
-        self.members = self.lowest = len(self._old)
+    def __enter__(self) -> PodWatcher:
+        self._initial_uids = {pod["metadata"]["uid"] for pod in self._list_pods()}
+        self.members = self.min_ready = len(self._initial_uids)
         self._thread.start()
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._over.set()
+        self._stopped.set()
         self._thread.join(DEADLINE)
         self.api.close()
 
-    def _pods(self) -> list[Any]:
-        return self.api.get(f"{PODS}?labelSelector=app%3Dzk")["items"]
+    def _list_pods(self) -> list[Any]:
+        return self.api.get(f"{PODS_PATH}?labelSelector=app%3Dzk")["items"]
 
     def _watch(self) -> None:
-        while not self._over.wait(0.2):
-            pods = self._pods()
-            self.born |= {pod["metadata"]["uid"] for pod in pods} - self._old
-            well = sum(is_ready(pod) and "deletionTimestamp" not in pod["metadata"] for pod in pods)
-            self.lowest = min(self.lowest, well)
+        while not self._stopped.wait(0.2):
+            pods = self._list_pods()
+            self.new_uids |= {pod["metadata"]["uid"] for pod in pods} - self._initial_uids
+            ready = sum(is_ready(pod) and "deletionTimestamp" not in pod["metadata"] for pod in pods)
+            self.min_ready = min(self.min_ready, ready)
 
 
-def _look(stage: Stage, environment: dict[str, str], storm: Storm, folder: Path) -> tuple[int, str]:
-    """The screen, until the storm is over and all is told rightly again."""
-    terminal = Terminal([sys.executable, "-m", "zktui"], {**stage.environment(), **environment}, folder, 100, 30)
-    seen: list[str] = []
+def _run_tui(cluster: ScenarioCluster, environment: dict[str, str], storm: FaultStorm, folder: Path) -> tuple[int, str]:
+    """Run the TUI until the storm has ended and the screen is current again. Return its exit code and output."""
+    terminal = Terminal([sys.executable, "-m", "zktui"], {**cluster.build_env(), **environment}, folder, 100, 30)
+    screens: list[str] = []
     try:
         end = time.monotonic() + CLUSTER_DEADLINE
         while time.monotonic() < end:
-            seen.append(terminal.screen())
-            stormy = storm.since is None or time.monotonic() - storm.since < storm.seconds
-            if "EXIT-CODE" in seen[-1] or (not stormy and "quorum 3/3" in seen[-1] and "stale" not in seen[-1]):
+            screens.append(terminal.read_screen())
+            storm_active = storm.started_at is None or time.monotonic() - storm.started_at < storm.seconds
+            if "EXIT-CODE" in screens[-1] or (
+                not storm_active and "quorum 3/3" in screens[-1] and "stale" not in screens[-1]
+            ):
                 break
             time.sleep(0.1)
         else:
-            return 1, "\n".join((*seen[-1:], "the picture is not right 60 s later"))
-        if "EXIT-CODE" not in seen[-1]:
+            return 1, "\n".join((*screens[-1:], "the picture is not right 60 s later"))
+        if "EXIT-CODE" not in screens[-1]:
             terminal.press("q")
-        code = terminal.exit_code()
-        told = next((line for text in seen for line in text.splitlines() if "stale" in line), "quorum 3/3")
-        return code, "\n".join((terminal.screen(), " ".join(told.split())))
+        code = terminal.wait_for_exit()
+        status_line = next((line for text in screens for line in text.splitlines() if "stale" in line), "quorum 3/3")
+        return code, "\n".join((terminal.read_screen(), " ".join(status_line.split())))
     finally:
         terminal.close()

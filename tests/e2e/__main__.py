@@ -1,6 +1,6 @@
-"""``python -m tests.e2e build|up|down|status``: a real Kubernetes on this machine, by hand or for the tests.
+"""``python -m tests.e2e build|up|down|status``: manage a real local Kubernetes cluster, manually or for the tests.
 
-Exit codes: 0 done; 1 failed; 2 a wrong command; 75 skipped, because this machine lacks something, which is named.
+Exit codes: 0 success; 1 failure; 2 usage error; 75 skipped because of a missing requirement, which is printed.
 """
 
 from __future__ import annotations
@@ -16,88 +16,94 @@ from tests.e2e import cluster, gobuild, image_store, images, requirements, volum
 from tests.e2e.cluster import KWOK, REAL, Cluster
 from tests.e2e.controlplane import ControlPlane
 
-SKIPPED = 75
-CLAIMS = [f"datadir-zk-{ordinal}" for ordinal in range(7)]
-"""The claims of manifests/zookeeper.yaml, with room for four members more."""
+EXIT_SKIPPED = 75
+PVC_NAMES = [f"datadir-zk-{ordinal}" for ordinal in range(7)]
+"""The PVCs of manifests/zookeeper.yaml, plus those of four more members."""
 
-_started = time.monotonic()
-
-
-def say(text: str) -> None:
-    complain(f"[{time.monotonic() - _started:6.1f}] {text}")
+_start_time = time.monotonic()
 
 
-def complain(text: str) -> None:
+def log_progress(text: str) -> None:
+    print_stderr(f"[{time.monotonic() - _start_time:6.1f}] {text}")
+
+
+def print_stderr(text: str) -> None:
     sys.stderr.write(f"{text}\n")
     sys.stderr.flush()
 
 
-def tell(text: str) -> None:
-    """What a script may want to read."""
+def print_stdout(text: str) -> None:
+    """Print a line of output that scripts may read."""
     sys.stdout.write(f"{text}\n")
 
 
-def main(arguments: list[str]) -> int:
-    options = _parser().parse_args(arguments)
-    running = Cluster(options.folder, kept=True)
+def main(argv: list[str]) -> int:
+    args = _build_parser().parse_args(argv)
+    test_cluster = Cluster(args.folder, persistent=True)
     try:
-        if options.command == "down":
-            say(f"ended {', '.join(running.down()) or 'nothing: nothing was running'}")
+        if args.command == "down":
+            log_progress(f"ended {', '.join(test_cluster.down()) or 'nothing: nothing was running'}")
             return 0
-        if options.command == "status":
-            return _status(running)
-        part = requirements.real(say) if options.nodes == REAL else requirements.kwok()
-        if part.lacks:
-            tell(f"SKIPPED: {part.name}: this machine lacks {'; '.join(part.lacks)}")
-            return SKIPPED
-        build(options.nodes)
-        if options.command == "up":
-            up(running, options.nodes, options.count, options.affinity)
-            tell(f"kubectl: {gobuild.binaries('kubernetes') / 'kubectl'}")
-            tell(f"export KUBECONFIG={running.kubeconfig}")
-    except (gobuild.BuildFailed, RuntimeError) as why:
-        complain(f"e2e: {why}")
+        if args.command == "status":
+            return _print_status(test_cluster)
+        requirement = requirements.check_real_nodes(log_progress) if args.nodes == REAL else requirements.check_kwok()
+        if requirement.missing:
+            print_stdout(f"SKIPPED: {requirement.name}: this machine lacks {'; '.join(requirement.missing)}")
+            return EXIT_SKIPPED
+        build(args.nodes)
+        if args.command == "up":
+            start_cluster(test_cluster, args.nodes, args.count, args.affinity)
+            print_stdout(f"kubectl: {gobuild.get_bin_dir('kubernetes') / 'kubectl'}")
+            print_stdout(f"export KUBECONFIG={test_cluster.kubeconfig}")
+    except (gobuild.BuildError, RuntimeError) as error:
+        print_stderr(f"e2e: {error}")
         return 1
-    except subprocess.CalledProcessError as why:
-        complain(f"e2e: {why}\n{why.stderr}")
+    except subprocess.CalledProcessError as error:
+        print_stderr(f"e2e: {error}\n{error.stderr}")
         return 1
     return 0
 
 
 def build(kind: str) -> None:
-    """Everything that a cluster of that kind is made of, unless the cache has it."""
-    more = gobuild.REAL_NODES if kind == REAL else gobuild.SIMULATED_NODES
-    gobuild.build((*gobuild.CONTROL_PLANE, *more), say)
+    """Build every component for a cluster with this kind of nodes, unless it is cached."""
+    node_modules = gobuild.REAL_NODE_MODULES if kind == REAL else gobuild.SIMULATED_NODE_MODULES
+    gobuild.build((*gobuild.CONTROL_PLANE_MODULES, *node_modules), log_progress)
     if kind == REAL:
-        images.build(say)
-        image_store.build(say)
+        images.build(log_progress)
+        image_store.build(log_progress)
 
 
-def up(running: Cluster, kind: str, count: int, affinity: bool) -> ControlPlane:
-    """Start a cluster with volumes for the manifest's claims; with ``affinity`` each on one node's disk, in turn."""
-    plane = running.up(kind, count, say)
-    at = [f"node-{index % count + 1}" if affinity else None for index in range(len(CLAIMS))]
-    disks = running.folder / "disks"
+def start_cluster(test_cluster: Cluster, kind: str, count: int, affinity: bool) -> ControlPlane:
+    """Start a cluster with a volume for each of the manifest's PVCs.
+
+    With `affinity`, the volumes are pinned to the nodes in round-robin order.
+    """
+    plane = test_cluster.up(kind, count, log_progress)
+    volume_nodes = [f"node-{index % count + 1}" if affinity else None for index in range(len(PVC_NAMES))]
+    disks = test_cluster.folder / "disks"
     try:
-        made = [volumes.volume(disks, "default", claim, node) for claim, node in zip(CLAIMS, at, strict=True)]
-        cluster.apply(plane, made)
+        persistent_volumes = [
+            volumes.make_volume(disks, "default", pvc_name, node)
+            for pvc_name, node in zip(PVC_NAMES, volume_nodes, strict=True)
+        ]
+        cluster.apply(plane, persistent_volumes)
     except BaseException:
-        running.down()
+        test_cluster.down()
         raise
     return plane
 
 
-def _status(running: Cluster) -> int:
-    for started in running.ledger.processes:
-        tell(f"{started.pid:>8}  {'running' if started.alive() else 'ended':8} {started.name}")
-    if not running.running:
-        tell(f"no cluster is running in {running.folder}")
+def _print_status(test_cluster: Cluster) -> int:
+    for process in test_cluster.registry.processes:
+        print_stdout(f"{process.pid:>8}  {'running' if process.is_alive() else 'ended':8} {process.name}")
+    if not test_cluster.is_running:
+        print_stdout(f"no cluster is running in {test_cluster.folder}")
         return 1
-    tell(f"export KUBECONFIG={running.kubeconfig}")
+    print_stdout(f"export KUBECONFIG={test_cluster.kubeconfig}")
     return 0
 
 
-def _parser() -> argparse.ArgumentParser:
+def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m tests.e2e", description=__doc__)
     parser.add_argument("command", choices=["build", "up", "down", "status"])
     parser.add_argument("--nodes", choices=[REAL, KWOK], default=REAL, help="real ones, or kwok's simulated ones")

@@ -1,4 +1,4 @@
-"""Where what was built is kept between runs: outside the checkout, under a name that tells what went into it."""
+"""The build cache. It lives outside the checkout, and each entry is named by a hash of its inputs."""
 
 from __future__ import annotations
 
@@ -10,35 +10,41 @@ import tempfile
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
-KEPT = 2
-"""How many versions of one part stay: the present one and the one before, for going back and forth in history."""
+MAX_VERSIONS = 2
+"""Versions retained per component: the current and the previous one, so switching between commits needs no rebuild."""
 
 
-def root() -> Path:
-    """``$XDG_CACHE_HOME/zktui/e2e``; the cache of the user's home when the variable is not set."""
+def get_root() -> Path:
+    """Return ``$XDG_CACHE_HOME/zktui/e2e``, or the same path under ``~/.cache`` if the variable is not set."""
     base = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
     return Path(base, "zktui", "e2e")
 
 
-def key(ingredients: Iterable[bytes | str | Path]) -> str:
-    """A short hash of everything that decides what a part is. A path stands for its content."""
+def compute_key(inputs: Iterable[bytes | str | Path]) -> str:
+    """Return a short hash of a component's build inputs. A path is hashed by its file content."""
     digest = hashlib.sha256()
-    for one in ingredients:
-        data = one.read_bytes() if isinstance(one, Path) else one.encode() if isinstance(one, str) else one
+    for build_input in inputs:
+        data = (
+            build_input.read_bytes()
+            if isinstance(build_input, Path)
+            else build_input.encode()
+            if isinstance(build_input, str)
+            else build_input
+        )
         digest.update(len(data).to_bytes(8, "big") + data)
     return digest.hexdigest()[:16]
 
 
-def folder(name: str, ingredients: Iterable[bytes | str | Path]) -> Path:
-    """Where a part made of these ingredients is, or will be."""
-    return root() / f"{name}-{key(ingredients)}"
+def get_entry_dir(name: str, inputs: Iterable[bytes | str | Path]) -> Path:
+    """Return the cache directory for a component with these inputs. It may not exist yet."""
+    return get_root() / f"{name}-{compute_key(inputs)}"
 
 
-def make(target: Path, fill: Callable[[Path], None]) -> bool:
-    """Fill ``target`` by ``fill(new folder)`` unless it is there. True if it had to be made.
+def ensure_built(target: Path, populate: Callable[[Path], None]) -> bool:
+    """Create `target` by calling `populate` on a new directory, unless it exists. Return whether it was built.
 
-    All of it or nothing: it appears by one rename, so that a build that was interrupted is never taken for a
-    finished one. Of two at once the second waits for the first, and finds its result.
+    The directory appears through one atomic rename, so an interrupted build is never mistaken for a finished one. A
+    concurrent caller waits for the first and reuses its result.
     """
     if target.is_dir():
         return False
@@ -48,21 +54,21 @@ def make(target: Path, fill: Callable[[Path], None]) -> bool:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if target.is_dir():
             return False
-        for left in target.parent.glob(f".{name}-*"):  # by a build that was killed
-            shutil.rmtree(left, ignore_errors=True)
-        work = Path(tempfile.mkdtemp(prefix=f".{target.name}-", dir=target.parent))
+        for leftover in target.parent.glob(f".{name}-*"):  # from a killed build
+            shutil.rmtree(leftover, ignore_errors=True)
+        work_dir = Path(tempfile.mkdtemp(prefix=f".{target.name}-", dir=target.parent))
         try:
-            work.chmod(0o755)
-            fill(work)
-            work.rename(target)
+            work_dir.chmod(0o755)
+            populate(work_dir)
+            work_dir.rename(target)
         finally:
-            shutil.rmtree(work, ignore_errors=True)
-        _forget_older(target, name)
+            shutil.rmtree(work_dir, ignore_errors=True)
+        _prune_old_versions(target, name)
     return True
 
 
-def _forget_older(newest: Path, name: str) -> None:
+def _prune_old_versions(newest: Path, name: str) -> None:
     versions = [p for p in newest.parent.glob(f"{name}-*") if p.name.rpartition("-")[0] == name]
     versions.sort(key=lambda p: p.stat().st_mtime, reverse=True)
-    for old in versions[KEPT:]:
+    for old in versions[MAX_VERSIONS:]:
         shutil.rmtree(old, ignore_errors=True)

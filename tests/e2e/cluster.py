@@ -1,4 +1,4 @@
-"""A whole cluster: up, down, and what is running of it."""
+"""Starting, stopping and inspecting a complete test cluster."""
 
 from __future__ import annotations
 
@@ -14,22 +14,22 @@ from typing import Any, TypeVar, cast
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.e2e import controlplane, gobuild, machine, network, nodes
 from tests.e2e.controlplane import ControlPlane
-from tests.e2e.gobuild import Say
-from tests.e2e.network import Net
-from tests.e2e.process_registry import Ledger
-from tests.scenarios.cleanup import Guard
+from tests.e2e.gobuild import ProgressCallback
+from tests.e2e.network import ClusterNetwork
+from tests.e2e.process_registry import ProcessRegistry
+from tests.scenarios.cleanup import CleanupGuard
 
 T = TypeVar("T")
 
-CHECKOUT = Path(__file__).parents[2]
+REPO_ROOT = Path(__file__).parents[2]
 REAL, KWOK = "real", "kwok"
-SOCKET_PATH = 107
-"""Characters that Linux allows for the path of a socket (sun_path, with its end)."""
-LONGEST_SOCKET = "node-1/kubelet/pods-api/4294967295"
-"""A kubelet makes it below its root folder, and does not start when it can't."""
+MAX_SOCKET_PATH_LENGTH = 107
+"""The longest Unix socket path that Linux allows: the size of sun_path less its terminator."""
+LONGEST_SOCKET_PATH = "node-1/kubelet/pods-api/4294967295"
+"""A kubelet creates this socket under its root directory, and fails to start if it cannot."""
 LOOPBACK = "127.0.0.1"
-LOOPBACK_SERVICES, LOOPBACK_SERVICE = "10.255.0.0/16", "10.255.0.1"
-"""With simulated nodes no packet is ever sent to a Service; the API server wants a range all the same."""
+LOOPBACK_SERVICE_CIDR, LOOPBACK_SERVICE_IP = "10.255.0.0/16", "10.255.0.1"
+"""Simulated nodes never send a packet to a Service, but the API server requires a range anyway."""
 
 COREFILE = """\
 .:53 {{
@@ -42,160 +42,169 @@ COREFILE = """\
     }}
 }}
 """
-"""As kubeadm sets CoreDNS up, without a cache and without names from elsewhere."""
+"""kubeadm's CoreDNS configuration, without caching or forwarding."""
 
 
 class Cluster:
-    """A cluster whose record is in ``folder``: one that runs, one that was left behind, or none yet.
+    """A cluster whose state is in `folder`. It may be running, left over from an earlier run, or not started yet.
 
-    It ends with the process that started it, however that ends, unless it is ``kept``.
+    Unless it is `persistent`, it is stopped when the process that started it exits for any reason.
     """
 
-    def __init__(self, folder: Path, *, kept: bool = False) -> None:
-        self.kept = kept
-        self._guard: Guard | None = None
+    def __init__(self, folder: Path, *, persistent: bool = False) -> None:
+        self.persistent = persistent
+        self._guard: CleanupGuard | None = None
         self.folder = folder.resolve()
         self.kubeconfig = self.folder / "kubeconfig"
-        self.ledger = Ledger(self.folder)
+        self.registry = ProcessRegistry(self.folder)
 
     @property
-    def running(self) -> bool:
-        return any(started.alive() for started in self.ledger.processes)
+    def is_running(self) -> bool:
+        return any(process.is_alive() for process in self.registry.processes)
 
-    def dead(self) -> str | None:
-        """The first process that ended by itself, with the end of its log; of a node, what all of its programs say."""
-        for started in self.ledger.processes:
-            if not started.alive():
-                name = started.name.removesuffix("-init")
+    def describe_dead_process(self) -> str | None:
+        """Return the name and log tail of the first process that exited unexpectedly, or None.
+
+        For a node, the logs of all its programs are included.
+        """
+        for process in self.registry.processes:
+            if not process.is_alive():
+                name = process.name.removesuffix("-init")
                 logs = sorted(path.stem for path in (self.folder / "log").glob(f"{name}*.log"))
-                return "\n".join([started.name, *(f"-- {log}\n{self.ledger.tail(log)}" for log in logs)])
+                return "\n".join([process.name, *(f"-- {log}\n{self.registry.read_log_tail(log)}" for log in logs)])
         return None
 
-    def up(self, kind: str, count: int, say: Say) -> ControlPlane:
-        """Start it and wait until its nodes are Ready. Ends what it started when that fails.
+    def up(self, kind: str, count: int, on_progress: ProgressCallback) -> ControlPlane:
+        """Start the cluster and wait until its nodes are Ready. On failure, stop everything that was started.
 
-        ``kind`` is ``real`` or ``kwok``. Everything must be built. Raises RuntimeError, which tells what was waited
-        for and the end of the log concerned.
+        `kind` is ``real`` or ``kwok``. All components must already be built. A RuntimeError names the condition that
+        timed out and includes the relevant log tail.
         """
-        if self.running or self.ledger.facts:
+        if self.is_running or self.registry.metadata:
             raise RuntimeError(f"{self.folder} has a cluster already; end it first: python -m tests.e2e down")
-        if kind == REAL and any(self.folder.is_relative_to(hidden) for hidden in nodes.HIDDEN):
-            raise RuntimeError(f"{self.folder}: the nodes can't see folders under {', '.join(nodes.HIDDEN)}")
+        if kind == REAL and any(self.folder.is_relative_to(hidden) for hidden in nodes.PRIVATE_DIRS):
+            raise RuntimeError(f"{self.folder}: the nodes can't see folders under {', '.join(nodes.PRIVATE_DIRS)}")
         if self.folder.exists() and any(self.folder.iterdir()):
             raise RuntimeError(f"{self.folder} holds something else; name a folder that is empty or not there")
-        if kind == REAL and len(f"{self.folder}/{LONGEST_SOCKET}") > SOCKET_PATH:
+        if kind == REAL and len(f"{self.folder}/{LONGEST_SOCKET_PATH}") > MAX_SOCKET_PATH_LENGTH:
             raise RuntimeError(f"{self.folder}: too long a path for the kubelet's sockets; name a shorter folder")
         if kind == REAL:
-            sweep(say)
+            clean_up_abandoned(on_progress)
         self.folder.mkdir(parents=True, exist_ok=True)
-        if not self.kept:
-            self._guard = Guard(sys.executable, "-m", "tests.e2e", "down", "--folder", self.folder, folder=CHECKOUT)
-        started = time.monotonic()
+        if not self.persistent:
+            self._guard = CleanupGuard(
+                sys.executable, "-m", "tests.e2e", "down", "--folder", self.folder, cwd=REPO_ROOT
+            )
+        start_time = time.monotonic()
         try:
             plane = self._up_real(count) if kind == REAL else self._up_simulated(count)
-            say(f"control plane ready after {time.monotonic() - started:.1f} s")
-            self._wait_nodes(plane, count)
+            on_progress(f"control plane ready after {time.monotonic() - start_time:.1f} s")
+            self._wait_for_nodes(plane, count)
         except BaseException:
             self.down()
             raise
-        say(f"{count} {kind} nodes ready after {time.monotonic() - started:.1f} s")
+        on_progress(f"{count} {kind} nodes ready after {time.monotonic() - start_time:.1f} s")
         return plane
 
     def down(self) -> list[str]:
-        """End all that was started, newest first, and undo the rest. What it ended; safe to call again."""
-        ended = self.ledger.stop_all()
-        if index := self.ledger.facts.get("net"):
-            _clear(Net(int(index)), nodes.containers(self.folder))
-        if self.ledger.facts:
+        """Stop all processes, newest first, and clean up. Return the names of the stopped processes. Idempotent."""
+        stopped = self.registry.stop_all()
+        if index := self.registry.metadata.get("net"):
+            _release_resources(ClusterNetwork(int(index)), nodes.list_container_cgroups(self.folder))
+        if self.registry.metadata:
             shutil.rmtree(self.folder)
-        self.ledger = Ledger(self.folder)
+        self.registry = ProcessRegistry(self.folder)
         if self._guard is not None:
             self._guard.dismiss()
-        return ended
+        return stopped
 
     def _up_real(self, count: int) -> ControlPlane:
-        net = machine.reserve(self.folder, kept=self.kept)
-        self.ledger.note(net=net.index, kind=REAL)
+        net = machine.reserve(self.folder, persistent=self.persistent)
+        self.registry.update_metadata(net=net.index, kind=REAL)
         network.up(net)
-        plane = controlplane.start(self.ledger, net.host, net.services, net.kubernetes_service)
-        self._coredns(plane, net)
-        place = nodes.Place(self.ledger, plane.authority, plane.server, net, count)
+        plane = controlplane.start(self.registry, net.host_ip, net.service_cidr, net.kubernetes_service_ip)
+        self._start_coredns(plane, net)
+        node_config = nodes.NodeConfig(self.registry, plane.ca, plane.server, net, count)
         for number in range(1, count + 1):
-            nodes.start(place, number)
+            nodes.start(node_config, number)
         return plane
 
     def _up_simulated(self, count: int) -> ControlPlane:
-        self.ledger.note(kind=KWOK)
-        plane = controlplane.start(self.ledger, LOOPBACK, LOOPBACK_SERVICES, LOOPBACK_SERVICE)
-        objects = [nodes.simulated(number) for number in range(1, count + 1)]
+        self.registry.update_metadata(kind=KWOK)
+        plane = controlplane.start(self.registry, LOOPBACK, LOOPBACK_SERVICE_CIDR, LOOPBACK_SERVICE_IP)
+        objects = [nodes.make_simulated_node(number) for number in range(1, count + 1)]
         apply(plane, objects)
-        nodes.start_simulated(self.ledger, plane.kubeconfig)
+        nodes.start_simulated(self.registry, plane.kubeconfig)
         return plane
 
-    def _coredns(self, plane: ControlPlane, net: Net) -> None:
+    def _start_coredns(self, plane: ControlPlane, net: ClusterNetwork) -> None:
         corefile = self.folder / "Corefile"
-        corefile.write_text(COREFILE.format(address=net.host, domain=nodes.DOMAIN, kubeconfig=plane.kubeconfig))
-        self.ledger.start("coredns", [gobuild.binaries("coredns") / "coredns", "-conf", corefile])
+        corefile.write_text(
+            COREFILE.format(address=net.host_ip, domain=nodes.CLUSTER_DOMAIN, kubeconfig=plane.kubeconfig)
+        )
+        self.registry.start("coredns", [gobuild.get_bin_dir("coredns") / "coredns", "-conf", corefile])
 
-    def _wait_nodes(self, plane: ControlPlane, count: int) -> None:
-        def ready() -> bool:
-            if dead := self.dead():
-                raise RuntimeError(f"ended by itself: {dead}")
-            found = items(plane, "nodes")
-            return sum(condition(node, "Ready") for node in found) == count
+    def _wait_for_nodes(self, plane: ControlPlane, count: int) -> None:
+        def all_ready() -> bool:
+            if failure := self.describe_dead_process():
+                raise RuntimeError(f"ended by itself: {failure}")
+            node_objects = list_objects(plane, "nodes")
+            return sum(has_condition(node, "Ready") for node in node_objects) == count
 
         try:
-            eventually("all nodes to be Ready", ready, CLUSTER_DEADLINE)
-            # Pods are refused until the namespace has its ServiceAccount.
-            eventually("a ServiceAccount", lambda: names(plane, "serviceaccounts"), DEADLINE)
-        except TimeoutError as why:
-            logs = "\n".join(self.ledger.tail(path.stem) for path in sorted((self.folder / "log").iterdir()))
-            raise RuntimeError(f"{why}\n{logs}") from why
+            poll_until("all nodes to be Ready", all_ready, CLUSTER_DEADLINE)
+            # The API server rejects pods until the namespace has its ServiceAccount.
+            poll_until("a ServiceAccount", lambda: list_names(plane, "serviceaccounts"), DEADLINE)
+        except TimeoutError as error:
+            logs = "\n".join(self.registry.read_log_tail(path.stem) for path in sorted((self.folder / "log").iterdir()))
+            raise RuntimeError(f"{error}\n{logs}") from error
 
 
-def sweep(say: Say) -> None:
-    """End what killed runs have left behind, wherever their folders were."""
-    for entry in machine.entries():
-        if entry.abandoned:
-            say(f"ending what was left behind in {entry.folder}")
-            Cluster(entry.folder).down()
-            _clear(entry.net, ())  # also without its folder, which somebody may have removed
+def clean_up_abandoned(on_progress: ProgressCallback) -> None:
+    """Stop the clusters that killed runs left behind, in whichever directories they were."""
+    for reservation in machine.list_reservations():
+        if reservation.is_abandoned:
+            on_progress(f"ending what was left behind in {reservation.folder}")
+            Cluster(reservation.folder).down()
+            _release_resources(reservation.net, ())  # also works if the cluster's directory was deleted
 
 
-def _clear(net: Net, containers: Iterable[str]) -> None:
-    """Undo on this machine what belonged to the cluster of that subnet, whose processes have ended."""
+def _release_resources(net: ClusterNetwork, containers: Iterable[str]) -> None:
+    """Remove the network, cgroups and reservation of the cluster on this subnet. Its processes must have exited."""
     network.down(net)
-    nodes.clear_cgroups([*containers, nodes.cgroup(net)])
+    nodes.remove_cgroups([*containers, nodes.get_parent_cgroup(net)])
     machine.release(net)
 
 
 def apply(plane: ControlPlane, objects: Iterable[dict[str, Any]]) -> None:
-    """Create or change objects."""
+    """Create or update the objects with `kubectl apply`."""
     plane.kubectl("apply", "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": list(objects)}))
 
 
-def items(plane: ControlPlane, what: str) -> list[dict[str, Any]]:
-    """The objects of one resource in namespace default."""
-    return cast(list[dict[str, Any]], json.loads(plane.kubectl("get", what, "-o", "json"))["items"])
+def list_objects(plane: ControlPlane, resource: str) -> list[dict[str, Any]]:
+    """Return the objects of one resource in the default namespace."""
+    return cast(list[dict[str, Any]], json.loads(plane.kubectl("get", resource, "-o", "json"))["items"])
 
 
-def names(plane: ControlPlane, what: str) -> list[str]:
-    return [entry["metadata"]["name"] for entry in items(plane, what)]
+def list_names(plane: ControlPlane, resource: str) -> list[str]:
+    return [obj["metadata"]["name"] for obj in list_objects(plane, resource)]
 
 
-def condition(node: dict[str, Any], kind: str) -> bool:
-    return any(c["type"] == kind and c["status"] == "True" for c in node.get("status", {}).get("conditions", []))
+def has_condition(node: dict[str, Any], condition_type: str) -> bool:
+    return any(
+        c["type"] == condition_type and c["status"] == "True" for c in node.get("status", {}).get("conditions", [])
+    )
 
 
-def eventually(what: str, look: Callable[[], T | None], seconds: float) -> T:
-    """The first true value of ``look``; raises TimeoutError. A kubectl that fails counts as not yet."""
-    end = time.monotonic() + seconds
+def poll_until(description: str, check: Callable[[], T | None], timeout: float) -> T:
+    """Return the first truthy result of `check`, or raise TimeoutError. A failed kubectl call is retried."""
+    deadline = time.monotonic() + timeout
     while True:
         try:
-            if found := look():
-                return found
+            if result := check():
+                return result
         except subprocess.CalledProcessError:
             pass
-        if time.monotonic() > end:
-            raise TimeoutError(f"waited {seconds:.0f} s in vain for {what}")
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"waited {timeout:.0f} s in vain for {description}")
         time.sleep(0.2)

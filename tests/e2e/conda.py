@@ -25,8 +25,8 @@ def install(micromamba: str) -> Path:
         command = [micromamba, "create", "--yes", "--quiet", "--prefix", str(directory / "env"), *channel, *PACKAGES]
         subprocess.run(command, stdin=subprocess.DEVNULL, stdout=sys.stderr, check=True)
 
-    target = cache.folder("conda-kubernetes", PACKAGES)
-    cache.make(target, create_environment)
+    target = cache.get_entry_dir("conda-kubernetes", PACKAGES)
+    cache.ensure_built(target, create_environment)
     return target / "env" / "bin"
 
 

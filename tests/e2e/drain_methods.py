@@ -1,4 +1,4 @@
-"""Four ways to take every node down once: zktui by keys and without a screen, kubectl in a loop, a careful person."""
+"""Four methods of draining every node once: zktui's wizard, headless zktui, a kubectl loop, and a manual order."""
 
 from __future__ import annotations
 
@@ -14,29 +14,29 @@ from datetime import datetime
 from pathlib import Path
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.e2e.quorum_monitor import ask
-from tests.e2e.quorum_stats import LEADING, SERVING
-from tests.scenarios.cluster import Stage, eventually, kubectl_program
-from tests.scenarios.terminal import Terminal, to_node
+from tests.e2e.quorum_monitor import query_srvr
+from tests.e2e.quorum_stats import LEADER_MODES, SERVING_MODES
+from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
+from tests.scenarios.terminal import Terminal, move_cursor_to_node
 
 NODES = ("node-1", "node-2", "node-3", "node-4")
-DWELL = 10.0
-"""Seconds for which zktui lets a member serve before the next may go: syncLimit x tickTime of both shapes."""
-DRAIN = ("--ignore-daemonsets", "--delete-emptydir-data", "--timeout=300s")
+STABILIZATION_SECONDS = 10.0
+"""How long zktui lets a member serve before it evicts the next: syncLimit x tickTime in both manifest shapes."""
+DRAIN_FLAGS = ("--ignore-daemonsets", "--delete-emptydir-data", "--timeout=300s")
 
 
 @dataclass(frozen=True, slots=True)
-class Took:
-    """When it was done (monotonic seconds), and how much of it was zktui's dwell."""
+class DrainTiming:
+    """The monotonic start and end times of a maintenance, and the seconds spent in zktui's stabilization periods."""
 
-    began: float
-    ended: float
-    dwell: float = 0.0
+    started_at: float
+    ended_at: float
+    stabilization_seconds: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
-class Member:
-    """A member's pod. `ready_since` is seconds since the epoch; None while it is not Ready."""
+class MemberPod:
+    """A member's pod. `ready_since` is a Unix timestamp, or None while the pod is not Ready."""
 
     name: str
     uid: str
@@ -45,195 +45,209 @@ class Member:
     ready_since: float | None
 
 
-class Bench:
-    """A stage with four nodes and three members, and what all ways need to know of it."""
+class DrainHarness:
+    """A test cluster with four nodes and three members, and the helpers that all drain methods share."""
 
-    def __init__(self, stage: Stage) -> None:
-        self.stage = stage
+    def __init__(self, cluster: ScenarioCluster) -> None:
+        self.cluster = cluster
 
     @property
-    def program(self) -> str:
-        """The stage's own kubectl."""
-        found = shutil.which("kubectl", path=self.stage.environment()["PATH"]) or kubectl_program()
-        assert found is not None, "kubectl is not on the PATH, and not built yet (make e2e)"
-        return found
+    def kubectl_path(self) -> str:
+        """The path of the kubectl binary that belongs to this cluster."""
+        path = shutil.which("kubectl", path=self.cluster.build_env()["PATH"]) or find_kubectl()
+        assert path is not None, "kubectl is not on the PATH, and not built yet (make e2e)"
+        return path
 
-    def kubectl(self, *words: str) -> str:
-        ended = self.stage.kubectl(*words)
-        assert ended.code == 0, ended
-        return ended.out
+    def kubectl(self, *args: str) -> str:
+        result = self.cluster.kubectl(*args)
+        assert result.code == 0, result
+        return result.out
 
-    def members(self) -> dict[str, Member]:
-        found: dict[str, Member] = {}
+    def list_members(self) -> dict[str, MemberPod]:
+        members: dict[str, MemberPod] = {}
         for pod in json.loads(self.kubectl("get", "pods", "-l", "app=zk", "-o", "json"))["items"]:
             meta, status = pod["metadata"], pod.get("status", {})
             ready = next(
                 (c for c in status.get("conditions", ()) if (c["type"], c["status"]) == ("Ready", "True")), None
             )
             since = datetime.fromisoformat(ready["lastTransitionTime"]).timestamp() if ready else None
-            home, address = pod["spec"].get("nodeName", ""), status.get("podIP", "")
-            found[meta["name"]] = Member(meta["name"], meta["uid"], home, address, since)
-        return found
+            node, address = pod["spec"].get("nodeName", ""), status.get("podIP", "")
+            members[meta["name"]] = MemberPod(meta["name"], meta["uid"], node, address, since)
+        return members
 
-    def spare(self) -> str:
-        """The node without a member."""
-        (node,) = set(NODES) - {member.node for member in self.members().values()}
+    def find_spare_node(self) -> str:
+        """Return the node that runs no member."""
+        (node,) = set(NODES) - {member.node for member in self.list_members().values()}
         return node
 
-    def modes(self) -> dict[str, str]:
-        """What each member's own `srvr` says."""
-        return {m.name: asyncio.run(ask(m.address))[0] if m.address else "" for m in self.members().values()}
+    def read_modes(self) -> dict[str, str]:
+        """Return the mode that each member reports through `srvr`, by pod name."""
+        return {
+            m.name: asyncio.run(query_srvr(m.address))[0] if m.address else "" for m in self.list_members().values()
+        }
 
-    def leader(self) -> str:
-        (name,) = (name for name, mode in self.modes().items() if mode in LEADING)
+    def find_leader(self) -> str:
+        (name,) = (name for name, mode in self.read_modes().items() if mode in LEADER_MODES)
         return name
 
     def drain(self, node: str) -> None:
-        self.kubectl("drain", node, *DRAIN)
+        self.kubectl("drain", node, *DRAIN_FLAGS)
 
     def uncordon(self, *nodes: str) -> None:
         self.kubectl("uncordon", *nodes)
 
-    def moved(self, before: Member) -> None:
-        """Wait until the member's successor serves, by its own `srvr`."""
+    def wait_for_successor(self, member: MemberPod) -> None:
+        """Wait until the member's successor reports through `srvr` that it is serving."""
 
-        def serves() -> bool:
-            now = self.members().get(before.name)
-            if now is None or now.uid == before.uid or not now.address:
+        def is_serving() -> bool:
+            current = self.list_members().get(member.name)
+            if current is None or current.uid == member.uid or not current.address:
                 return False
-            return asyncio.run(ask(now.address))[0] in SERVING
+            return asyncio.run(query_srvr(current.address))[0] in SERVING_MODES
 
-        eventually(f"{before.name} to serve again", serves)
+        wait_for(f"{member.name} to serve again", is_serving)
 
-    def arrange(self, settle: float) -> None:
-        """The same start for all: the last node is the empty one, and every member has been Ready for so long."""
+    def reset(self, settle_seconds: float) -> None:
+        """Restore the common starting state: the last node is empty, and every member has been Ready for
+        `settle_seconds`.
+        """
         self.uncordon(*NODES)
-        # What a run that failed has left: the next one would wait until it expires.
+        # A failed run leaves its Lease behind, and the next run would wait for it to expire.
         self.kubectl("delete", "lease", "zktui-maintenance", "--ignore-not-found")
-        self._whole()
-        if (empty := self.spare()) != NODES[-1]:
-            (member,) = (m for m in self.members().values() if m.node == NODES[-1])
+        self._wait_until_healthy()
+        if (spare_node := self.find_spare_node()) != NODES[-1]:
+            (member,) = (m for m in self.list_members().values() if m.node == NODES[-1])
             self.drain(NODES[-1])
-            self.moved(member)
+            self.wait_for_successor(member)
             self.uncordon(NODES[-1])
-            assert self.members()[member.name].node == empty
-        self._whole()
+            assert self.list_members()[member.name].node == spare_node
+        self._wait_until_healthy()
 
-        def settled() -> bool:
-            since = [member.ready_since for member in self.members().values()]
-            return all(at is not None and time.time() - at > settle for at in since)
+        def is_settled() -> bool:
+            since = [member.ready_since for member in self.list_members().values()]
+            return all(at is not None and time.time() - at > settle_seconds for at in since)
 
-        eventually("every member to have been Ready for long", settled, settle + CLUSTER_DEADLINE, 1.0)
+        wait_for("every member to have been Ready for long", is_settled, settle_seconds + CLUSTER_DEADLINE, 1.0)
 
-    def _whole(self) -> None:
-        def whole() -> bool:
-            members = self.members().values()
+    def _wait_until_healthy(self) -> None:
+        def is_healthy() -> bool:
+            members = self.list_members().values()
             if len(members) != 3 or not all(member.ready_since for member in members):
                 return False
-            return all(mode in SERVING for mode in self.modes().values())
+            return all(mode in SERVING_MODES for mode in self.read_modes().values())
 
-        eventually("three serving members", whole, every=0.5)
+        wait_for("three serving members", is_healthy, interval=0.5)
 
 
-def by_kubectl(bench: Bench, _: Path) -> Took:
-    """`kubectl drain` and `kubectl uncordon`, node after node by name. The budget is respected throughout."""
-    began = time.monotonic()
+def drain_with_kubectl(harness: DrainHarness, _: Path) -> DrainTiming:
+    """Run `kubectl drain` and `kubectl uncordon` on each node in name order. The PDB is respected throughout."""
+    started_at = time.monotonic()
     for node in NODES:
-        bench.drain(node)
-        bench.uncordon(node)
-    return Took(began, time.monotonic())
+        harness.drain(node)
+        harness.uncordon(node)
+    return DrainTiming(started_at, time.monotonic())
 
 
-def by_hand(bench: Bench, _: Path) -> Took:
-    """With kubectl, by a person who knows ZooKeeper: the empty node first, the leader last, and wait for `srvr`."""
-    began = time.monotonic()
-    leader, members = bench.leader(), bench.members()
-    at = {member.node: member for member in members.values()}
-    order = sorted(NODES, key=lambda node: (node in at, node in at and at[node].name == leader, node))
+def drain_manually(harness: DrainHarness, _: Path) -> DrainTiming:
+    """Use kubectl as a ZooKeeper expert would: the empty node first, the leader last, and wait for `srvr` after
+    each.
+    """
+    started_at = time.monotonic()
+    leader, members = harness.find_leader(), harness.list_members()
+    members_by_node = {member.node: member for member in members.values()}
+    order = sorted(
+        NODES,
+        key=lambda node: (
+            node in members_by_node,
+            node in members_by_node and members_by_node[node].name == leader,
+            node,
+        ),
+    )
     for node in order:
-        bench.drain(node)
-        if node in at:
-            bench.moved(at[node])
-        bench.uncordon(node)
-    return Took(began, time.monotonic())
+        harness.drain(node)
+        if node in members_by_node:
+            harness.wait_for_successor(members_by_node[node])
+        harness.uncordon(node)
+    return DrainTiming(started_at, time.monotonic())
 
 
-def headless(bench: Bench, folder: Path) -> Took:
-    """zktui without a screen, for all nodes that carry the ensemble: the empty one will, since the first member that
-    goes has no other.
+def drain_headless(harness: DrainHarness, folder: Path) -> DrainTiming:
+    """Run `zktui maintain` on all nodes that host the ensemble.
+
+    That includes the empty node, because the first evicted member can only move there.
     """
     command = ("maintain", "--ensemble-nodes", "--yes", "--hold", "0", "-o", "jsonl")
-    began = time.monotonic()
-    ended = bench.stage.zktui(*command, timeout=4 * CLUSTER_DEADLINE)
-    took = time.monotonic()
-    (folder / "headless.jsonl").write_text(ended.out)
-    assert ended.code == 0, ended
-    return Took(began, took, DWELL * _dwells(ended.out.splitlines()))
+    started_at = time.monotonic()
+    result = harness.cluster.zktui(*command, timeout=4 * CLUSTER_DEADLINE)
+    ended_at = time.monotonic()
+    (folder / "headless.jsonl").write_text(result.out)
+    assert result.code == 0, result
+    return DrainTiming(started_at, ended_at, STABILIZATION_SECONDS * _count_rejoins(result.out.splitlines()))
 
 
-def _dwells(journal: Iterable[str]) -> int:
-    """How many members were let serve for the dwell, one after another."""
+def _count_rejoins(journal: Iterable[str]) -> int:
+    """Count the members that rejoined. Each was given one stabilization period, and the periods do not overlap."""
     return sum(json.loads(line).get("kind") == "rejoined" for line in journal if line.strip())
 
 
-def by_keys(bench: Bench, folder: Path) -> Took:
-    """zktui's wizard, typed: all nodes marked, and each uncordoned by `u` as soon as it is drained.
+def drain_with_wizard(harness: DrainHarness, folder: Path) -> DrainTiming:
+    """Drive zktui's wizard with key presses: select all nodes, and uncordon each with `u` as soon as it is drained.
 
-    The time is from the `y` that begins the run; what a person takes to read the review is their own.
+    Timing starts at the `y` that begins the run, so the time spent reading the review is excluded.
     """
-    environment = {**bench.stage.environment(), "XDG_STATE_HOME": str(folder / "state")}
+    environment = {**harness.cluster.build_env(), "XDG_STATE_HOME": str(folder / "state")}
     terminal = Terminal([sys.executable, "-m", "zktui"], environment, folder, 160, 45)
     try:
-        terminal.wait("quorum 3/3", "allows 1", deadline=CLUSTER_DEADLINE)
+        terminal.wait_for_text("quorum 3/3", "allows 1", deadline=CLUSTER_DEADLINE)
         terminal.press("m")
-        terminal.wait("Which nodes?", *NODES)
+        terminal.wait_for_text("Which nodes?", *NODES)
         for node in NODES:
-            to_node(terminal, node)
+            move_cursor_to_node(terminal, node)
             terminal.press("Space")
-        terminal.wait("4 nodes, 3 members to move")
+        terminal.wait_for_text("4 nodes, 3 members to move")
         terminal.press("Enter")
-        terminal.wait("READY", "1 election")
+        terminal.wait_for_text("READY", "1 election")
         terminal.press("s")
-        terminal.wait("Drain ", "y ")
-        began = time.monotonic()
+        terminal.wait_for_text("Drain ", "y ")
+        started_at = time.monotonic()
         terminal.press("y")
-        _until_done(terminal)
-        ended = time.monotonic()
+        _uncordon_until_done(terminal)
+        ended_at = time.monotonic()
         terminal.press("Enter")
-        terminal.wait("Ensemble zk")
+        terminal.wait_for_text("Ensemble zk")
         terminal.press("q")
-        assert terminal.exit_code() == 0
+        assert terminal.wait_for_exit() == 0
     finally:
         terminal.close()
     (journal,) = (path for path in (folder / "state").rglob("*.jsonl") if not path.name.endswith(".report.jsonl"))
-    return Took(began, ended, DWELL * _dwells(journal.read_text().splitlines()))
+    return DrainTiming(started_at, ended_at, STABILIZATION_SECONDS * _count_rejoins(journal.read_text().splitlines()))
 
 
-def _until_done(terminal: Terminal) -> None:
-    given: set[str] = set()
+def _uncordon_until_done(terminal: Terminal) -> None:
+    uncordoned: set[str] = set()
 
-    def done() -> bool:
-        screen = terminal.screen()
+    def is_done() -> bool:
+        screen = terminal.read_screen()
         assert not re.search(r"✖ +(FAILED|ABORTED)", screen), "the run did not end well"
         drained = re.search(r"(node-\d) is drained and yours", screen)
-        if drained is not None and drained[1] not in given:
-            given.add(drained[1])
+        if drained is not None and drained[1] not in uncordoned:
+            uncordoned.add(drained[1])
             terminal.press("u")
         return "✔ DONE" in screen and "No node is left cordoned" in screen
 
     try:
-        eventually("the run to be done", done, 4 * CLUSTER_DEADLINE, 0.1)
-    except AssertionError as why:
-        raise AssertionError(f"{why}\n{terminal.screen()}") from why
+        wait_for("the run to be done", is_done, 4 * CLUSTER_DEADLINE, 0.1)
+    except AssertionError as error:
+        raise AssertionError(f"{error}\n{terminal.read_screen()}") from error
 
 
-WAYS: dict[str, Callable[[Bench, Path], Took]] = {
-    "keys": by_keys,
-    "headless": headless,
-    "kubectl": by_kubectl,
-    "by-hand": by_hand,
+METHODS: dict[str, Callable[[DrainHarness, Path], DrainTiming]] = {
+    "keys": drain_with_wizard,
+    "headless": drain_headless,
+    "kubectl": drain_with_kubectl,
+    "by-hand": drain_manually,
 }
-SAID = {
+METHOD_LABELS = {
     "keys": "zktui, its wizard by keys",
     "headless": "`zktui maintain --ensemble-nodes --yes`",
     "kubectl": "`kubectl drain` and `uncordon` in a loop",

@@ -1,7 +1,7 @@
-"""What the containerd of each node begins with: both images, imported and unpacked once and kept between runs.
+"""The initial containerd store of every node: both images, imported and unpacked once and then cached.
 
-A node's own is made of hard links to these files: layers below a container's own are only read. Each node importing
-the images for itself would cost a cluster ten seconds of processor time and gigabytes written.
+Each node's store consists of hard links to these files, which is safe because image layers are read-only. Importing the
+images on every node would cost ten CPU seconds and gigabytes of writes per cluster.
 """
 
 from __future__ import annotations
@@ -11,56 +11,64 @@ import subprocess
 from pathlib import Path
 
 from tests.e2e import cache, gobuild, images
-from tests.e2e.gobuild import BuildFailed, Say
+from tests.e2e.gobuild import BuildError, ProgressCallback
 
 HERE = Path(__file__).parent
-SOCKET = "/run/containerd/containerd.sock"
-NAME = "node-store"
+CONTAINERD_SOCKET = "/run/containerd/containerd.sock"
+CACHE_NAME = "node-store"
 
 
-def folder() -> Path:
-    """Where it is, made or not yet."""
-    made_of = [path.parent.name for path in images.archives().values()]
-    return cache.folder(NAME, [*made_of, gobuild.binaries("containerd").name, Path(__file__), HERE / "image_store.sh"])
+def get_store_dir() -> Path:
+    """Return the store's cache directory. It may not exist yet."""
+    image_keys = [path.parent.name for path in images.get_archives().values()]
+    return cache.get_entry_dir(
+        CACHE_NAME, [*image_keys, gobuild.get_bin_dir("containerd").name, Path(__file__), HERE / "image_store.sh"]
+    )
 
 
-def build(say: Say) -> None:
-    """Make it unless it is there; root only. Raises :class:`BuildFailed`."""
-    if cache.make(folder(), _import):
-        say("images: unpacked for the nodes")
+def build(on_progress: ProgressCallback) -> None:
+    """Build the store unless it is cached. Requires root. Raises `BuildError`."""
+    if cache.ensure_built(get_store_dir(), _import_images):
+        on_progress("images: unpacked for the nodes")
 
 
-def _import(into: Path) -> None:
-    settings = into / "containerd.toml"
-    settings.write_text(configuration(into / "containerd", into / "cni"))
-    spaces = ["unshare", "--fork", "--kill-child", "--pid", "--mount", "--mount-proc"]
-    command = [*spaces, HERE / "image_store.sh", into, gobuild.binaries("containerd"), *images.archives().values()]
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        raise BuildFailed(f"the images were not imported:\n{(done.stdout + done.stderr)[-4000:]}")
+def _import_images(output_dir: Path) -> None:
+    config_path = output_dir / "containerd.toml"
+    config_path.write_text(render_containerd_config(output_dir / "containerd", output_dir / "cni"))
+    unshare = ["unshare", "--fork", "--kill-child", "--pid", "--mount", "--mount-proc"]
+    command = [
+        *unshare,
+        HERE / "image_store.sh",
+        output_dir,
+        gobuild.get_bin_dir("containerd"),
+        *images.get_archives().values(),
+    ]
+    result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    if result.returncode != 0:
+        raise BuildError(f"the images were not imported:\n{(result.stdout + result.stderr)[-4000:]}")
 
 
-def configuration(root: Path, cni: Path) -> str:
-    """containerd's, with its data below ``root``; CNI is configured in the folder ``cni``."""
+def render_containerd_config(root: Path, cni_dir: Path) -> str:
+    """Return a containerd configuration with its data under `root` and its CNI configuration in `cni_dir`."""
     unused = ["io.containerd.nri.v1.nri", "io.containerd.internal.v1.opt", "io.containerd.internal.v1.tracing"]
     unused += [f"io.containerd.snapshotter.v1.{kind}" for kind in ("blockfile", "btrfs", "devmapper", "erofs", "zfs")]
-    # Without CAP_SYS_RESOURCE a sandbox can't lower its OOM score, and runc fails with "can't get final child's PID
-    # from pipe"; restrict_oom_score_adj leaves the score as it may be.
+    # Without CAP_SYS_RESOURCE a sandbox cannot lower its OOM score, and runc fails with "can't get final child's PID
+    # from pipe". restrict_oom_score_adj keeps the score within the permitted range.
     return f"""version = 3
 root = "{root}"
 state = "/run/containerd"
 disabled_plugins = {json.dumps(unused)}
 [grpc]
-address = "{SOCKET}"
+address = "{CONTAINERD_SOCKET}"
 [plugins."io.containerd.cri.v1.images"]
 snapshotter = "overlayfs"
 [plugins."io.containerd.cri.v1.images".pinned_images]
-sandbox = "{images.PAUSE}"
+sandbox = "{images.PAUSE_IMAGE}"
 [plugins."io.containerd.cri.v1.runtime"]
 restrict_oom_score_adj = true
 [plugins."io.containerd.cri.v1.runtime".cni]
-bin_dirs = ["{gobuild.binaries("cni")}"]
-conf_dir = "{cni}"
+bin_dirs = ["{gobuild.get_bin_dir("cni")}"]
+conf_dir = "{cni_dir}"
 [plugins."io.containerd.cri.v1.runtime".containerd.runtimes.runc]
 runtime_type = "io.containerd.runc.v2"
 """

@@ -1,9 +1,10 @@
-"""The two images of the real cluster, made here because no image registry is asked: pause, and ZooKeeper 3.9.
+"""Builds the cluster's two images, pause and ZooKeeper 3.9, locally so that no image registry is needed.
 
-Each is a docker-archive (a tar of manifest.json, a configuration and one layer) that `ctr images import` reads.
-ZooKeeper's is laid out like the official one, so that a manifest for that runs unchanged: user 1000 ``zookeeper``,
-``/apache-zookeeper-3.9.x-bin`` with its scripts on PATH, ``/conf``, ``/data``, ``/datalog``, ``/logs``, a JRE, bash,
-hostname, numfmt, ps, pkill and nc. Debian by debootstrap, the jars by Maven.
+Each is a docker-archive (a tar of manifest.json, a configuration and one layer) for `ctr images import`.
+
+The ZooKeeper image has the layout of the official image, so manifests for that image run unchanged: user 1000
+``zookeeper``, ``/apache-zookeeper-3.9.x-bin`` with its scripts on PATH, ``/conf``, ``/data``, ``/datalog``, ``/logs``,
+a JRE, bash, hostname, numfmt, ps, pkill and nc. Debian comes from debootstrap, and the jars from Maven.
 """
 
 from __future__ import annotations
@@ -20,65 +21,69 @@ from pathlib import Path
 from typing import Any
 
 from tests.e2e import cache, gobuild
-from tests.e2e.gobuild import BuildFailed, Say
+from tests.e2e.gobuild import BuildError, ProgressCallback
 from zktui.demo.kubelet import zk_distribution
 
 HERE = Path(__file__).parent
-SUITE = "bookworm"
+DEBIAN_SUITE = "bookworm"
 PACKAGES = ("openjdk-17-jre-headless", "netcat-openbsd", "procps", "hostname")
 JAVA_HOME = "/usr/lib/jvm/java-17-openjdk-amd64"
-HOME = f"/apache-zookeeper-{zk_distribution.ZOOKEEPER_VERSION}-bin"
-UNUSED = (
+ZOOKEEPER_HOME = f"/apache-zookeeper-{zk_distribution.ZOOKEEPER_VERSION}-bin"
+UNUSED_DIRS = (
     *("usr/share/doc", "usr/share/man", "usr/share/info", "usr/share/locale", "usr/share/i18n"),
     *("var/cache/apt", "var/lib/apt/lists", "var/log", "proc", "sys", "dev", "run"),
 )
-"""Emptied: four nodes unpack the image each, and nothing of this is needed to run a server."""
+"""Directories that are emptied, because four nodes each unpack the image and a server needs none of their contents."""
 
-PAUSE = "docker.io/library/pause:e2e"
-ZOOKEEPER = "docker.io/library/zookeeper:3.9"
+PAUSE_IMAGE = "docker.io/library/pause:e2e"
+ZOOKEEPER_IMAGE = "docker.io/library/zookeeper:3.9"
 ARCHITECTURE = "amd64"
 
 
-def archives() -> dict[str, Path]:
-    """Each image's name and its archive, made or not yet."""
+def get_archives() -> dict[str, Path]:
+    """Return each image's archive path by image name. The archives may not exist yet."""
     recipe = Path(__file__)
-    pause = cache.folder("image-pause", [recipe, *sorted((gobuild.MODULES / "pause").iterdir())])
+    pause_dir = cache.get_entry_dir("image-pause", [recipe, *sorted((gobuild.MODULES_DIR / "pause").iterdir())])
     context = sorted(path for path in (HERE / "image").rglob("*") if path.is_file())
-    server = cache.folder("image-zookeeper", [recipe, Path(zk_distribution.__file__), *context])
-    return {PAUSE: pause / "pause.tar", ZOOKEEPER: server / "zookeeper.tar"}
+    zookeeper_dir = cache.get_entry_dir("image-zookeeper", [recipe, Path(zk_distribution.__file__), *context])
+    return {PAUSE_IMAGE: pause_dir / "pause.tar", ZOOKEEPER_IMAGE: zookeeper_dir / "zookeeper.tar"}
 
 
-def build(say: Say) -> None:
-    """Make what is not in the cache; root only (debootstrap). Raises :class:`BuildFailed`."""
-    made = archives()
-    started = time.monotonic()
-    cache.make(made[PAUSE].parent, _pause)
-    if cache.make(made[ZOOKEEPER].parent, lambda into: _zookeeper(into, say)):
-        say(f"images: made in {time.monotonic() - started:.0f} s")
+def build(on_progress: ProgressCallback) -> None:
+    """Build the images that are not cached. Requires root, for debootstrap. Raises `BuildError`."""
+    archives = get_archives()
+    start_time = time.monotonic()
+    cache.ensure_built(archives[PAUSE_IMAGE].parent, _build_pause)
+    if cache.ensure_built(
+        archives[ZOOKEEPER_IMAGE].parent, lambda output_dir: _build_zookeeper(output_dir, on_progress)
+    ):
+        on_progress(f"images: made in {time.monotonic() - start_time:.0f} s")
 
 
-def _pause(into: Path) -> None:
-    root = into / "root"
+def _build_pause(output_dir: Path) -> None:
+    root = output_dir / "root"
     root.mkdir()
-    gobuild.compile_one("pause", "e2e/pause", root / "pause")
-    _archive(root, into / "pause.tar", PAUSE, {"Entrypoint": ["/pause"], "User": "65535:65535"})
+    gobuild.compile_package("pause", "e2e/pause", root / "pause")
+    _write_archive(root, output_dir / "pause.tar", PAUSE_IMAGE, {"Entrypoint": ["/pause"], "User": "65535:65535"})
     shutil.rmtree(root)
 
 
-def _zookeeper(into: Path, say: Say) -> None:
-    root = into / "root"
-    say(f"images: Debian {SUITE} with a JRE, by debootstrap")
-    gobuild.persistently("Debian's packages", lambda: _debian(root, into / "debootstrap.log"), say)
-    for name in UNUSED:
+def _build_zookeeper(output_dir: Path, on_progress: ProgressCallback) -> None:
+    root = output_dir / "root"
+    on_progress(f"images: Debian {DEBIAN_SUITE} with a JRE, by debootstrap")
+    gobuild.fetch_with_retries(
+        "Debian's packages", lambda: _bootstrap_debian(root, output_dir / "debootstrap.log"), on_progress
+    )
+    for name in UNUSED_DIRS:
         shutil.rmtree(root / name, ignore_errors=True)
         (root / name).mkdir(parents=True, exist_ok=True)
     (root / "var/log/apt").mkdir()
-    _lay_out(root, _jars(say))
+    _install_zookeeper(root, _fetch_jars(on_progress))
     environment = {
-        "PATH": f"{HOME}/bin:{JAVA_HOME}/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+        "PATH": f"{ZOOKEEPER_HOME}/bin:{JAVA_HOME}/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
         "JAVA_HOME": JAVA_HOME,
         "LANG": "C.UTF-8",
-        "ZOOKEEPER_HOME": HOME,
+        "ZOOKEEPER_HOME": ZOOKEEPER_HOME,
         "ZOOCFGDIR": "/conf",
         "ZOO_CONF_DIR": "/conf",
         "ZOO_DATA_DIR": "/data",
@@ -89,39 +94,40 @@ def _zookeeper(into: Path, say: Say) -> None:
         "Env": [f"{name}={value}" for name, value in environment.items()],
         "Entrypoint": ["/docker-entrypoint.sh"],
         "Cmd": ["zkServer.sh", "start-foreground"],
-        "WorkingDir": HOME,
+        "WorkingDir": ZOOKEEPER_HOME,
     }
-    _archive(root, into / "zookeeper.tar", ZOOKEEPER, configuration)
+    _write_archive(root, output_dir / "zookeeper.tar", ZOOKEEPER_IMAGE, configuration)
     shutil.rmtree(root)
 
 
-def _debian(root: Path, log: Path) -> None:
-    shutil.rmtree(root, ignore_errors=True)  # of an attempt before
-    # What it mounts in there is gone when it ends, even by SIGKILL: a /proc is nothing to remove by its files.
+def _bootstrap_debian(root: Path, log: Path) -> None:
+    shutil.rmtree(root, ignore_errors=True)  # left by an earlier attempt
+    # In a private mount namespace, debootstrap's mounts vanish when it exits, even on SIGKILL. A leftover /proc mount
+    # must never be deleted recursively.
     unshare = ("unshare", "--mount", "--fork", "--kill-child")
     packages = f"--include={','.join(PACKAGES)}"
-    _run(*unshare, "debootstrap", "--variant=minbase", "--merged-usr", packages, SUITE, str(root), log=log)
+    _run(*unshare, "debootstrap", "--variant=minbase", "--merged-usr", packages, DEBIAN_SUITE, str(root), log=log)
 
 
-def _jars(say: Say) -> Path:
-    """ZooKeeper's jars, from the cache that the embedded cluster's members run from as well."""
+def _fetch_jars(on_progress: ProgressCallback) -> Path:
+    """Return the directory with ZooKeeper's jars, from the cache that the embedded cluster also uses."""
     home = zk_distribution.get_cache_dir()
     if not (home / "lib").is_dir():
         try:
-            zk_distribution.fill_cache(home, say)
-        except zk_distribution.MissingSoftwareError as why:
-            raise BuildFailed(str(why)) from why
+            zk_distribution.fill_cache(home, on_progress)
+        except zk_distribution.MissingSoftwareError as error:
+            raise BuildError(str(error)) from error
     return home / "lib"
 
 
-def _lay_out(root: Path, jars: Path) -> None:
-    home = root / HOME.removeprefix("/")
+def _install_zookeeper(root: Path, jars: Path) -> None:
+    home = root / ZOOKEEPER_HOME.removeprefix("/")
     shutil.copytree(HERE / "image" / "bin", home / "bin")
     shutil.copytree(jars, home / "lib")
     shutil.copy2(HERE / "image" / "docker-entrypoint.sh", root / "docker-entrypoint.sh")
     (home / "conf").mkdir()
     shutil.copy2(HERE / "image" / "logback.xml", home / "conf" / "logback.xml")
-    # The home stands at the root as in the official image; /opt/zookeeper is where the tutorial's image had it.
+    # The home is in the root directory, as in the official image. The tutorial's image had it at /opt/zookeeper.
     (root / "opt" / "zookeeper").mkdir(parents=True)
     _run("chroot", str(root), "groupadd", "--gid", "1000", "zookeeper")
     _run("chroot", str(root), "useradd", "--uid", "1000", "--gid", "1000", "--home-dir", "/data", "zookeeper")
@@ -131,9 +137,9 @@ def _lay_out(root: Path, jars: Path) -> None:
     shutil.copy2(HERE / "image" / "logback.xml", root / "conf" / "logback.xml")
 
 
-def _archive(root: Path, into: Path, name: str, configuration: Mapping[str, Any]) -> None:
-    """The folder as an image of one layer."""
-    layer = into.with_suffix(".layer")
+def _write_archive(root: Path, output: Path, name: str, configuration: Mapping[str, Any]) -> None:
+    """Write the directory `root` as a single-layer image."""
+    layer = output.with_suffix(".layer")
     _run("tar", "--numeric-owner", "--sort=name", "--mtime=@0", "-C", str(root), "-cf", str(layer), ".")
     with layer.open("rb") as content:
         digest = hashlib.file_digest(content, "sha256").hexdigest()
@@ -145,27 +151,29 @@ def _archive(root: Path, into: Path, name: str, configuration: Mapping[str, Any]
         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{digest}"]},
         "history": [{"created": "1970-01-01T00:00:00Z", "created_by": "tests/e2e"}],
     }
-    with tarfile.open(into, "w") as archive:
+    with tarfile.open(output, "w") as archive:
         config = json.dumps(image).encode()
         config_name = f"{hashlib.sha256(config).hexdigest()}.json"
-        _add(archive, config_name, config)
+        _add_file(archive, config_name, config)
         archive.add(layer, "layer.tar")
         manifest = [{"Config": config_name, "RepoTags": [name], "Layers": ["layer.tar"]}]
-        _add(archive, "manifest.json", json.dumps(manifest).encode())
+        _add_file(archive, "manifest.json", json.dumps(manifest).encode())
     layer.unlink()
 
 
-def _add(archive: tarfile.TarFile, name: str, data: bytes) -> None:
+def _add_file(archive: tarfile.TarFile, name: str, data: bytes) -> None:
     entry = tarfile.TarInfo(name)
     entry.size = len(data)
     archive.addfile(entry, io.BytesIO(data))
 
 
 def _run(*command: str, log: Path | None = None) -> None:
-    done = subprocess.run(
+    result = subprocess.run(
         ["nice", "-n", "19", *command], stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False
     )
     if log is not None:
-        log.write_text(done.stdout + done.stderr)
-    if done.returncode != 0:
-        raise BuildFailed(f"{' '.join(command)} ended with {done.returncode}:\n{(done.stdout + done.stderr)[-4000:]}")
+        log.write_text(result.stdout + result.stderr)
+    if result.returncode != 0:
+        raise BuildError(
+            f"{' '.join(command)} ended with {result.returncode}:\n{(result.stdout + result.stderr)[-4000:]}"
+        )

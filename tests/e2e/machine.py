@@ -1,8 +1,8 @@
-"""What the clusters with real nodes share of one machine: subnets, and settings of the kernel.
+"""Machine-wide resources that clusters with real nodes share: subnets and kernel settings.
 
-A register in ``/run`` tells which cluster has which subnet, and who started it. So two runs side by side never take
-the same one; what a killed run has left behind is found, whichever folder it was in; and the kernel's settings are
-put back when the last cluster has gone.
+A registry in ``/run`` records each cluster's subnet and the process that started it. Concurrent runs therefore never
+use the same subnet, and the leftovers of a killed run can be found in any directory. The kernel settings are restored
+when the last cluster stops.
 """
 
 from __future__ import annotations
@@ -16,98 +16,104 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from tests.e2e import network
-from tests.e2e.network import Net
-from tests.e2e.process_registry import Ledger, Started
+from tests.e2e.network import ClusterNetwork
+from tests.e2e.process_registry import ProcessRecord, ProcessRegistry
 
-REGISTER = Path("/run/zktui-e2e")
-SETTINGS = tuple(
+RESERVATIONS_DIR = Path("/run/zktui-e2e")
+KERNEL_SETTINGS = tuple(
     f"/proc/sys/{name}"
     for name in (
         *("vm/overcommit_memory", "vm/panic_on_oom", "kernel/panic", "kernel/panic_on_oops"),
         *("kernel/keys/root_maxkeys", "kernel/keys/root_maxbytes"),
     )
 )
-"""The kubelet sets these (its container manager's setupKernelTunables); they have no namespace."""
+"""The sysctls that the kubelet sets (in its container manager's setupKernelTunables). They are not namespaced."""
 
-INOTIFY = "/proc/sys/fs/inotify/max_user_instances"
-INSTANCES = 1024
-"""A node takes nine; of the usual 128 three clusters of four nodes leave none, and then a kubelet ends."""
+INOTIFY_SETTING = "/proc/sys/fs/inotify/max_user_instances"
+MIN_INOTIFY_INSTANCES = 1024
+"""Each node uses nine instances. Three clusters of four nodes exhaust the default of 128, and a kubelet then exits."""
 
 
 @dataclass(frozen=True)
-class Entry:
-    """One cluster in the register."""
+class Reservation:
+    """One cluster's entry in the machine-wide registry."""
 
-    net: Net
+    net: ClusterNetwork
     folder: Path
-    starter: Started
-    kept: bool
-    """It is meant to outlive its starter."""
+    owner: ProcessRecord
+    persistent: bool
+    """Whether the cluster is meant to outlive the process that started it."""
 
     @property
-    def abandoned(self) -> bool:
-        """Nobody will end it any more."""
-        if self.starter.alive():
+    def is_abandoned(self) -> bool:
+        """Whether no process is left that would stop the cluster."""
+        if self.owner.is_alive():
             return False
-        return not self.kept or not any(one.alive() for one in Ledger(self.folder).processes)
+        return not self.persistent or not any(process.is_alive() for process in ProcessRegistry(self.folder).processes)
 
 
-def reserve(folder: Path, *, kept: bool) -> Net:
-    """A subnet of its own for the cluster in that folder. The first one remembers the kernel's settings.
+def reserve(folder: Path, *, persistent: bool) -> ClusterNetwork:
+    """Reserve a subnet for the cluster in `folder`. The first reservation saves the kernel settings.
 
-    Raises RuntimeError when no subnet is free.
+    Raises RuntimeError if no subnet is free.
     """
-    with _register():
-        known = entries()
-        if not known:
-            _write(_kernel(), {path: _read(path) for path in (*SETTINGS, INOTIFY) if Path(path).exists()})
-            if int(_read(INOTIFY)) < INSTANCES:
-                Path(INOTIFY).write_text(str(INSTANCES))
-        net = network.free({entry.net.index for entry in known})
-        record = {"folder": str(folder), "starter": asdict(Started.of("starter", os.getpid())), "kept": kept}
-        _write(REGISTER / f"{net.index}.json", record)
+    with _lock_reservations():
+        existing = list_reservations()
+        if not existing:
+            _write_json(
+                _get_saved_settings_path(),
+                {path: _read_setting(path) for path in (*KERNEL_SETTINGS, INOTIFY_SETTING) if Path(path).exists()},
+            )
+            if int(_read_setting(INOTIFY_SETTING)) < MIN_INOTIFY_INSTANCES:
+                Path(INOTIFY_SETTING).write_text(str(MIN_INOTIFY_INSTANCES))
+        net = network.find_free_network({reservation.net.index for reservation in existing})
+        record = {
+            "folder": str(folder),
+            "starter": asdict(ProcessRecord.from_pid("starter", os.getpid())),
+            "kept": persistent,
+        }
+        _write_json(RESERVATIONS_DIR / f"{net.index}.json", record)
         return net
 
 
-def release(net: Net) -> None:
-    """The subnet is free again. With the last one the kernel is set as it was before the first. Safe to call again."""
-    with _register():
-        (REGISTER / f"{net.index}.json").unlink(missing_ok=True)
-        if not entries() and _kernel().exists():
-            for path, value in json.loads(_kernel().read_text()).items():
-                if _read(path) != value:
+def release(net: ClusterNetwork) -> None:
+    """Release the subnet. Releasing the last one restores the saved kernel settings. Idempotent."""
+    with _lock_reservations():
+        (RESERVATIONS_DIR / f"{net.index}.json").unlink(missing_ok=True)
+        if not list_reservations() and _get_saved_settings_path().exists():
+            for path, value in json.loads(_get_saved_settings_path().read_text()).items():
+                if _read_setting(path) != value:
                     Path(path).write_text(value)
-            _kernel().unlink()
+            _get_saved_settings_path().unlink()
 
 
-def entries() -> list[Entry]:
-    """All that are in the register."""
-    found: list[Entry] = []
-    for path in sorted(REGISTER.glob("[0-9]*.json")):
+def list_reservations() -> list[Reservation]:
+    reservations: list[Reservation] = []
+    for path in sorted(RESERVATIONS_DIR.glob("[0-9]*.json")):
         record = json.loads(path.read_text())
-        starter = Started(**record["starter"])
-        found.append(Entry(Net(int(path.stem)), Path(record["folder"]), starter, record["kept"]))
-    return found
+        owner = ProcessRecord(**record["starter"])
+        reservations.append(Reservation(ClusterNetwork(int(path.stem)), Path(record["folder"]), owner, record["kept"]))
+    return reservations
 
 
-def _kernel() -> Path:
-    return REGISTER / "kernel.json"
+def _get_saved_settings_path() -> Path:
+    return RESERVATIONS_DIR / "kernel.json"
 
 
-def _write(path: Path, content: object) -> None:
-    """All of it or nothing."""
-    fresh = path.with_suffix(".new")
-    fresh.write_text(json.dumps(content))
-    fresh.replace(path)
+def _write_json(path: Path, content: object) -> None:
+    """Write the file atomically."""
+    temp_path = path.with_suffix(".new")
+    temp_path.write_text(json.dumps(content))
+    temp_path.replace(path)
 
 
-def _read(path: str) -> str:
+def _read_setting(path: str) -> str:
     return Path(path).read_text().strip()
 
 
 @contextmanager
-def _register() -> Generator[None]:
-    REGISTER.mkdir(mode=0o700, exist_ok=True)
-    with (REGISTER / "lock").open("w") as lock:
+def _lock_reservations() -> Generator[None]:
+    RESERVATIONS_DIR.mkdir(mode=0o700, exist_ok=True)
+    with (RESERVATIONS_DIR / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         yield

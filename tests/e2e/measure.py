@@ -1,10 +1,10 @@
-"""``python -m tests.e2e.measure``: rolling maintenance of all four nodes of the real cluster, judged from outside.
+"""``python -m tests.e2e.measure``: measure a rolling maintenance of all four nodes of the real cluster.
 
-Each run begins alike: node-4 is empty, every member serves; before zktui's, it has been Ready for over a minute. The
-judge is a process of its own (quorum_monitor.py). Figures of all runs go to measured.jsonl beside this file, and
-docs/measured.md is made from those.
+Every run starts from the same state: node-4 is empty and every member is serving. Before a zktui run, every member has
+also been Ready for over a minute. A separate process (quorum_monitor.py) observes the ensemble. The results of all runs
+are saved in measured.jsonl next to this file, and docs/measured.md is generated from them.
 
-Exit codes: 0 measured; 1 a run did not end as it should, which is told; 75 this machine lacks something.
+Exit codes: 0 success; 1 a run failed, and the reason is printed; 75 a requirement is missing on this machine.
 """
 
 from __future__ import annotations
@@ -25,157 +25,164 @@ import msgspec
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import measured, requirements
-from tests.e2e.__main__ import SKIPPED, complain, say
-from tests.e2e.drain_methods import WAYS, Bench, Took
-from tests.e2e.measured import Run
-from tests.e2e.quorum_monitor import READY
-from tests.e2e.quorum_stats import Verdict
-from tests.e2e.shapes import SHAPES, ShapedStage
+from tests.e2e.__main__ import EXIT_SKIPPED, log_progress, print_stderr
+from tests.e2e.drain_methods import METHODS, DrainHarness, DrainTiming
+from tests.e2e.measured import MeasuredRun
+from tests.e2e.quorum_monitor import READY_MESSAGE
+from tests.e2e.quorum_stats import QuorumStats
+from tests.e2e.shapes import SHAPES, ShapedCluster
 
-SETTLE = 65.0
-"""zktui gives a member that has been Ready for less than a minute its dwell before it lets another go; the other ways
-wait for nothing."""
-QUIET = 0.4
-"""Of the processors; more in use than an idle cluster needs disturbs the figures."""
-JUDGED = 2 * CLUSTER_DEADLINE
-ROOT = Path(__file__).parents[2]
+SETTLE_SECONDS = 65.0
+"""How long members must have been Ready before a zktui run.
+
+If a member has been Ready for under a minute, zktui waits out its stabilization period before it evicts another. The
+other methods do not wait.
+"""
+MAX_IDLE_CPU_USAGE = 0.4
+"""The share of all CPUs that an idle cluster may use. A higher load distorts the measurements."""
+MONITOR_TIMEOUT = 2 * CLUSTER_DEADLINE
+REPO_ROOT = Path(__file__).parents[2]
 
 
 @dataclass
-class Judgement:
-    """`verdict` is there once the block has ended."""
+class MonitorResult:
+    """The result of `monitor_ensemble`. `stats` is set when the `with` block exits."""
 
-    verdict: Verdict | None = None
+    stats: QuorumStats | None = None
 
 
 @contextmanager
-def judging(bench: Bench, log: Path, *options: str) -> Generator[Judgement]:
-    """Have the ensemble judged, by another process, while the block runs and until all members serve again.
+def monitor_ensemble(harness: DrainHarness, log: Path, *options: str) -> Generator[MonitorResult]:
+    """Monitor the ensemble from another process while the block runs, and then until all members are serving again.
 
-    `options` are the judge's, for an ensemble that is not the project's own.
+    `options` are extra flags for the monitor, needed for an ensemble that is not from the project's manifest.
     """
-    command = [sys.executable, "-m", "tests.e2e.quorum_monitor", "--kubectl", bench.program, "--log", str(log)]
-    judge = subprocess.Popen(
-        [*command, "--kubeconfig", str(bench.stage.kubeconfig), *options],
-        cwd=ROOT,
+    command = [sys.executable, "-m", "tests.e2e.quorum_monitor", "--kubectl", harness.kubectl_path, "--log", str(log)]
+    monitor = subprocess.Popen(
+        [*command, "--kubeconfig", str(harness.cluster.kubeconfig), *options],
+        cwd=REPO_ROOT,
         stdin=subprocess.PIPE,
         stdout=subprocess.PIPE,
         text=True,
     )
-    found = Judgement()
+    result = MonitorResult()
     try:
-        assert judge.stdout is not None
-        word = judge.stdout.readline().strip()
-        assert word == READY, f"the judge ended with {judge.wait(JUDGED)} instead of judging"
-        yield found
-        # The end of its input tells it that what it judges is over.
-        said, _ = judge.communicate(timeout=JUDGED)
-        assert judge.returncode == 0, f"the judge ended with {judge.returncode}"
-        found.verdict = msgspec.json.decode(said, type=Verdict)
+        assert monitor.stdout is not None
+        first_line = monitor.stdout.readline().strip()
+        assert first_line == READY_MESSAGE, f"the judge ended with {monitor.wait(MONITOR_TIMEOUT)} instead of judging"
+        yield result
+        # Closing the monitor's stdin signals that the operation is over.
+        output, _ = monitor.communicate(timeout=MONITOR_TIMEOUT)
+        assert monitor.returncode == 0, f"the judge ended with {monitor.returncode}"
+        result.stats = msgspec.json.decode(output, type=QuorumStats)
     finally:
-        if judge.poll() is None:
-            judge.kill()
-            judge.communicate()
+        if monitor.poll() is None:
+            monitor.kill()
+            monitor.communicate()
 
 
-def once(bench: Bench, shape: str, way: str, folder: Path, settle: float = SETTLE) -> Run:
-    """One maintenance of all nodes. Raises AssertionError when it does not end as it should."""
+def measure_once(
+    harness: DrainHarness, shape: str, method: str, folder: Path, settle_seconds: float = SETTLE_SECONDS
+) -> MeasuredRun:
+    """Measure one maintenance of all nodes. Raises AssertionError if the maintenance fails."""
     folder.mkdir(parents=True)
-    bench.arrange(settle if way in measured.ZKTUI else 0.0)
-    busy = in_use()
-    if busy > QUIET:
-        complain(f"{busy:.0%} of the processors are in use already: what follows says little")
-    with judging(bench, folder / "client.log") as judgement:
-        took = WAYS[way](bench, folder)
-    assert judgement.verdict is not None
-    (folder / "verdict.json").write_text(json.dumps(judgement.verdict.document(), indent=1))
-    return _run(shape, way, took, judgement.verdict, busy)
+    harness.reset(settle_seconds if method in measured.ZKTUI_METHODS else 0.0)
+    cpu_usage = measure_cpu_usage()
+    if cpu_usage > MAX_IDLE_CPU_USAGE:
+        print_stderr(f"{cpu_usage:.0%} of the processors are in use already: what follows says little")
+    with monitor_ensemble(harness, folder / "client.log") as result:
+        timing = METHODS[method](harness, folder)
+    assert result.stats is not None
+    (folder / "verdict.json").write_text(json.dumps(result.stats.to_dict(), indent=1))
+    return _build_run(shape, method, timing, result.stats, cpu_usage)
 
 
-def in_use(seconds: float = 3.0) -> float:
-    """How much of the machine's processors is in use, over so many seconds: 0 to 1."""
-    idle_before, all_before = _ticks()
+def measure_cpu_usage(seconds: float = 3.0) -> float:
+    """Return the machine's CPU usage over the next `seconds`, from 0 to 1."""
+    idle_before, total_before = _read_cpu_ticks()
     time.sleep(seconds)
-    idle, every = _ticks()
-    return 1 - (idle - idle_before) / (every - all_before)
+    idle, total = _read_cpu_ticks()
+    return 1 - (idle - idle_before) / (total - total_before)
 
 
-def _ticks() -> tuple[int, int]:
-    """Idle ones, and all of them, of all processors since boot (the first line of /proc/stat)."""
-    first = Path("/proc/stat").read_text().splitlines()[0]
-    ticks = [int(word) for word in first.split()[1:9]]
+def _read_cpu_ticks() -> tuple[int, int]:
+    """Return the idle and total ticks of all CPUs since boot, from the first line of /proc/stat."""
+    cpu_line = Path("/proc/stat").read_text().splitlines()[0]
+    ticks = [int(field) for field in cpu_line.split()[1:9]]
     return ticks[3] + ticks[4], sum(ticks)
 
 
-def _run(shape: str, way: str, took: Took, verdict: Verdict, busy: float) -> Run:
-    assert verdict.whole_since is not None, "not all members serve in the end"
-    # A way may be over before the last member that it moved serves again; its time is not.
-    ended = max(took.ended, verdict.began + verdict.whole_since)
-    return Run(
+def _build_run(shape: str, method: str, timing: DrainTiming, stats: QuorumStats, cpu_usage: float) -> MeasuredRun:
+    assert stats.whole_since is not None, "not all members serve in the end"
+    # A method may return before the last evicted member is serving again. That wait counts toward its time.
+    ended_at = max(timing.ended_at, stats.began + stats.whole_since)
+    return MeasuredRun(
         shape=shape,
-        way=way,
-        evictions=len(verdict.evictions),
-        elections=verdict.elections,
-        below_majority=round(verdict.below_majority, 2),
-        without_leader=round(verdict.without_leader, 2),
-        trouble=[[each.serving_before, each.epochs, round(each.seconds, 2)] for each in verdict.episodes],
-        acknowledged=verdict.writes.acknowledged,
-        lost=sum(len(names) for names in verdict.writes.lost.values()),
-        unchecked=len(verdict.writes.unchecked),
-        longest_gap=round(verdict.writes.longest_gap, 2),
-        seconds=round(ended - took.began, 1),
-        dwell=took.dwell,
-        blind=round(verdict.most_late, 2),
-        busy=round(busy, 2),
+        way=method,
+        evictions=len(stats.evictions),
+        elections=stats.elections,
+        below_majority=round(stats.below_majority, 2),
+        without_leader=round(stats.without_leader, 2),
+        trouble=[[episode.serving_before, episode.epochs, round(episode.seconds, 2)] for episode in stats.episodes],
+        acknowledged=stats.writes.acknowledged,
+        lost=sum(len(names) for names in stats.writes.lost.values()),
+        unchecked=len(stats.writes.unchecked),
+        longest_gap=round(stats.writes.longest_gap, 2),
+        seconds=round(ended_at - timing.started_at, 1),
+        dwell=timing.stabilization_seconds,
+        blind=round(stats.most_late, 2),
+        busy=round(cpu_usage, 2),
     )
 
 
-def several(bench: Bench, shape: str, ways: Iterable[str], runs: int, folder: Path) -> Iterator[Run]:
-    """The ways in turn, so that what disturbs the machine for a while disturbs all of them."""
-    for number in range(1, runs + 1):
-        for way in ways:
-            say(f"{shape}, {way}, run {number} of {runs}")
+def measure_repeatedly(
+    harness: DrainHarness, shape: str, methods: Iterable[str], run_count: int, folder: Path
+) -> Iterator[MeasuredRun]:
+    """Measure the methods in round-robin order, so that a temporary load on the machine affects all of them."""
+    for number in range(1, run_count + 1):
+        for method in methods:
+            log_progress(f"{shape}, {method}, run {number} of {run_count}")
             try:
-                run = once(bench, shape, way, folder / f"{shape}-{way}-{number}")
-            except (AssertionError, subprocess.SubprocessError) as why:
-                complain(f"{shape}, {way}, run {number} failed: {why}")
-                run = measured.failure(shape, way, str(why).partition("\n")[0])
-            say(json.dumps(dataclasses.asdict(run)))
+                run = measure_once(harness, shape, method, folder / f"{shape}-{method}-{number}")
+            except (AssertionError, subprocess.SubprocessError) as error:
+                print_stderr(f"{shape}, {method}, run {number} failed: {error}")
+                run = measured.make_failed_run(shape, method, str(error).partition("\n")[0])
+            log_progress(json.dumps(dataclasses.asdict(run)))
             yield run
 
 
-def main(arguments: list[str]) -> int:
-    options = _parser().parse_args(arguments)
-    part = requirements.real(say)
-    if part.lacks:
-        complain(f"SKIPPED: {part.name}: this machine lacks {'; '.join(part.lacks)}")
-        return SKIPPED
-    folder: Path = options.folder or Path(tempfile.mkdtemp(prefix="zktui-measure-"))
-    say(f"logs and verdicts: {folder}")
-    shapes = [*SHAPES] if options.shape == "all" else [options.shape]
-    ways = [*WAYS] if options.way == "all" else [options.way]
-    fresh: list[Run] = []
+def main(argv: list[str]) -> int:
+    args = _build_parser().parse_args(argv)
+    requirement = requirements.check_real_nodes(log_progress)
+    if requirement.missing:
+        print_stderr(f"SKIPPED: {requirement.name}: this machine lacks {'; '.join(requirement.missing)}")
+        return EXIT_SKIPPED
+    folder: Path = args.folder or Path(tempfile.mkdtemp(prefix="zktui-measure-"))
+    log_progress(f"logs and verdicts: {folder}")
+    shapes = [*SHAPES] if args.shape == "all" else [args.shape]
+    methods = [*METHODS] if args.way == "all" else [args.way]
+    runs: list[MeasuredRun] = []
     for shape in shapes:
-        place = folder / f"{shape}-{time.strftime('%H%M%S')}"
-        place.mkdir(parents=True)
-        stage = ShapedStage(place, shape)
+        shape_dir = folder / f"{shape}-{time.strftime('%H%M%S')}"
+        shape_dir.mkdir(parents=True)
+        cluster = ShapedCluster(shape_dir, shape)
         try:
-            stage.ready()
-            for run in several(Bench(stage), shape, ways, options.runs, place):
-                fresh.append(run)
-                if options.keep:
-                    measured.keep(fresh)
+            cluster.wait_for_quorum()
+            for run in measure_repeatedly(DrainHarness(cluster), shape, methods, args.runs, shape_dir):
+                runs.append(run)
+                if args.keep:
+                    measured.save_runs(runs)
         finally:
-            stage.strike()
-    sys.stdout.write(measured.tables(fresh))
-    return 1 if any(run.failed for run in fresh) else 0
+            cluster.stop()
+    sys.stdout.write(measured.render_tables(runs))
+    return 1 if any(run.failed for run in runs) else 0
 
 
-def _parser() -> argparse.ArgumentParser:
+def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m tests.e2e.measure", description=__doc__)
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
     parser.add_argument("--shape", choices=[*SHAPES, "all"], default="all")
-    parser.add_argument("--way", choices=[*WAYS, "all"], default="all")
+    parser.add_argument("--way", choices=[*METHODS, "all"], default="all")
     parser.add_argument("--runs", type=int, default=5, help="of each (default: 5)")
     parser.add_argument("--folder", type=Path, help="for the cluster, logs and verdicts (default: a new one)")
     parser.add_argument(

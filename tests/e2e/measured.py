@@ -1,6 +1,6 @@
-"""The figures of measured runs, as a file and as the page docs/measured.md that is made from it.
+"""Stores the measured runs and generates docs/measured.md from them.
 
-``python -m tests.e2e.measured`` makes the page anew from the file.
+``python -m tests.e2e.measured`` regenerates the page from the data file.
 """
 
 from __future__ import annotations
@@ -14,14 +14,14 @@ from pathlib import Path
 
 from tests.e2e import drain_methods, shapes
 
-DATA = Path(__file__).parent / "measured.jsonl"
-PAGE = Path(__file__).parents[2] / "docs" / "measured.md"
-ZKTUI, BY_HAND = ("keys", "headless"), "by-hand"
+DATA_PATH = Path(__file__).parent / "measured.jsonl"
+PAGE_PATH = Path(__file__).parents[2] / "docs" / "measured.md"
+ZKTUI_METHODS, MANUAL_METHOD = ("keys", "headless"), "by-hand"
 
 
 @dataclass(frozen=True, slots=True)
-class Run:
-    """One maintenance of all nodes. Times in seconds."""
+class MeasuredRun:
+    """The measurements of one maintenance of all nodes, with times in seconds. The fields are the data file's keys."""
 
     shape: str
     way: str
@@ -31,111 +31,121 @@ class Run:
     without_leader: float
     acknowledged: int
     lost: int
-    """Acknowledged writes that a member did not have in the end, summed over the members."""
+    """The number of acknowledged writes missing at the end, summed over all members."""
     unchecked: int
-    """Members that could not be asked for them."""
+    """The number of members that could not be checked for lost writes."""
     longest_gap: float
     seconds: float
-    """Until the last node was done, and every member served."""
+    """The time until the last node was done and every member was serving."""
     dwell: float
-    """How much of that was zktui letting a member serve before it took the next."""
+    """The part of `seconds` that zktui spent in stabilization periods."""
     blind: float
-    """The longest time between two looks of the judge."""
+    """The longest interval between two samples of the monitor."""
     busy: float
-    """How much of the machine's processors was in use right before, the idle cluster included: 0 to 1."""
+    """The machine's CPU usage just before the run, including the idle cluster, from 0 to 1."""
     trouble: list[list[float]] = field(default_factory=list[list[float]])
-    """Of each stretch below majority or without a leader: how many members served right before it, by how much the
-    epoch grew in it (none: they were silent, and held no election), and its seconds."""
+    """One entry per period below majority or without a leader.
+
+    Each holds the number of members serving just before, the epoch increase, and the duration. An increase of zero
+    means that the members were unresponsive but held no election.
+    """
     failed: str = ""
-    """Why it did not end as it should; its figures then mean nothing."""
+    """The reason the run failed, or "". The other fields of a failed run are meaningless."""
 
     @property
-    def without_dwell(self) -> float:
+    def seconds_without_stabilization(self) -> float:
         return self.seconds - self.dwell
 
 
-def failure(shape: str, way: str, why: str) -> Run:
-    """A run of which nothing else is known."""
-    return Run(shape, way, 0, 0, 0.0, 0.0, 0, 0, 0, 0.0, 0.0, 0.0, 0.0, 0.0, failed=why)
+def make_failed_run(shape: str, method: str, reason: str) -> MeasuredRun:
+    """Return a failed run without measurements."""
+    return MeasuredRun(shape, method, 0, 0, 0.0, 0.0, 0, 0, 0, 0.0, 0.0, 0.0, 0.0, 0.0, failed=reason)
 
 
 @dataclass(frozen=True, slots=True)
-class Figure:
+class Metric:
     name: str
-    value: Callable[[Run], float]
+    value: Callable[[MeasuredRun], float]
     digits: int = 0
 
 
-FIGURES = (
-    Figure("evictions", lambda run: run.evictions),
-    Figure("elections", lambda run: run.elections),
-    Figure("below majority", lambda run: run.below_majority, 1),
-    Figure("without a leader", lambda run: run.without_leader, 1),
-    Figure("longest gap in writes", lambda run: run.longest_gap, 1),
-    Figure("acknowledged writes lost", lambda run: run.lost + run.unchecked),
-    Figure("total", lambda run: run.seconds, 0),
-    Figure("total without dwell", lambda run: run.without_dwell, 0),
+METRICS = (
+    Metric("evictions", lambda run: run.evictions),
+    Metric("elections", lambda run: run.elections),
+    Metric("below majority", lambda run: run.below_majority, 1),
+    Metric("without a leader", lambda run: run.without_leader, 1),
+    Metric("longest gap in writes", lambda run: run.longest_gap, 1),
+    Metric("acknowledged writes lost", lambda run: run.lost + run.unchecked),
+    Metric("total", lambda run: run.seconds, 0),
+    Metric("total without dwell", lambda run: run.seconds_without_stabilization, 0),
 )
-SECONDS = ("below majority", "without a leader", "longest gap in writes", "total", "total without dwell")
+METRICS_IN_SECONDS = ("below majority", "without a leader", "longest gap in writes", "total", "total without dwell")
 
 
-def keep(fresh: Sequence[Run]) -> None:
-    """Put these runs in place of all that were measured of the same shape and way, and make the page."""
-    new = {(run.shape, run.way) for run in fresh}
-    kept = [run for run in load() if (run.shape, run.way) not in new] + list(fresh)
-    DATA.write_text("".join(json.dumps(dataclasses.asdict(run)) + "\n" for run in kept))
-    PAGE.write_text(page(kept))
+def save_runs(new_runs: Sequence[MeasuredRun]) -> None:
+    """Replace the stored runs that have the same shape and method as `new_runs`, and regenerate the page."""
+    replaced = {(run.shape, run.way) for run in new_runs}
+    runs = [run for run in load_runs() if (run.shape, run.way) not in replaced] + list(new_runs)
+    DATA_PATH.write_text("".join(json.dumps(dataclasses.asdict(run)) + "\n" for run in runs))
+    PAGE_PATH.write_text(render_page(runs))
 
 
-def load() -> list[Run]:
-    return [Run(**json.loads(line)) for line in DATA.read_text().splitlines()] if DATA.exists() else []
+def load_runs() -> list[MeasuredRun]:
+    return (
+        [MeasuredRun(**json.loads(line)) for line in DATA_PATH.read_text().splitlines()] if DATA_PATH.exists() else []
+    )
 
 
-def tables(runs: Sequence[Run]) -> str:
-    """For each shape a line for each way: median of its runs, and the worst where that differs."""
+def render_tables(runs: Sequence[MeasuredRun]) -> str:
+    """Return a table per shape with a row per method. Cells show the median, and the worst value if it differs."""
     lines: list[str] = []
     for shape in shapes.SHAPES:
-        mine = [run for run in runs if run.shape == shape]
-        if not mine:
+        shape_runs = [run for run in runs if run.shape == shape]
+        if not shape_runs:
             continue
-        lines += ["", f"## {shapes.SAID[shape]}", "", shapes.WORDS[shape], ""]
-        lines += ["| rolling maintenance of four nodes | runs | " + " | ".join(f.name for f in FIGURES) + " |"]
-        lines += ["| --- " * (len(FIGURES) + 2) + "|"]
-        for way in drain_methods.WAYS:
-            every = [run for run in mine if run.way == way]
-            if every:
-                of = [run for run in every if not run.failed]
+        lines += ["", f"## {shapes.SHAPE_TITLES[shape]}", "", shapes.SHAPE_DESCRIPTIONS[shape], ""]
+        lines += [
+            "| rolling maintenance of four nodes | runs | " + " | ".join(metric.name for metric in METRICS) + " |"
+        ]
+        lines += ["| --- " * (len(METRICS) + 2) + "|"]
+        for method in drain_methods.METHODS:
+            method_runs = [run for run in shape_runs if run.way == method]
+            if method_runs:
+                method_successes = [run for run in method_runs if not run.failed]
                 count = (
-                    f"{len(every)}, of which {len(every) - len(of)} failed" if len(of) < len(every) else str(len(of))
+                    f"{len(method_runs)}, of which {len(method_runs) - len(method_successes)} failed"
+                    if len(method_successes) < len(method_runs)
+                    else str(len(method_successes))
                 )
-                cells = [_cell(figure, of) for figure in FIGURES]
-                lines.append(f"| {drain_methods.SAID[way]} | {count} | " + " | ".join(cells) + " |")
-        whole = [run for run in mine if not run.failed]
-        lines += [*_ratio(whole), *_quiet(whole)]
+                cells = [_format_cell(metric, method_successes) for metric in METRICS]
+                lines.append(f"| {drain_methods.METHOD_LABELS[method]} | {count} | " + " | ".join(cells) + " |")
+        successes = [run for run in shape_runs if not run.failed]
+        lines += [*_describe_ratio(successes), *_describe_noise(successes)]
     return "\n".join(lines) + "\n"
 
 
-def _cell(figure: Figure, runs: Sequence[Run]) -> str:
-    values = [figure.value(run) for run in runs]
+def _format_cell(metric: Metric, runs: Sequence[MeasuredRun]) -> str:
+    values = [metric.value(run) for run in runs]
     if not values:
         return "–"
-    unit = " s" if figure.name in SECONDS else ""
-    middle, worst = (f"{value:.{figure.digits}f}" for value in (statistics.median(values), max(values)))
-    return f"{middle}{unit}" if middle == worst else f"{middle}{unit} ({worst})"
+    unit = " s" if metric.name in METRICS_IN_SECONDS else ""
+    median, worst = (f"{value:.{metric.digits}f}" for value in (statistics.median(values), max(values)))
+    return f"{median}{unit}" if median == worst else f"{median}{unit} ({worst})"
 
 
-def _ratio(runs: Sequence[Run]) -> list[str]:
-    """How much longer zktui takes than the careful order, the dwell set aside."""
-    hand = [run.seconds for run in runs if run.way == BY_HAND]
-    told = [
-        f"{drain_methods.SAID[way]} {statistics.median(own) / statistics.median(hand):.2f} times"
-        for way in ZKTUI
-        if hand and (own := [run.without_dwell for run in runs if run.way == way])
+def _describe_ratio(runs: Sequence[MeasuredRun]) -> list[str]:
+    """Describe how much longer zktui takes than the manual order, excluding stabilization periods."""
+    manual_seconds = [run.seconds for run in runs if run.way == MANUAL_METHOD]
+    ratios = [
+        f"{drain_methods.METHOD_LABELS[method]} {statistics.median(zktui_seconds) / statistics.median(manual_seconds):.2f} times"
+        for method in ZKTUI_METHODS
+        if manual_seconds
+        and (zktui_seconds := [run.seconds_without_stabilization for run in runs if run.way == method])
     ]
-    return ["", f"Without the dwell, beside the careful order by hand: {'; '.join(told)}."] if told else []
+    return ["", f"Without the dwell, beside the careful order by hand: {'; '.join(ratios)}."] if ratios else []
 
 
-HEAD = """\
+PAGE_HEADER = """\
 # What a rolling maintenance costs, measured
 
 Four real nodes, three members of ZooKeeper 3.9 on Kubernetes 1.37, a budget of `maxUnavailable: 1`; each node is
@@ -163,21 +173,21 @@ A program that knows nothing of zktui judges each run from outside: ten times a 
 """
 
 
-def page(runs: Sequence[Run]) -> str:
-    return HEAD + tables(runs)
+def render_page(runs: Sequence[MeasuredRun]) -> str:
+    return PAGE_HEADER + render_tables(runs)
 
 
-def _quiet(runs: Sequence[Run]) -> list[str]:
-    """How far the figures can be trusted."""
+def _describe_noise(runs: Sequence[MeasuredRun]) -> list[str]:
+    """Describe the machine load and the sampling intervals, which limit the accuracy of the results."""
     if not runs:
         return []
-    busy, blind = [run.busy for run in runs], max(run.blind for run in runs)
+    cpu_usages, max_interval = [run.busy for run in runs], max(run.blind for run in runs)
     return [
         "",
-        f"Before a run {statistics.median(busy):.0%} of the processors were in use, the idle cluster included, and "
-        f"{max(busy):.0%} at most; the judge never looked away for longer than {blind:.2f} s.",
+        f"Before a run {statistics.median(cpu_usages):.0%} of the processors were in use, the idle cluster included, and "
+        f"{max(cpu_usages):.0%} at most; the judge never looked away for longer than {max_interval:.2f} s.",
     ]
 
 
 if __name__ == "__main__":
-    PAGE.write_text(page(load()))
+    PAGE_PATH.write_text(render_page(load_runs()))

@@ -1,9 +1,11 @@
-"""One bridge on this machine for the nodes, and a network namespace for each of them behind it.
+"""The cluster's network: one bridge on the host, with a network namespace per node behind it.
 
-A node is the far end of a veth pair, with an address of its own on the bridge; its pods are on a bridge inside its
-namespace, made by the CNI plugin. Every cluster has a /16 of its own, 10.2xx.0.0/16 : nodes and the bridge itself in
-its subnet 0, the pods of node N in subnet N, Services in the upper half. Nothing has a route to anywhere else: there
-is no default route in a node, no forwarding on this machine and no masquerading.
+Each node is the far end of a veth pair and has its own address on the bridge. Its pods are on a second bridge inside
+its namespace, which the CNI plugin creates.
+
+Each cluster has its own 10.2xx.0.0/16. The nodes and the bridge are in subnet 0, the pods of node N in subnet N, and
+Services in the upper half. Nothing is routed outside: nodes have no default route, and the host does no forwarding or
+masquerading.
 """
 
 from __future__ import annotations
@@ -16,106 +18,106 @@ from dataclasses import dataclass
 from typing import Any, cast
 
 FIRST_INDEX, LAST_INDEX = 200, 249
-PREFIX = "zke2e"
+INTERFACE_PREFIX = "zke2e"
 
 
 @dataclass(frozen=True)
-class Net:
-    """The addresses of one cluster. ``index`` is the second number of all of them."""
+class ClusterNetwork:
+    """The addresses of one cluster. `index` is their second octet."""
 
     index: int
 
     @property
     def bridge(self) -> str:
-        return f"{PREFIX}{self.index}"
+        return f"{INTERFACE_PREFIX}{self.index}"
 
     @property
-    def host(self) -> str:
-        """This machine on the bridge: the API server's and the name server's address."""
+    def host_ip(self) -> str:
+        """The host's address on the bridge, where the API server and the DNS server listen."""
         return f"10.{self.index}.0.1"
 
     @property
-    def services(self) -> str:
+    def service_cidr(self) -> str:
         return f"10.{self.index}.128.0/17"
 
     @property
-    def kubernetes_service(self) -> str:
+    def kubernetes_service_ip(self) -> str:
         return f"10.{self.index}.128.1"
 
-    def node(self, number: int) -> str:
+    def get_node_ip(self, number: int) -> str:
         return f"10.{self.index}.0.{number + 10}"
 
-    def pods(self, number: int) -> str:
+    def get_pod_cidr(self, number: int) -> str:
         return f"10.{self.index}.{number}.0/24"
 
-    def link(self, number: int) -> str:
-        """This machine's end of a node's cable."""
+    def get_veth_name(self, number: int) -> str:
+        """Return the name of the host's end of a node's veth pair."""
         return f"{self.bridge}n{number}"
 
 
-def free(reserved: Collection[int]) -> Net:
-    """Addresses that this machine has no route and no interface for. Raises RuntimeError when there are none."""
-    taken = {str(route["dst"]) for route in _show("route")}
-    addresses = [str(a["local"]) for link in _show("address") for a in link["addr_info"]]
+def find_free_network(reserved: Collection[int]) -> ClusterNetwork:
+    """Return a network for which the host has no route and no interface. Raises RuntimeError if there is none."""
+    routes = {str(route["dst"]) for route in _ip_show("route")}
+    addresses = [str(a["local"]) for link in _ip_show("address") for a in link["addr_info"]]
     for index in range(FIRST_INDEX, LAST_INDEX + 1):
         prefix = f"10.{index}."
-        if index not in reserved and not any(known.startswith(prefix) for known in [*taken, *addresses]):
-            return Net(index)
+        if index not in reserved and not any(address.startswith(prefix) for address in [*routes, *addresses]):
+            return ClusterNetwork(index)
     raise RuntimeError(f"no free subnet between 10.{FIRST_INDEX}.0.0 and 10.{LAST_INDEX}.0.0")
 
 
-def missing() -> str | None:
-    """What this kernel lacks for it, by trying; None if nothing."""
-    one, other = f"zktry{os.getpid()}", f"zkyrt{os.getpid()}"  # 15 characters at most
-    for kind, options in (("bridge", []), ("veth", ["peer", "name", other])):
+def find_missing_feature() -> str | None:
+    """Create test devices and return a description of the first unsupported device type, or None."""
+    name, peer_name = f"zktry{os.getpid()}", f"zkyrt{os.getpid()}"  # interface names have at most 15 characters
+    for kind, options in (("bridge", []), ("veth", ["peer", "name", peer_name])):
         try:
-            _ip("link", "add", one, "type", kind, *options)
-            _ip("link", "del", one)
-        except subprocess.CalledProcessError as why:
-            return f"network device type {kind} ({str(why.stderr).strip()})"
+            _run_ip("link", "add", name, "type", kind, *options)
+            _run_ip("link", "del", name)
+        except subprocess.CalledProcessError as error:
+            return f"network device type {kind} ({str(error.stderr).strip()})"
     return None
 
 
-def up(net: Net) -> None:
-    """The bridge, with this machine's address on it."""
-    _ip("link", "add", net.bridge, "type", "bridge")
-    _ip("address", "add", f"{net.host}/24", "dev", net.bridge)
-    _ip("link", "set", net.bridge, "up")
+def up(net: ClusterNetwork) -> None:
+    """Create the bridge and give it the host's address."""
+    _run_ip("link", "add", net.bridge, "type", "bridge")
+    _run_ip("address", "add", f"{net.host_ip}/24", "dev", net.bridge)
+    _run_ip("link", "set", net.bridge, "up")
 
 
-def connect(net: Net, number: int, count: int, pid: int) -> None:
-    """A cable from the bridge into the network namespace of process ``pid``, and the routes between the nodes' pods."""
-    _ip("link", "add", net.link(number), "type", "veth", "peer", "name", "eth0", "netns", str(pid))
-    _ip("link", "set", net.link(number), "master", net.bridge, "up")
-    inside = ("nsenter", "--net", "--target", str(pid))
-    _run(*inside, "ip", "link", "set", "lo", "up")
-    _run(*inside, "ip", "address", "add", f"{net.node(number)}/24", "dev", "eth0")
-    _run(*inside, "ip", "link", "set", "eth0", "up")
+def connect_node(net: ClusterNetwork, number: int, count: int, pid: int) -> None:
+    """Connect the network namespace of process `pid` to the bridge, and add the routes between the nodes' pods."""
+    _run_ip("link", "add", net.get_veth_name(number), "type", "veth", "peer", "name", "eth0", "netns", str(pid))
+    _run_ip("link", "set", net.get_veth_name(number), "master", net.bridge, "up")
+    nsenter = ("nsenter", "--net", "--target", str(pid))
+    _run(*nsenter, "ip", "link", "set", "lo", "up")
+    _run(*nsenter, "ip", "address", "add", f"{net.get_node_ip(number)}/24", "dev", "eth0")
+    _run(*nsenter, "ip", "link", "set", "eth0", "up")
     for other in range(1, count + 1):
         if other != number:
-            _run(*inside, "ip", "route", "add", net.pods(other), "via", net.node(other))
-    # The setting belongs to the network namespace: only pods of this cluster are forwarded.
-    _run(*inside, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
-    _ip("route", "add", net.pods(number), "via", net.node(number))
+            _run(*nsenter, "ip", "route", "add", net.get_pod_cidr(other), "via", net.get_node_ip(other))
+    # The setting is per network namespace, so only this cluster's pod traffic is forwarded.
+    _run(*nsenter, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
+    _run_ip("route", "add", net.get_pod_cidr(number), "via", net.get_node_ip(number))
 
 
-def down(net: Net) -> None:
-    """Remove the bridge; the cables went with their namespaces, or go now."""
-    for link in _show("link"):
+def down(net: ClusterNetwork) -> None:
+    """Remove the bridge, and any veth pairs that were not deleted with their namespaces."""
+    for link in _ip_show("link"):
         name = str(link["ifname"])
         if name == net.bridge or name.startswith(f"{net.bridge}n"):
-            # A namespace that has just ended takes its cable along at its own time.
+            # The kernel deletes the veth pair of an exited namespace asynchronously, so this may fail.
             subprocess.run(["ip", "link", "del", name], capture_output=True, check=False)
-    left = [str(link["ifname"]) for link in _show("link") if str(link["ifname"]).startswith(net.bridge)]
-    if left:
-        raise RuntimeError(f"could not remove {', '.join(left)}")
+    remaining = [str(link["ifname"]) for link in _ip_show("link") if str(link["ifname"]).startswith(net.bridge)]
+    if remaining:
+        raise RuntimeError(f"could not remove {', '.join(remaining)}")
 
 
-def _show(what: str) -> list[dict[str, Any]]:
-    return cast(list[dict[str, Any]], json.loads(_run("ip", "-json", what, "show")))
+def _ip_show(object_type: str) -> list[dict[str, Any]]:
+    return cast(list[dict[str, Any]], json.loads(_run("ip", "-json", object_type, "show")))
 
 
-def _ip(*arguments: str) -> str:
+def _run_ip(*arguments: str) -> str:
     return _run("ip", *arguments)
 
 

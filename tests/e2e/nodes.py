@@ -1,4 +1,4 @@
-"""The nodes: real ones (containerd, CNI and a kubelet each, in namespaces of their own), or simulated ones by kwok."""
+"""Starts the nodes. A real node runs containerd, CNI and a kubelet in its own namespaces; kwok simulates the others."""
 
 from __future__ import annotations
 
@@ -12,177 +12,190 @@ from typing import Any, TypeVar
 
 from tests.deadline import DEADLINE
 from tests.e2e import gobuild, image_store, network
-from tests.e2e.network import Net
-from tests.e2e.pki import Authority
-from tests.e2e.process_registry import Ledger
+from tests.e2e.network import ClusterNetwork
+from tests.e2e.pki import CertificateAuthority
+from tests.e2e.process_registry import ProcessRegistry
 
 T = TypeVar("T")
 
 HERE = Path(__file__).parent
-DOMAIN = "cluster.local"
-CGROUPS = Path("/sys/fs/cgroup")
-HIDDEN = ("/run", "/var/lib", "/var/log")
-"""A node has these for itself, so nothing that it shares with this machine may be in them."""
+CLUSTER_DOMAIN = "cluster.local"
+CGROUP_ROOT = Path("/sys/fs/cgroup")
+PRIVATE_DIRS = ("/run", "/var/lib", "/var/log")
+"""Each node has a private mount at these paths, so files shared with the host must not be under them."""
 
 
 @dataclass(frozen=True)
-class Place:
-    """What every node of one cluster shares."""
+class NodeConfig:
+    """The settings that all nodes of one cluster share."""
 
-    ledger: Ledger
-    authority: Authority
+    registry: ProcessRegistry
+    ca: CertificateAuthority
     server: str
-    net: Net
+    net: ClusterNetwork
     count: int
 
-    def folder(self, number: int) -> Path:
-        return self.ledger.folder / name(number)
+    def get_node_dir(self, number: int) -> Path:
+        return self.registry.folder / get_node_name(number)
 
 
-def name(number: int) -> str:
+def get_node_name(number: int) -> str:
     return f"node-{number}"
 
 
-def cgroup(net: Net) -> str:
-    """Above the cgroups of a cluster's nodes."""
+def get_parent_cgroup(net: ClusterNetwork) -> str:
+    """Return the name of the cgroup that contains the cgroups of a cluster's nodes."""
     return f"zktui-e2e-{net.index}"
 
 
-def start(place: Place, number: int) -> None:
-    """Start a real node; it is Ready some seconds later. Its folder keeps its images if it was there before."""
-    folder = place.folder(number)
-    for part in ("pki", "cni", "manifests", "plugins"):
-        (folder / part).mkdir(parents=True, exist_ok=True)
-    make_cgroups(f"{cgroup(place.net)}/{name(number)}")
-    user = place.authority.issue(f"kubelet-{number}", f"system:node:{name(number)}", ["system:nodes"])
-    place.authority.kubeconfig(folder / "kubeconfig", place.server, user)
-    (folder / "containerd.toml").write_text(image_store.configuration(folder / "containerd", folder / "cni"))
-    (folder / "cni" / "10-bridge.conflist").write_text(json.dumps(_cni(place, number)))
-    (folder / "resolv.conf").write_text(f"nameserver {place.net.host}\n")
-    (folder / "kubelet.json").write_text(json.dumps(_kubelet(place, number), indent=1))
-    command = [HERE / "node.sh", name(number), folder, gobuild.binaries("kubernetes"), gobuild.binaries("containerd")]
-    spaces = ["unshare", "--fork", "--kill-child", "--pid", "--mount", "--net", "--uts", "--mount-proc"]
-    outer = place.ledger.start(name(number), [*spaces, *command, place.net.node(number), image_store.folder()])
-    inner = _eventually(f"{name(number)}'s namespaces", lambda: _only_child(outer.pid))
-    place.ledger.adopt(f"{name(number)}-init", inner)
-    network.connect(place.net, number, place.count, inner)
+def start(config: NodeConfig, number: int) -> None:
+    """Start a real node, which becomes Ready a few seconds later. An existing node directory keeps its images."""
+    folder = config.get_node_dir(number)
+    for subdir in ("pki", "cni", "manifests", "plugins"):
+        (folder / subdir).mkdir(parents=True, exist_ok=True)
+    create_cgroups(f"{get_parent_cgroup(config.net)}/{get_node_name(number)}")
+    client_cert = config.ca.issue(f"kubelet-{number}", f"system:node:{get_node_name(number)}", ["system:nodes"])
+    config.ca.write_kubeconfig(folder / "kubeconfig", config.server, client_cert)
+    (folder / "containerd.toml").write_text(image_store.render_containerd_config(folder / "containerd", folder / "cni"))
+    (folder / "cni" / "10-bridge.conflist").write_text(json.dumps(_make_cni_config(config, number)))
+    (folder / "resolv.conf").write_text(f"nameserver {config.net.host_ip}\n")
+    (folder / "kubelet.json").write_text(json.dumps(_make_kubelet_config(config, number), indent=1))
+    command = [
+        HERE / "node.sh",
+        get_node_name(number),
+        folder,
+        gobuild.get_bin_dir("kubernetes"),
+        gobuild.get_bin_dir("containerd"),
+    ]
+    unshare = ["unshare", "--fork", "--kill-child", "--pid", "--mount", "--net", "--uts", "--mount-proc"]
+    unshare_process = config.registry.start(
+        get_node_name(number), [*unshare, *command, config.net.get_node_ip(number), image_store.get_store_dir()]
+    )
+    init_pid = _poll_until(f"{get_node_name(number)}'s namespaces", lambda: _find_child_pid(unshare_process.pid))
+    config.registry.adopt(f"{get_node_name(number)}-init", init_pid)
+    network.connect_node(config.net, number, config.count, init_pid)
 
 
-def start_simulated(ledger: Ledger, kubeconfig: Path) -> None:
-    """kwok, which keeps every Node object that exists Ready and plays the pods bound to it."""
-    folder = gobuild.binaries("kwok")
+def start_simulated(registry: ProcessRegistry, kubeconfig: Path) -> None:
+    """Start kwok, which keeps every Node object Ready and simulates the pods bound to it."""
+    folder = gobuild.get_bin_dir("kwok")
     options = ["--manage-all-nodes=true", "--node-lease-duration-seconds=40", "--config", str(folder / "stages.yaml")]
-    ledger.start("kwok", [folder / "kwok", "--kubeconfig", kubeconfig, *options])
+    registry.start("kwok", [folder / "kwok", "--kubeconfig", kubeconfig, *options])
 
 
-def simulated(number: int) -> dict[str, Any]:
-    """A Node object for kwok, of the size of this machine's real ones."""
+def make_simulated_node(number: int) -> dict[str, Any]:
+    """Return a Node object for kwok, with the same capacity as the real nodes on this machine."""
     resources = {"cpu": "4", "memory": "16Gi", "pods": "110"}
-    labels = {"kubernetes.io/hostname": name(number), "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}
+    labels = {
+        "kubernetes.io/hostname": get_node_name(number),
+        "kubernetes.io/os": "linux",
+        "kubernetes.io/arch": "amd64",
+    }
     return {
         "apiVersion": "v1",
         "kind": "Node",
-        "metadata": {"name": name(number), "labels": labels},
+        "metadata": {"name": get_node_name(number), "labels": labels},
         "status": {"capacity": resources, "allocatable": resources},
     }
 
 
-def make_cgroups(name: str) -> None:
-    """The kubelet updates its root cgroup in every hierarchy, and makes none."""
-    unified = (CGROUPS / "cgroup.procs").exists()  # version 2: one hierarchy, whose folders are cgroups
-    hierarchies = [path for path in CGROUPS.iterdir() if (path / "cgroup.procs").exists()]
-    for top in [CGROUPS] if unified else hierarchies:
+def create_cgroups(name: str) -> None:
+    """Create the cgroup in every hierarchy. The kubelet updates its root cgroup in each but does not create it."""
+    unified = (CGROUP_ROOT / "cgroup.procs").exists()  # cgroup v2 has a single hierarchy
+    hierarchies = [path for path in CGROUP_ROOT.iterdir() if (path / "cgroup.procs").exists()]
+    for top in [CGROUP_ROOT] if unified else hierarchies:
         folder = top
         for part in name.split("/"):
             folder = folder / part
             folder.mkdir(exist_ok=True)
-            # In version 1 a new cpuset has no CPUs, and can't be given more than the one above has.
+            # In cgroup v1 a new cpuset has no CPUs, and cannot be given more than its parent has.
             for setting in () if unified else ("cpuset.cpus", "cpuset.mems"):
                 if (folder / setting).exists():
                     (folder / setting).write_text((folder.parent / setting).read_text())
 
 
-def containers(folder: Path) -> list[str]:
-    """The cgroups of all containers of the cluster in that folder, by what its nodes' containerds know.
+def list_container_cgroups(folder: Path) -> list[str]:
+    """Return the cgroups of all containers of the cluster in `folder`, from the state of each node's containerd.
 
-    Without cgroups of its own for pods (cgroupsPerQOS) a kubelet names no parent, and containerd takes its namespace's
-    name for one.
+    With cgroupsPerQOS off, the kubelet passes no parent cgroup, and containerd uses its namespace name as the parent.
     """
-    known = folder.glob("node-*/containerd/io.containerd.grpc.v1.cri/*/*")
-    return [f"k8s.io/{path.name}" for path in known]
+    container_dirs = folder.glob("node-*/containerd/io.containerd.grpc.v1.cri/*/*")
+    return [f"k8s.io/{path.name}" for path in container_dirs]
 
 
-def clear_cgroups(names: Iterable[str]) -> None:
-    """Remove the cgroups of a node and of containers that have ended; those outlive namespaces."""
+def remove_cgroups(names: Iterable[str]) -> None:
+    """Remove the cgroups of stopped nodes and containers. Cgroups outlive namespaces."""
     for name in names:
-        for top in [CGROUPS / name, *CGROUPS.glob(f"*/{name}")]:
+        for top in [CGROUP_ROOT / name, *CGROUP_ROOT.glob(f"*/{name}")]:
             for folder, _, _ in os.walk(top, topdown=False):
-                _eventually(f"{folder} to be empty", lambda folder=folder: _removed(Path(folder)), 10.0)
+                _poll_until(f"{folder} to be empty", lambda folder=folder: _try_rmdir(Path(folder)), 10.0)
 
 
-def _removed(folder: Path) -> bool:
+def _try_rmdir(folder: Path) -> bool:
     try:
         folder.rmdir()
     except FileNotFoundError:
         return True
-    except OSError:  # EBUSY: a process in it is still on its way out
+    except OSError:  # EBUSY: a process in the cgroup is still exiting
         return False
     return True
 
 
-def _only_child(pid: int) -> int | None:
+def _find_child_pid(pid: int) -> int | None:
     children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
     return int(children[0]) if children else None
 
 
-def _eventually(what: str, look: Callable[[], T | None], seconds: float = DEADLINE) -> T:
-    end = time.monotonic() + seconds
-    while not (found := look()):
-        if time.monotonic() > end:
-            raise RuntimeError(f"waited {seconds:.0f} s in vain for {what}")
+def _poll_until(description: str, check: Callable[[], T | None], timeout: float = DEADLINE) -> T:
+    deadline = time.monotonic() + timeout
+    while not (result := check()):
+        if time.monotonic() > deadline:
+            raise RuntimeError(f"waited {timeout:.0f} s in vain for {description}")
         time.sleep(0.02)
-    return found
+    return result
 
 
-def _cni(place: Place, number: int) -> dict[str, Any]:
-    addresses = {
+def _make_cni_config(config: NodeConfig, number: int) -> dict[str, Any]:
+    ipam = {
         "type": "host-local",
         "dataDir": "/run/cni",
-        "ranges": [[{"subnet": place.net.pods(number)}]],
+        "ranges": [[{"subnet": config.net.get_pod_cidr(number)}]],
         "routes": [{"dst": "0.0.0.0/0"}],
     }
-    bridge = {"type": "bridge", "bridge": "cni0", "isGateway": True, "ipMasq": False, "ipam": addresses}
+    bridge = {"type": "bridge", "bridge": "cni0", "isGateway": True, "ipMasq": False, "ipam": ipam}
     return {"cniVersion": "1.0.0", "name": "zktui-e2e", "plugins": [bridge]}
 
 
-def _kubelet(place: Place, number: int) -> dict[str, Any]:
-    """The kubelet's configuration: the defaults, but for what one machine under several nodes needs."""
-    folder = place.folder(number)
-    serving = place.authority.issue(f"serving-{number}", name(number), (), [place.net.node(number), name(number)])
+def _make_kubelet_config(config: NodeConfig, number: int) -> dict[str, Any]:
+    """Return the kubelet's configuration. It overrides only the defaults that prevent several nodes on one machine."""
+    folder = config.get_node_dir(number)
+    serving_cert = config.ca.issue(
+        f"serving-{number}", get_node_name(number), (), [config.net.get_node_ip(number), get_node_name(number)]
+    )
     return {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
-        "address": place.net.node(number),
+        "address": config.net.get_node_ip(number),
         "authentication": {
             "anonymous": {"enabled": False},
             "webhook": {"enabled": True},
-            "x509": {"clientCAFile": str(place.authority.own.certificate)},
+            "x509": {"clientCAFile": str(config.ca.root.certificate)},
         },
         "authorization": {"mode": "Webhook"},
-        "tlsCertFile": str(serving.certificate),
-        "tlsPrivateKeyFile": str(serving.key),
-        "clusterDNS": [place.net.host],
-        "clusterDomain": DOMAIN,
+        "tlsCertFile": str(serving_cert.certificate),
+        "tlsPrivateKeyFile": str(serving_cert.key),
+        "clusterDNS": [config.net.host_ip],
+        "clusterDomain": CLUSTER_DOMAIN,
         "resolvConf": str(folder / "resolv.conf"),
-        "containerRuntimeEndpoint": f"unix://{image_store.SOCKET}",
+        "containerRuntimeEndpoint": f"unix://{image_store.CONTAINERD_SOCKET}",
         "staticPodPath": str(folder / "manifests"),
         "volumePluginDir": str(folder / "plugins"),
         "podLogsDir": str(folder / "pod-logs"),
-        # Logs are measured by the gigabyte, and the log API serves the newest file only.
+        # Benchmarks read gigabytes of logs, and the log API serves only the newest file.
         "containerLogMaxSize": "4Gi",
-        # The nodes share this machine's cgroups, which may be of version 1, and its swap, memory and disk.
+        # The nodes share the host's cgroups (possibly v1), swap, memory and disk.
         "cgroupDriver": "cgroupfs",
-        "cgroupRoot": f"/{cgroup(place.net)}/{name(number)}",
+        "cgroupRoot": f"/{get_parent_cgroup(config.net)}/{get_node_name(number)}",
         "cgroupsPerQOS": False,
         "enforceNodeAllocatable": [],
         "failCgroupV1": False,

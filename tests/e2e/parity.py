@@ -1,7 +1,7 @@
-"""What `kubectl drain` and `zktui maintain` do with a node's contents: the cases, and docs/drain.md made from them.
+"""Parity cases for `kubectl drain` and `zktui maintain`, and the generator of docs/drain.md.
 
-Each case is run with both programs on the real cluster, and on the embedded one where it can hold such contents
-(test_parity.py here and in tests/embedded). ``python -m tests.e2e.parity >docs/drain.md`` writes the table anew.
+Each case runs with both programs on the real cluster, and on the embedded cluster if that supports the case's pods (see
+test_parity.py here and in tests/embedded). ``python -m tests.e2e.parity >docs/drain.md`` regenerates the page.
 """
 
 from __future__ import annotations
@@ -11,265 +11,360 @@ import sys
 from dataclasses import dataclass
 from pathlib import Path
 
-DOCUMENT = Path(__file__).parents[2] / "docs" / "drain.md"
+PAGE_PATH = Path(__file__).parents[2] / "docs" / "drain.md"
 
 
-class Fate(enum.StrEnum):
-    """What became of one pod, told by its UID afterwards and by what the program said."""
+class PodOutcome(enum.StrEnum):
+    """What happened to one pod, determined from its UID after the drain and from the program's output."""
 
-    GONE = "evicted"
-    STAYS = "left alone"
+    EVICTED = "evicted"
+    REMAINS = "left alone"
     REFUSED = "refused"
-    """Named as what forbids the drain; it and everything else on the node stays."""
-    ENDING = "still terminating"
-    """It has its deletionTimestamp and is held by a finalizer."""
+    """The program reported that this pod blocks the drain. All pods on the node remain."""
+    TERMINATING = "still terminating"
+    """The pod has a deletionTimestamp and is held by a finalizer."""
 
 
-class End(enum.StrEnum):
+class DrainOutcome(enum.StrEnum):
     DONE = "drained"
     REFUSED = "nothing evicted"
     GAVE_UP = "gives up"
-    """After it began: a time-out, or the server's refusal."""
+    """The drain started and then failed, because of a timeout or a rejection by the API server."""
 
 
-class Owner(enum.StrEnum):
-    """The controller in the pod's owner reference."""
+class OwnerKind(enum.StrEnum):
+    """The kind of controller in the pod's owner reference."""
 
     NONE = "none"
     OTHER = "other"
-    """An object that exists and is no DaemonSet."""
+    """An existing object that is not a DaemonSet."""
     DAEMONSET = "daemonset"
     ABSENT_DAEMONSET = "absent-daemonset"
     FOREIGN_DAEMONSET = "foreign-daemonset"
-    """Of kind DaemonSet, but not of apps/v1."""
+    """An object of kind DaemonSet outside apps/v1."""
 
 
 @dataclass(frozen=True)
-class Content:
-    """One pod on the node. `key` is its name, and its label `parity`."""
+class CasePod:
+    """One pod on the node. `key` is its name and the value of its `parity` label."""
 
     key: str
-    told: str
-    owner: Owner = Owner.OTHER
+    description: str
+    owner: OwnerKind = OwnerKind.OTHER
     static: bool = False
-    """Run by the kubelet from a file: the API server shows its mirror."""
+    """Whether the kubelet runs the pod from a file, so that the API server has only its mirror pod."""
     empty_dir: bool = False
     command: tuple[str, ...] = ()
     phase: str = "Running"
-    """In which it is when the drain begins."""
+    """The pod's phase when the drain starts."""
     tier: str = "1"
-    """Its label `tier`."""
-    grace: int = 1
-    held: bool = False
-    """By a finalizer: a deleted one stays, terminating."""
+    """The value of the pod's `tier` label."""
+    grace_period: int = 1
+    has_finalizer: bool = False
+    """Whether a finalizer keeps the pod terminating after its deletion."""
     deleted: bool = False
-    """Before the drain, and longer ago than the cases' limit."""
+    """Whether the pod is deleted before the drain, longer ago than the cases' --skip-wait-for-delete-timeout."""
     budgets: int = 0
-    """PodDisruptionBudgets that cover it and never allow a disruption."""
+    """The number of PDBs that cover the pod and never allow a disruption."""
 
 
 @dataclass(frozen=True)
-class Case:
+class ParityCase:
+    """The pods on a node, the drain's options, and the results expected from both programs."""
+
     key: str
-    contents: tuple[Content, ...]
-    fates: tuple[Fate, ...]
-    """One for each of the contents."""
-    end: End = End.DONE
+    pods: tuple[CasePod, ...]
+    pod_outcomes: tuple[PodOutcome, ...]
+    """The expected outcome for each of `pods`, in order."""
+    outcome: DrainOutcome = DrainOutcome.DONE
     options: tuple[str, ...] = ()
-    """Given to both programs."""
-    kubectl_says: tuple[str, ...] = ()
-    zktui_says: tuple[str, ...] = ()
-    grace: int | None = None
-    """deletionGracePeriodSeconds with which the evicted pods went."""
-    dry: bool = False
-    """kubectl with --dry-run=server, zktui with --plan; the fates are what they announce."""
+    """Flags passed to both programs."""
+    kubectl_messages: tuple[str, ...] = ()
+    zktui_messages: tuple[str, ...] = ()
+    grace_period: int | None = None
+    """The expected deletionGracePeriodSeconds of the evicted pods."""
+    dry_run: bool = False
+    """Whether kubectl runs with --dry-run=server and zktui with --plan. The outcomes are then the announced ones."""
     cordoned_before: bool = False
     by_label: bool = False
-    """Both are given --selector."""
+    """Whether both programs select the node with --selector."""
     with_member: bool = False
-    """On a follower's node, which goes as well and comes back elsewhere; else on the node without a member."""
-    purpose: str = ""
-    """Why zktui differs here. Then its own end and fates are these."""
-    zktui_end: End | None = None
-    zktui_fates: tuple[Fate, ...] | None = None
-    real_only: str = ""
-    """Why the embedded cluster can't hold these contents."""
+    """Whether to drain a follower's node, whose member is evicted and rejoins elsewhere, instead of the spare node."""
+    difference_reason: str = ""
+    """The reason zktui differs on purpose. `zktui_outcome` and `zktui_pod_outcomes` then override the expectations."""
+    zktui_outcome: DrainOutcome | None = None
+    zktui_pod_outcomes: tuple[PodOutcome, ...] | None = None
+    real_only_reason: str = ""
+    """The reason the embedded cluster cannot run this case, or "" if it can."""
 
     @property
     def name(self) -> str:
-        """The key as a test's."""
+        """The key in the form of a pytest id."""
         return self.key.replace(" ", "-").replace(",", "")
 
-    def expected(self, program: str) -> tuple[End, dict[str, Fate]]:
-        ours = program == "zktui"
-        fates = self.zktui_fates if ours and self.zktui_fates is not None else self.fates
-        end = self.zktui_end if ours and self.zktui_end is not None else self.end
-        return end, {content.key: fate for content, fate in zip(self.contents, fates, strict=True)}
+    def get_expected(self, program: str) -> tuple[DrainOutcome, dict[str, PodOutcome]]:
+        is_zktui = program == "zktui"
+        pod_outcomes = (
+            self.zktui_pod_outcomes if is_zktui and self.zktui_pod_outcomes is not None else self.pod_outcomes
+        )
+        outcome = self.zktui_outcome if is_zktui and self.zktui_outcome is not None else self.outcome
+        return outcome, {pod.key: pod_outcome for pod, pod_outcome in zip(self.pods, pod_outcomes, strict=True)}
 
 
-MANAGED = Content("managed", "a pod with a controller")
-UNMANAGED = Content("unmanaged", "a pod without a controller", Owner.NONE)
-EMPTY_DIR = Content("emptydir", "a pod with an emptyDir", empty_dir=True)
-DAEMON = Content("daemon", "a DaemonSet's pod", Owner.DAEMONSET)
-ORPHAN = Content("orphan", "a pod whose DaemonSet does not exist", Owner.ABSENT_DAEMONSET)
-FOREIGN = Content("foreign", "a pod of a DaemonSet of another API group", Owner.FOREIGN_DAEMONSET)
-MIRROR = Content("mirror", "a static pod's mirror", static=True)
-SUCCEEDED = Content(
-    *("succeeded", "a Succeeded pod (no controller, emptyDir)", Owner.NONE),
+MANAGED = CasePod("managed", "a pod with a controller")
+UNMANAGED = CasePod("unmanaged", "a pod without a controller", OwnerKind.NONE)
+EMPTY_DIR = CasePod("emptydir", "a pod with an emptyDir", empty_dir=True)
+DAEMON = CasePod("daemon", "a DaemonSet's pod", OwnerKind.DAEMONSET)
+ORPHAN = CasePod("orphan", "a pod whose DaemonSet does not exist", OwnerKind.ABSENT_DAEMONSET)
+FOREIGN = CasePod("foreign", "a pod of a DaemonSet of another API group", OwnerKind.FOREIGN_DAEMONSET)
+MIRROR = CasePod("mirror", "a static pod's mirror", static=True)
+SUCCEEDED = CasePod(
+    *("succeeded", "a Succeeded pod (no controller, emptyDir)", OwnerKind.NONE),
     empty_dir=True,
     command=("sleep", "0"),
     phase="Succeeded",
 )
-FAILED = Content(
-    *("failed", "a Failed pod (no controller, emptyDir)", Owner.NONE),
+FAILED = CasePod(
+    *("failed", "a Failed pod (no controller, emptyDir)", OwnerKind.NONE),
     empty_dir=True,
     command=("sleep", "never"),
     phase="Failed",
 )
-BARE_DIRTY = Content("dirty", "a pod without a controller and with an emptyDir", Owner.NONE, empty_dir=True)
-HELD = Content("held", "a pod that a finalizer will hold", held=True)
-LONG_GONE = Content("ending", "a pod that terminates for long, held by a finalizer", held=True, deleted=True)
-DEAD = Content(
-    *("dead", "the same, its containers ended, without a controller and with an emptyDir", Owner.NONE),
+UNMANAGED_EMPTY_DIR = CasePod(
+    "dirty", "a pod without a controller and with an emptyDir", OwnerKind.NONE, empty_dir=True
+)
+WITH_FINALIZER = CasePod("held", "a pod that a finalizer will hold", has_finalizer=True)
+STUCK_TERMINATING = CasePod(
+    "ending", "a pod that terminates for long, held by a finalizer", has_finalizer=True, deleted=True
+)
+STUCK_UNMANAGED = CasePod(
+    *("dead", "the same, its containers ended, without a controller and with an emptyDir", OwnerKind.NONE),
     empty_dir=True,
-    held=True,
+    has_finalizer=True,
     deleted=True,
 )
-PATIENT = Content("patient", "a pod with terminationGracePeriodSeconds 7", grace=7)
-UPPER = Content("upper", "a pod labelled tier=5", tier="5")
-GUARDED = Content("guarded", "a pod whose budget allows 0", budgets=1)
-TWICE = Content("twice", "a pod that two budgets cover", budgets=2)
+LONG_GRACE = CasePod("patient", "a pod with terminationGracePeriodSeconds 7", grace_period=7)
+HIGH_TIER = CasePod("upper", "a pod labelled tier=5", tier="5")
+WITH_PDB = CasePod("guarded", "a pod whose budget allows 0", budgets=1)
+WITH_TWO_PDBS = CasePod("twice", "a pod that two budgets cover", budgets=2)
 
 DOZEN = (
-    *(MANAGED, UNMANAGED, EMPTY_DIR, DAEMON, FOREIGN, MIRROR, SUCCEEDED, FAILED, BARE_DIRTY, PATIENT, UPPER),
-    LONG_GONE,
+    *(
+        MANAGED,
+        UNMANAGED,
+        EMPTY_DIR,
+        DAEMON,
+        FOREIGN,
+        MIRROR,
+        SUCCEEDED,
+        FAILED,
+        UNMANAGED_EMPTY_DIR,
+        LONG_GRACE,
+        HIGH_TIER,
+    ),
+    STUCK_TERMINATING,
 )
 ALL_OPTIONS = ("--force", "--ignore-daemonsets", "--delete-emptydir-data", "--skip-wait-for-delete-timeout=1")
-GO, STAY, REFUSE, ENDING = Fate.GONE, Fate.STAYS, Fate.REFUSED, Fate.ENDING
-DOZEN_GOES = (GO, GO, GO, STAY, GO, STAY, GO, GO, GO, GO, GO, ENDING)
-DOZEN_REFUSED = (STAY, REFUSE, REFUSE, REFUSE, STAY, STAY, STAY, STAY, REFUSE, STAY, STAY, ENDING)
+EVICTED, REMAINS, REFUSED, TERMINATING = (
+    PodOutcome.EVICTED,
+    PodOutcome.REMAINS,
+    PodOutcome.REFUSED,
+    PodOutcome.TERMINATING,
+)
+DOZEN_DRAINED = (
+    EVICTED,
+    EVICTED,
+    EVICTED,
+    REMAINS,
+    EVICTED,
+    REMAINS,
+    EVICTED,
+    EVICTED,
+    EVICTED,
+    EVICTED,
+    EVICTED,
+    TERMINATING,
+)
+DOZEN_REFUSED = (
+    REMAINS,
+    REFUSED,
+    REFUSED,
+    REFUSED,
+    REMAINS,
+    REMAINS,
+    REMAINS,
+    REMAINS,
+    REFUSED,
+    REMAINS,
+    REMAINS,
+    TERMINATING,
+)
 
-COLLECTED = "the garbage collector deletes such a pod at once, and can't be stopped alone"
+GARBAGE_COLLECTED_REASON = "the garbage collector deletes such a pod at once, and can't be stopped alone"
 
-UNMANAGED_SAID = "cannot delete Pods that declare no controller (use --force to override)"
-LOCAL_SAID = "cannot delete Pods with local storage (use --delete-emptydir-data to override)"
-DAEMON_SAID = "cannot delete DaemonSet-managed Pods (use --ignore-daemonsets to ignore)"
+UNMANAGED_MESSAGE = "cannot delete Pods that declare no controller (use --force to override)"
+LOCAL_STORAGE_MESSAGE = "cannot delete Pods with local storage (use --delete-emptydir-data to override)"
+DAEMONSET_MESSAGE = "cannot delete DaemonSet-managed Pods (use --ignore-daemonsets to ignore)"
 
 CASES = (
-    Case("an empty node", (), ()),
-    Case("managed", (MANAGED,), (GO,)),
-    Case("node selector", (MANAGED,), (GO,), by_label=True),
-    Case("cordoned before", (MANAGED,), (GO,), cordoned_before=True, zktui_says=("cordoned already",)),
-    Case("unmanaged", (UNMANAGED,), (REFUSE,), End.REFUSED, (), (UNMANAGED_SAID,), ("no controller", "--force")),
-    Case("unmanaged, forced", (UNMANAGED,), (GO,), options=("--force",), zktui_says=("it will not be recreated",)),
-    Case("emptyDir", (EMPTY_DIR,), (REFUSE,), End.REFUSED, (), (LOCAL_SAID,), ("--delete-emptydir-data",)),
-    Case("emptyDir, allowed", (EMPTY_DIR,), (GO,), options=("--delete-emptydir-data",)),
-    Case("DaemonSet", (DAEMON,), (REFUSE,), End.REFUSED, (), (DAEMON_SAID,), ("managed by DaemonSet daemon",)),
-    Case(
+    ParityCase("an empty node", (), ()),
+    ParityCase("managed", (MANAGED,), (EVICTED,)),
+    ParityCase("node selector", (MANAGED,), (EVICTED,), by_label=True),
+    ParityCase("cordoned before", (MANAGED,), (EVICTED,), cordoned_before=True, zktui_messages=("cordoned already",)),
+    ParityCase(
+        "unmanaged",
+        (UNMANAGED,),
+        (REFUSED,),
+        DrainOutcome.REFUSED,
+        (),
+        (UNMANAGED_MESSAGE,),
+        ("no controller", "--force"),
+    ),
+    ParityCase(
+        "unmanaged, forced",
+        (UNMANAGED,),
+        (EVICTED,),
+        options=("--force",),
+        zktui_messages=("it will not be recreated",),
+    ),
+    ParityCase(
+        "emptyDir",
+        (EMPTY_DIR,),
+        (REFUSED,),
+        DrainOutcome.REFUSED,
+        (),
+        (LOCAL_STORAGE_MESSAGE,),
+        ("--delete-emptydir-data",),
+    ),
+    ParityCase("emptyDir, allowed", (EMPTY_DIR,), (EVICTED,), options=("--delete-emptydir-data",)),
+    ParityCase(
+        "DaemonSet",
+        (DAEMON,),
+        (REFUSED,),
+        DrainOutcome.REFUSED,
+        (),
+        (DAEMONSET_MESSAGE,),
+        ("managed by DaemonSet daemon",),
+    ),
+    ParityCase(
         "DaemonSet, ignored",
         (DAEMON, MANAGED),
-        (STAY, GO),
+        (REMAINS, EVICTED),
         options=("--ignore-daemonsets",),
-        kubectl_says=("ignoring DaemonSet-managed Pods",),
-        zktui_says=("managed by DaemonSet daemon: ignored",),
+        kubectl_messages=("ignoring DaemonSet-managed Pods",),
+        zktui_messages=("managed by DaemonSet daemon: ignored",),
     ),
-    Case(
+    ParityCase(
         "DaemonSet that does not exist",
         (ORPHAN,),
-        (REFUSE,),
-        End.REFUSED,
+        (REFUSED,),
+        DrainOutcome.REFUSED,
         ("--ignore-daemonsets",),
         ('daemonsets.apps "absent" not found',),
         ("its DaemonSet absent does not exist", "--force"),
-        real_only=COLLECTED,
+        real_only_reason=GARBAGE_COLLECTED_REASON,
     ),
-    Case(
+    ParityCase(
         "DaemonSet that does not exist, forced",
         (ORPHAN,),
-        (GO,),
+        (EVICTED,),
         options=("--ignore-daemonsets", "--force"),
-        zktui_says=("evicted by --force",),
-        real_only=COLLECTED,
+        zktui_messages=("evicted by --force",),
+        real_only_reason=GARBAGE_COLLECTED_REASON,
     ),
-    Case("another group's DaemonSet", (FOREIGN,), (GO,)),
-    Case("mirror pod", (MIRROR, MANAGED), (STAY, GO), zktui_says=("a mirror pod",)),
-    Case("finished", (SUCCEEDED, FAILED), (GO, GO), zktui_says=("finished (Succeeded)", "finished (Failed)")),
-    Case(
+    ParityCase("another group's DaemonSet", (FOREIGN,), (EVICTED,)),
+    ParityCase("mirror pod", (MIRROR, MANAGED), (REMAINS, EVICTED), zktui_messages=("a mirror pod",)),
+    ParityCase(
+        "finished",
+        (SUCCEEDED, FAILED),
+        (EVICTED, EVICTED),
+        zktui_messages=("finished (Succeeded)", "finished (Failed)"),
+    ),
+    ParityCase(
         "two reasons",
-        (BARE_DIRTY,),
-        (REFUSE,),
-        End.REFUSED,
+        (UNMANAGED_EMPTY_DIR,),
+        (REFUSED,),
+        DrainOutcome.REFUSED,
         (),
-        (LOCAL_SAID,),
+        (LOCAL_STORAGE_MESSAGE,),
         ("its emptyDir scratch would be deleted", "no controller"),
-        purpose="kubectl names the first reason only; zktui names both, and every option that is missing",
+        difference_reason="kubectl names the first reason only; zktui names both, and every option that is missing",
     ),
-    Case(
+    ParityCase(
         "pod selector",
-        (UPPER, UNMANAGED),
-        (GO, STAY),
+        (HIGH_TIER, UNMANAGED),
+        (EVICTED, REMAINS),
         options=("--pod-selector=tier in (5,6),parity!=other",),
-        zktui_says=("not selected by --pod-selector",),
+        zktui_messages=("not selected by --pod-selector",),
     ),
-    Case("pod selector, compared", (UPPER, MANAGED), (GO, STAY), options=("--pod-selector=tier>3",)),
-    Case("the pod's own grace", (PATIENT,), (GO,), grace=7),
-    Case("a grace period for all", (PATIENT,), (GO,), options=("--grace-period=2",), grace=2),
-    Case("no grace", (PATIENT,), (GO,), options=("--grace-period=0",), grace=0),
-    Case(
+    ParityCase("pod selector, compared", (HIGH_TIER, MANAGED), (EVICTED, REMAINS), options=("--pod-selector=tier>3",)),
+    ParityCase("the pod's own grace", (LONG_GRACE,), (EVICTED,), grace_period=7),
+    ParityCase("a grace period for all", (LONG_GRACE,), (EVICTED,), options=("--grace-period=2",), grace_period=2),
+    ParityCase("no grace", (LONG_GRACE,), (EVICTED,), options=("--grace-period=0",), grace_period=0),
+    ParityCase(
         "does not end",
-        (HELD, MANAGED),
-        (ENDING, GO),
-        End.GAVE_UP,
+        (WITH_FINALIZER, MANAGED),
+        (TERMINATING, EVICTED),
+        DrainOutcome.GAVE_UP,
         ("--timeout=4s",),
         ('error when waiting for pod "held"',),
         ("did not leave for longer than --timeout",),
     ),
-    Case(
+    ParityCase(
         "does not end, not waited for",
-        (HELD,),
-        (ENDING,),
+        (WITH_FINALIZER,),
+        (TERMINATING,),
         options=("--skip-wait-for-delete-timeout=2",),
-        kubectl_says=("has DeletionTimestamp older than 2 seconds, skipping",),
-        zktui_says=("not waited for",),
+        kubectl_messages=("has DeletionTimestamp older than 2 seconds, skipping",),
+        zktui_messages=("not waited for",),
     ),
-    Case("terminates for long", (LONG_GONE,), (ENDING,), End.GAVE_UP, ("--timeout=3s",)),
-    Case(
+    ParityCase("terminates for long", (STUCK_TERMINATING,), (TERMINATING,), DrainOutcome.GAVE_UP, ("--timeout=3s",)),
+    ParityCase(
         "terminates for long, skipped",
-        (LONG_GONE, MANAGED),
-        (ENDING, GO),
+        (STUCK_TERMINATING, MANAGED),
+        (TERMINATING, EVICTED),
         options=("--skip-wait-for-delete-timeout=1",),
-        zktui_says=("past its deletionTimestamp: not waited for",),
+        zktui_messages=("past its deletionTimestamp: not waited for",),
     ),
-    Case("dying and finished", (DEAD,), (ENDING,), End.GAVE_UP, ("--timeout=3s",)),
-    Case(
+    ParityCase("dying and finished", (STUCK_UNMANAGED,), (TERMINATING,), DrainOutcome.GAVE_UP, ("--timeout=3s",)),
+    ParityCase(
         "budget closed",
-        (GUARDED, MANAGED),
-        (STAY, GO),
-        End.GAVE_UP,
+        (WITH_PDB, MANAGED),
+        (REMAINS, EVICTED),
+        DrainOutcome.GAVE_UP,
         ("--timeout=3s",),
         ("Cannot evict pod as it would violate the pod's disruption budget.",),
         ("guarded could not be evicted for longer than --timeout",),
     ),
-    Case(
+    ParityCase(
         "two budgets",
-        (TWICE, MANAGED),
-        (STAY, GO),
-        End.GAVE_UP,
+        (WITH_TWO_PDBS, MANAGED),
+        (REMAINS, EVICTED),
+        DrainOutcome.GAVE_UP,
         (),
         ("This pod has more than one PodDisruptionBudget",),
         ("covered by more than one budget",),
-        purpose="the server will answer 500, which no waiting mends: zktui says so before it begins",
-        zktui_end=End.REFUSED,
-        zktui_fates=(REFUSE, STAY),
+        difference_reason="the server will answer 500, which no waiting mends: zktui says so before it begins",
+        zktui_outcome=DrainOutcome.REFUSED,
+        zktui_pod_outcomes=(REFUSED, REMAINS),
     ),
-    Case("dry run", (MANAGED,), (GO,), dry=True),
-    Case("dry run, refused", (UNMANAGED,), (REFUSE,), End.REFUSED, (), (UNMANAGED_SAID,), ("--force",), dry=True),
-    Case("a dozen, no option", DOZEN, DOZEN_REFUSED, End.REFUSED),
-    Case("a dozen, dry run", DOZEN, DOZEN_GOES, options=ALL_OPTIONS, dry=True),
-    Case("a dozen and a member", DOZEN, DOZEN_GOES, options=ALL_OPTIONS, with_member=True),
+    ParityCase("dry run", (MANAGED,), (EVICTED,), dry_run=True),
+    ParityCase(
+        "dry run, refused",
+        (UNMANAGED,),
+        (REFUSED,),
+        DrainOutcome.REFUSED,
+        (),
+        (UNMANAGED_MESSAGE,),
+        ("--force",),
+        dry_run=True,
+    ),
+    ParityCase("a dozen, no option", DOZEN, DOZEN_REFUSED, DrainOutcome.REFUSED),
+    ParityCase("a dozen, dry run", DOZEN, DOZEN_DRAINED, options=ALL_OPTIONS, dry_run=True),
+    ParityCase("a dozen and a member", DOZEN, DOZEN_DRAINED, options=ALL_OPTIONS, with_member=True),
 )
 
-ON_PURPOSE = (
+INTENDED_DIFFERENCES = (
     (
         "Before the first change",
         "kubectl cordons, then finds what forbids the drain, and leaves the node cordoned. zktui reviews first: what "
@@ -334,8 +429,8 @@ ON_PURPOSE = (
 )
 
 
-def table() -> str:
-    """The text of docs/drain.md."""
+def render_page() -> str:
+    """Return the text of docs/drain.md."""
     lines = [
         "# As kubectl drain does",
         "",
@@ -347,58 +442,65 @@ def table() -> str:
         "| On the node | Options | Drain | Pods |",
         "| --- | --- | --- | --- |",
     ]
-    lines += [_line(case) for case in CASES]
+    lines += [_format_row(case) for case in CASES]
     lines += ["", "Where both gave up, the node stays cordoned, and so it does with `--hold leave` after a drain.", ""]
     lines += ["## Where zktui differs on purpose", ""]
-    lines += [f"- **{what}.** {why}" for what, why in ON_PURPOSE]
-    differing = [case for case in CASES if case.purpose]
-    lines += [f"- **{case.key[0].upper()}{case.key[1:]}** (above). {_sentence(case.purpose)}" for case in differing]
+    lines += [f"- **{topic}.** {explanation}" for topic, explanation in INTENDED_DIFFERENCES]
+    differing = [case for case in CASES if case.difference_reason]
+    lines += [
+        f"- **{case.key[0].upper()}{case.key[1:]}** (above). {_to_sentence(case.difference_reason)}"
+        for case in differing
+    ]
     return "\n".join(lines) + "\n"
 
 
-def _line(case: Case) -> str:
+def _format_row(case: ParityCase) -> str:
     options = " ".join(f"`{option}`" for option in case.options)
     if case.by_label:
         options = "`--selector=kubernetes.io/hostname=NODE`"
-    if case.dry:
+    if case.dry_run:
         options = f"{options} `--dry-run=server`; zktui: `--plan`".strip()
-    return f"| {_contents(case)} | {options or '–'} | {_end(case)} | {_fates(case)} |"
+    return f"| {_format_pods(case)} | {options or '–'} | {_format_outcome(case)} | {_format_pod_outcomes(case)} |"
 
 
-def _contents(case: Case) -> str:
-    if case.contents == DOZEN:
-        more = ", and a member of the ensemble" if case.with_member else ""
-        return f"{case.key}: {', '.join(content.key for content in DOZEN)}{more}"
-    before = "; cordoned before" if case.cordoned_before else ""
-    where = f" (run on the real cluster only: of the embedded one, {case.real_only})" if case.real_only else ""
-    return ("; ".join(content.told for content in case.contents) or "nothing") + before + where
+def _format_pods(case: ParityCase) -> str:
+    if case.pods == DOZEN:
+        member_note = ", and a member of the ensemble" if case.with_member else ""
+        return f"{case.key}: {', '.join(pod.key for pod in DOZEN)}{member_note}"
+    cordon_note = "; cordoned before" if case.cordoned_before else ""
+    cluster_note = (
+        f" (run on the real cluster only: of the embedded one, {case.real_only_reason})"
+        if case.real_only_reason
+        else ""
+    )
+    return ("; ".join(pod.description for pod in case.pods) or "nothing") + cordon_note + cluster_note
 
 
-def _end(case: Case) -> str:
-    end, _ = case.expected("kubectl")
-    ours, _ = case.expected("zktui")
-    return end.value if end is ours else f"{end.value}; zktui: {ours.value}"
+def _format_outcome(case: ParityCase) -> str:
+    outcome, _ = case.get_expected("kubectl")
+    zktui_outcome, _ = case.get_expected("zktui")
+    return outcome.value if outcome is zktui_outcome else f"{outcome.value}; zktui: {zktui_outcome.value}"
 
 
-def _fates(case: Case) -> str:
-    _, theirs = case.expected("kubectl")
-    _, ours = case.expected("zktui")
-    words: list[str] = []
-    for fate in Fate:
-        if named := [key for key, value in theirs.items() if value is fate]:
-            going = "to be evicted" if case.dry and fate is Fate.GONE else fate.value
-            within = f" with a grace of {case.grace} s" if case.grace is not None else ""
-            words.append(f"{', '.join(named)}: {going}{within}")
+def _format_pod_outcomes(case: ParityCase) -> str:
+    _, kubectl_outcomes = case.get_expected("kubectl")
+    _, zktui_outcomes = case.get_expected("zktui")
+    parts: list[str] = []
+    for pod_outcome in PodOutcome:
+        if keys := [key for key, value in kubectl_outcomes.items() if value is pod_outcome]:
+            label = "to be evicted" if case.dry_run and pod_outcome is PodOutcome.EVICTED else pod_outcome.value
+            grace_note = f" with a grace of {case.grace_period} s" if case.grace_period is not None else ""
+            parts.append(f"{', '.join(keys)}: {label}{grace_note}")
     if case.with_member:
-        words.append("the member: evicted last, back on another node")
-    if ours != theirs:
-        words.append(f"zktui: {', '.join(f'{key} {value.value}' for key, value in ours.items())}")
-    return "; ".join(words) or "–"
+        parts.append("the member: evicted last, back on another node")
+    if zktui_outcomes != kubectl_outcomes:
+        parts.append(f"zktui: {', '.join(f'{key} {value.value}' for key, value in zktui_outcomes.items())}")
+    return "; ".join(parts) or "–"
 
 
-def _sentence(text: str) -> str:
+def _to_sentence(text: str) -> str:
     return f"{text[0].upper()}{text[1:]}."
 
 
 if __name__ == "__main__":
-    sys.stdout.write(table())
+    sys.stdout.write(render_page())

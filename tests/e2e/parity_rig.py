@@ -1,4 +1,4 @@
-"""Lays a case's contents on a node, drains it with one of the two programs, and looks at what became of the pods."""
+"""Creates a parity case's pods on a node, drains it with kubectl or zktui, and reports what happened to the pods."""
 
 from __future__ import annotations
 
@@ -16,313 +16,330 @@ from typing import Any
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import images
-from tests.e2e.parity import Case, Content, End, Fate, Owner
-from tests.e2e.scenario_cluster import RealStage
-from tests.scenarios.api import PATCH_TYPES, Api
-from tests.scenarios.cluster import Ended, Stage, eventually
+from tests.e2e.parity import CasePod, DrainOutcome, OwnerKind, ParityCase, PodOutcome
+from tests.e2e.scenario_cluster import RealCluster
+from tests.scenarios.api import PATCH_TYPES, RawApiClient
+from tests.scenarios.cluster import CommandResult, ScenarioCluster, wait_for
 
-SPACE = "parity"
-"""Another namespace than the ensemble's: a drain takes the pods of all."""
-PLACES = {
+NAMESPACE = "parity"
+"""This differs from the ensemble's namespace, because a drain evicts the pods of all namespaces."""
+API_PATHS = {
     "Namespace": "/api/v1/namespaces",
-    "ConfigMap": f"/api/v1/namespaces/{SPACE}/configmaps",
-    "ServiceAccount": f"/api/v1/namespaces/{SPACE}/serviceaccounts",
-    "Pod": f"/api/v1/namespaces/{SPACE}/pods",
-    "DaemonSet": f"/apis/apps/v1/namespaces/{SPACE}/daemonsets",
-    "PodDisruptionBudget": f"/apis/policy/v1/namespaces/{SPACE}/poddisruptionbudgets",
+    "ConfigMap": f"/api/v1/namespaces/{NAMESPACE}/configmaps",
+    "ServiceAccount": f"/api/v1/namespaces/{NAMESPACE}/serviceaccounts",
+    "Pod": f"/api/v1/namespaces/{NAMESPACE}/pods",
+    "DaemonSet": f"/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets",
+    "PodDisruptionBudget": f"/apis/policy/v1/namespaces/{NAMESPACE}/poddisruptionbudgets",
     "ClusterRole": "/apis/rbac.authorization.k8s.io/v1/clusterroles",
     "ClusterRoleBinding": "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
 }
-NODES = "/api/v1/nodes"
+NODES_PATH = "/api/v1/nodes"
 FINALIZER = "zktui.test/held"
-HOSTNAME = "kubernetes.io/hostname"
-AGED = 2.2
-"""Seconds past its deletionTimestamp for a pod that terminates for long: kubectl counts whole ones."""
+HOSTNAME_LABEL = "kubernetes.io/hostname"
+STUCK_POD_AGE = 2.2
+"""How many seconds a stuck pod must be past its deletionTimestamp. kubectl counts whole seconds."""
 
 
 @dataclass(frozen=True)
-class Seen:
-    """What one program did with the contents."""
+class DrainResult:
+    """The observed result of one program's drain."""
 
-    end: End
-    fates: dict[str, Fate]
-    graces: dict[str, int]
-    """deletionGracePeriodSeconds of the pods that went."""
-    said: str
+    outcome: DrainOutcome
+    pod_outcomes: dict[str, PodOutcome]
+    grace_periods: dict[str, int]
+    """The deletionGracePeriodSeconds of each deleted pod, by key."""
+    output: str
 
 
-class Rig:
-    def __init__(self, stage: Stage) -> None:
-        self.stage = stage
-        self.api = Api(stage.kubeconfig)
-        self.real = isinstance(stage, RealStage)
-        self._static: Path | None = None
-        self.laid: Case | None = None
-        """Whose contents are on the node, as they were laid."""
+class ParityRig:
+    def __init__(self, cluster: ScenarioCluster) -> None:
+        self.cluster = cluster
+        self.api = RawApiClient(cluster.kubeconfig)
+        self.is_real = isinstance(cluster, RealCluster)
+        self._static_pod_path: Path | None = None
+        self.current_case: ParityCase | None = None
+        """The case whose pods are on the node, unchanged since their creation."""
         self._identities: dict[str, Any] = {}
-        self.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SPACE}})
-        self.apply(_named("v1", "ConfigMap", "controller"))
+        self.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})
+        self.apply(_make_object("v1", "ConfigMap", "controller"))
 
-    # -- the cluster: asked without a program for each question, which would cost more than the drains
+    # -- Cluster access: direct API calls, because a kubectl process per query would cost more than the drains
 
-    def kubectl(self, *words: str, timeout: float = CLUSTER_DEADLINE) -> Ended:
-        return self.stage.kubectl(*words, timeout=timeout)
+    def kubectl(self, *args: str, timeout: float = CLUSTER_DEADLINE) -> CommandResult:
+        return self.cluster.kubectl(*args, timeout=timeout)
 
-    def must(self, *words: str) -> str:
-        ended = self.kubectl(*words)
-        assert ended.code == 0, ended
-        return ended.out
+    def kubectl_checked(self, *args: str) -> str:
+        result = self.kubectl(*args)
+        assert result.code == 0, result
+        return result.out
 
     def apply(self, *objects: dict[str, Any]) -> None:
-        for each in objects:
-            self.api.apply(f"{PLACES[each['kind']]}/{each['metadata']['name']}", each, "parity")
+        for manifest in objects:
+            self.api.apply(f"{API_PATHS[manifest['kind']]}/{manifest['metadata']['name']}", manifest, "parity")
 
-    def pods(self) -> dict[str, Any]:
-        """The contents by key."""
-        return _by_key(self.api.get(PLACES["Pod"]))
+    def list_pods(self) -> dict[str, Any]:
+        """Return the case's pods by key."""
+        return _index_by_key(self.api.get(API_PATHS["Pod"]))
 
-    def cordoned(self, node: str) -> bool:
-        return bool(self.api.get(f"{NODES}/{node}")["spec"].get("unschedulable"))
+    def is_cordoned(self, node: str) -> bool:
+        return bool(self.api.get(f"{NODES_PATH}/{node}")["spec"].get("unschedulable"))
 
-    def cordon(self, node: str, on: bool) -> None:
-        self.api.patch(f"{NODES}/{node}", {"spec": {"unschedulable": on or None}})
+    def set_cordoned(self, node: str, cordoned: bool) -> None:
+        self.api.patch(f"{NODES_PATH}/{node}", {"spec": {"unschedulable": cordoned or None}})
 
-    def members(self) -> dict[str, Any]:
-        """The ensemble's pods by the node they are on."""
+    def list_members(self) -> dict[str, Any]:
+        """Return the metadata of the ensemble's pods by node name."""
         pods = self.api.get("/api/v1/namespaces/default/pods?labelSelector=app%3Dzk")["items"]
         return {pod["spec"]["nodeName"]: pod["metadata"] for pod in pods}
 
-    def spare(self) -> str:
-        """The node without a member."""
-        used = self.members()
-        names = [node["metadata"]["name"] for node in self.api.get(NODES)["items"]]
+    def find_spare_node(self) -> str:
+        """Return the node that runs no member."""
+        used = self.list_members()
+        names = [node["metadata"]["name"] for node in self.api.get(NODES_PATH)["items"]]
         return next(name for name in names if name not in used)
 
-    # -- contents
+    # -- Case setup
 
-    def lay(self, case: Case, node: str) -> None:
-        """Create the case's pods on the node, and wait until each is as the case wants it."""
-        wanted = {content.key: content for content in case.contents}
-        owner = self.api.get(f"{PLACES['ConfigMap']}/controller")["metadata"]["uid"]
+    def create_pods(self, case: ParityCase, node: str) -> None:
+        """Create the case's pods on the node and wait until each is in the state that the case specifies."""
+        case_pods = {case_pod.key: case_pod for case_pod in case.pods}
+        owner_uid = self.api.get(f"{API_PATHS['ConfigMap']}/controller")["metadata"]["uid"]
         objects: list[dict[str, Any]] = []
-        for content in wanted.values():
-            objects += [_budget(content, number) for number in range(1, content.budgets + 1)]
-            if content.owner is Owner.DAEMONSET:
-                self._daemonset(content, node)
-            elif content.static and self.real:
-                self._static_pod(content, node)
+        for case_pod in case_pods.values():
+            objects += [_make_budget(case_pod, number) for number in range(1, case_pod.budgets + 1)]
+            if case_pod.owner is OwnerKind.DAEMONSET:
+                self._create_daemonset(case_pod, node)
+            elif case_pod.static and self.is_real:
+                self._create_static_pod(case_pod, node)
             else:
-                objects.append(self._pod(content, node, owner))
+                objects.append(self._make_owned_pod(case_pod, node, owner_uid))
         if objects:
             self.apply(*objects)
-        if wanted:
-            eventually(f"the pods of {sorted(wanted)}", lambda: self._as_wanted(wanted), every=0.3)
-        if ending := [c for c in wanted.values() if c.deleted]:
-            names = [c.key for c in ending]
+        if case_pods:
+            wait_for(f"the pods of {sorted(case_pods)}", lambda: self._has_expected_pods(case_pods), interval=0.3)
+        if to_delete := [c for c in case_pods.values() if c.deleted]:
+            names = [c.key for c in to_delete]
             for name in names:
-                self.api.delete(f"{PLACES['Pod']}/{name}", grace=1)
-            eventually(f"{names} to be terminating for long", lambda: self._aged(names), every=0.3)
-        if any(content.budgets for content in wanted.values()):
-            eventually("the budgets to be judged", self._budgets_judged, every=0.2)
-        self.laid, self._identities = case, _identities(self.pods())
+                self.api.delete(f"{API_PATHS['Pod']}/{name}", grace=1)
+            wait_for(f"{names} to be terminating for long", lambda: self._has_stuck_pods(names), interval=0.3)
+        if any(case_pod.budgets for case_pod in case_pods.values()):
+            wait_for("the budgets to be judged", self._has_synced_budgets, interval=0.2)
+        self.current_case, self._identities = case, _get_identities(self.list_pods())
 
-    def _pod(self, content: Content, node: str, owner: str) -> dict[str, Any]:
-        pod = _pod(content, node)
+    def _make_owned_pod(self, case_pod: CasePod, node: str, owner_uid: str) -> dict[str, Any]:
+        pod = _make_pod(case_pod, node)
         metadata = pod["metadata"]
-        if content.owner is Owner.OTHER and not content.static:
-            metadata["ownerReferences"] = [_owner("v1", "ConfigMap", "controller", owner)]
-        elif content.owner is Owner.ABSENT_DAEMONSET:
-            metadata["ownerReferences"] = [_owner("apps/v1", "DaemonSet", "absent", _unknown_uid())]
-        elif content.owner is Owner.FOREIGN_DAEMONSET:
-            reference = _owner("apps.example.test/v1", "DaemonSet", "elsewhere", _unknown_uid())
+        if case_pod.owner is OwnerKind.OTHER and not case_pod.static:
+            metadata["ownerReferences"] = [_make_owner_reference("v1", "ConfigMap", "controller", owner_uid)]
+        elif case_pod.owner is OwnerKind.ABSENT_DAEMONSET:
+            metadata["ownerReferences"] = [_make_owner_reference("apps/v1", "DaemonSet", "absent", _make_unknown_uid())]
+        elif case_pod.owner is OwnerKind.FOREIGN_DAEMONSET:
+            reference = _make_owner_reference("apps.example.test/v1", "DaemonSet", "elsewhere", _make_unknown_uid())
             metadata["ownerReferences"] = [reference]
-        if content.static:  # on the embedded cluster: what its mirror looks like
-            uid = self.api.get(f"{NODES}/{node}")["metadata"]["uid"]
+        if case_pod.static:  # the embedded cluster gets only the mirror pod
+            uid = self.api.get(f"{NODES_PATH}/{node}")["metadata"]["uid"]
             metadata["annotations"] = {"kubernetes.io/config.mirror": "1"}
-            metadata["ownerReferences"] = [_owner("v1", "Node", node, uid)]
+            metadata["ownerReferences"] = [_make_owner_reference("v1", "Node", node, uid)]
         return pod
 
-    def _daemonset(self, content: Content, node: str) -> None:
-        """A real one where a controller makes its pod; else the pod is made here, with the DaemonSet as its owner."""
-        labels = {"parity": content.key}
-        template = _pod(content, "")
+    def _create_daemonset(self, case_pod: CasePod, node: str) -> None:
+        """Create a DaemonSet. The embedded cluster has no DaemonSet controller, so the pod is also created there."""
+        labels = {"parity": case_pod.key}
+        template = _make_pod(case_pod, "")
         del template["apiVersion"], template["kind"], template["metadata"]["name"], template["metadata"]["namespace"]
-        template["spec"]["nodeSelector"] = {HOSTNAME: node}
+        template["spec"]["nodeSelector"] = {HOSTNAME_LABEL: node}
         template["spec"]["restartPolicy"] = "Always"
-        made = _named("apps/v1", "DaemonSet", content.key)
-        self.apply({**made, "spec": {"selector": {"matchLabels": labels}, "template": template}})
-        if not self.real:
-            found = self.api.get(f"{PLACES['DaemonSet']}/{content.key}")
-            pod = _pod(content, node)
-            reference = _owner("apps/v1", "DaemonSet", content.key, found["metadata"]["uid"])
+        manifest = _make_object("apps/v1", "DaemonSet", case_pod.key)
+        self.apply({**manifest, "spec": {"selector": {"matchLabels": labels}, "template": template}})
+        if not self.is_real:
+            daemonset = self.api.get(f"{API_PATHS['DaemonSet']}/{case_pod.key}")
+            pod = _make_pod(case_pod, node)
+            reference = _make_owner_reference("apps/v1", "DaemonSet", case_pod.key, daemonset["metadata"]["uid"])
             pod["metadata"]["ownerReferences"] = [reference]
             self.apply(pod)
 
-    def _static_pod(self, content: Content, node: str) -> None:
-        assert isinstance(self.stage, RealStage)
-        folder = self.stage.cluster.folder / node / "manifests"
-        self._static = folder / f"{content.key}.json"
-        pod = _pod(content, "")
-        # Its UID is a hash of this text, and a kubelet does not soon run again one that has just ended.
+    def _create_static_pod(self, case_pod: CasePod, node: str) -> None:
+        assert isinstance(self.cluster, RealCluster)
+        folder = self.cluster.backend.folder / node / "manifests"
+        self._static_pod_path = folder / f"{case_pod.key}.json"
+        pod = _make_pod(case_pod, "")
+        # The pod's UID is a hash of the manifest, and the kubelet is slow to rerun a UID that has just terminated.
         pod["metadata"]["annotations"] = {"laid": str(time.time_ns())}
-        self._static.write_text(json.dumps(pod))
+        self._static_pod_path.write_text(json.dumps(pod))
 
-    def _as_wanted(self, wanted: dict[str, Content]) -> bool:
-        pods = self.pods()
-        return pods.keys() == wanted.keys() and all(
-            pods[key]["status"].get("phase") == content.phase for key, content in wanted.items()
+    def _has_expected_pods(self, case_pods: dict[str, CasePod]) -> bool:
+        pods = self.list_pods()
+        return pods.keys() == case_pods.keys() and all(
+            pods[key]["status"].get("phase") == case_pod.phase for key, case_pod in case_pods.items()
         )
 
-    def _aged(self, names: list[str]) -> bool:
-        pods = self.pods()
+    def _has_stuck_pods(self, names: list[str]) -> bool:
+        pods = self.list_pods()
         return all(
-            time.time() - _when(pods[n]["metadata"]["deletionTimestamp"]) > AGED and _ended(pods[n]) for n in names
+            time.time() - _parse_timestamp(pods[n]["metadata"]["deletionTimestamp"]) > STUCK_POD_AGE
+            and _has_terminated(pods[n])
+            for n in names
         )
 
-    def _budgets_judged(self) -> bool:
-        """Of several that cover one pod the controller follows one only."""
-        statuses = [budget.get("status", {}) for budget in self.api.get(PLACES["PodDisruptionBudget"])["items"]]
+    def _has_synced_budgets(self) -> bool:
+        """Return whether the PDB statuses are current. If several PDBs cover a pod, the controller tracks only one."""
+        statuses = [budget.get("status", {}) for budget in self.api.get(API_PATHS["PodDisruptionBudget"])["items"]]
         healthy = any(status.get("currentHealthy") == 1 for status in statuses)
         return healthy and all(status.get("observedGeneration") == 1 for status in statuses)
 
-    def tidy(self, node: str, *, last: bool) -> None:
-        """Undo what a drain did. What it has left as it was stays for the next one, unless this was the last."""
-        self.cordon(node, False)
-        if last or self.laid is None or _identities(self.pods()) != self._identities:
-            self.laid = None
-            self._clear()
+    def clean_up(self, node: str, *, last: bool) -> None:
+        """Undo a drain. Pods that it left unchanged are kept for the next drain, unless `last` is set."""
+        self.set_cordoned(node, False)
+        if last or self.current_case is None or _get_identities(self.list_pods()) != self._identities:
+            self.current_case = None
+            self._delete_pods()
 
-    def _clear(self) -> None:
-        """Take the contents away, whatever state they are in."""
-        if self._static is not None:
-            self._static.unlink()
-            self._static = None
+    def _delete_pods(self) -> None:
+        """Delete the case's pods, DaemonSets and PDBs, whatever state they are in."""
+        if self._static_pod_path is not None:
+            self._static_pod_path.unlink()
+            self._static_pod_path = None
         for kind in ("DaemonSet", "PodDisruptionBudget"):
-            self.api.delete(PLACES[kind])
-        for name, pod in _by_name(self.api.get(PLACES["Pod"])).items():
-            # The embedded cluster brings back the pods of every other owner.
-            held = {key: None for key in ("finalizers", "ownerReferences") if pod["metadata"].get(key)}
-            if held:
-                self.api.send("PATCH", f"{PLACES['Pod']}/{name}", {"metadata": held}, PATCH_TYPES["merge"])
-        self.api.delete(PLACES["Pod"], grace=0)
-        eventually(f"no pod in {SPACE}", lambda: not self.pods(), every=0.3)
+            self.api.delete(API_PATHS[kind])
+        for name, pod in _index_by_name(self.api.get(API_PATHS["Pod"])).items():
+            # The embedded cluster recreates the pods of any other owner, so the owner references are removed too.
+            cleared_fields = {key: None for key in ("finalizers", "ownerReferences") if pod["metadata"].get(key)}
+            if cleared_fields:
+                self.api.send("PATCH", f"{API_PATHS['Pod']}/{name}", {"metadata": cleared_fields}, PATCH_TYPES["merge"])
+        self.api.delete(API_PATHS["Pod"], grace=0)
+        wait_for(f"no pod in {NAMESPACE}", lambda: not self.list_pods(), interval=0.3)
 
-    # -- draining
+    # -- Draining
 
-    def drain(self, program: str, case: Case, node: str) -> Seen:
-        """Run one of the programs on what lies on the node."""
+    def drain(self, program: str, case: ParityCase, node: str) -> DrainResult:
+        """Drain the node with `program` and return the observed result."""
         if case.cordoned_before:
-            self.cordon(node, True)
-        listed = self.api.get(PLACES["Pod"])
-        before, member = _by_key(listed), self.members().get(node)
+            self.set_cordoned(node, True)
+        pod_list = self.api.get(API_PATHS["Pod"])
+        before, member = _index_by_key(pod_list), self.list_members().get(node)
         run = self._kubectl_drain if program == "kubectl" else self._zktui_maintain
-        end, named, said = run(case, node)
-        after = self.pods()
-        graces = self._graces(listed["metadata"]["resourceVersion"], before, after)
-        fates = {
-            key: _fate(pod, after.get(key), announced=key in named if case.dry else None) for key, pod in before.items()
+        outcome, reported, output = run(case, node)
+        after = self.list_pods()
+        grace_periods = self._read_grace_periods(pod_list["metadata"]["resourceVersion"], before, after)
+        pod_outcomes = {
+            key: _classify_pod(pod, after.get(key), announced=key in reported if case.dry_run else None)
+            for key, pod in before.items()
         }
-        if end is End.REFUSED:
-            fates |= dict.fromkeys(named, Fate.REFUSED)
-        elif not case.dry:
-            went = {key for key, fate in fates.items() if fate is Fate.GONE}
-            assert went <= named, f"{program} did not say that {went - named} went: {said}"
+        if outcome is DrainOutcome.REFUSED:
+            pod_outcomes |= dict.fromkeys(reported, PodOutcome.REFUSED)
+        elif not case.dry_run:
+            evicted = {key for key, pod_outcome in pod_outcomes.items() if pod_outcome is PodOutcome.EVICTED}
+            assert evicted <= reported, f"{program} did not say that {evicted - reported} went: {output}"
         if member is not None:
-            now = self.api.send("GET", f"/api/v1/namespaces/default/pods/{member['name']}")
-            assert now.code == 404 or now.body["metadata"]["uid"] != member["uid"], (
-                f"{program} did not move {member['name']}: {said}"
+            reply = self.api.send("GET", f"/api/v1/namespaces/default/pods/{member['name']}")
+            assert reply.code == 404 or reply.body["metadata"]["uid"] != member["uid"], (
+                f"{program} did not move {member['name']}: {output}"
             )
-        return Seen(end, fates, graces, said)
+        return DrainResult(outcome, pod_outcomes, grace_periods, output)
 
-    def _kubectl_drain(self, case: Case, node: str) -> tuple[End, set[str], str]:
-        where = f"--selector={HOSTNAME}={node}" if case.by_label else node
-        dry = ["--dry-run=server"] if case.dry else []
-        ended = self.kubectl("drain", where, *case.options, *dry)
-        said = ended.out + ended.err
-        began = self._named(re.findall(rf"evicting pod {SPACE}/(\S+)", said))
-        if ended.code == 0:
-            return End.DONE, began, said
-        assert ended.code == 1, ended
-        if began:
-            return End.GAVE_UP, began, said
-        return End.REFUSED, self._named(re.findall(rf"{SPACE}/([\w-]+)", said)), said
+    def _kubectl_drain(self, case: ParityCase, node: str) -> tuple[DrainOutcome, set[str], str]:
+        target = f"--selector={HOSTNAME_LABEL}={node}" if case.by_label else node
+        dry_run_flags = ["--dry-run=server"] if case.dry_run else []
+        result = self.kubectl("drain", target, *case.options, *dry_run_flags)
+        output = result.out + result.err
+        evicting = self._to_keys(re.findall(rf"evicting pod {NAMESPACE}/(\S+)", output))
+        if result.code == 0:
+            return DrainOutcome.DONE, evicting, output
+        assert result.code == 1, result
+        if evicting:
+            return DrainOutcome.GAVE_UP, evicting, output
+        return DrainOutcome.REFUSED, self._to_keys(re.findall(rf"{NAMESPACE}/([\w-]+)", output)), output
 
-    def _zktui_maintain(self, case: Case, node: str) -> tuple[End, set[str], str]:
-        where = f"--selector={HOSTNAME}={node}" if case.by_label else node
-        how = ["--plan", "-o", "json"] if case.dry else ["--yes", "--hold", "leave", "-o", "jsonl"]
-        ended = self.stage.zktui("maintain", where, *case.options, *how)
-        said = ended.out + ended.err
-        lines = [ended.json()] if case.dry else ended.documents()
-        plan, journal = lines[0], lines[1:]
+    def _zktui_maintain(self, case: ParityCase, node: str) -> tuple[DrainOutcome, set[str], str]:
+        target = f"--selector={HOSTNAME_LABEL}={node}" if case.by_label else node
+        mode_flags = ["--plan", "-o", "json"] if case.dry_run else ["--yes", "--hold", "leave", "-o", "jsonl"]
+        result = self.cluster.zktui("maintain", target, *case.options, *mode_flags)
+        output = result.out + result.err
+        documents = [result.json()] if case.dry_run else result.json_lines()
+        plan, journal = documents[0], documents[1:]
         verdicts = {other["pod"]: other["verdict"] for other in plan["nodes"][0]["others"]}
-        if not plan["go"] and not journal:  # A run that would only wait is a no-go, and still begins.
-            assert ended.code == 3, ended
-            return End.REFUSED, self._named(n for n, v in verdicts.items() if v == "refuse"), said
-        if case.dry:
-            assert ended.code == 0, ended
-            return End.DONE, self._named(n for n, v in verdicts.items() if v == "evict"), said
-        sent = self._named(event["pod"].rpartition("/")[2] for event in journal if event["kind"] == "evict")
+        if not plan["go"] and not journal:  # A run that would only wait is a no-go, but it still starts.
+            assert result.code == 3, result
+            return DrainOutcome.REFUSED, self._to_keys(n for n, v in verdicts.items() if v == "refuse"), output
+        if case.dry_run:
+            assert result.code == 0, result
+            return DrainOutcome.DONE, self._to_keys(n for n, v in verdicts.items() if v == "evict"), output
+        evicting = self._to_keys(event["pod"].rpartition("/")[2] for event in journal if event["kind"] == "evict")
         status = journal[-1]["status"]
-        assert (ended.code == 0) == (status == "done"), ended
-        return (End.DONE if ended.code == 0 else End.GAVE_UP), sent, said
+        assert (result.code == 0) == (status == "done"), result
+        return (DrainOutcome.DONE if result.code == 0 else DrainOutcome.GAVE_UP), evicting, output
 
-    def _named(self, names: Iterable[str]) -> set[str]:
-        """Keys of pods named by a program; a DaemonSet's and a static pod have the key as the first part."""
+    def _to_keys(self, names: Iterable[str]) -> set[str]:
+        """Convert pod names from a program's output to keys. DaemonSet and static pod names have the key as a
+        prefix.
+        """
         return {re.sub(r"^(daemon|mirror)-.*", r"\1", name) for name in names}
 
-    def _graces(self, since: str, before: dict[str, Any], after: dict[str, Any]) -> dict[str, int]:
-        """Each ended or ending pod's grace, from the first of its deletions that a watch since then tells."""
-        gone = {pod["metadata"]["uid"] for pod in before.values()} - {p["metadata"]["uid"] for p in after.values()}
-        graces: dict[str, int] = {}
+    def _read_grace_periods(
+        self, resource_version: str, before: dict[str, Any], after: dict[str, Any]
+    ) -> dict[str, int]:
+        """Return the grace period of each deleted or terminating pod, from its first deletion after
+        `resource_version`.
+        """
+        deleted_uids = {pod["metadata"]["uid"] for pod in before.values()} - {
+            p["metadata"]["uid"] for p in after.values()
+        }
+        grace_periods: dict[str, int] = {}
 
-        def learn(metadata: dict[str, Any], deleted: bool) -> None:
+        def record_grace_period(metadata: dict[str, Any], deleted: bool) -> None:
             if "deletionTimestamp" in metadata:
-                graces.setdefault(metadata["labels"]["parity"], metadata["deletionGracePeriodSeconds"])
-            elif deleted:  # without any grace: it was never seen terminating
-                graces.setdefault(metadata["labels"]["parity"], 0)
+                grace_periods.setdefault(metadata["labels"]["parity"], metadata["deletionGracePeriodSeconds"])
+            elif deleted:  # a pod with no grace period is never seen terminating
+                grace_periods.setdefault(metadata["labels"]["parity"], 0)
 
         for pod in before.values():
-            learn(pod["metadata"], False)
-        if gone:
-            for event in self.api.watch(PLACES["Pod"], since, 20):
+            record_grace_period(pod["metadata"], False)
+        if deleted_uids:
+            for event in self.api.watch(API_PATHS["Pod"], resource_version, 20):
                 metadata = event["object"]["metadata"]
-                learn(metadata, event["type"] == "DELETED")
+                record_grace_period(metadata, event["type"] == "DELETED")
                 if event["type"] == "DELETED":
-                    gone.discard(metadata["uid"])
-                if not gone:
+                    deleted_uids.discard(metadata["uid"])
+                if not deleted_uids:
                     break
-        assert not gone, f"the watch did not tell of the end of {gone}"
+        assert not deleted_uids, f"the watch did not tell of the end of {deleted_uids}"
         for pod in after.values():
-            learn(pod["metadata"], False)
-        return graces
+            record_grace_period(pod["metadata"], False)
+        return grace_periods
 
-    def user_without_cordon(self) -> Path:
-        """A kubeconfig of somebody who may do all that a drain needs but change nodes. Real cluster only."""
+    def create_user_without_cordon(self) -> Path:
+        """Return the kubeconfig of a user with every permission that a drain needs except patching nodes.
+
+        This works only on the real cluster.
+        """
         rules = [
             {"apiGroups": ["*"], "resources": ["*"], "verbs": ["get", "list", "watch"]},
             {"apiGroups": [""], "resources": ["pods/eviction", "pods/portforward"], "verbs": ["create"]},
             {"apiGroups": ["coordination.k8s.io"], "resources": ["leases"], "verbs": ["create", "update"]},
         ]
         role = {"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "evicts"}}
-        who = {"kind": "ServiceAccount", "name": "evicts", "namespace": SPACE}
-        grants = {"roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "evicts"}}
-        binding = {**role, "kind": "ClusterRoleBinding", **grants, "subjects": [who]}
-        self.apply(_named("v1", "ServiceAccount", "evicts"), {**role, "rules": rules}, binding)
-        token = self.must("create", "token", "evicts", "-n", SPACE).strip()
-        config = json.loads(self.must("config", "view", "--raw", "-o", "json"))
+        subject = {"kind": "ServiceAccount", "name": "evicts", "namespace": NAMESPACE}
+        role_ref = {"roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "evicts"}}
+        binding = {**role, "kind": "ClusterRoleBinding", **role_ref, "subjects": [subject]}
+        self.apply(_make_object("v1", "ServiceAccount", "evicts"), {**role, "rules": rules}, binding)
+        token = self.kubectl_checked("create", "token", "evicts", "-n", NAMESPACE).strip()
+        config = json.loads(self.kubectl_checked("config", "view", "--raw", "-o", "json"))
         config["users"] = [{"name": user["name"], "user": {"token": token}} for user in config["users"]]
-        path = self.stage.folder / "evicts.kubeconfig"
+        path = self.cluster.folder / "evicts.kubeconfig"
         path.write_text(json.dumps(config))
         path.chmod(0o600)
         return path
 
     @contextmanager
-    def without_garbage_collector(self) -> Generator[None]:
-        """A real one deletes at once a pod whose owner does not exist; kubectl drain's rule is for when it is late."""
-        if not isinstance(self.stage, RealStage):
+    def pause_garbage_collector(self) -> Generator[None]:
+        """Suspend the real cluster's garbage collector, which immediately deletes a pod whose owner does not exist.
+
+        kubectl drain's rule for such pods applies only while the collector lags.
+        """
+        if not isinstance(self.cluster, RealCluster):
             yield
             return
-        (manager,) = (p for p in self.stage.cluster.ledger.processes if p.name == "kube-controller-manager")
+        (manager,) = (p for p in self.cluster.backend.registry.processes if p.name == "kube-controller-manager")
         os.kill(manager.pid, signal.SIGSTOP)
         try:
             yield
@@ -330,76 +347,82 @@ class Rig:
             os.kill(manager.pid, signal.SIGCONT)
 
 
-def _named(version: str, kind: str, name: str) -> dict[str, Any]:
-    return {"apiVersion": version, "kind": kind, "metadata": {"name": name, "namespace": SPACE}}
+def _make_object(api_version: str, kind: str, name: str) -> dict[str, Any]:
+    return {"apiVersion": api_version, "kind": kind, "metadata": {"name": name, "namespace": NAMESPACE}}
 
 
-def _unknown_uid() -> str:
+def _make_unknown_uid() -> str:
     return "00000000-0000-4000-8000-000000000000"
 
 
-def _owner(version: str, kind: str, name: str, uid: str) -> dict[str, Any]:
-    return {"apiVersion": version, "kind": kind, "name": name, "uid": uid, "controller": True}
+def _make_owner_reference(api_version: str, kind: str, name: str, uid: str) -> dict[str, Any]:
+    return {"apiVersion": api_version, "kind": kind, "name": name, "uid": uid, "controller": True}
 
 
-def _pod(content: Content, node: str) -> dict[str, Any]:
-    """`node` empty: left to whoever makes it."""
-    image = images.ZOOKEEPER if content.command else images.PAUSE
+def _make_pod(case_pod: CasePod, node: str) -> dict[str, Any]:
+    """Return the pod's manifest. An empty `node` leaves spec.nodeName unset."""
+    image = images.ZOOKEEPER_IMAGE if case_pod.command else images.PAUSE_IMAGE
     container: dict[str, Any] = {"name": "main", "image": image, "imagePullPolicy": "Never"}
-    if content.command:
-        container["command"] = list(content.command)
-    pod = _named("v1", "Pod", content.key)
-    pod["metadata"]["labels"] = {"parity": content.key, "tier": content.tier}
-    if content.held:
+    if case_pod.command:
+        container["command"] = list(case_pod.command)
+    pod = _make_object("v1", "Pod", case_pod.key)
+    pod["metadata"]["labels"] = {"parity": case_pod.key, "tier": case_pod.tier}
+    if case_pod.has_finalizer:
         pod["metadata"]["finalizers"] = [FINALIZER]
     spec: dict[str, Any] = {
         "containers": [container],
         "restartPolicy": "Never",
-        "terminationGracePeriodSeconds": content.grace,
+        "terminationGracePeriodSeconds": case_pod.grace_period,
         "automountServiceAccountToken": False,
     }
     if node:
         spec["nodeName"] = node
-    if content.empty_dir:
+    if case_pod.empty_dir:
         spec["volumes"] = [{"name": "scratch", "emptyDir": {}}]
     return {**pod, "spec": spec}
 
 
-def _budget(content: Content, number: int) -> dict[str, Any]:
-    made = _named("policy/v1", "PodDisruptionBudget", f"{content.key}-{number}")
-    return {**made, "spec": {"minAvailable": 1, "selector": {"matchLabels": {"parity": content.key}}}}
+def _make_budget(case_pod: CasePod, number: int) -> dict[str, Any]:
+    manifest = _make_object("policy/v1", "PodDisruptionBudget", f"{case_pod.key}-{number}")
+    return {**manifest, "spec": {"minAvailable": 1, "selector": {"matchLabels": {"parity": case_pod.key}}}}
 
 
-def _identities(pods: dict[str, Any]) -> dict[str, Any]:
-    """Which pods these are, and when they were deleted."""
+def _get_identities(pods: dict[str, Any]) -> dict[str, Any]:
+    """Return each pod's UID and deletionTimestamp by key."""
     return {key: (pod["metadata"]["uid"], pod["metadata"].get("deletionTimestamp")) for key, pod in pods.items()}
 
 
-def _ended(pod: Any) -> bool:
+def _has_terminated(pod: Any) -> bool:
     states = pod["status"].get("containerStatuses", [])
     return bool(states) and all("terminated" in state["state"] for state in states)
 
 
-def _by_key(pods: Any) -> dict[str, Any]:
+def _index_by_key(pods: Any) -> dict[str, Any]:
     return {pod["metadata"]["labels"]["parity"]: pod for pod in pods["items"]}
 
 
-def _by_name(pods: Any) -> dict[str, Any]:
+def _index_by_name(pods: Any) -> dict[str, Any]:
     return {pod["metadata"]["name"]: pod for pod in pods["items"]}
 
 
-def _when(timestamp: str) -> float:
+def _parse_timestamp(timestamp: str) -> float:
     return datetime.fromisoformat(timestamp).timestamp()
 
 
-def _fate(before: Any, after: Any | None, *, announced: bool | None) -> Fate:
-    """`announced`: for a dry run, whether it was said to be evicted; then nothing may have changed."""
-    now: dict[str, Any] | None = after and after["metadata"]
-    if now is not None and now["uid"] != before["metadata"]["uid"]:
-        now = None
+def _classify_pod(before: Any, after: Any | None, *, announced: bool | None) -> PodOutcome:
+    """Return the pod's outcome.
+
+    For a dry run, `announced` is whether the program said it would evict the pod, and the pod must be unchanged.
+    Otherwise it is None.
+    """
+    metadata: dict[str, Any] | None = after and after["metadata"]
+    if metadata is not None and metadata["uid"] != before["metadata"]["uid"]:
+        metadata = None
     if announced is not None:
-        assert now is not None, "a dry run took a pod away"
-        assert ("deletionTimestamp" in before["metadata"]) == ("deletionTimestamp" in now), "a dry run deleted a pod"
-    if now is None or announced:
-        return Fate.GONE
-    return Fate.ENDING if "deletionTimestamp" in now else Fate.STAYS
+        assert metadata is not None, "a dry run took a pod away"
+        assert ("deletionTimestamp" in before["metadata"]) == ("deletionTimestamp" in metadata), (
+            "a dry run deleted a pod"
+        )
+    if metadata is None or announced:
+        return PodOutcome.EVICTED
+    return PodOutcome.TERMINATING if "deletionTimestamp" in metadata else PodOutcome.REMAINS

@@ -1,74 +1,86 @@
-"""One case of the comparison on one cluster: both programs on the same contents, and what they must have done."""
+"""Runs one parity case on one cluster with both programs, and checks their results."""
 
 from __future__ import annotations
 
 from contextlib import nullcontext
 
-from tests.e2e.gobuild import KUBERNETES
-from tests.e2e.parity import Case, End, Fate, Owner
-from tests.e2e.parity_rig import Rig, Seen
-from tests.scenarios.cluster import eventually
+from tests.e2e.gobuild import KUBERNETES_VERSION
+from tests.e2e.parity import DrainOutcome, OwnerKind, ParityCase, PodOutcome
+from tests.e2e.parity_rig import DrainResult, ParityRig
+from tests.scenarios.cluster import wait_for
 
 PROGRAMS = ("kubectl", "zktui")
 
 
-def hold_both_to(rig: Rig, case: Case) -> None:
-    """Fails where one of them did otherwise than the case says."""
-    orphan = any(content.owner is Owner.ABSENT_DAEMONSET for content in case.contents)
-    with rig.without_garbage_collector() if orphan else nullcontext():
-        seen = played(rig, case, programs_for(rig, case))
+def assert_parity(rig: ParityRig, case: ParityCase) -> None:
+    """Assert that both programs behave as the case specifies."""
+    has_orphan = any(pod.owner is OwnerKind.ABSENT_DAEMONSET for pod in case.pods)
+    with rig.pause_garbage_collector() if has_orphan else nullcontext():
+        results = run_case(rig, case, select_programs(rig, case))
 
-    for program in seen:
-        end, fates = case.expected(program)
-        assert (seen[program].end, seen[program].fates) == (end, fates), seen[program].said
-    if not case.purpose and "kubectl" in seen:
-        assert seen["kubectl"].fates == seen["zktui"].fates
-    for program, one in seen.items():
-        for phrase in case.kubectl_says if program == "kubectl" else case.zktui_says:
-            assert phrase in one.said
-    if case.grace is not None:
-        for program in seen:
-            went = [key for key, fate in seen[program].fates.items() if fate is Fate.GONE]
-            assert {seen[program].graces[key] for key in went} == {case.grace}, program
-
-
-def programs_for(rig: Rig, case: Case) -> tuple[str, ...]:
-    """An older kubectl knows a DaemonSet by its kind alone, so only the pinned one is held to that of another group."""
-    foreign = any(content.owner is Owner.FOREIGN_DAEMONSET for content in case.contents)
-    return ("zktui",) if foreign and KUBERNETES not in rig.must("version", "--client") else PROGRAMS
+    for program in results:
+        outcome, pod_outcomes = case.get_expected(program)
+        assert (results[program].outcome, results[program].pod_outcomes) == (outcome, pod_outcomes), results[
+            program
+        ].output
+    if not case.difference_reason and "kubectl" in results:
+        assert results["kubectl"].pod_outcomes == results["zktui"].pod_outcomes
+    for program, result in results.items():
+        for message in case.kubectl_messages if program == "kubectl" else case.zktui_messages:
+            assert message in result.output
+    if case.grace_period is not None:
+        for program in results:
+            evicted = [
+                key for key, pod_outcome in results[program].pod_outcomes.items() if pod_outcome is PodOutcome.EVICTED
+            ]
+            assert {results[program].grace_periods[key] for key in evicted} == {case.grace_period}, program
 
 
-def played(rig: Rig, case: Case, programs: tuple[str, ...]) -> dict[str, Seen]:
-    """Both programs on the same contents, laid afresh unless the first has left them as they were."""
-    seen: dict[str, Seen] = {}
+def select_programs(rig: ParityRig, case: ParityCase) -> tuple[str, ...]:
+    """Return the programs to test.
+
+    An older kubectl identifies a DaemonSet by kind alone, so a DaemonSet of another API group is tested only with the
+    pinned version.
+    """
+    has_foreign_daemonset = any(pod.owner is OwnerKind.FOREIGN_DAEMONSET for pod in case.pods)
+    return (
+        ("zktui",)
+        if has_foreign_daemonset and KUBERNETES_VERSION not in rig.kubectl_checked("version", "--client")
+        else PROGRAMS
+    )
+
+
+def run_case(rig: ParityRig, case: ParityCase, programs: tuple[str, ...]) -> dict[str, DrainResult]:
+    """Run each program on the case's pods. The pods are recreated unless the previous program left them unchanged."""
+    results: dict[str, DrainResult] = {}
     for program in programs:
-        node = follower_node(rig) if case.with_member else rig.spare()
+        node = find_follower_node(rig) if case.with_member else rig.find_spare_node()
         try:
-            if rig.laid != case:
-                rig.lay(case, node)
-            seen[program] = rig.drain(program, case, node)
-            cordoned = rig.cordoned(node)
+            if rig.current_case != case:
+                rig.create_pods(case, node)
+            results[program] = rig.drain(program, case, node)
+            cordoned = rig.is_cordoned(node)
         finally:
-            rig.tidy(node, last=program == PROGRAMS[-1])
-        assert cordoned == leaves_cordoned(case, program, seen[program].end), (
+            rig.clean_up(node, last=program == PROGRAMS[-1])
+        assert cordoned == should_leave_cordoned(case, program, results[program].outcome), (
             f"{program} left {node}'s cordon otherwise"
         )
         if case.with_member:
-            eventually("the ensemble to be whole again", lambda: whole(rig), every=1.0)
-    return seen
+            wait_for("the ensemble to be whole again", lambda: is_healthy(rig), interval=1.0)
+    return results
 
 
-def leaves_cordoned(case: Case, program: str, end: End) -> bool:
-    """kubectl cordons before it looks; zktui changes nothing that it reviewed as a no-go."""
-    if case.dry:
+def should_leave_cordoned(case: ParityCase, program: str, outcome: DrainOutcome) -> bool:
+    """Return whether the node stays cordoned. kubectl cordons first; zktui changes nothing after a no-go review."""
+    if case.dry_run:
         return False
-    return case.cordoned_before or program == "kubectl" or end is not End.REFUSED
+    return case.cordoned_before or program == "kubectl" or outcome is not DrainOutcome.REFUSED
 
 
-def follower_node(rig: Rig) -> str:
-    return str(rig.stage.member("follower")["node"])
+def find_follower_node(rig: ParityRig) -> str:
+    return str(rig.cluster.find_member("follower")["node"])
 
 
-def whole(rig: Rig) -> bool:
-    ensemble = rig.stage.status()
+def is_healthy(rig: ParityRig) -> bool:
+    ensemble = rig.cluster.read_ensemble()
     return ensemble["quorum"]["serving"] == 3 and all(member["ready"] for member in ensemble["members"])

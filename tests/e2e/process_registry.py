@@ -1,4 +1,4 @@
-"""What was started, on disk: so that another process, or one after a crash, can end exactly that and nothing else."""
+"""An on-disk record of started processes, so that another process can stop exactly those, even after a crash."""
 
 from __future__ import annotations
 
@@ -12,56 +12,63 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, cast
 
-PATIENCE = 10.0
+STOP_TIMEOUT = 10.0
 """Seconds between SIGTERM and SIGKILL."""
-LIGHT = {"GOGC": "400"}
-"""For all that is written in Go: a fifth less of the processors for an idle cluster, for memory, of which there is
-enough: several clusters share two cores here."""
+GO_GC_ENV = {"GOGC": "400"}
+"""Trades memory for a fifth less CPU use in an idle cluster's Go programs.
+
+Memory is plentiful, but several clusters share two cores.
+"""
 
 
 @dataclass(frozen=True)
-class Started:
-    """A process by its pid and its start time (clock ticks since boot), which tells it from a later one of that pid."""
+class ProcessRecord:
+    """A process, identified by its pid and its start time so that pid reuse is detected.
+
+    `since` is the start time in clock ticks since boot.
+    """
 
     name: str
     pid: int
     since: int
 
     @classmethod
-    def of(cls, name: str, pid: int) -> Started:
-        """The process that has this pid now."""
-        return cls(name, pid, _since(pid) or 0)
+    def from_pid(cls, name: str, pid: int) -> ProcessRecord:
+        """Return the record of the process that currently has this pid."""
+        return cls(name, pid, _read_start_time(pid) or 0)
 
-    def alive(self) -> bool:
-        return _since(self.pid) == self.since
+    def is_alive(self) -> bool:
+        return _read_start_time(self.pid) == self.since
 
 
-class Ledger:
-    """The record of one cluster: its processes in the order of their start, and what else `down` must undo."""
+class ProcessRegistry:
+    """The persistent record of one cluster: its processes in start order, and the other state that `down` must undo."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self._file = folder / "ledger.json"
-        self.processes: list[Started] = []
-        self.facts: dict[str, Any] = {}
+        self.processes: list[ProcessRecord] = []
+        self.metadata: dict[str, Any] = {}
         if self._file.exists():
             document = cast(dict[str, Any], json.loads(self._file.read_text()))
-            self.processes = [Started(**entry) for entry in document["processes"]]
-            self.facts = document["facts"]
+            self.processes = [ProcessRecord(**entry) for entry in document["processes"]]
+            self.metadata = document["facts"]
 
-    def note(self, **facts: Any) -> None:
-        """Keep something to be undone. Call it before it is done: a crash in between must leave a trace."""
-        self.facts |= facts
+    def update_metadata(self, **metadata: Any) -> None:
+        """Record a change that must be undone. Call this before making the change, so that a crash leaves a trace."""
+        self.metadata |= metadata
         self._save()
 
-    def start(self, name: str, command: Sequence[str | Path], environment: Mapping[str, str] | None = None) -> Started:
-        """Start a process that outlives this one. Its output goes to ``log/NAME.log``."""
-        logs = self.folder / "log"
-        logs.mkdir(exist_ok=True)
-        with (logs / f"{name}.log").open("ab") as output:
+    def start(
+        self, name: str, command: Sequence[str | Path], environment: Mapping[str, str] | None = None
+    ) -> ProcessRecord:
+        """Start a process that outlives the caller. Its output goes to ``log/NAME.log``."""
+        log_dir = self.folder / "log"
+        log_dir.mkdir(exist_ok=True)
+        with (log_dir / f"{name}.log").open("ab") as output:
             process = subprocess.Popen(
-                [str(word) for word in command],
-                env=LIGHT | dict(os.environ) | dict(environment or {}),
+                [str(arg) for arg in command],
+                env=GO_GC_ENV | dict(os.environ) | dict(environment or {}),
                 cwd=self.folder,
                 stdin=subprocess.DEVNULL,
                 stdout=output,
@@ -69,67 +76,69 @@ class Ledger:
                 start_new_session=True,
             )
         _children[process.pid] = process
-        started = Started.of(name, process.pid)
-        self.processes.append(started)
+        record = ProcessRecord.from_pid(name, process.pid)
+        self.processes.append(record)
         self._save()
-        return started
+        return record
 
-    def adopt(self, name: str, pid: int) -> Started:
-        """Keep a process that one of ours started, to be ended before that."""
-        started = Started.of(name, pid)
-        self.processes.append(started)
+    def adopt(self, name: str, pid: int) -> ProcessRecord:
+        """Register a child of a registered process, so that it is stopped before its parent."""
+        record = ProcessRecord.from_pid(name, pid)
+        self.processes.append(record)
         self._save()
-        return started
+        return record
 
-    def stop(self, started: Started) -> None:
-        """End one process: SIGTERM, then SIGKILL. Returns when it is gone."""
-        for sign, seconds in ((signal.SIGTERM, PATIENCE), (signal.SIGKILL, PATIENCE)):
-            if not started.alive():
+    def stop(self, record: ProcessRecord) -> None:
+        """Stop one process with SIGTERM and then SIGKILL, and wait until it has exited."""
+        for signum, timeout in ((signal.SIGTERM, STOP_TIMEOUT), (signal.SIGKILL, STOP_TIMEOUT)):
+            if not record.is_alive():
                 break
-            os.kill(started.pid, sign)
-            _wait(started, seconds)
-        if started.alive():
-            raise RuntimeError(f"{started.name} (pid {started.pid}) did not end after SIGKILL")
-        if child := _children.pop(started.pid, None):
-            child.wait(PATIENCE)
-        self.processes.remove(started)
+            os.kill(record.pid, signum)
+            _wait_for_exit(record, timeout)
+        if record.is_alive():
+            raise RuntimeError(f"{record.name} (pid {record.pid}) did not end after SIGKILL")
+        if child := _children.pop(record.pid, None):
+            child.wait(STOP_TIMEOUT)
+        self.processes.remove(record)
         self._save()
 
     def stop_all(self) -> list[str]:
-        """End every process, newest first; the names of those that ran. Raises RuntimeError with those that did not
-        end, after all others have."""
-        ended: list[str] = []
+        """Stop every process, newest first, and return the names of those that were running.
+
+        If some do not exit, the others are still stopped, and a RuntimeError then lists the failures.
+        """
+        stopped: list[str] = []
         stuck: list[str] = []
-        for started in reversed(list(self.processes)):
-            if started.alive():
-                ended.append(started.name)
+        for record in reversed(list(self.processes)):
+            if record.is_alive():
+                stopped.append(record.name)
             try:
-                self.stop(started)
-            except RuntimeError as why:
-                stuck.append(str(why))
+                self.stop(record)
+            except RuntimeError as error:
+                stuck.append(str(error))
         if stuck:
             raise RuntimeError("; ".join(stuck))
-        return ended
+        return stopped
 
-    def tail(self, name: str, lines: int = 15) -> str:
-        """The end of a process's log."""
+    def read_log_tail(self, name: str, lines: int = 15) -> str:
+        """Return the last lines of a process's log, or "" if it has none."""
         path = self.folder / "log" / f"{name}.log"
         return "\n".join(path.read_text(errors="replace").splitlines()[-lines:]) if path.exists() else ""
 
     def _save(self) -> None:
-        fresh = self._file.with_suffix(".new")
-        fresh.write_text(
-            json.dumps({"processes": [asdict(one) for one in self.processes], "facts": self.facts}, indent=1)
+        temp_path = self._file.with_suffix(".new")
+        temp_path.write_text(
+            json.dumps({"processes": [asdict(record) for record in self.processes], "facts": self.metadata}, indent=1)
         )
-        fresh.replace(self._file)
+        temp_path.replace(self._file)
 
 
 _children: dict[int, subprocess.Popen[bytes]] = {}
-"""Those that this very process started: it must reap them."""
+"""The direct children of this process, which it must reap."""
 
 
-def _since(pid: int) -> int | None:
-    """When the process was started, in clock ticks since boot; None if there is none, or only its exit status."""
+def _read_start_time(pid: int) -> int | None:
+    """Return the process's start time in clock ticks since boot, or None if it does not exist or is a zombie."""
     if child := _children.get(pid):
         child.poll()
     try:
@@ -139,7 +148,7 @@ def _since(pid: int) -> int | None:
     return None if fields[0] in "ZX" else int(fields[19])
 
 
-def _wait(started: Started, seconds: float) -> None:
-    end = time.monotonic() + seconds
-    while started.alive() and time.monotonic() < end:
+def _wait_for_exit(record: ProcessRecord, timeout: float) -> None:
+    deadline = time.monotonic() + timeout
+    while record.is_alive() and time.monotonic() < deadline:
         time.sleep(0.05)

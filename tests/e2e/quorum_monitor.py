@@ -1,11 +1,13 @@
-"""``python -m tests.e2e.quorum_monitor``: says from outside how an ensemble fared while something was done to it.
+"""``python -m tests.e2e.quorum_monitor``: measure an ensemble's availability during an operation, without zktui.
 
-Knows nothing of zktui. Pods and the addresses that DNS would give come from two watches of kubectl; each member is
-asked for its `srvr` ten times a second at its pod's address; an ordinary client writes all the while. Prints `judging`
-once every member serves and the first write is acknowledged, goes on until its input ends (or Ctrl-C), waits until
-every member serves again, looks for all that was acknowledged, and prints its verdict as JSON.
+Two kubectl watches supply the pods and the addresses that DNS would return. Each member is polled with `srvr` ten times
+a second at its pod IP, while an ordinary client writes continuously.
 
-Exit codes: 0 judged, whatever the verdict; 1 there was nothing to judge, or SIGTERM ended it.
+The monitor prints `judging` once every member is serving and the first write is acknowledged. It runs until stdin is
+closed (or Ctrl-C). It then waits until every member is serving again, verifies all acknowledged writes, and prints the
+statistics as JSON.
+
+Exit codes: 0 monitoring completed, whatever the result; 1 there was no ensemble to monitor, or SIGTERM was received.
 """
 
 from __future__ import annotations
@@ -28,36 +30,36 @@ from pathlib import Path
 from typing import Any, cast
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.e2e.quorum_stats import Answer, Look, Verdict, judge
-from tests.e2e.writer import FAILURES, Writer
+from tests.e2e.quorum_stats import QuorumStats, Sample, SrvrReply, compute_stats
+from tests.e2e.writer import KAZOO_ERRORS, ContinuousWriter
 
-EVERY = 0.1
-"""Seconds between two looks at all members."""
-EVERY_BY_TLS = 0.5
-SILENCE = 2.0
-"""Seconds after which a member that has not answered counts as silent: a busy machine is no outage."""
+POLL_INTERVAL = 0.1
+"""Seconds between two samples of all members."""
+TLS_POLL_INTERVAL = 0.5
+REPLY_TIMEOUT = 2.0
+"""Seconds until a member counts as unresponsive. This is generous, so that a busy machine is not seen as an outage."""
 CLIENT_PORT = 2181
-READY = "judging"
+READY_MESSAGE = "judging"
 
-Object = dict[str, Any]
+JsonObject = dict[str, Any]
 
 
-class Watched:
-    """The objects of one kind as they are now, by `kubectl get --watch`, which is begun again whenever it ends."""
+class KubectlWatch:
+    """The current objects of one kind, from a `kubectl get --watch` that is restarted whenever it exits."""
 
-    def __init__(self, kubectl: str, arguments: list[str], changed: Callable[[], None]) -> None:
+    def __init__(self, kubectl: str, arguments: list[str], on_change: Callable[[], None]) -> None:
         self._command = [kubectl, "get", *arguments, "--watch", "--output-watch-events", "-o", "json"]
-        self._changed = changed
+        self._on_change = on_change
         self._process: asyncio.subprocess.Process | None = None
-        self.objects: dict[str, Object] = {}
+        self.objects: dict[str, JsonObject] = {}
 
     def kill(self) -> None:
         if self._process is not None:
             with contextlib.suppress(ProcessLookupError):
                 self._process.kill()
 
-    async def follow(self) -> None:
-        """Until cancelled."""
+    async def run(self) -> None:
+        """Watch until cancelled."""
         while True:
             self._process = process = await asyncio.create_subprocess_exec(
                 *self._command,
@@ -68,29 +70,30 @@ class Watched:
             )
             try:
                 assert process.stdout is not None
-                await self._read(process.stdout)
+                await self._read_events(process.stdout)
             finally:
                 self.kill()
                 await process.wait()
-            await asyncio.sleep(EVERY)
+            await asyncio.sleep(POLL_INTERVAL)
 
-    async def _read(self, stream: asyncio.StreamReader) -> None:
-        # A new watch begins with all that there is, without saying where that ends; what went meanwhile is not told.
+    async def _read_events(self, stream: asyncio.StreamReader) -> None:
+        # A new watch first lists all existing objects, without marking the end of the list. It does not report objects
+        # that were deleted between two watches.
         before = dict(self.objects)
-        asyncio.get_running_loop().call_later(SILENCE, self._forget, before)
+        asyncio.get_running_loop().call_later(REPLY_TIMEOUT, self._drop_stale, before)
         while line := await stream.readline():
-            event = cast(Object, json.loads(line))
+            event = cast(JsonObject, json.loads(line))
             name = str(event["object"]["metadata"]["name"])
             if event["type"] == "DELETED":
                 self.objects.pop(name, None)
             else:
                 self.objects[name] = event["object"]
-            self._changed()
+            self._on_change()
 
-    def _forget(self, before: Mapping[str, Object]) -> None:
-        """Drop what has not been told again since then."""
-        for name, found in before.items():
-            if self.objects.get(name) is found:
+    def _drop_stale(self, before: Mapping[str, JsonObject]) -> None:
+        """Drop the objects of `before` that the new watch has not reported again."""
+        for name, old_object in before.items():
+            if self.objects.get(name) is old_object:
                 del self.objects[name]
 
 
@@ -99,38 +102,40 @@ class Pod:
     name: str
     uid: str
     address: str
-    """Empty as long as it has none."""
+    """The pod IP, or "" if the pod has none yet."""
 
 
-def pods(objects: Mapping[str, Object]) -> list[Pod]:
+def parse_pods(objects: Mapping[str, JsonObject]) -> list[Pod]:
     return [
-        Pod(_member(found["metadata"]), str(found["metadata"]["uid"]), str(found.get("status", {}).get("podIP", "")))
-        for _, found in sorted(objects.items())
+        Pod(_get_member_name(pod["metadata"]), str(pod["metadata"]["uid"]), str(pod.get("status", {}).get("podIP", "")))
+        for _, pod in sorted(objects.items())
     ]
 
 
-def _member(metadata: Object) -> str:
-    """The pod's name, of a ReplicaSet's pod only the Deployment's: its successor has another."""
-    template = metadata.get("labels", {}).get("pod-template-hash")
-    return str(metadata["name"]).partition(f"-{template}-")[0] if template else str(metadata["name"])
+def _get_member_name(metadata: JsonObject) -> str:
+    """Return the pod's name, or the Deployment's name for a ReplicaSet's pod, whose successor is named differently."""
+    template_hash = metadata.get("labels", {}).get("pod-template-hash")
+    return str(metadata["name"]).partition(f"-{template_hash}-")[0] if template_hash else str(metadata["name"])
 
 
-def published(slices: Mapping[str, Object], port: int = CLIENT_PORT) -> list[str]:
-    """The addresses that DNS gives for headless Services: of the endpoints that count as ready."""
+def list_ready_addresses(slices: Mapping[str, JsonObject], port: int = CLIENT_PORT) -> list[str]:
+    """Return the addresses that DNS returns for headless Services: those of the endpoints that count as ready."""
     return [
         f"{address}:{port}"
-        for found in slices.values()
-        for endpoint in found.get("endpoints") or ()
+        for endpoint_slice in slices.values()
+        for endpoint in endpoint_slice.get("endpoints") or ()
         if endpoint.get("conditions", {}).get("ready") is not False
         for address in endpoint["addresses"]
     ]
 
 
-async def ask(address: str, port: int = CLIENT_PORT, tls: ssl.SSLContext | None = None) -> tuple[str, int | None]:
-    """Mode and epoch by `srvr`; the mode is empty when there is no answer that names one."""
+async def query_srvr(
+    address: str, port: int = CLIENT_PORT, tls: ssl.SSLContext | None = None
+) -> tuple[str, int | None]:
+    """Return the mode and epoch from `srvr`. The mode is "" if there is no reply or the reply has no mode."""
     writer: asyncio.StreamWriter | None = None
     try:
-        async with asyncio.timeout(SILENCE):
+        async with asyncio.timeout(REPLY_TIMEOUT):
             reader, writer = await asyncio.open_connection(address, port, ssl=tls)
             writer.write(b"srvr")
             text = (await reader.read()).decode(errors="replace")
@@ -145,165 +150,185 @@ async def ask(address: str, port: int = CLIENT_PORT, tls: ssl.SSLContext | None 
 
 
 @dataclass(frozen=True)
-class Door:
-    """Where the members serve clients, and by which certificates where that is by TLS."""
+class ClientEndpoint:
+    """The members' client port, and the certificates to use if it requires TLS."""
 
     port: int = CLIENT_PORT
-    key: str = ""
-    """A file with a client's certificate and key."""
-    authority: str = ""
+    key_file: str = ""
+    """The file with the client's certificate and key, or "" for plaintext."""
+    ca_file: str = ""
 
     @property
-    def every(self) -> float:
-        """Seconds between two looks: by TLS each is a handshake, which costs a server more than its answer."""
-        return EVERY_BY_TLS if self.key else EVERY
+    def poll_interval(self) -> float:
+        """Seconds between two samples. Each TLS sample needs a handshake, which costs a server more than the reply."""
+        return TLS_POLL_INTERVAL if self.key_file else POLL_INTERVAL
 
-    def tls(self) -> ssl.SSLContext | None:
-        if not self.key:
+    def create_ssl_context(self) -> ssl.SSLContext | None:
+        if not self.key_file:
             return None
-        context = ssl.create_default_context(cafile=self.authority)
-        context.load_cert_chain(self.key)
+        context = ssl.create_default_context(cafile=self.ca_file)
+        context.load_cert_chain(self.key_file)
         return context
 
-    def client(self) -> Object:
-        """What kazoo takes for it."""
-        if not self.key:
+    def get_kazoo_options(self) -> JsonObject:
+        """Return the keyword arguments that `KazooClient` needs for this endpoint."""
+        if not self.key_file:
             return {}
-        return {"use_ssl": True, "certfile": self.key, "keyfile": self.key, "ca": self.authority}
+        return {"use_ssl": True, "certfile": self.key_file, "keyfile": self.key_file, "ca": self.ca_file}
 
 
-class Judge:
-    """One judgement of one ensemble of `members` voters. `services` has names with commas between."""
+class QuorumMonitor:
+    """One monitoring run of an ensemble with `members` voters. `services` is a comma-separated list of Service
+    names.
+    """
 
     def __init__(
-        self, kubectl: str, where: list[str], selector: str, services: str, members: int, door: Door | None = None
+        self,
+        kubectl: str,
+        kubectl_flags: list[str],
+        selector: str,
+        services: str,
+        members: int,
+        endpoint: ClientEndpoint | None = None,
     ) -> None:
-        self._members, self._door = members, door or Door()
-        self._tls = self._door.tls()
-        self._pods = Watched(kubectl, ["pods", *where, "-l", selector], lambda: None)
-        named = f"kubernetes.io/service-name in ({services})"
-        self._slices = Watched(kubectl, ["endpointslices", *where, "-l", named], self._resolved)
-        self._looks: list[Look] = []
-        self._asking: set[asyncio.Task[None]] = set()
-        self._writer: Writer | None = None
+        self._members, self._endpoint = members, endpoint or ClientEndpoint()
+        self._tls = self._endpoint.create_ssl_context()
+        self._pods = KubectlWatch(kubectl, ["pods", *kubectl_flags, "-l", selector], lambda: None)
+        service_selector = f"kubernetes.io/service-name in ({services})"
+        self._slices = KubectlWatch(
+            kubectl, ["endpointslices", *kubectl_flags, "-l", service_selector], self._update_hosts
+        )
+        self._samples: list[Sample] = []
+        self._sample_tasks: set[asyncio.Task[None]] = set()
+        self._writer: ContinuousWriter | None = None
 
-    async def judge(self, begun: Callable[[], None], over: asyncio.Event) -> Verdict:
-        """Calls `begun` when everything is watched; judges until `over` is set. Raises TimeoutError before that."""
-        watching = [asyncio.create_task(w.follow()) for w in (self._pods, self._slices)]
-        looking = asyncio.create_task(self._look_all_the_while())
+    async def run(self, on_ready: Callable[[], None], stop_requested: asyncio.Event) -> QuorumStats:
+        """Call `on_ready` once monitoring has started, and monitor until `stop_requested` is set.
+
+        Raises TimeoutError if the ensemble does not become healthy first.
+        """
+        watch_tasks = [asyncio.create_task(w.run()) for w in (self._pods, self._slices)]
+        sampling_task = asyncio.create_task(self._sample_forever())
         try:
-            await self._whole(CLUSTER_DEADLINE)
-            self._writer = Writer(published(self._slices.objects, self._door.port), **self._door.client())
+            await self._wait_until_healthy(CLUSTER_DEADLINE)
+            self._writer = ContinuousWriter(
+                list_ready_addresses(self._slices.objects, self._endpoint.port), **self._endpoint.get_kazoo_options()
+            )
             await asyncio.to_thread(self._writer.start)
-            await self._until(lambda: self._written, CLUSTER_DEADLINE)
-            await self._whole(CLUSTER_DEADLINE)
-            # The first look judged is one at a whole ensemble, however soon after this something is done to it.
-            self._looks[:] = sorted(self._looks, key=lambda look: look.at)[-1:]
-            begun()
-            await over.wait()
+            await self._wait_until(lambda: self._has_acknowledged_write, CLUSTER_DEADLINE)
+            await self._wait_until_healthy(CLUSTER_DEADLINE)
+            # The first counted sample shows a healthy ensemble, however soon the operation starts.
+            self._samples[:] = sorted(self._samples, key=lambda sample: sample.at)[-1:]
+            on_ready()
+            await stop_requested.wait()
             with contextlib.suppress(TimeoutError):
-                await self._whole(CLUSTER_DEADLINE)
+                await self._wait_until_healthy(CLUSTER_DEADLINE)
             await asyncio.to_thread(self._writer.stop)
-            looking.cancel()
-            await asyncio.gather(*self._asking)
-            members = {pod.name: pod.address and f"{pod.address}:{self._door.port}" for pod in pods(self._pods.objects)}
-            looks = sorted(self._looks, key=lambda look: look.at)
-            writes = await asyncio.to_thread(self._writer.outcome, members)
+            sampling_task.cancel()
+            await asyncio.gather(*self._sample_tasks)
+            members = {
+                pod.name: pod.address and f"{pod.address}:{self._endpoint.port}"
+                for pod in parse_pods(self._pods.objects)
+            }
+            samples = sorted(self._samples, key=lambda sample: sample.at)
+            writes = await asyncio.to_thread(self._writer.verify, members)
         finally:
-            for task in (looking, *watching, *self._asking):
+            for task in (sampling_task, *watch_tasks, *self._sample_tasks):
                 task.cancel()
-            await asyncio.gather(looking, *watching, *self._asking, return_exceptions=True)
-        return judge(looks, self._members, replace(writes, gap_begins=writes.gap_begins - looks[0].at))
+            await asyncio.gather(sampling_task, *watch_tasks, *self._sample_tasks, return_exceptions=True)
+        return compute_stats(samples, self._members, replace(writes, gap_begins=writes.gap_begins - samples[0].at))
 
-    def give_up(self) -> None:
-        """End this process now, without a verdict: kazoo's threads would be waited for otherwise."""
-        for watched in (self._pods, self._slices):
-            watched.kill()
+    def abort(self) -> None:
+        """Exit immediately without a result. A normal exit would wait for kazoo's threads."""
+        for watch in (self._pods, self._slices):
+            watch.kill()
         os._exit(1)
 
     @property
-    def _written(self) -> bool:
+    def _has_acknowledged_write(self) -> bool:
         return self._writer is not None and self._writer.acknowledged > 0
 
-    def _resolved(self) -> None:
+    def _update_hosts(self) -> None:
         if self._writer is not None:
-            self._writer.known(published(self._slices.objects, self._door.port))
+            self._writer.set_hosts(list_ready_addresses(self._slices.objects, self._endpoint.port))
 
-    async def _whole(self, seconds: float) -> None:
-        """Until every member has served in as many looks as a second has."""
-        least = round(1 / self._door.every)
-        began = len(self._looks)
+    async def _wait_until_healthy(self, timeout: float) -> None:
+        """Wait until one second's worth of consecutive samples shows a leader and every member serving."""
+        required = round(1 / self._endpoint.poll_interval)
+        first_index = len(self._samples)
 
-        def whole() -> bool:
-            last = sorted(self._looks[began:], key=lambda look: look.at)[-least:]
-            return len(last) == least and all(look.serving == self._members and look.leaders for look in last)
+        def is_healthy() -> bool:
+            recent = sorted(self._samples[first_index:], key=lambda sample: sample.at)[-required:]
+            return len(recent) == required and all(
+                sample.serving == self._members and sample.leaders for sample in recent
+            )
 
-        await self._until(whole, seconds)
+        await self._wait_until(is_healthy, timeout)
 
-    async def _until(self, true: Callable[[], bool], seconds: float) -> None:
-        async with asyncio.timeout(seconds):
-            while not true():  # noqa: ASYNC110  true by what many tasks find, and looked at as often as they look
-                await asyncio.sleep(EVERY)
+    async def _wait_until(self, predicate: Callable[[], bool], timeout: float) -> None:
+        async with asyncio.timeout(timeout):
+            while not predicate():  # noqa: ASYNC110  many tasks affect the condition
+                await asyncio.sleep(POLL_INTERVAL)
 
-    async def _look_all_the_while(self) -> None:
-        """At even moments, without waiting for a look that takes long."""
+    async def _sample_forever(self) -> None:
+        """Take samples at a fixed rate, without waiting for a slow sample to finish."""
         due = time.monotonic()
         while True:
-            due = max(due + self._door.every, time.monotonic())
+            due = max(due + self._endpoint.poll_interval, time.monotonic())
             await asyncio.sleep(due - time.monotonic())
-            task = asyncio.create_task(self._look(time.monotonic()))
-            self._asking.add(task)
-            task.add_done_callback(self._asking.discard)
+            task = asyncio.create_task(self._take_sample(time.monotonic()))
+            self._sample_tasks.add(task)
+            task.add_done_callback(self._sample_tasks.discard)
 
-    async def _look(self, at: float) -> None:
-        asked = pods(self._pods.objects)
-        answers = await asyncio.gather(*(self._ask(pod) for pod in asked))
-        # Of two pods of one Deployment, the one that serves is the member.
-        found = sorted(zip(asked, answers, strict=True), key=lambda pair: pair[1].serves)
-        self._looks.append(Look(at, {pod.name: answer for pod, answer in found}))
+    async def _take_sample(self, at: float) -> None:
+        pods = parse_pods(self._pods.objects)
+        replies = await asyncio.gather(*(self._query_pod(pod) for pod in pods))
+        # If a Deployment has two pods, the one that is serving represents the member.
+        pod_replies = sorted(zip(pods, replies, strict=True), key=lambda pair: pair[1].is_serving)
+        self._samples.append(Sample(at, {pod.name: reply for pod, reply in pod_replies}))
 
-    async def _ask(self, pod: Pod) -> Answer:
+    async def _query_pod(self, pod: Pod) -> SrvrReply:
         if not pod.address:
-            return Answer(pod.uid)
-        return Answer(pod.uid, *await ask(pod.address, self._door.port, self._tls))
+            return SrvrReply(pod.uid)
+        return SrvrReply(pod.uid, *await query_srvr(pod.address, self._endpoint.port, self._tls))
 
 
-def main(arguments: list[str]) -> int:
-    options = _parser().parse_args(arguments)
-    # Kazoo tells of every connection; it goes where it does not stand between the words that are read.
-    logging.basicConfig(filename=options.log, level=logging.INFO, format="%(asctime)s %(name)s %(message)s")
-    where = ["-n", options.namespace, *(["--kubeconfig", str(options.kubeconfig)] if options.kubeconfig else [])]
-    door = Door(options.port, options.key, options.authority)
-    one = Judge(options.kubectl, where, options.selector, options.service, options.members, door)
+def main(argv: list[str]) -> int:
+    args = _build_parser().parse_args(argv)
+    # Kazoo logs every connection. Keep those messages out of the output that callers parse.
+    logging.basicConfig(filename=args.log, level=logging.INFO, format="%(asctime)s %(name)s %(message)s")
+    kubectl_flags = ["-n", args.namespace, *(["--kubeconfig", str(args.kubeconfig)] if args.kubeconfig else [])]
+    endpoint = ClientEndpoint(args.port, args.key, args.authority)
+    monitor = QuorumMonitor(args.kubectl, kubectl_flags, args.selector, args.service, args.members, endpoint)
     try:
-        verdict = asyncio.run(_until_input_ends(one))
-    except (TimeoutError, *FAILURES) as why:
-        sys.stderr.write(f"judge: no ensemble of {options.members} serving members to judge: {why}\n")
+        stats = asyncio.run(_run_until_eof(monitor))
+    except (TimeoutError, *KAZOO_ERRORS) as error:
+        sys.stderr.write(f"judge: no ensemble of {args.members} serving members to judge: {error}\n")
         return 1
-    sys.stdout.write(json.dumps(verdict.document(), indent=1) + "\n")
+    sys.stdout.write(json.dumps(stats.to_dict(), indent=1) + "\n")
     return 0
 
 
-async def _until_input_ends(one: Judge) -> Verdict:
-    over = asyncio.Event()
+async def _run_until_eof(monitor: QuorumMonitor) -> QuorumStats:
+    stop_requested = asyncio.Event()
     loop = asyncio.get_running_loop()
-    loop.add_signal_handler(signal.SIGINT, over.set)
-    loop.add_signal_handler(signal.SIGTERM, one.give_up)
+    loop.add_signal_handler(signal.SIGINT, stop_requested.set)
+    loop.add_signal_handler(signal.SIGTERM, monitor.abort)
 
-    def read() -> None:
+    def wait_for_eof() -> None:
         sys.stdin.read()
-        with contextlib.suppress(RuntimeError):  # the loop is closed: it is over already
-            loop.call_soon_threadsafe(over.set)
+        with contextlib.suppress(RuntimeError):  # the loop is closed, so monitoring has already ended
+            loop.call_soon_threadsafe(stop_requested.set)
 
-    def begun() -> None:
-        sys.stdout.write(f"{READY}\n")
+    def on_ready() -> None:
+        sys.stdout.write(f"{READY_MESSAGE}\n")
         sys.stdout.flush()
-        threading.Thread(target=read, daemon=True).start()
+        threading.Thread(target=wait_for_eof, daemon=True).start()
 
-    return await one.judge(begun, over)
+    return await monitor.run(on_ready, stop_requested)
 
 
-def _parser() -> argparse.ArgumentParser:
+def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m tests.e2e.quorum_monitor", description=__doc__)
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
     parser.add_argument("--kubectl", default="kubectl")

@@ -1,7 +1,7 @@
-"""What a series of looks at an ensemble amounts to: majority, leader, elections, evictions. Pure, no I/O.
+"""Computes majority, leader, election and eviction statistics from samples of an ensemble. Does no I/O.
 
-A look asks every member at the same moment what its `srvr` says. What a look found is taken to hold until the next one,
-so a figure in seconds is as sharp as the looks are far apart (0.1 s), and silence counts against the ensemble.
+A sample holds the `srvr` replies of all members at one moment. Its state is assumed to last until the next sample, so
+durations are only as precise as the sampling interval (0.1 s). An unresponsive member counts as not serving.
 """
 
 from __future__ import annotations
@@ -11,203 +11,207 @@ from collections.abc import Mapping, Sequence
 from dataclasses import asdict, dataclass, field
 from typing import Any
 
-LEADING = ("leader", "standalone")
-SERVING = (*LEADING, "follower", "observer")
-"""Modes in which a server answers clients; `read-only` and silence are not among them."""
+LEADER_MODES = ("leader", "standalone")
+SERVING_MODES = (*LEADER_MODES, "follower", "observer")
+"""The modes in which a server serves clients. `read-only` and the empty mode are excluded."""
 
 
 @dataclass(frozen=True, slots=True)
-class Answer:
-    """What one member said. `mode` is empty when it said nothing, or that it serves nobody."""
+class SrvrReply:
+    """One member's reply to `srvr`. `mode` is "" if the member did not reply or reported that it is not serving."""
 
     uid: str
-    """The pod's."""
+    """The pod's UID."""
     mode: str = ""
     epoch: int | None = None
-    """The high half of the zxid that it saw last."""
+    """The high 32 bits of the member's last zxid."""
 
     @property
-    def serves(self) -> bool:
-        return self.mode in SERVING
+    def is_serving(self) -> bool:
+        return self.mode in SERVING_MODES
 
 
 @dataclass(frozen=True, slots=True)
-class Look:
-    """All members at one moment (monotonic seconds, when they were asked), by the names of their pods."""
+class Sample:
+    """The replies of all members, by pod name. `at` is the monotonic time at which they were queried."""
 
     at: float
-    members: Mapping[str, Answer]
+    members: Mapping[str, SrvrReply]
 
     @property
     def serving(self) -> int:
-        return sum(answer.serves for answer in self.members.values())
+        return sum(reply.is_serving for reply in self.members.values())
 
     @property
     def leaders(self) -> tuple[str, ...]:
-        return tuple(name for name, answer in self.members.items() if answer.mode in LEADING)
+        return tuple(name for name, reply in self.members.items() if reply.mode in LEADER_MODES)
 
 
 @dataclass(frozen=True, slots=True)
-class Episode:
-    """A stretch without a majority, or without a leader, or without both."""
+class Outage:
+    """A period without a majority, without a leader, or both."""
 
     begins: float
-    """Seconds since the first look."""
+    """The start, in seconds since the first sample."""
     seconds: float
     below_majority: float
     without_leader: float
     serving_before: int
-    """How many members served right before it."""
+    """The number of members that were serving just before the outage."""
     epochs: int
-    """By how much the epoch was greater right after it than before: elections that it held."""
+    """The epoch increase across the outage, which is the number of elections held during it."""
     open: bool = False
-    """True if it had not ended at the last look."""
+    """Whether the outage was still in progress at the last sample."""
 
 
 @dataclass(frozen=True, slots=True)
-class Writes:
-    """What an ordinary client wrote meanwhile."""
+class WriteStats:
+    """The results of the test client's writes during the monitoring."""
 
     acknowledged: int
     unanswered: int
-    """Those that ended with an error: they may have happened or not, and nobody was promised anything."""
+    """The number of writes that ended with an error. They may or may not have been applied."""
     longest_gap: float
-    """Most seconds from one acknowledged write to the next, or to the end if none followed."""
+    """The most seconds from one acknowledged write to the next, or to the end if none followed."""
     gap_begins: float
     lost: Mapping[str, Sequence[str]] = field(default_factory=dict[str, Sequence[str]])
-    """Member to the acknowledged writes that it does not have after a sync."""
+    """The acknowledged writes that each member is missing after a sync."""
     unchecked: tuple[str, ...] = ()
-    """Members through which nothing could be read at the end."""
+    """The members that could not be read from at the end."""
     gap_open: bool = False
-    """True if the longest gap had not ended when the client stopped."""
+    """Whether the longest gap was still in progress when the client stopped."""
 
     @property
-    def kept(self) -> bool:
-        """Every member was asked, and has all that was acknowledged."""
+    def is_durable(self) -> bool:
+        """Whether every member was checked and has every acknowledged write."""
         return not self.unchecked and not any(self.lost.values())
 
 
 @dataclass(frozen=True, slots=True)
-class Verdict:
+class QuorumStats:
+    """The result of one monitoring run. The fields are the keys of the monitor's JSON output."""
+
     began: float
-    """Monotonic, the first look; all other times count from it."""
+    """The monotonic time of the first sample. All other times are relative to it."""
     seconds: float
     looks: int
     most_late: float
-    """Most seconds between two looks: the judge's own blindness."""
+    """The longest interval between two samples, in seconds, during which the monitor saw nothing."""
     members: int
     below_majority: float
     without_leader: float
     two_leaders: float
     elections: int
-    """By how much the epoch grew. An attempt that failed counts as well."""
+    """The epoch increase. Failed election attempts also count."""
     leaders: tuple[str, ...]
-    """Each leader seen, in order."""
+    """The observed leaders, in order."""
     evictions: tuple[str, ...]
-    """Names of pods that were replaced, once for each new UID."""
-    episodes: tuple[Episode, ...]
+    """The names of the replaced pods, once for each new UID."""
+    episodes: tuple[Outage, ...]
     whole_since: float | None
-    """Since when every member has served without a break; None when not all do at the end."""
-    writes: Writes
+    """The time since which every member has served continuously, or None if some member is down at the end."""
+    writes: WriteStats
 
-    def document(self) -> dict[str, Any]:
+    def to_dict(self) -> dict[str, Any]:
         return asdict(self)
 
 
-def judge(looks: Sequence[Look], members: int, writes: Writes) -> Verdict:
-    """The verdict on these looks, of which there must be two, at an ensemble of that many voters."""
-    began, ended = looks[0].at, looks[-1].at
-    spans = [(look, following.at - look.at) for look, following in itertools.pairwise(looks)]
-    epochs = [epoch for look in looks for epoch in _epochs(look)]
-    return Verdict(
-        began=began,
-        seconds=ended - began,
-        looks=len(looks),
-        most_late=max(span for _, span in spans),
+def compute_stats(samples: Sequence[Sample], members: int, writes: WriteStats) -> QuorumStats:
+    """Return the statistics for an ensemble with `members` voters. At least two samples are required."""
+    started_at, ended_at = samples[0].at, samples[-1].at
+    intervals = [(sample, next_sample.at - sample.at) for sample, next_sample in itertools.pairwise(samples)]
+    epochs = [epoch for sample in samples for epoch in _get_epochs(sample)]
+    return QuorumStats(
+        began=started_at,
+        seconds=ended_at - started_at,
+        looks=len(samples),
+        most_late=max(duration for _, duration in intervals),
         members=members,
-        below_majority=sum(span for look, span in spans if _below(look, members)),
-        without_leader=sum(span for look, span in spans if not look.leaders),
-        two_leaders=sum(span for look, span in spans if len(look.leaders) > 1),
+        below_majority=sum(duration for sample, duration in intervals if _is_below_majority(sample, members)),
+        without_leader=sum(duration for sample, duration in intervals if not sample.leaders),
+        two_leaders=sum(duration for sample, duration in intervals if len(sample.leaders) > 1),
         elections=max(epochs) - epochs[0] if epochs else 0,
-        leaders=_leaders(looks),
-        evictions=_replaced(looks),
-        episodes=tuple(_episodes(looks, members)),
-        whole_since=_whole_since(looks, members),
+        leaders=_list_leaders(samples),
+        evictions=_list_replaced_pods(samples),
+        episodes=tuple(_find_outages(samples, members)),
+        whole_since=_find_healthy_since(samples, members),
         writes=writes,
     )
 
 
-def _below(look: Look, members: int) -> bool:
-    return look.serving <= members // 2
+def _is_below_majority(sample: Sample, members: int) -> bool:
+    return sample.serving <= members // 2
 
 
-def _epochs(look: Look) -> list[int]:
-    """Of those who serve. The greatest one known to anybody is the ensemble's."""
-    known = [answer.epoch for answer in look.members.values() if answer.serves and answer.epoch is not None]
-    return [max(known)] if known else []
+def _get_epochs(sample: Sample) -> list[int]:
+    """Return the ensemble's epoch, the highest among the serving members, as a list that is empty if it is unknown."""
+    epochs = [reply.epoch for reply in sample.members.values() if reply.is_serving and reply.epoch is not None]
+    return [max(epochs)] if epochs else []
 
 
-def _leaders(looks: Sequence[Look]) -> tuple[str, ...]:
-    """A leader that is replaced by a pod of the same name is another one."""
-    found: list[tuple[str, str]] = []
-    for look in looks:
-        for name in look.leaders:
-            this = (name, look.members[name].uid)
-            if not found or found[-1] != this:
-                found.append(this)
-    return tuple(name for name, _ in found)
+def _list_leaders(samples: Sequence[Sample]) -> tuple[str, ...]:
+    """Return the leaders in order. A successor pod with the same name counts as a new leader."""
+    leaders: list[tuple[str, str]] = []
+    for sample in samples:
+        for name in sample.leaders:
+            leader = (name, sample.members[name].uid)
+            if not leaders or leaders[-1] != leader:
+                leaders.append(leader)
+    return tuple(name for name, _ in leaders)
 
 
-def _replaced(looks: Sequence[Look]) -> tuple[str, ...]:
-    known: dict[str, str] = {}
-    found: list[str] = []
-    for look in looks:
-        for name, answer in look.members.items():
-            if known.setdefault(name, answer.uid) != answer.uid:
-                found.append(name)
-            known[name] = answer.uid
-    return tuple(found)
+def _list_replaced_pods(samples: Sequence[Sample]) -> tuple[str, ...]:
+    uids: dict[str, str] = {}
+    replaced: list[str] = []
+    for sample in samples:
+        for name, reply in sample.members.items():
+            if uids.setdefault(name, reply.uid) != reply.uid:
+                replaced.append(name)
+            uids[name] = reply.uid
+    return tuple(replaced)
 
 
-def _episodes(looks: Sequence[Look], members: int) -> list[Episode]:
-    """One that has not ended by the last look ends there."""
-    found: list[Episode] = []
-    at = 0
-    while at < len(looks):
-        if not _troubled(looks[at], members):
-            at += 1
+def _find_outages(samples: Sequence[Sample], members: int) -> list[Outage]:
+    """Return the outages. An outage still in progress ends at the last sample."""
+    outages: list[Outage] = []
+    index = 0
+    while index < len(samples):
+        if not _is_unavailable(samples[index], members):
+            index += 1
             continue
-        end = next((i for i in range(at, len(looks)) if not _troubled(looks[i], members)), len(looks) - 1)
-        found.append(_episode(looks, at, end, members))
-        at = end + 1
-    return found
+        end = next(
+            (i for i in range(index, len(samples)) if not _is_unavailable(samples[i], members)), len(samples) - 1
+        )
+        outages.append(_build_outage(samples, index, end, members))
+        index = end + 1
+    return outages
 
 
-def _troubled(look: Look, members: int) -> bool:
-    return _below(look, members) or not look.leaders
+def _is_unavailable(sample: Sample, members: int) -> bool:
+    return _is_below_majority(sample, members) or not sample.leaders
 
 
-def _episode(looks: Sequence[Look], first: int, end: int, members: int) -> Episode:
-    """From look number `first` until look number `end`, the first that is well again."""
-    spans = [(looks[i], looks[i + 1].at - looks[i].at) for i in range(first, end)]
-    before = [epoch for look in looks[:first] for epoch in _epochs(look)]
-    # A leader that has just won may not say its new epoch in its first answer.
-    after = [epoch for look in looks[first:] if look.at <= looks[end].at + 1.0 for epoch in _epochs(look)]
-    return Episode(
-        begins=looks[first].at - looks[0].at,
-        seconds=looks[end].at - looks[first].at,
-        below_majority=sum(span for look, span in spans if _below(look, members)),
-        without_leader=sum(span for look, span in spans if not look.leaders),
-        serving_before=looks[first - 1].serving if first else 0,
+def _build_outage(samples: Sequence[Sample], first: int, end: int, members: int) -> Outage:
+    """Return the outage from sample index `first` to index `end`, the first healthy sample after it."""
+    intervals = [(samples[i], samples[i + 1].at - samples[i].at) for i in range(first, end)]
+    before = [epoch for sample in samples[:first] for epoch in _get_epochs(sample)]
+    # A newly elected leader may not report the new epoch in its first reply.
+    after = [epoch for sample in samples[first:] if sample.at <= samples[end].at + 1.0 for epoch in _get_epochs(sample)]
+    return Outage(
+        begins=samples[first].at - samples[0].at,
+        seconds=samples[end].at - samples[first].at,
+        below_majority=sum(duration for sample, duration in intervals if _is_below_majority(sample, members)),
+        without_leader=sum(duration for sample, duration in intervals if not sample.leaders),
+        serving_before=samples[first - 1].serving if first else 0,
         epochs=max(after) - max(before) if before and after else 0,
-        open=_troubled(looks[end], members),
+        open=_is_unavailable(samples[end], members),
     )
 
 
-def _whole_since(looks: Sequence[Look], members: int) -> float | None:
+def _find_healthy_since(samples: Sequence[Sample], members: int) -> float | None:
     since: float | None = None
-    for look in reversed(looks):
-        if look.serving < members:
+    for sample in reversed(samples):
+        if sample.serving < members:
             break
-        since = look.at
-    return None if since is None else since - looks[0].at
+        since = sample.at
+    return None if since is None else since - samples[0].at

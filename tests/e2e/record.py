@@ -1,7 +1,9 @@
-"""``python -m tests.e2e.record``: what a real API server answers to the requests of tests/vectors, as files there.
+"""``python -m tests.e2e.record``: record a real API server's replies to the requests in tests/vectors.
 
-``--check`` compares with those files instead, and tells where they differ. Names of cases record only those.
-Exit codes: 0 done, or no difference; 1 it differs, or failed; 75 skipped, because this machine lacks something.
+``--check`` compares the replies with the recorded files instead, and prints the differences. Case names limit the run
+to those cases.
+
+Exit codes: 0 success, or no difference; 1 differences or failure; 75 skipped because of a missing requirement.
 """
 
 from __future__ import annotations
@@ -22,153 +24,157 @@ import aiohttp
 
 from tests.deadline import DEADLINE
 from tests.e2e import cluster, controlplane, requirements
-from tests.e2e.__main__ import SKIPPED, build, complain, say, tell
+from tests.e2e.__main__ import EXIT_SKIPPED, build, log_progress, print_stderr, print_stdout
 from tests.e2e.cluster import KWOK, REAL, Cluster
 from tests.e2e.controlplane import ControlPlane
-from tests.e2e.process_registry import Ledger
-from tests.scenarios.cleanup import Guard
+from tests.e2e.process_registry import ProcessRegistry
+from tests.scenarios.cleanup import CleanupGuard
 from tests.vectors import catalogue
-from tests.vectors.client import Exchange, play
-from tests.vectors.compare import differences
+from tests.vectors.client import Exchange, run_case
+from tests.vectors.compare import find_differences
 
-STRANGER = "zktui-demo"
-"""A user whom no role names. The embedded server's own user is called so too: refusals name him."""
+UNAUTHORIZED_USER = "zktui-demo"
+"""A user without any role. The embedded server's user has the same name, because rejections include it."""
 
-COMPACTION = "3s"
-"""Between compactions of the storage; five minutes by default. Long enough for a list's second page."""
+COMPACTION_INTERVAL = "3s"
+"""The etcd compaction interval (five minutes by default). It leaves enough time to fetch a list's second page."""
 
 
 class RealServer:
-    """A real API server as :class:`tests.vectors.client.Server`."""
+    """An implementation of `tests.vectors.client.Server` for a real API server."""
 
-    def __init__(self, plane: ControlPlane, session: aiohttp.ClientSession, nobody: aiohttp.ClientSession) -> None:
+    def __init__(self, plane: ControlPlane, session: aiohttp.ClientSession, anonymous: aiohttp.ClientSession) -> None:
         self.plane = plane
         self.session = session
-        self.nobody = nobody
+        self.anonymous_session = anonymous
 
     @contextmanager
-    def denied(self, verb: str, resource: str) -> Generator[dict[str, str]]:
-        """A stranger may do nothing at all."""
-        yield {"Impersonate-User": STRANGER}
+    def deny(self, verb: str, resource: str) -> Generator[dict[str, str]]:
+        """Impersonate a user who has no permissions at all."""
+        yield {"Impersonate-User": UNAUTHORIZED_USER}
 
     async def compact(self) -> None:
-        """It does so by itself, every COMPACTION; a case waits for that."""
+        """Do nothing. The server compacts every `COMPACTION_INTERVAL`, and the case waits for that."""
 
-    async def kubelet_ready(self) -> None:
+    async def wait_for_kubelet(self) -> None:
         async with asyncio.timeout(DEADLINE), self.session.get("/api/v1/nodes/node-1") as reply:
             reply.raise_for_status()
 
 
 @asynccontextmanager
-async def connected(plane: ControlPlane) -> AsyncGenerator[RealServer]:
-    """Sessions of the administrator and of nobody."""
-    authority = plane.authority
-    admin, plain = (ssl.create_default_context(cafile=str(authority.own.certificate)) for _ in range(2))
-    admin.load_cert_chain(authority.folder / "admin.crt", authority.folder / "admin.key")
+async def connect(plane: ControlPlane) -> AsyncGenerator[RealServer]:
+    """Open an admin session and an anonymous session."""
+    ca = plane.ca
+    admin_tls, anonymous_tls = (ssl.create_default_context(cafile=str(ca.root.certificate)) for _ in range(2))
+    admin_tls.load_cert_chain(ca.folder / "admin.crt", ca.folder / "admin.key")
     async with (
-        aiohttp.ClientSession(plane.server, connector=aiohttp.TCPConnector(ssl=admin)) as session,
-        aiohttp.ClientSession(plane.server, connector=aiohttp.TCPConnector(ssl=plain)) as nobody,
+        aiohttp.ClientSession(plane.server, connector=aiohttp.TCPConnector(ssl=admin_tls)) as session,
+        aiohttp.ClientSession(plane.server, connector=aiohttp.TCPConnector(ssl=anonymous_tls)) as anonymous,
     ):
-        yield RealServer(plane, session, nobody)
+        yield RealServer(plane, session, anonymous)
 
 
 @contextmanager
-def api_only(folder: Path) -> Generator[ControlPlane]:
-    """An API server and its storage alone: nobody else changes an object, so each state is what a case made it.
+def run_api_server(folder: Path) -> Generator[ControlPlane]:
+    """Run only an API server and etcd, so that objects change only through the cases' requests.
 
-    The storage is older than the server, whose watch caches then don't know the oldest versions.
+    The storage is older than the server, so the server's watch caches lack the oldest resource versions.
     """
-    with _server(folder / "before"):
+    with _run_server(folder / "before"):
         pass
-    fresh = folder / "now"
-    fresh.mkdir()
-    (folder / "before" / "etcd").rename(fresh / "etcd")
-    with _server(fresh) as plane:
+    current_dir = folder / "now"
+    current_dir.mkdir()
+    (folder / "before" / "etcd").rename(current_dir / "etcd")
+    with _run_server(current_dir) as plane:
         yield plane
 
 
 @contextmanager
-def _server(folder: Path) -> Generator[ControlPlane]:
+def _run_server(folder: Path) -> Generator[ControlPlane]:
     folder.mkdir(parents=True, exist_ok=True)
-    ledger = Ledger(folder)
-    guard = Guard(sys.executable, "-m", "tests.e2e", "down", "--folder", folder, folder=cluster.CHECKOUT)
-    addresses = (cluster.LOOPBACK, cluster.LOOPBACK_SERVICES, cluster.LOOPBACK_SERVICE)
+    registry = ProcessRegistry(folder)
+    guard = CleanupGuard(sys.executable, "-m", "tests.e2e", "down", "--folder", folder, cwd=cluster.REPO_ROOT)
+    addresses = (cluster.LOOPBACK, cluster.LOOPBACK_SERVICE_CIDR, cluster.LOOPBACK_SERVICE_IP)
     try:
-        yield controlplane.start_server(ledger, *addresses, etcd_compaction_interval=COMPACTION)[0]
+        yield controlplane.start_api_server(registry, *addresses, etcd_compaction_interval=COMPACTION_INTERVAL)[0]
     finally:
-        ledger.stop_all()
+        registry.stop_all()
         guard.dismiss()
 
 
 @contextmanager
-def one_node(folder: Path) -> Generator[ControlPlane]:
-    """A whole cluster with one real node."""
-    running = Cluster(folder)
-    plane = running.up(REAL, 1, say)
+def run_one_node_cluster(folder: Path) -> Generator[ControlPlane]:
+    """Run a complete cluster with one real node."""
+    test_cluster = Cluster(folder)
+    plane = test_cluster.up(REAL, 1, log_progress)
     try:
         yield plane
     finally:
-        running.down()
+        test_cluster.down()
 
 
 async def record(plane: ControlPlane, names: Iterable[str]) -> dict[str, list[Exchange]]:
-    """The cases of those names, one after another."""
-    async with connected(plane) as server:
-        return {name: await play(server, name, catalogue.CASES[name]) for name in names}
+    """Run the named cases in order and return their exchanges."""
+    async with connect(plane) as server:
+        return {name: await run_case(server, name, catalogue.CASES[name]) for name in names}
 
 
-def version(plane: ControlPlane) -> str:
+def read_server_version(plane: ControlPlane) -> str:
     return json.loads(plane.kubectl("version", "-o", "json"))["serverVersion"]["gitVersion"]
 
 
 def record_all(folder: Path, names: Iterable[str]) -> tuple[str, dict[str, list[Exchange]]]:
-    """(the server's version, what was recorded); starts and ends what it needs in ``folder``."""
-    wanted = list(names)
-    found: dict[str, list[Exchange]] = {}
-    said = ""
-    for place, on_nodes, using in (("api", False, api_only), ("node", True, one_node)):
-        part = [name for name in wanted if (name in catalogue.ON_NODES) == on_nodes]
-        if part:
-            with using(folder / place) as plane:
-                said = version(plane)
-                found |= asyncio.run(record(plane, part))
-                say(f"{len(part)} cases")
-    return said, found
+    """Return the server's version and the recorded exchanges. The servers are started in `folder` and stopped again."""
+    case_names = list(names)
+    recordings: dict[str, list[Exchange]] = {}
+    server_version = ""
+    for subdir, on_nodes, run_cluster in (("api", False, run_api_server), ("node", True, run_one_node_cluster)):
+        selected = [name for name in case_names if (name in catalogue.NODE_CASES) == on_nodes]
+        if selected:
+            with run_cluster(folder / subdir) as plane:
+                server_version = read_server_version(plane)
+                recordings |= asyncio.run(record(plane, selected))
+                log_progress(f"{len(selected)} cases")
+    return server_version, recordings
 
 
-def main(arguments: list[str]) -> int:
+def main(argv: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.e2e.record", description=__doc__)
     parser.add_argument("--check", action="store_true", help="compare with the files instead of writing them")
     parser.add_argument("--nodes", choices=[REAL, KWOK], default=REAL, help="kwok: leave out what needs a kubelet")
     parser.add_argument("names", nargs="*", metavar="CASE", help="default: all")
-    options = parser.parse_args(arguments)
-    if unknown := [name for name in options.names if name not in catalogue.CASES]:
+    args = parser.parse_args(argv)
+    if unknown := [name for name in args.names if name not in catalogue.CASES]:
         parser.error(f"no such case: {', '.join(unknown)}; there are {', '.join(catalogue.CASES)}")
-    part = requirements.real(say) if options.nodes == REAL else requirements.kwok()
-    if part.lacks:
-        tell(f"SKIPPED: {part.name}: this machine lacks {'; '.join(part.lacks)}")
-        return SKIPPED
-    build(options.nodes)
-    names = [
-        name for name in options.names or catalogue.CASES if options.nodes == REAL or name not in catalogue.ON_NODES
-    ]
+    requirement = requirements.check_real_nodes(log_progress) if args.nodes == REAL else requirements.check_kwok()
+    if requirement.missing:
+        print_stdout(f"SKIPPED: {requirement.name}: this machine lacks {'; '.join(requirement.missing)}")
+        return EXIT_SKIPPED
+    build(args.nodes)
+    names = [name for name in args.names or catalogue.CASES if args.nodes == REAL or name not in catalogue.NODE_CASES]
     with tempfile.TemporaryDirectory(prefix="zktui-record-") as folder:
-        said, found = record_all(Path(folder), names)
-    if not options.check:
-        for name, exchanges in found.items():
-            catalogue.save(said, name, exchanges)
-        say(f"{sum(map(len, found.values()))} replies of Kubernetes {said} in {len(found)} files")
+        server_version, recordings = record_all(Path(folder), names)
+    if not args.check:
+        for name, exchanges in recordings.items():
+            catalogue.save_exchanges(server_version, name, exchanges)
+        log_progress(
+            f"{sum(map(len, recordings.values()))} replies of Kubernetes {server_version} in {len(recordings)} files"
+        )
         return 0
-    other = [line for name, exchanges in found.items() for line in differences(catalogue.load(name), exchanges, name)]
-    complain("\n".join(map(str, other)) or f"no difference in {len(found)} cases")
-    return 1 if other else 0
+    diff_lines = [
+        line
+        for name, exchanges in recordings.items()
+        for line in find_differences(catalogue.load_exchanges(name), exchanges, name)
+    ]
+    print_stderr("\n".join(map(str, diff_lines)) or f"no difference in {len(recordings)} cases")
+    return 1 if diff_lines else 0
 
 
-def _ended(number: int, _frame: FrameType | None) -> None:
-    sys.exit(128 + number)
+def _exit_on_signal(signum: int, _frame: FrameType | None) -> None:
+    sys.exit(128 + signum)
 
 
 if __name__ == "__main__":
-    # What was started is ended also when this is.
-    signal.signal(signal.SIGTERM, _ended)
+    # Unwind on SIGTERM, so that the started servers are stopped.
+    signal.signal(signal.SIGTERM, _exit_on_signal)
     sys.exit(main(sys.argv[1:]))

@@ -1,4 +1,4 @@
-"""What this machine must have for each part, and how it is got or what is skipped without it."""
+"""Checks the machine's requirements for each part of the end-to-end tests, and installs small missing packages."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.e2e import network
-from tests.e2e.gobuild import Say
+from tests.e2e.gobuild import ProgressCallback
 
 KWOK_TOOLS = ("go", "openssl", "nice")
 REAL_TOOLS = (*KWOK_TOOLS, "java", "mvn", "debootstrap", "runc", "ip", "nsenter", "unshare", "mount", "chroot", "tar")
-PACKAGES = {
+DEBIAN_PACKAGES = {
     "debootstrap": "debootstrap",
     "runc": "runc",
     "ip": "iproute2",
@@ -26,67 +26,69 @@ PACKAGES = {
     "go": "golang",
     "tmux": "tmux",
 }
-"""What has a tool, on Debian."""
+"""The Debian package that provides each tool."""
 
-INSTALLABLE = ("debootstrap", "runc", "ip", "openssl", "tmux")
-"""Small ones, which root on Debian gets installed; a JDK or a Go is the owner's choice. Without tmux only those tests
-are skipped that type keys."""
+INSTALLABLE_TOOLS = ("debootstrap", "runc", "ip", "openssl", "tmux")
+"""Small tools that are installed automatically for root on Debian.
 
-_LINUX = f"Linux (this is {sys.platform})"
+Installing a JDK or Go is left to the machine's owner. Without tmux, only the tests that send keys are skipped.
+"""
+
+_LINUX_REQUIREMENT = f"Linux (this is {sys.platform})"
 
 
 @dataclass(frozen=True)
-class Part:
-    """A part of the end-to-end tests, and why it can't run here; an empty tuple when it can."""
+class RequirementCheck:
+    """A part of the end-to-end tests and its unmet requirements. `missing` is empty if the part can run."""
 
     name: str
-    lacks: tuple[str, ...]
+    missing: tuple[str, ...]
 
 
-def real(say: Say, install: bool = True) -> Part:
-    """Four real nodes. Installs small packages when it may: as root, on Debian, with ``install``."""
-    lacks = list(_system())
-    if not lacks:
-        missing = [tool for tool in REAL_TOOLS if not shutil.which(tool)]
-        wanted = [tool for tool in INSTALLABLE if not shutil.which(tool)]
-        if install and wanted and shutil.which("apt-get"):
-            _install([PACKAGES[tool] for tool in wanted], say)
-            missing = [tool for tool in missing if not shutil.which(tool)]
-        lacks += [_without(tool) for tool in missing]
-    if not lacks and (device := network.missing()):
-        lacks.append(device)
-    return Part("real nodes", tuple(lacks))
+def check_real_nodes(on_progress: ProgressCallback, install: bool = True) -> RequirementCheck:
+    """Check the requirements for four real nodes. With `install`, root on Debian gets small packages installed."""
+    unmet = list(_check_system())
+    if not unmet:
+        missing_tools = [tool for tool in REAL_TOOLS if not shutil.which(tool)]
+        to_install = [tool for tool in INSTALLABLE_TOOLS if not shutil.which(tool)]
+        if install and to_install and shutil.which("apt-get"):
+            _install([DEBIAN_PACKAGES[tool] for tool in to_install], on_progress)
+            missing_tools = [tool for tool in missing_tools if not shutil.which(tool)]
+        unmet += [_describe_missing_tool(tool) for tool in missing_tools]
+    if not unmet and (device := network.find_missing_feature()):
+        unmet.append(device)
+    return RequirementCheck("real nodes", tuple(unmet))
 
 
-def kwok() -> Part:
-    """A real control plane with simulated nodes."""
-    system = () if sys.platform == "linux" else (_LINUX,)  # processes are known by what /proc tells
-    tools = (_without(tool) for tool in KWOK_TOOLS if not shutil.which(tool))
-    return Part("simulated nodes (kwok)", (*system, *tools))
+def check_kwok() -> RequirementCheck:
+    """Check the requirements for a real control plane with simulated nodes."""
+    system = () if sys.platform == "linux" else (_LINUX_REQUIREMENT,)  # processes are identified through /proc
+    tools = (_describe_missing_tool(tool) for tool in KWOK_TOOLS if not shutil.which(tool))
+    return RequirementCheck("simulated nodes (kwok)", (*system, *tools))
 
 
-def _system() -> list[str]:
+def _check_system() -> list[str]:
     checks: tuple[tuple[Callable[[], bool], str], ...] = (
-        (lambda: sys.platform == "linux", _LINUX),
+        (lambda: sys.platform == "linux", _LINUX_REQUIREMENT),
         (lambda: os.geteuid() == 0, "root (containers, namespaces and network bridges need it)"),
         (lambda: platform.machine() == "x86_64", f"x86_64 (the image is made for it; this is {platform.machine()})"),
         (lambda: Path("/sys/fs/cgroup").is_dir(), "cgroups at /sys/fs/cgroup"),
     )
-    return [said for holds, said in checks if not holds()]
+    return [description for is_met, description in checks if not is_met()]
 
 
-def _without(tool: str) -> str:
-    package = PACKAGES.get(tool)
+def _describe_missing_tool(tool: str) -> str:
+    package = DEBIAN_PACKAGES.get(tool)
     return f"{tool} (on Debian: apt-get install {package})" if package else tool
 
 
-def _install(packages: list[str], say: Say) -> None:
-    say(f"installing {', '.join(packages)}")
+def _install(packages: list[str], on_progress: ProgressCallback) -> None:
+    on_progress(f"installing {', '.join(packages)}")
     environment = dict(os.environ) | {"DEBIAN_FRONTEND": "noninteractive"}
     for command in (
         ["apt-get", "-qq", "-o", "Acquire::Retries=3", "update"],
         ["apt-get", "-qq", "-o", "Acquire::Retries=3", "install", "--no-install-recommends", "-y", *packages],
     ):
-        done = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
-        if done.returncode != 0:
-            say(f"{' '.join(command)}: {done.stderr.strip()[-500:]}")
+        result = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
+        if result.returncode != 0:
+            on_progress(f"{' '.join(command)}: {result.stderr.strip()[-500:]}")

@@ -1,4 +1,4 @@
-"""The real cluster as a stage for the scenarios: the same ways to it as the embedded one has."""
+"""Runs the scenarios on the real cluster, through the same interface as the embedded cluster."""
 
 from __future__ import annotations
 
@@ -11,135 +11,136 @@ import yaml
 
 from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import gobuild, requirements
-from tests.e2e.__main__ import build, say, up
+from tests.e2e.__main__ import build, log_progress, start_cluster
 from tests.e2e.cluster import KWOK, REAL, Cluster
-from tests.e2e.requirements import Part
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Ended, Stage, eventually, run
-from tests.scenarios.waits import ready_pods
+from tests.e2e.requirements import RequirementCheck
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import CommandResult, ScenarioCluster, run_command, wait_for
+from tests.scenarios.waits import count_ready_pods
 from zktui.demo.cluster import with_members
 
-MANIFEST = Path(__file__).parents[2] / "manifests" / "zookeeper.yaml"
+MANIFEST_PATH = Path(__file__).parents[2] / "manifests" / "zookeeper.yaml"
 
-ATTACH = "ZKTUI_E2E_FOLDER"
-"""The folder of a cluster that `python -m tests.e2e up` started: used as it is, and left running."""
+ATTACH_ENV = "ZKTUI_E2E_FOLDER"
+"""The environment variable with the directory of a cluster from `python -m tests.e2e up`, to use and leave running."""
 
-ONLY = "ZKTUI_NODES"
-"""`kwok`: what needs a kubelet is left out, by name."""
+NODES_ENV = "ZKTUI_NODES"
+"""The environment variable that, when set to `kwok`, skips the tests that need a kubelet and reports them by name."""
 
 
-class BuiltStage(Stage):
-    """A cluster whose programs were built here, with its own kubectl before any other."""
+class BuiltCluster(ScenarioCluster):
+    """A cluster of locally built binaries. Its own kubectl comes first on the PATH."""
 
-    cluster: Cluster
+    backend: Cluster
 
-    def environment(self) -> Mapping[str, str]:
-        environment = dict(super().environment())
-        environment["PATH"] = f"{gobuild.binaries('kubernetes')}:{environment.get('PATH', os.defpath)}"
+    def build_env(self) -> Mapping[str, str]:
+        environment = dict(super().build_env())
+        environment["PATH"] = f"{gobuild.get_bin_dir('kubernetes')}:{environment.get('PATH', os.defpath)}"
         return environment
 
-    def kubectl(self, *arguments: str, timeout: float = 2 * CLUSTER_DEADLINE) -> Ended:
-        program = gobuild.binaries("kubernetes") / "kubectl"
-        return run([str(program), *arguments], self.environment(), timeout=timeout)
+    def kubectl(self, *arguments: str, timeout: float = 2 * CLUSTER_DEADLINE) -> CommandResult:
+        program = gobuild.get_bin_dir("kubernetes") / "kubectl"
+        return run_command([str(program), *arguments], self.build_env(), timeout=timeout)
 
-    def strike(self) -> None:
-        """End everything of it."""
-        self.cluster.down()
+    def stop(self) -> None:
+        """Stop the cluster."""
+        self.backend.down()
 
 
-class SimulatedStage(BuiltStage):
-    """A real control plane whose four nodes and all pods are kwok's: objects with a status, and nothing that runs."""
+class KwokCluster(BuiltCluster):
+    """A real control plane with four kwok nodes. Nodes and pods have a status, but no container runs."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.cluster = Cluster(folder / "cluster")
-        self.kubeconfig = self.cluster.kubeconfig
+        self.backend = Cluster(folder / "cluster")
+        self.kubeconfig = self.backend.kubeconfig
         build(KWOK)
-        up(self.cluster, KWOK, 4, affinity=False)
+        start_cluster(self.backend, KWOK, 4, affinity=False)
 
-    def ready(self) -> Stage:
-        """There are no members: nothing to wait for."""
+    def wait_for_quorum(self) -> ScenarioCluster:
+        """Return immediately, because there are no members to wait for."""
         return self
 
 
-class RealStage(BuiltStage):
-    """A running cluster of real nodes with the project's manifest applied. Ends by `strike`.
+class RealCluster(BuiltCluster):
+    """A running cluster of real nodes with the project's manifest applied. The caller must tear it down.
 
-    Builds what the cache lacks first (many minutes). Raises RuntimeError with what did not start.
+    Components that are not cached are built first, which takes many minutes. A RuntimeError names the component that
+    failed to start.
     """
 
     def __init__(self, folder: Path, nodes: int = 4, members: int = 3, *, affinity: bool = False) -> None:
         self.folder = folder
         self.members = members
-        attached = os.environ.get(ATTACH)
-        self.cluster = Cluster(Path(attached) if attached else folder / "cluster")
-        self.attached = bool(attached)
-        self.kubeconfig = self.cluster.kubeconfig
-        if attached and not self.cluster.running:
-            raise RuntimeError(f"{ATTACH}={attached}: no cluster is running there (python -m tests.e2e up)")
-        if not attached:
+        attach_dir = os.environ.get(ATTACH_ENV)
+        self.backend = Cluster(Path(attach_dir) if attach_dir else folder / "cluster")
+        self.attached = bool(attach_dir)
+        self.kubeconfig = self.backend.kubeconfig
+        if attach_dir and not self.backend.is_running:
+            raise RuntimeError(f"{ATTACH_ENV}={attach_dir}: no cluster is running there (python -m tests.e2e up)")
+        if not attach_dir:
             build(REAL)
-            up(self.cluster, REAL, nodes, affinity)
+            start_cluster(self.backend, REAL, nodes, affinity)
         try:
             self.deploy()
         except BaseException:
-            self.strike()
+            self.stop()
             raise
 
     def deploy(self) -> None:
-        """Apply the manifest, as it is for three members, for as many as this stage has."""
+        """Apply the manifest. It is written for three members, and is adapted for any other count."""
         if self.members == 3:
-            ended = self.kubectl("apply", "-f", str(MANIFEST))
+            result = self.kubectl("apply", "-f", str(MANIFEST_PATH))
         else:
-            objects = with_members([o for o in yaml.safe_load_all(MANIFEST.read_text()) if o], self.members)
+            objects = with_members([o for o in yaml.safe_load_all(MANIFEST_PATH.read_text()) if o], self.members)
             path = self.folder / "manifest.yaml"
             path.write_text(yaml.safe_dump_all(objects))
-            ended = self.kubectl("apply", "-f", str(path))
-        if ended.code != 0:
-            raise RuntimeError(f"kubectl apply: {ended.err}")
+            result = self.kubectl("apply", "-f", str(path))
+        if result.code != 0:
+            raise RuntimeError(f"kubectl apply: {result.err}")
 
-    def ready(self) -> Stage:
-        """Wait until every member serves in one quorum. Fails with what the pods and their logs say."""
-        api = Api(self.kubeconfig)
+    def wait_for_quorum(self) -> ScenarioCluster:
+        """Wait until all members are serving in one quorum. A failure includes the pod descriptions and logs."""
+        api = RawApiClient(self.kubeconfig)
         try:
-            # By the pods first: each look by zktui starts a program.
-            eventually("real members to be Ready", lambda: self._living() and ready_pods(api) == self.members)
-            eventually("a quorum of real members", self._serving, every=1.0)
-        except AssertionError as why:
+            # Poll the pods first, because each zktui check starts a process.
+            wait_for("real members to be Ready", lambda: self._check_alive() and count_ready_pods(api) == self.members)
+            wait_for("a quorum of real members", self._is_serving, interval=1.0)
+        except AssertionError as error:
             pods = self.kubectl("describe", "pods").out[-6000:]
             logs = self.kubectl("logs", "--selector", "app=zk", "--prefix", "--tail", "20").out
-            raise AssertionError(f"{why}\n{self.zktui('status')}\n{pods}\n{logs}") from why
+            raise AssertionError(f"{error}\n{self.zktui('status')}\n{pods}\n{logs}") from error
         finally:
             api.close()
         return self
 
-    def _living(self) -> bool:
-        if dead := self.cluster.dead():
-            raise AssertionError(f"ended by itself: {dead}")
+    def _check_alive(self) -> bool:
+        if failure := self.backend.describe_dead_process():
+            raise AssertionError(f"ended by itself: {failure}")
         return True
 
-    def _serving(self) -> bool:
-        self._living()
-        ended = self.zktui("status", "-o", "json")
-        if ended.code != 0:
+    def _is_serving(self) -> bool:
+        self._check_alive()
+        result = self.zktui("status", "-o", "json")
+        if result.code != 0:
             return False
-        (ensemble,) = ended.json()["ensembles"]
+        (ensemble,) = result.json()["ensembles"]
         return ensemble["quorum"]["serving"] == self.members and all(m["ready"] for m in ensemble["members"])
 
-    def strike(self) -> None:
-        """End everything of it; an attached one stays as it is."""
+    def stop(self) -> None:
+        """Stop the cluster, unless it is an attached one."""
         if not self.attached:
-            super().strike()
+            super().stop()
 
 
-def need_real_nodes() -> None:
-    """Skip, saying what is missing, where there can be none. May install small packages."""
-    if os.environ.get(ONLY) == KWOK:
+def require_real_nodes() -> None:
+    """Skip the test, with the missing requirements, if real nodes cannot run here. May install small packages."""
+    if os.environ.get(NODES_ENV) == KWOK:
         pytest.skip("NODES=kwok: real nodes were not asked for")
-    need(requirements.real(say))
+    skip_if_unmet(requirements.check_real_nodes(log_progress))
 
 
-def need(part: Part) -> None:
-    """Skip, saying what is missing for it. On a machine that judges (CI) a skip counts as a failure."""
-    if part.lacks:
-        pytest.skip(f"{part.name}: this machine lacks {'; '.join(part.lacks)}")
+def skip_if_unmet(requirement: RequirementCheck) -> None:
+    """Skip the test if a requirement is missing. In CI, a skip counts as a failure."""
+    if requirement.missing:
+        pytest.skip(f"{requirement.name}: this machine lacks {'; '.join(requirement.missing)}")

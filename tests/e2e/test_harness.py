@@ -1,4 +1,4 @@
-"""The real cluster is what it says: real nodes and pods, names that resolve, and nothing left when it is gone."""
+"""Tests of the harness: the cluster has real nodes, pods and DNS, and leaves nothing behind when it stops."""
 
 from __future__ import annotations
 
@@ -17,191 +17,204 @@ from tests.deadline import DEADLINE
 from tests.e2e import cluster, controlplane, machine, nodes
 from tests.e2e.cluster import Cluster
 from tests.e2e.controlplane import ControlPlane
-from tests.e2e.network import Net
-from tests.e2e.process_registry import Ledger, Started
-from tests.e2e.scenario_cluster import MANIFEST, RealStage
-from tests.scenarios.cluster import eventually
+from tests.e2e.network import ClusterNetwork
+from tests.e2e.process_registry import ProcessRecord, ProcessRegistry
+from tests.e2e.scenario_cluster import MANIFEST_PATH, RealCluster
+from tests.scenarios.cluster import wait_for
 
 
-def exec_in(stage: RealStage, pod: str, *command: str) -> str:
-    ended = stage.kubectl("exec", pod, "--", *command)
-    assert ended.code == 0, ended
-    return ended.out.strip()
+def exec_in_pod(live_cluster: RealCluster, pod: str, *command: str) -> str:
+    result = live_cluster.kubectl("exec", pod, "--", *command)
+    assert result.code == 0, result
+    return result.out.strip()
 
 
-def get(stage: RealStage, *what: str) -> Any:
-    ended = stage.kubectl("get", *what, "-o", "json")
-    assert ended.code == 0, ended
-    return ended.json()
+def kubectl_get(live_cluster: RealCluster, *args: str) -> Any:
+    result = live_cluster.kubectl("get", *args, "-o", "json")
+    assert result.code == 0, result
+    return result.json()
 
 
-def test_four_real_nodes(stage: RealStage) -> None:
-    found = get(stage, "nodes")["items"]
-    assert [node["metadata"]["name"] for node in found] == ["node-1", "node-2", "node-3", "node-4"]
-    for node in found:
+def test_cluster_has_four_ready_containerd_nodes(live_cluster: RealCluster) -> None:
+    node_objects = kubectl_get(live_cluster, "nodes")["items"]
+    assert [node["metadata"]["name"] for node in node_objects] == ["node-1", "node-2", "node-3", "node-4"]
+    for node in node_objects:
         assert node["status"]["nodeInfo"]["kubeletVersion"] == "v1.37.2"
         assert node["status"]["nodeInfo"]["containerRuntimeVersion"].startswith("containerd://")
-        assert cluster.condition(node, "Ready")
-    assert stage.kubectl("version", "-o", "json").json()["serverVersion"]["gitVersion"] == "v1.37.2"
+        assert cluster.has_condition(node, "Ready")
+    assert live_cluster.kubectl("version", "-o", "json").json()["serverVersion"]["gitVersion"] == "v1.37.2"
 
 
-def test_a_member_knows_its_name_and_its_peers_by_dns(stage: RealStage) -> None:
-    assert exec_in(stage, "zk-1", "hostname") == "zk-1"
-    assert exec_in(stage, "zk-1", "hostname", "-f") == "zk-1.zk-hs.default.svc.cluster.local"
-    assert exec_in(stage, "zk-1", "cat", "/var/lib/zookeeper/data/myid") == "2"
-    address = exec_in(stage, "zk-1", "getent", "hosts", "zk-0.zk-hs.default.svc.cluster.local").split()[0]
-    assert address == get(stage, "pod", "zk-0")["status"]["podIP"]
+def test_member_has_stable_hostname_and_resolves_peers(live_cluster: RealCluster) -> None:
+    assert exec_in_pod(live_cluster, "zk-1", "hostname") == "zk-1"
+    assert exec_in_pod(live_cluster, "zk-1", "hostname", "-f") == "zk-1.zk-hs.default.svc.cluster.local"
+    assert exec_in_pod(live_cluster, "zk-1", "cat", "/var/lib/zookeeper/data/myid") == "2"
+    address = exec_in_pod(live_cluster, "zk-1", "getent", "hosts", "zk-0.zk-hs.default.svc.cluster.local").split()[0]
+    assert address == kubectl_get(live_cluster, "pod", "zk-0")["status"]["podIP"]
 
 
-def test_a_member_runs_as_its_user_on_a_volume_of_its_group(stage: RealStage) -> None:
-    # ls names user and group as the image knows them.
-    assert exec_in(stage, "zk-0", "ls", "-ld", "/var/lib/zookeeper/data").split()[2:4] == ["zookeeper", "zookeeper"]
-    assert exec_in(stage, "zk-0", "ps", "-o", "user=", "-C", "java") == "zookeeper"
-    claims = get(stage, "pvc", "-l", "app=zk")["items"]
-    assert {claim["status"]["phase"] for claim in claims} == {"Bound"}
+def test_member_runs_as_zookeeper_user_on_bound_volume(live_cluster: RealCluster) -> None:
+    # ls prints the user and group names from the image.
+    assert exec_in_pod(live_cluster, "zk-0", "ls", "-ld", "/var/lib/zookeeper/data").split()[2:4] == [
+        "zookeeper",
+        "zookeeper",
+    ]
+    assert exec_in_pod(live_cluster, "zk-0", "ps", "-o", "user=", "-C", "java") == "zookeeper"
+    pvcs = kubectl_get(live_cluster, "pvc", "-l", "app=zk")["items"]
+    assert {pvc["status"]["phase"] for pvc in pvcs} == {"Bound"}
 
 
-def test_what_one_member_wrote_another_reads(stage: RealStage) -> None:
+def test_write_through_one_member_is_readable_through_another(live_cluster: RealCluster) -> None:
     path = f"/e2e-{time.time_ns()}"
-    exec_in(stage, "zk-0", "zkCli.sh", "create", path, "world")
-    assert "world" in exec_in(stage, "zk-1", "zkCli.sh", "get", path)
+    exec_in_pod(live_cluster, "zk-0", "zkCli.sh", "create", path, "world")
+    assert "world" in exec_in_pod(live_cluster, "zk-1", "zkCli.sh", "get", path)
 
 
-def test_logs_are_the_servers_own(stage: RealStage) -> None:
-    ended = stage.kubectl("logs", "zk-0", "--tail", "5")
-    assert len(ended.out.splitlines()) == 5
-    assert "[myid:" in ended.out
+def test_pod_logs_come_from_zookeeper_server(live_cluster: RealCluster) -> None:
+    result = live_cluster.kubectl("logs", "zk-0", "--tail", "5")
+    assert len(result.out.splitlines()) == 5
+    assert "[myid:" in result.out
 
 
-def test_simulated_nodes_have_a_real_budget_and_eviction(simulated: ControlPlane) -> None:
-    simulated.kubectl("apply", "-f", str(MANIFEST))
+def test_kwok_cluster_enforces_pdb_on_eviction(kwok_plane: ControlPlane) -> None:
+    kwok_plane.kubectl("apply", "-f", str(MANIFEST_PATH))
 
-    def allowed() -> bool:
-        budget = json.loads(simulated.kubectl("get", "pdb", "zk-pdb", "-o", "json"))
+    def allows_one_disruption() -> bool:
+        budget = json.loads(kwok_plane.kubectl("get", "pdb", "zk-pdb", "-o", "json"))
         return budget.get("status", {}).get("disruptionsAllowed") == 1
 
-    eventually("a budget of one", allowed)
-    pods = {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in cluster.items(simulated, "pods")}
+    wait_for("a budget of one", allows_one_disruption)
+    pods = {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in cluster.list_objects(kwok_plane, "pods")}
     assert len(set(pods.values())) == 3, "the manifest's anti-affinity holds"
     for node in set(pods.values()):
-        simulated.kubectl("cordon", node)
-    simulated.kubectl("cordon", *(set(cluster.names(simulated, "nodes")) - set(pods.values())))
-    assert evict(simulated, "zk-0").returncode == 0
-    eventually("zk-0 to wait for a node", lambda: waits(simulated, "zk-0"), DEADLINE)
-    eventually("the budget to be spent", lambda: not allowed(), DEADLINE)
-    refused = evict(simulated, "zk-1")
-    assert refused.returncode == 1
-    assert "Cannot evict pod as it would violate the pod's disruption budget." in refused.stderr
-    simulated.kubectl("uncordon", *cluster.names(simulated, "nodes"))
-    eventually("a budget of one again", allowed)
+        kwok_plane.kubectl("cordon", node)
+    kwok_plane.kubectl("cordon", *(set(cluster.list_names(kwok_plane, "nodes")) - set(pods.values())))
+    assert evict(kwok_plane, "zk-0").returncode == 0
+    wait_for("zk-0 to wait for a node", lambda: is_unscheduled(kwok_plane, "zk-0"), DEADLINE)
+    wait_for("the budget to be spent", lambda: not allows_one_disruption(), DEADLINE)
+    rejected = evict(kwok_plane, "zk-1")
+    assert rejected.returncode == 1
+    assert "Cannot evict pod as it would violate the pod's disruption budget." in rejected.stderr
+    kwok_plane.kubectl("uncordon", *cluster.list_names(kwok_plane, "nodes"))
+    wait_for("a budget of one again", allows_one_disruption)
 
 
-def waits(plane: ControlPlane, pod: str) -> bool:
-    """For a node; between its deletion and its next birth there is no such pod."""
-    return any(p["metadata"]["name"] == pod and not p["spec"].get("nodeName") for p in cluster.items(plane, "pods"))
+def is_unscheduled(plane: ControlPlane, pod: str) -> bool:
+    """Return whether the pod is waiting for a node. This is False between its deletion and its recreation."""
+    return any(
+        p["metadata"]["name"] == pod and not p["spec"].get("nodeName") for p in cluster.list_objects(plane, "pods")
+    )
 
 
 def evict(plane: ControlPlane, pod: str) -> subprocess.CompletedProcess[str]:
     body = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod, "namespace": "default"}}
     url = f"/api/v1/namespaces/default/pods/{pod}/eviction"
-    program = controlplane.gobuild.binaries("kubernetes") / "kubectl"
+    program = controlplane.gobuild.get_bin_dir("kubernetes") / "kubectl"
     return subprocess.run(
         [program, "--kubeconfig", plane.kubeconfig, "create", "--raw", url, "-f", "-"],
         input=json.dumps(body),
         capture_output=True,
         text=True,
         check=False,
-        env={"HOME": str(plane.ledger.folder), "PATH": "/usr/bin:/bin"},
+        env={"HOME": str(plane.registry.folder), "PATH": "/usr/bin:/bin"},
     )
 
 
-STARTS_ONE = (
+CREATE_CLUSTER_SCRIPT = (
     "import sys; from pathlib import Path; from tests.e2e import cluster; c = cluster.Cluster(Path(sys.argv[1]))"
 )
-RUN = f"{STARTS_ONE}; c.up(cluster.REAL, 1, lambda text: None); sys.stdin.read()"
-"""A test run in small: it starts a cluster that it would end itself."""
+TEST_RUN_SCRIPT = f"{CREATE_CLUSTER_SCRIPT}; c.up(cluster.REAL, 1, lambda text: None); sys.stdin.read()"
+"""A minimal test run. It starts a cluster that it is responsible for stopping."""
 
 
-def killed_run(state: Path, *, with_its_guard: bool) -> tuple[list[Started], Net]:
-    """What a run had started when it was killed, in the middle of a start."""
-    with subprocess.Popen([sys.executable, "-c", RUN, str(state)], stdin=subprocess.PIPE, cwd=cluster.CHECKOUT) as run:
-        eventually("its node", lambda: any(p.name == "node-1-init" for p in Ledger(state).processes))
-        ledger = Ledger(state)
-        (guard,) = (pid for pid in children(run.pid) if b"read -r _" in typed(pid))
-        if with_its_guard:
+def start_and_kill_run(cluster_dir: Path, *, kill_guard: bool) -> tuple[list[ProcessRecord], ClusterNetwork]:
+    """Kill a test run while its cluster is starting, and return the processes and network that it had created."""
+    with subprocess.Popen(
+        [sys.executable, "-c", TEST_RUN_SCRIPT, str(cluster_dir)], stdin=subprocess.PIPE, cwd=cluster.REPO_ROOT
+    ) as run:
+        wait_for("its node", lambda: any(p.name == "node-1-init" for p in ProcessRegistry(cluster_dir).processes))
+        registry = ProcessRegistry(cluster_dir)
+        (guard,) = (pid for pid in list_child_pids(run.pid) if b"read -r _" in read_cmdline(pid))
+        if kill_guard:
             os.kill(guard, signal.SIGKILL)
         run.kill()
-    return list(ledger.processes), Net(int(ledger.facts["net"]))
+    return list(registry.processes), ClusterNetwork(int(registry.metadata["net"]))
 
 
-def children(pid: int) -> list[int]:
+def list_child_pids(pid: int) -> list[int]:
     return [int(child) for child in Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
 
 
-def typed(pid: int) -> bytes:
-    """Its command line; empty when it has ended since."""
+def read_cmdline(pid: int) -> bytes:
+    """Return the process's command line, or an empty value if it has exited."""
     try:
         return Path(f"/proc/{pid}/cmdline").read_bytes()
     except (FileNotFoundError, ProcessLookupError):
         return b""
 
 
-def assert_nothing_left(state: Path, processes: list[Started], net: Net) -> None:
-    # Their parent is dead: they may wait as zombies for this machine's init to reap them.
-    assert not [started.name for started in processes if started.alive()]
-    assert not state.exists()
+def assert_nothing_left(cluster_dir: Path, processes: list[ProcessRecord], net: ClusterNetwork) -> None:
+    # Their parent is dead, so they may remain zombies until the host's init reaps them.
+    assert not [process.name for process in processes if process.is_alive()]
+    assert not cluster_dir.exists()
     assert net.bridge not in subprocess.run(["ip", "-br", "link"], capture_output=True, text=True, check=True).stdout
-    assert str(state) not in Path("/proc/self/mountinfo").read_text()
-    assert not list(nodes.CGROUPS.glob(f"*/{nodes.cgroup(net)}"))
-    assert net not in [entry.net for entry in machine.entries()]
+    assert str(cluster_dir) not in Path("/proc/self/mountinfo").read_text()
+    assert not list(nodes.CGROUP_ROOT.glob(f"*/{nodes.get_parent_cgroup(net)}"))
+    assert net not in [reservation.net for reservation in machine.list_reservations()]
 
 
-def test_a_run_that_is_killed_leaves_nothing(folder: Path, stage: RealStage) -> None:
-    state = folder / "run"
-    processes, net = killed_run(state, with_its_guard=False)
-    eventually("its folder to be gone, which is the last of it", lambda: not state.exists())
-    assert_nothing_left(state, processes, net)
-    assert stage.cluster.dead() is None, "another cluster is not touched"
+def test_killed_run_leaves_nothing_behind(short_tmp_path: Path, live_cluster: RealCluster) -> None:
+    cluster_dir = short_tmp_path / "run"
+    processes, net = start_and_kill_run(cluster_dir, kill_guard=False)
+    wait_for("its folder to be gone, which is the last of it", lambda: not cluster_dir.exists())
+    assert_nothing_left(cluster_dir, processes, net)
+    assert live_cluster.backend.describe_dead_process() is None, "another cluster is not touched"
 
 
-def test_the_next_run_ends_what_a_killed_one_could_not(folder: Path, stage: RealStage) -> None:
-    """As when all processes of a CI job are killed at once."""
-    state = folder / "run"
-    processes, net = killed_run(state, with_its_guard=True)
-    assert [entry.abandoned for entry in machine.entries() if entry.net == net] == [True]
-    cluster.sweep(lambda text: None)
-    assert_nothing_left(state, processes, net)
-    assert stage.cluster.dead() is None, "another cluster is not touched"
+def test_next_run_cleans_up_after_run_killed_with_its_guard(short_tmp_path: Path, live_cluster: RealCluster) -> None:
+    """This happens when all processes of a CI job are killed at once."""
+    cluster_dir = short_tmp_path / "run"
+    processes, net = start_and_kill_run(cluster_dir, kill_guard=True)
+    assert [reservation.is_abandoned for reservation in machine.list_reservations() if reservation.net == net] == [True]
+    cluster.clean_up_abandoned(lambda text: None)
+    assert_nothing_left(cluster_dir, processes, net)
+    assert live_cluster.backend.describe_dead_process() is None, "another cluster is not touched"
 
 
-def test_the_containers_cgroups_are_known_and_can_be_cleared(folder: Path, stage: RealStage) -> None:
-    known = nodes.containers(stage.cluster.folder)
-    running = {c["containerID"] for pod in get(stage, "pods")["items"] for c in pod["status"]["containerStatuses"]}
-    assert {f"k8s.io/{one.removeprefix('containerd://')}" for one in running} <= set(known)
-    places = [place for name in known for place in (nodes.CGROUPS / name, *nodes.CGROUPS.glob(f"*/{name}"))]
-    assert any(place.is_dir() for place in places)
+def test_container_cgroups_are_listed_and_removable(short_tmp_path: Path, live_cluster: RealCluster) -> None:
+    cgroups = nodes.list_container_cgroups(live_cluster.backend.folder)
+    running_ids = {
+        c["containerID"]
+        for pod in kubectl_get(live_cluster, "pods")["items"]
+        for c in pod["status"]["containerStatuses"]
+    }
+    assert {f"k8s.io/{container_id.removeprefix('containerd://')}" for container_id in running_ids} <= set(cgroups)
+    paths = [path for name in cgroups for path in (nodes.CGROUP_ROOT / name, *nodes.CGROUP_ROOT.glob(f"*/{name}"))]
+    assert any(path.is_dir() for path in paths)
 
-    ended = f"zktui-{os.getpid()}"
-    (folder / "node-1/containerd/io.containerd.grpc.v1.cri/containers" / ended).mkdir(parents=True)
-    nodes.make_cgroups(f"k8s.io/{ended}")
-    (name,) = nodes.containers(folder)
-    nodes.clear_cgroups([name])
-    assert not [*nodes.CGROUPS.glob(name), *nodes.CGROUPS.glob(f"*/{name}")]
+    exited_id = f"zktui-{os.getpid()}"
+    (short_tmp_path / "node-1/containerd/io.containerd.grpc.v1.cri/containers" / exited_id).mkdir(parents=True)
+    nodes.create_cgroups(f"k8s.io/{exited_id}")
+    (name,) = nodes.list_container_cgroups(short_tmp_path)
+    nodes.remove_cgroups([name])
+    assert not [*nodes.CGROUP_ROOT.glob(name), *nodes.CGROUP_ROOT.glob(f"*/{name}")]
 
 
-def test_the_last_cluster_puts_the_kernel_back(folder: Path, stage: RealStage, monkeypatch: pytest.MonkeyPatch) -> None:
-    """On a register and with a setting of its own, beside the real ones."""
-    assert stage.cluster.running
-    setting = folder / "overcommit"
+def test_releasing_last_reservation_restores_kernel_settings(
+    short_tmp_path: Path, live_cluster: RealCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The test uses its own reservations directory and setting files, so the real ones are untouched."""
+    assert live_cluster.backend.is_running
+    setting = short_tmp_path / "overcommit"
     setting.write_text("0\n")
-    monkeypatch.setattr(machine, "REGISTER", folder / "register")
-    monkeypatch.setattr(machine, "SETTINGS", (str(setting),))
-    instances = folder / "instances"
+    monkeypatch.setattr(machine, "RESERVATIONS_DIR", short_tmp_path / "register")
+    monkeypatch.setattr(machine, "KERNEL_SETTINGS", (str(setting),))
+    instances = short_tmp_path / "instances"
     instances.write_text("128\n")
-    monkeypatch.setattr(machine, "INOTIFY", str(instances))
-    first = machine.reserve(folder / "first", kept=False)
-    setting.write_text("1\n")  # as its kubelets do
-    second = machine.reserve(folder / "second", kept=True)
+    monkeypatch.setattr(machine, "INOTIFY_SETTING", str(instances))
+    first = machine.reserve(short_tmp_path / "first", persistent=False)
+    setting.write_text("1\n")  # as the cluster's kubelets would
+    second = machine.reserve(short_tmp_path / "second", persistent=True)
     assert first != second
     assert instances.read_text() == "1024"
     machine.release(first)
@@ -209,37 +222,37 @@ def test_the_last_cluster_puts_the_kernel_back(folder: Path, stage: RealStage, m
     machine.release(second)
     assert setting.read_text().strip() == "0"
     assert instances.read_text().strip() == "128"
-    assert machine.entries() == []
+    assert machine.list_reservations() == []
 
 
-def test_a_guard_acts_when_its_process_is_killed_and_not_when_dismissed(folder: Path) -> None:
-    guards = (
+def test_cleanup_guard_runs_on_kill_unless_dismissed(short_tmp_path: Path) -> None:
+    setup_script = (
         "from tests.scenarios.cleanup import Guard; import sys; one, two = (Guard('touch', p) for p in sys.argv[1:])"
     )
-    program = f"{guards}; two.dismiss(); print('ready', flush=True); sys.stdin.read()"
-    killed, dismissed = folder / "killed", folder / "dismissed"
+    program = f"{setup_script}; two.dismiss(); print('ready', flush=True); sys.stdin.read()"
+    killed, dismissed = short_tmp_path / "killed", short_tmp_path / "dismissed"
     command = [sys.executable, "-c", program, str(killed), str(dismissed)]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=cluster.CHECKOUT) as process:
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=cluster.REPO_ROOT) as process:
         assert process.stdout is not None
         assert process.stdout.readline() == b"ready\n"
         assert not killed.exists()
         process.kill()
-    eventually("the guard to act", killed.exists, DEADLINE)
+    wait_for("the guard to act", killed.exists, DEADLINE)
     assert not dismissed.exists()
 
 
-def test_down_cleans_up_after_an_up_that_was_killed(folder: Path, stage: RealStage) -> None:
-    state = folder / "crashed"
-    command = [sys.executable, "-m", "tests.e2e", "up", "--count", "2", "--folder", str(state)]
-    with subprocess.Popen(command, stderr=subprocess.DEVNULL, cwd=Path(__file__).parents[2]) as starting:
-        eventually("its first node", lambda: any(p.name == "node-1" for p in Ledger(state).processes))
-        starting.send_signal(signal.SIGKILL)
-    crashed = Cluster(state)
-    processes = list(crashed.ledger.processes)
-    net = Net(int(crashed.ledger.facts["net"]))
-    assert crashed.running
+def test_down_cleans_up_after_killed_up(short_tmp_path: Path, live_cluster: RealCluster) -> None:
+    cluster_dir = short_tmp_path / "crashed"
+    command = [sys.executable, "-m", "tests.e2e", "up", "--count", "2", "--folder", str(cluster_dir)]
+    with subprocess.Popen(command, stderr=subprocess.DEVNULL, cwd=Path(__file__).parents[2]) as process:
+        wait_for("its first node", lambda: any(p.name == "node-1" for p in ProcessRegistry(cluster_dir).processes))
+        process.send_signal(signal.SIGKILL)
+    crashed = Cluster(cluster_dir)
+    processes = list(crashed.registry.processes)
+    net = ClusterNetwork(int(crashed.registry.metadata["net"]))
+    assert crashed.is_running
 
     crashed.down()
 
-    assert_nothing_left(state, processes, net)
-    assert stage.cluster.dead() is None, "another cluster is not touched"
+    assert_nothing_left(cluster_dir, processes, net)
+    assert live_cluster.backend.describe_dead_process() is None, "another cluster is not touched"

@@ -1,32 +1,38 @@
-"""All four nodes of the real cluster go down and come back, judged from outside."""
+"""A rolling maintenance of all four nodes of the real cluster, measured by the external quorum monitor."""
 
 from __future__ import annotations
 
 from pathlib import Path
 
-from tests.e2e.drain_methods import Bench
-from tests.e2e.measure import once
-from tests.e2e.scenario_cluster import RealStage
-from tests.e2e.shapes import OURS
+from tests.e2e.drain_methods import DrainHarness
+from tests.e2e.measure import measure_once
+from tests.e2e.scenario_cluster import RealCluster
+from tests.e2e.shapes import PROJECT_SHAPE
 
-ONE_ELECTION = 5.0
-"""Seconds without a leader that one election may take on a busy machine; it takes less than one on a quiet one."""
+MAX_ELECTION_SECONDS = 5.0
+"""The time without a leader that one election may take on a busy machine. On an idle one it is under a second."""
 
 
-def test_three_evictions_and_one_election(stage: RealStage, folder: Path) -> None:
-    # Members that are Ready lately cost time only: they get their dwell before the first is evicted.
-    run = once(Bench(stage), OURS, "headless", folder / "run", settle=0.0)
+def test_rolling_maintenance_costs_three_evictions_and_one_election(
+    live_cluster: RealCluster, short_tmp_path: Path
+) -> None:
+    # Recently Ready members only add time, because zktui waits out their stabilization period before it evicts.
+    run = measure_once(
+        DrainHarness(live_cluster), PROJECT_SHAPE, "headless", short_tmp_path / "run", settle_seconds=0.0
+    )
 
     assert run.evictions == 3
     assert run.elections == 1
-    # Below a majority, or without a leader, only once; all members served right before; and no longer than that takes.
+    # There is exactly one outage. All members were serving just before it, and it lasts no longer than an election.
     ((serving_before, epochs, seconds),) = run.trouble
     assert (serving_before, epochs) == (3, 1)
-    assert run.below_majority <= seconds < ONE_ELECTION
+    assert run.below_majority <= seconds < MAX_ELECTION_SECONDS
     assert run.acknowledged > 100
     assert (run.lost, run.unchecked) == (0, 0)
-    assert not [node for node in stage.kubectl("get", "nodes", "-o", "json").json()["items"] if cordoned(node)]
+    assert not [
+        node for node in live_cluster.kubectl("get", "nodes", "-o", "json").json()["items"] if is_cordoned(node)
+    ]
 
 
-def cordoned(node: dict[str, dict[str, object]]) -> bool:
+def is_cordoned(node: dict[str, dict[str, object]]) -> bool:
     return bool(node["spec"].get("unschedulable"))

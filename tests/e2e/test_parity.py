@@ -1,6 +1,6 @@
-"""`kubectl drain` and `zktui maintain` on the same node contents evict the same pods and refuse the same ones.
+"""Given the same pods on a node, `kubectl drain` and `zktui maintain` evict and refuse the same ones.
 
-tests/embedded/test_parity.py plays the same cases on the embedded cluster.
+tests/embedded/test_parity.py runs the same cases on the embedded cluster.
 """
 
 from __future__ import annotations
@@ -9,51 +9,51 @@ import pytest
 from _pytest.mark import ParameterSet
 
 from tests.e2e import parity
-from tests.e2e.parity import CASES, Case
-from tests.e2e.parity_rig import Rig
-from tests.e2e.parity_runner import hold_both_to
-from tests.e2e.scenario_cluster import RealStage
+from tests.e2e.parity import CASES, ParityCase
+from tests.e2e.parity_rig import ParityRig
+from tests.e2e.parity_runner import assert_parity
+from tests.e2e.scenario_cluster import RealCluster
 
-MANAGED = next(case for case in CASES if case.key == "managed")
+MANAGED_CASE = next(case for case in CASES if case.key == "managed")
 
 
 @pytest.fixture(scope="module")
-def rig(stage: RealStage) -> Rig:
-    return Rig(stage)
+def rig(live_cluster: RealCluster) -> ParityRig:
+    return ParityRig(live_cluster)
 
 
-def test_the_page_says_what_is_tested() -> None:
-    assert parity.DOCUMENT.read_text() == parity.table(), "python -m tests.e2e.parity >docs/drain.md"
+def test_drain_page_matches_parity_cases() -> None:
+    assert parity.PAGE_PATH.read_text() == parity.render_page(), "python -m tests.e2e.parity >docs/drain.md"
 
 
-def grouped(case: Case) -> ParameterSet:
-    """Side by side (pytest -n) the cases are two groups, of which each can have a cluster of its own."""
+def make_grouped_param(case: ParityCase) -> ParameterSet:
+    """Assign the case to one of two xdist groups, so that under pytest -n each group can use its own cluster."""
     half = 1 if CASES.index(case) < len(CASES) // 2 else 2
     return pytest.param(case, id=case.name, marks=pytest.mark.xdist_group(f"parity-{half}"))
 
 
-@pytest.mark.parametrize("case", map(grouped, CASES))
-def test_both_do_the_same(rig: Rig, case: Case) -> None:
-    hold_both_to(rig, case)
+@pytest.mark.parametrize("case", map(make_grouped_param, CASES))
+def test_zktui_matches_kubectl_drain(rig: ParityRig, case: ParityCase) -> None:
+    assert_parity(rig, case)
 
 
 @pytest.mark.xdist_group("parity-1")
-def test_a_cordon_that_fails(rig: Rig) -> None:
-    """kubectl goes on and evicts from a node that is still open; zktui changes nothing. On purpose.
+def test_denied_cordon_stops_zktui_but_not_kubectl(rig: ParityRig) -> None:
+    """kubectl continues and evicts from the uncordoned node. zktui deliberately changes nothing.
 
-    On the embedded cluster tests/scenarios/test_degraded.py takes the right away.
+    tests/scenarios/test_degraded.py covers the missing permission on the embedded cluster.
     """
-    node, who = rig.spare(), f"--kubeconfig={rig.user_without_cordon()}"
+    node, kubeconfig_flag = rig.find_spare_node(), f"--kubeconfig={rig.create_user_without_cordon()}"
     try:
-        rig.lay(MANAGED, node)
-        before = rig.pods()
-        ended = rig.stage.zktui("maintain", node, "--yes", "--hold", "leave", who)
-        assert ended.code == 4, ended
-        assert "not permitted: patch nodes" in ended.out
-        assert rig.pods().keys() == before.keys() and not rig.cordoned(node)
+        rig.create_pods(MANAGED_CASE, node)
+        before = rig.list_pods()
+        result = rig.cluster.zktui("maintain", node, "--yes", "--hold", "leave", kubeconfig_flag)
+        assert result.code == 4, result
+        assert "not permitted: patch nodes" in result.out
+        assert rig.list_pods().keys() == before.keys() and not rig.is_cordoned(node)
 
-        drained = rig.kubectl("drain", node, who)
+        drained = rig.kubectl("drain", node, kubeconfig_flag)
         assert f'unable to cordon node "{node}"' in drained.err, drained
-        assert drained.code == 0 and not rig.pods() and not rig.cordoned(node)
+        assert drained.code == 0 and not rig.list_pods() and not rig.is_cordoned(node)
     finally:
-        rig.tidy(node, last=True)
+        rig.clean_up(node, last=True)

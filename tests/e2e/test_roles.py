@@ -1,67 +1,67 @@
-"""The roles of manifests/rbac.yaml suffice for what they promise, and for no more: only a real server asks for them."""
+"""The roles in manifests/rbac.yaml allow their documented operations and no more. Only a real server enforces RBAC."""
 
 from __future__ import annotations
 
 from collections.abc import Generator
 from contextlib import contextmanager
 
-from tests.e2e.scenario_cluster import RealStage
-from tests.scenarios.api import Api
-from tests.scenarios.faults import OnStage
-from tests.scenarios.waits import STATEFUL_SET, by_name, whole
+from tests.e2e.scenario_cluster import RealCluster
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.faults import RbacFaultInjector
+from tests.scenarios.waits import STATEFUL_SET_PATH, index_members, wait_for_healthy
 
 
 @contextmanager
-def somebody(stage: RealStage, role: str, *more: str) -> Generator[OnStage]:
-    user = OnStage(stage, role, *more)
+def user_with_roles(live_cluster: RealCluster, role: str, *extra_roles: str) -> Generator[RbacFaultInjector]:
+    user = RbacFaultInjector(live_cluster, role, *extra_roles)
     try:
         yield user
     finally:
         user.close()
 
 
-async def test_who_may_look_sees_all_and_changes_nothing(stage: RealStage) -> None:
-    with somebody(stage, "zktui-view") as viewer:
-        ended = await viewer.zktui("status", "-o", "json")
-        assert ended.code == 0, ended
-        document = ended.json()
+async def test_view_role_can_read_but_not_maintain(live_cluster: RealCluster) -> None:
+    with user_with_roles(live_cluster, "zktui-view") as viewer:
+        result = await viewer.zktui("status", "-o", "json")
+        assert result.code == 0, result
+        document = result.json()
         assert document["stale"] == []
         (ensemble,) = document["ensembles"]
         assert sorted(member["role"] for member in ensemble["members"]) == ["follower", "follower", "leader"]
         for command in (("logs", "--tail", "1"), ("incident",)):
-            ended = await viewer.zktui(*command)
-            assert ended.code == 0, ended
-        before = viewer.uids()
-        refused = await viewer.zktui("maintain", viewer.node("zk-0"), "--yes")
-        assert refused.code == 4, refused
-        assert "not permitted: patch nodes" in refused.out + refused.err
-        assert viewer.uids() == before and viewer.cordoned() == []
+            result = await viewer.zktui(*command)
+            assert result.code == 0, result
+        before = viewer.list_pod_uids()
+        denied = await viewer.zktui("maintain", viewer.get_node_name("zk-0"), "--yes")
+        assert denied.code == 4, denied
+        assert "not permitted: patch nodes" in denied.out + denied.err
+        assert viewer.list_pod_uids() == before and viewer.list_cordoned_nodes() == []
 
 
-async def test_who_may_maintain_takes_a_node_down_and_up(stage: RealStage) -> None:
-    follower = stage.member("follower")
-    with somebody(stage, "zktui-maintain") as operator:
-        ended = await operator.zktui("maintain", follower["node"], "--yes")
-        assert ended.code == 0, ended
-        assert "not permitted" not in ended.out + ended.err
-    assert by_name(whole(stage))[follower["pod"]]["uid"] != follower["uid"]
+async def test_maintain_role_can_run_node_maintenance(live_cluster: RealCluster) -> None:
+    follower = live_cluster.find_member("follower")
+    with user_with_roles(live_cluster, "zktui-maintain") as maintainer:
+        result = await maintainer.zktui("maintain", follower["node"], "--yes")
+        assert result.code == 0, result
+        assert "not permitted" not in result.out + result.err
+    assert index_members(wait_for_healthy(live_cluster))[follower["pod"]]["uid"] != follower["uid"]
 
 
-async def test_who_may_deploy_rolls_an_update_out(stage: RealStage) -> None:
-    before = by_name(whole(stage))
-    api = Api(stage.kubeconfig)
-    strategy = api.get(STATEFUL_SET)["spec"]["updateStrategy"]
-    with somebody(stage, "zktui-maintain") as operator:
-        refused = await operator.zktui("rollout", "restart", "zk", "--yes")
-        assert refused.code == 4, refused
-    with somebody(stage, "zktui-maintain", "zktui-deploy") as operator:
-        shown = await operator.zktui("deploy", "--diff")
-        assert shown.code == 0, shown
-        told = await operator.zktui("rollout", "history", "zk")
-        assert told.code == 0, told
-        ended = await operator.zktui("rollout", "restart", "zk", "--yes", "--dwell", "1s")
-        assert ended.code == 0, ended
-    # A partition of 0 is left of it, by which kubectl chooses other words for an update that is complete.
-    api.patch(STATEFUL_SET, [{"op": "replace", "path": "/spec/updateStrategy", "value": strategy}], "json")
+async def test_rollout_restart_requires_deploy_role(live_cluster: RealCluster) -> None:
+    before = index_members(wait_for_healthy(live_cluster))
+    api = RawApiClient(live_cluster.kubeconfig)
+    strategy = api.get(STATEFUL_SET_PATH)["spec"]["updateStrategy"]
+    with user_with_roles(live_cluster, "zktui-maintain") as maintainer:
+        denied = await maintainer.zktui("rollout", "restart", "zk", "--yes")
+        assert denied.code == 4, denied
+    with user_with_roles(live_cluster, "zktui-maintain", "zktui-deploy") as maintainer:
+        diff = await maintainer.zktui("deploy", "--diff")
+        assert diff.code == 0, diff
+        history = await maintainer.zktui("rollout", "history", "zk")
+        assert history.code == 0, history
+        result = await maintainer.zktui("rollout", "restart", "zk", "--yes", "--dwell", "1s")
+        assert result.code == 0, result
+    # The rollout leaves a partition of 0, which changes kubectl's message for a completed update.
+    api.patch(STATEFUL_SET_PATH, [{"op": "replace", "path": "/spec/updateStrategy", "value": strategy}], "json")
     api.close()
-    assert not {m["uid"] for m in before.values()} & {m["uid"] for m in whole(stage)["members"]}
+    assert not {m["uid"] for m in before.values()} & {m["uid"] for m in wait_for_healthy(live_cluster)["members"]}

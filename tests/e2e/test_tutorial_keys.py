@@ -1,7 +1,7 @@
-"""The tutorial's chapter on maintenance, typed by keys into the real program on the real cluster.
+"""Runs the tutorial's maintenance chapter with key presses in the real TUI, on the real cluster.
 
-Everything is done in zktui's wizard, its option `hold` turned to "left cordoned" as the tutorial's drains leave their
-nodes; by kubectl only what the tutorial does beside draining: writing and reading /hello, and the last uncordon.
+All drains use zktui's wizard with `hold` set to "left cordoned", because the tutorial's drains leave their nodes
+cordoned. kubectl is used only for the other steps: writing and reading /hello, and the final uncordon.
 """
 
 from __future__ import annotations
@@ -14,168 +14,175 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.e2e.scenario_cluster import RealStage
-from tests.scenarios.cluster import eventually, has
-from tests.scenarios.terminal import Terminal, to_node
+from tests.e2e.scenario_cluster import RealCluster
+from tests.scenarios.cluster import has_tool, wait_for
+from tests.scenarios.terminal import Terminal, move_cursor_to_node
 
 NODES = ("node-1", "node-2", "node-3", "node-4")
 
 
 @pytest.fixture
-def terminal(stage: RealStage, folder: Path) -> Generator[Terminal]:
-    """The program as a person starts it. Whatever happened, the cluster is whole again afterwards."""
-    if not has("tmux"):
+def terminal(live_cluster: RealCluster, short_tmp_path: Path) -> Generator[Terminal]:
+    """zktui running in a terminal. Teardown restores a healthy cluster, whatever the test did."""
+    if not has_tool("tmux"):
         pytest.skip("tmux is not on the PATH")
-    screen = Terminal([sys.executable, "-m", "zktui"], stage.environment(), folder, 140, 40)
+    screen = Terminal([sys.executable, "-m", "zktui"], live_cluster.build_env(), short_tmp_path, 140, 40)
     try:
         yield screen
     finally:
         screen.close()
-        stage.kubectl("uncordon", *NODES)
-        stage.kubectl("delete", "lease", "zktui-maintenance", "--ignore-not-found")
-        zk_cli(stage, "zk-0", "deleteall", "/hello")
-        stage.ready()
+        live_cluster.kubectl("uncordon", *NODES)
+        live_cluster.kubectl("delete", "lease", "zktui-maintenance", "--ignore-not-found")
+        run_zk_cli(live_cluster, "zk-0", "deleteall", "/hello")
+        live_cluster.wait_for_quorum()
 
 
-def zk_cli(stage: RealStage, pod: str, *words: str) -> str:
-    """What the client in the pod prints."""
-    ended = stage.kubectl("exec", pod, "--", "zkCli.sh", *words)
-    return ended.out + ended.err
+def run_zk_cli(live_cluster: RealCluster, pod: str, *args: str) -> str:
+    """Run zkCli.sh in the pod and return its output."""
+    result = live_cluster.kubectl("exec", pod, "--", "zkCli.sh", *args)
+    return result.out + result.err
 
 
-def cordoned(stage: RealStage) -> set[str]:
-    nodes = stage.kubectl("get", "nodes", "-o", "json").json()["items"]
+def list_cordoned_nodes(live_cluster: RealCluster) -> set[str]:
+    nodes = live_cluster.kubectl("get", "nodes", "-o", "json").json()["items"]
     return {node["metadata"]["name"] for node in nodes if node["spec"].get("unschedulable")}
 
 
-def homes(stage: RealStage) -> dict[str, str]:
-    """Pod to node; empty while it is not scheduled."""
-    pods = stage.kubectl("get", "pods", "-l", "app=zk", "-o", "json").json()["items"]
+def get_pod_nodes(live_cluster: RealCluster) -> dict[str, str]:
+    """Return each member pod's node, or "" if the pod is not scheduled."""
+    pods = live_cluster.kubectl("get", "pods", "-l", "app=zk", "-o", "json").json()["items"]
     return {pod["metadata"]["name"]: pod["spec"].get("nodeName", "") for pod in pods}
 
 
-def choose(terminal: Terminal, member: str) -> str:
-    """In the wizard's list of nodes, move to the one that shows this member, and review it. Returns its name."""
+def select_member_node(terminal: Terminal, member: str) -> str:
+    """Select the member's node in the wizard's node picker, open the review, and return the node's name."""
     terminal.press("m")
     row = re.compile(rf"^\W*(node-\d) +\w+ +\w+ +{member} ", re.MULTILINE)
-    (node,) = row.findall(terminal.wait("Which nodes?", "SCHEDULING", row))
-    to_node(terminal, node)
+    (node,) = row.findall(terminal.wait_for_text("Which nodes?", "SCHEDULING", row))
+    move_cursor_to_node(terminal, node)
     terminal.press("Enter")
     return node
 
 
-def leave_cordoned(terminal: Terminal) -> None:
-    """Turn the option `hold` back from "until u" to "left cordoned", which is its last value."""
+def set_hold_to_leave_cordoned(terminal: Terminal) -> None:
+    """Change the `hold` option from "until u" to its last value, "left cordoned"."""
     terminal.press("o")
-    terminal.wait("Options", "until u")
+    terminal.wait_for_text("Options", "until u")
 
-    def option() -> str:
-        """The row that the cursor is on: the list of options has the last cursor on the screen."""
-        return terminal.screen().rpartition("▸ ")[2].split()[0]
+    def get_selected_option() -> str:
+        """Return the option under the cursor. The options list has the last cursor on the screen."""
+        return terminal.read_screen().rpartition("▸ ")[2].split()[0]
 
-    while (row := option()) != "hold":
+    while (row := get_selected_option()) != "hold":
         terminal.press("Down")
-        eventually("the cursor to move on", lambda old=row: option() != old, DEADLINE, 0.05)
+        wait_for("the cursor to move on", lambda old=row: get_selected_option() != old, DEADLINE, 0.05)
     terminal.press("Left")
-    terminal.wait("left cordoned")
+    terminal.wait_for_text("left cordoned")
     terminal.press("Enter")
-    # Said by the new review, which is made from fresh readings.
-    terminal.wait("hold left cordoned")
+    # This text comes from the new review, which is built from a fresh snapshot.
+    terminal.wait_for_text("hold left cordoned")
 
 
-def drain(terminal: Terminal, node: str) -> None:
-    """From a review that may begin: start it, and say yes."""
+def start_drain(terminal: Terminal, node: str) -> None:
+    """Start the run from a review that allows it, and confirm."""
     terminal.press("s")
-    terminal.wait(f"Drain {node}?")
+    terminal.wait_for_text(f"Drain {node}?")
     terminal.press("y")
 
 
-def drained_onto_the_spare_node(stage: RealStage, terminal: Terminal, before: dict[str, str]) -> str:
-    """zk-0's node: the member comes back on the free one, and the node stays cordoned. Returns the node's name."""
+def drain_onto_spare_node(live_cluster: RealCluster, terminal: Terminal, before: dict[str, str]) -> str:
+    """Drain zk-0's node and return its name. The member rejoins on the spare node, and the node stays cordoned."""
     (spare,) = set(NODES) - set(before.values())
-    node = choose(terminal, "zk-0")
+    node = select_member_node(terminal, "zk-0")
     assert node == before["zk-0"]
-    terminal.wait("READY", node, spare)
-    leave_cordoned(terminal)
-    terminal.wait("READY", spare)
-    drain(terminal, node)
-    terminal.wait("DONE", f"{node} is still cordoned", "left cordoned", f"{node} → {spare}", deadline=CLUSTER_DEADLINE)
-    assert cordoned(stage) == {node}
-    assert homes(stage) == {**before, "zk-0": spare}
+    terminal.wait_for_text("READY", node, spare)
+    set_hold_to_leave_cordoned(terminal)
+    terminal.wait_for_text("READY", spare)
+    start_drain(terminal, node)
+    terminal.wait_for_text(
+        "DONE", f"{node} is still cordoned", "left cordoned", f"{node} → {spare}", deadline=CLUSTER_DEADLINE
+    )
+    assert list_cordoned_nodes(live_cluster) == {node}
+    assert get_pod_nodes(live_cluster) == {**before, "zk-0": spare}
     terminal.press("Enter")
-    terminal.wait("Ensemble zk", "quorum 3/3", "zk-pdb allows 1")
+    terminal.wait_for_text("Ensemble zk", "quorum 3/3", "zk-pdb allows 1")
     return node
 
 
-def drained_with_nowhere_to_go(stage: RealStage, terminal: Terminal, before: dict[str, str]) -> str:
-    """zk-1's node: no other is left for the member. The review says so beforehand; then it is Pending."""
-    node = choose(terminal, "zk-1")
+def drain_without_spare_node(live_cluster: RealCluster, terminal: Terminal, before: dict[str, str]) -> str:
+    """Drain zk-1's node and return its name. The review warns that no node is left, and the pod becomes Pending."""
+    node = select_member_node(terminal, "zk-1")
     assert node == before["zk-1"]
-    terminal.wait("nowhere")
-    leave_cordoned(terminal)
-    terminal.wait("READY", "nowhere")
-    drain(terminal, node)
-    terminal.wait("DONE", f"{node} is still cordoned", deadline=CLUSTER_DEADLINE)
-    eventually("zk-1 to be Pending", lambda: homes(stage).get("zk-1") == "", DEADLINE)
+    terminal.wait_for_text("nowhere")
+    set_hold_to_leave_cordoned(terminal)
+    terminal.wait_for_text("READY", "nowhere")
+    start_drain(terminal, node)
+    terminal.wait_for_text("DONE", f"{node} is still cordoned", deadline=CLUSTER_DEADLINE)
+    wait_for("zk-1 to be Pending", lambda: get_pod_nodes(live_cluster).get("zk-1") == "", DEADLINE)
     terminal.press("Enter")
-    terminal.wait("Ensemble zk", "Unschedulable", "quorum 2/3", "zk-pdb allows 0")
+    terminal.wait_for_text("Ensemble zk", "Unschedulable", "quorum 2/3", "zk-pdb allows 0")
     return node
 
 
-def blocked_by_the_budget(stage: RealStage, terminal: Terminal, before: dict[str, str], held: set[str]) -> str:
-    """zk-2's node: the reason on screen, and the key that would change it. Returns the node that it would uncordon."""
-    node = choose(terminal, "zk-2")
+def drain_until_blocked_by_pdb(
+    live_cluster: RealCluster, terminal: Terminal, before: dict[str, str], cordoned_nodes: set[str]
+) -> str:
+    """Start draining zk-2's node, and check that the screen shows the blocking reason and the key that resolves it.
+
+    Return the node that this key would uncordon.
+    """
+    node = select_member_node(terminal, "zk-2")
     assert node == before["zk-2"]
-    terminal.wait("2 of 3 voters serve")
-    drain(terminal, node)
+    terminal.wait_for_text("2 of 3 voters serve")
+    start_drain(terminal, node)
     offer = re.compile(r" u +uncordon (node-\d) so that zk-1 can schedule")
-    screen = terminal.wait("BLOCKED", "zk-pdb allows 0: needs 2 healthy, has 2", offer)
+    screen = terminal.wait_for_text("BLOCKED", "zk-pdb allows 0: needs 2 healthy, has 2", offer)
     offered = offer.search(screen)
     assert offered is not None, screen
-    assert offered[1] in held
-    # Before its first gate a run has changed nothing.
-    assert cordoned(stage) == held
-    assert homes(stage)["zk-2"] == node
+    assert offered[1] in cordoned_nodes
+    # A run changes nothing before its first gate passes.
+    assert list_cordoned_nodes(live_cluster) == cordoned_nodes
+    assert get_pod_nodes(live_cluster)["zk-2"] == node
     return offered[1]
 
 
-def test_the_chapter_on_maintenance(stage: RealStage, terminal: Terminal) -> None:
-    # Four nodes, three members: there are no others to cordon. One member may be disrupted.
-    before = homes(stage)
-    zk_cli(stage, "zk-0", "deleteall", "/hello")
-    assert "Created /hello" in zk_cli(stage, "zk-0", "create", "/hello", "world")
-    terminal.wait("quorum 3/3", "zk-pdb allows 1", deadline=CLUSTER_DEADLINE)
+def test_tutorial_maintenance_chapter(live_cluster: RealCluster, terminal: Terminal) -> None:
+    # With four nodes and three members there are no extra nodes to cordon. The PDB allows one disruption.
+    before = get_pod_nodes(live_cluster)
+    run_zk_cli(live_cluster, "zk-0", "deleteall", "/hello")
+    assert "Created /hello" in run_zk_cli(live_cluster, "zk-0", "create", "/hello", "world")
+    terminal.wait_for_text("quorum 3/3", "zk-pdb allows 1", deadline=CLUSTER_DEADLINE)
 
-    first = drained_onto_the_spare_node(stage, terminal, before)
-    second = drained_with_nowhere_to_go(stage, terminal, before)
-    freed = blocked_by_the_budget(stage, terminal, before, {first, second})
+    first = drain_onto_spare_node(live_cluster, terminal, before)
+    second = drain_without_spare_node(live_cluster, terminal, before)
+    freed = drain_until_blocked_by_pdb(live_cluster, terminal, before, {first, second})
     third = before["zk-2"]
 
-    # The service goes on meanwhile.
-    assert "world" in zk_cli(stage, "zk-0", "get", "/hello").splitlines()
+    # The ensemble is still serving.
+    assert "world" in run_zk_cli(live_cluster, "zk-0", "get", "/hello").splitlines()
 
-    # Uncordoning what this run did not cordon takes its typed name. zk-1 comes back, then zk-2 may go.
+    # Uncordoning a node that this run did not cordon requires typing its name. zk-1 rejoins, which unblocks zk-2.
     terminal.press("u")
-    terminal.wait(f"Uncordon {freed}?", "was not cordoned by this run")
+    terminal.wait_for_text(f"Uncordon {freed}?", "was not cordoned by this run")
     terminal.type(freed)
     terminal.press("Enter")
-    terminal.wait("zk-1 started recently", deadline=CLUSTER_DEADLINE)
-    assert homes(stage)["zk-1"] == freed
-    terminal.wait("YOURS", f"{third} is drained", "zk-2 has nowhere else to run", deadline=CLUSTER_DEADLINE)
-    assert homes(stage)["zk-2"] == ""
-    assert cordoned(stage) == {first, second, third} - {freed}
+    terminal.wait_for_text("zk-1 started recently", deadline=CLUSTER_DEADLINE)
+    assert get_pod_nodes(live_cluster)["zk-1"] == freed
+    terminal.wait_for_text("YOURS", f"{third} is drained", "zk-2 has nowhere else to run", deadline=CLUSTER_DEADLINE)
+    assert get_pod_nodes(live_cluster)["zk-2"] == ""
+    assert list_cordoned_nodes(live_cluster) == {first, second, third} - {freed}
     terminal.press("u")
-    terminal.wait("DONE", "No node is left cordoned by this run", deadline=CLUSTER_DEADLINE)
-    assert homes(stage)["zk-2"] == third
+    terminal.wait_for_text("DONE", "No node is left cordoned by this run", deadline=CLUSTER_DEADLINE)
+    assert get_pod_nodes(live_cluster)["zk-2"] == third
 
     # Uncordon the rest.
     (rest,) = {first, second} - {freed}
-    assert stage.kubectl("uncordon", rest).code == 0
+    assert live_cluster.kubectl("uncordon", rest).code == 0
     terminal.press("Enter")
-    terminal.wait("quorum 3/3", "zk-pdb allows 1")
-    # Above the logs: their markers keep the words of the runs.
-    eventually("no cordon on screen", lambda: "cordoned" not in terminal.screen().partition("─Logs")[0], DEADLINE)
-    assert cordoned(stage) == set()
-    assert "world" in zk_cli(stage, "zk-2", "get", "/hello").splitlines()
+    terminal.wait_for_text("quorum 3/3", "zk-pdb allows 1")
+    # Check only above the log pane, whose markers still contain the runs' messages.
+    wait_for("no cordon on screen", lambda: "cordoned" not in terminal.read_screen().partition("─Logs")[0], DEADLINE)
+    assert list_cordoned_nodes(live_cluster) == set()
+    assert "world" in run_zk_cli(live_cluster, "zk-2", "get", "/hello").splitlines()
     terminal.press("q")
-    assert terminal.exit_code() == 0
+    assert terminal.wait_for_exit() == 0

@@ -1,4 +1,4 @@
-"""The recorded replies are what the real server says: recorded anew, they are the same."""
+"""The recorded vectors match a fresh recording from a real server."""
 
 from __future__ import annotations
 
@@ -8,28 +8,32 @@ from pathlib import Path
 from tests.e2e import record, requirements
 from tests.e2e.__main__ import build
 from tests.e2e.cluster import KWOK
-from tests.e2e.scenario_cluster import RealStage, need
+from tests.e2e.scenario_cluster import RealCluster, skip_if_unmet
 from tests.vectors import catalogue
-from tests.vectors.compare import differences
+from tests.vectors.compare import find_differences
 
 
-def check(folder: Path, names: Iterable[str]) -> None:
-    _, found = record.record_all(folder, names)
-    other = [line for name, exchanges in found.items() for line in differences(catalogue.load(name), exchanges, name)]
-    assert not other, "\n".join(map(str, other))
+def assert_matches_recording(folder: Path, names: Iterable[str]) -> None:
+    _, recordings = record.record_all(folder, names)
+    diff_lines = [
+        line
+        for name, exchanges in recordings.items()
+        for line in find_differences(catalogue.load_exchanges(name), exchanges, name)
+    ]
+    assert not diff_lines, "\n".join(map(str, diff_lines))
 
 
-def test_an_api_server_says_what_was_recorded(folder: Path) -> None:
-    need(requirements.kwok())
+def test_api_server_replies_match_recording(short_tmp_path: Path) -> None:
+    skip_if_unmet(requirements.check_kwok())
     build(KWOK)
-    check(folder, catalogue.CASES.keys() - catalogue.ON_NODES.keys())
+    assert_matches_recording(short_tmp_path, catalogue.CASES.keys() - catalogue.NODE_CASES.keys())
 
 
-def test_a_kubelet_says_what_was_recorded(folder: Path, stage: RealStage) -> None:
-    """Beside the stage, which is there already and tells whether this machine can."""
-    assert stage.cluster.running
-    check(folder, catalogue.ON_NODES)
+def test_kubelet_replies_match_recording(short_tmp_path: Path, live_cluster: RealCluster) -> None:
+    """The shared cluster is requested only because its fixture skips on a machine that cannot run real nodes."""
+    assert live_cluster.backend.is_running
+    assert_matches_recording(short_tmp_path, catalogue.NODE_CASES)
 
 
-def test_every_case_is_recorded_and_every_record_has_its_case() -> None:
-    assert {path.stem for path in catalogue.RECORDED.glob("*.json")} == catalogue.CASES.keys()
+def test_cases_and_recordings_correspond_one_to_one() -> None:
+    assert {path.stem for path in catalogue.RECORDED_DIR.glob("*.json")} == catalogue.CASES.keys()

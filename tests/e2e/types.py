@@ -1,8 +1,10 @@
-"""``python -m tests.e2e.types``: zktui/demo/storage/types.txt anew, from a real API server's OpenAPI v3.
+"""``python -m tests.e2e.types``: regenerate zktui/demo/storage/types.txt from a real API server's OpenAPI v3.
 
-``--check`` compares with the file instead. ``--documents FOLDER`` reads the documents from a folder that names them as
-Kubernetes' sources do (``api/openapi-spec/v3``), without a server. zktui.demo.storage.schema tells how it is written.
-Exit codes: 0 done, or no difference; 1 it differs, or failed; 75 skipped, because this machine lacks something.
+``--check`` compares with the file instead. ``--documents FOLDER`` needs no server, and reads the documents from a
+directory that names them as the Kubernetes sources do (``api/openapi-spec/v3``). The file format is described in
+zktui.demo.storage.schema.
+
+Exit codes: 0 success, or no difference; 1 differences or failure; 75 skipped because of a missing requirement.
 """
 
 from __future__ import annotations
@@ -17,19 +19,19 @@ from pathlib import Path
 from typing import Any, cast
 
 from tests.e2e import requirements
-from tests.e2e.__main__ import SKIPPED, build, complain, say, tell
+from tests.e2e.__main__ import EXIT_SKIPPED, build, log_progress, print_stderr, print_stdout
 from tests.e2e.cluster import KWOK
-from tests.e2e.record import api_only
+from tests.e2e.record import run_api_server
 from zktui.demo.storage import schema
 from zktui.demo.storage.resources import Resource, group_resources
 
-Object = dict[str, Any]
-Read = Callable[[str], Object]
-"""The document of a path such as ``apis/apps/v1``."""
+JsonObject = dict[str, Any]
+DocumentReader = Callable[[str], JsonObject]
+"""A function that returns the OpenAPI document for a path such as ``apis/apps/v1``."""
 
-FILE = Path(schema.__file__).with_name("types.txt")
-ADDED = {"discovery.v1.EndpointPort": "SliceEndpointPort"}
-"""Types of other groups that are called like one of the core group."""
+TYPES_PATH = Path(schema.__file__).with_name("types.txt")
+RENAMED_TYPES = {"discovery.v1.EndpointPort": "SliceEndpointPort"}
+"""New names for the types of other groups that clash with a type of the core group."""
 
 SCALARS = {
     "FieldsV1": "any",
@@ -39,104 +41,112 @@ SCALARS = {
     "RawExtension": "any",
     "Time": "time",
 }
-WIDTH = 118
+LINE_WIDTH = 118
 
 
-class Table:
-    """The types that the served kinds are made of, by name."""
+class TypeTable:
+    """The definition lines of all types that the served kinds use, by type name."""
 
     def __init__(self) -> None:
         self.lines: dict[str, str] = {}
 
-    def add(self, document: Object, served: list[Resource]) -> None:
-        schemas = cast("Object", document["components"]["schemas"])
-        kinds = {sub.kind for one in served for sub in one.subresources} | {one.kind for one in served}
-        reviews = {one.kind for one in served if one.verbs == ("create",)}
-        for full, found in schemas.items():
-            named = found.get("x-kubernetes-group-version-kind", [])
-            # Options of a connection travel in its query.
-            if any(one["kind"] in kinds - reviews and not one["kind"].endswith("Options") for one in named):
-                self._type(full, schemas)
+    def add(self, document: JsonObject, resources: list[Resource]) -> None:
+        schemas = cast("JsonObject", document["components"]["schemas"])
+        kinds = {sub.kind for resource in resources for sub in resource.subresources} | {
+            resource.kind for resource in resources
+        }
+        reviews = {resource.kind for resource in resources if resource.verbs == ("create",)}
+        for full_name, definition in schemas.items():
+            gvks = definition.get("x-kubernetes-group-version-kind", [])
+            # Connection options are sent as query parameters.
+            if any(gvk["kind"] in kinds - reviews and not gvk["kind"].endswith("Options") for gvk in gvks):
+                self._add_type(full_name, schemas)
 
-    def _type(self, full: str, schemas: Object) -> str:
-        """The name of an object's type, which is added with all that it is made of."""
-        short = full.rpartition(".")[2]
-        name = next((other for end, other in ADDED.items() if full.endswith(end)), short)
-        if short in SCALARS:
-            return SCALARS[short]
+    def _add_type(self, full_name: str, schemas: JsonObject) -> str:
+        """Add an object type and every type that it uses, and return its name."""
+        short_name = full_name.rpartition(".")[2]
+        name = next((new_name for suffix, new_name in RENAMED_TYPES.items() if full_name.endswith(suffix)), short_name)
+        if short_name in SCALARS:
+            return SCALARS[short_name]
         if name not in self.lines:
-            self.lines[name] = ""  # it may hold itself
-            found = schemas[full]
-            required = set(found.get("required", []))
+            self.lines[name] = ""  # the type may be recursive
+            definition = schemas[full_name]
+            required = set(definition.get("required", []))
             fields = [
-                f"{key}:{self._field(part, schemas)}{'!' if key in required else ''}"
-                for key, part in sorted(found.get("properties", {}).items())
+                f"{key}:{self._format_field(field, schemas)}{'!' if key in required else ''}"
+                for key, field in sorted(definition.get("properties", {}).items())
             ]
-            self.lines[name] = f"{name}{_atomic(found)} = {' '.join(fields)}"
+            self.lines[name] = f"{name}{_format_atomic_marker(definition)} = {' '.join(fields)}"
         return name
 
-    def _field(self, part: Object, schemas: Object) -> str:
-        if "allOf" in part:
-            part = {**part, **part["allOf"][0]}
-        if "$ref" in part:
-            replaced = "^" if part.get("x-kubernetes-patch-strategy") == "replace" else ""
-            return self._type(part["$ref"].rpartition("/")[2], schemas) + replaced
-        if part.get("type") == "array":
-            return f"[{self._field(part['items'], schemas)}]{_merging(part)}"
-        if "additionalProperties" in part:
-            return f"{{{self._field(part['additionalProperties'], schemas)}}}{_atomic(part)}"
-        return {"integer": part.get("format", "int64")}.get(part.get("type", ""), part.get("type", "any"))
+    def _format_field(self, field: JsonObject, schemas: JsonObject) -> str:
+        if "allOf" in field:
+            field = {**field, **field["allOf"][0]}
+        if "$ref" in field:
+            replaced = "^" if field.get("x-kubernetes-patch-strategy") == "replace" else ""
+            return self._add_type(field["$ref"].rpartition("/")[2], schemas) + replaced
+        if field.get("type") == "array":
+            return f"[{self._format_field(field['items'], schemas)}]{_format_list_marker(field)}"
+        if "additionalProperties" in field:
+            return f"{{{self._format_field(field['additionalProperties'], schemas)}}}{_format_atomic_marker(field)}"
+        return {"integer": field.get("format", "int64")}.get(field.get("type", ""), field.get("type", "any"))
 
 
-def _atomic(part: Object) -> str:
-    return "~" if part.get("x-kubernetes-map-type") == "atomic" else ""
+def _format_atomic_marker(field: JsonObject) -> str:
+    return "~" if field.get("x-kubernetes-map-type") == "atomic" else ""
 
 
-def _merging(part: Object) -> str:
-    """How items of a list are told apart. A strategic merge may know of a key where server-side apply does not."""
-    how, merged = part.get("x-kubernetes-list-type"), part.get("x-kubernetes-patch-strategy", "")
-    keys = part.get("x-kubernetes-list-map-keys") or [*filter(None, [part.get("x-kubernetes-patch-merge-key")])]
-    if "merge" in merged:
-        return f"/{','.join(keys)}" + ("~" if how == "atomic" else "")
-    return f"/{','.join(keys) if how == 'map' else ''}?" if how in ("map", "set") else ""
+def _format_list_marker(field: JsonObject) -> str:
+    """Return the suffix that identifies a list's items. A strategic merge may have a key that server-side apply
+    lacks.
+    """
+    list_type, patch_strategy = field.get("x-kubernetes-list-type"), field.get("x-kubernetes-patch-strategy", "")
+    keys = field.get("x-kubernetes-list-map-keys") or [*filter(None, [field.get("x-kubernetes-patch-merge-key")])]
+    if "merge" in patch_strategy:
+        return f"/{','.join(keys)}" + ("~" if list_type == "atomic" else "")
+    return f"/{','.join(keys) if list_type == 'map' else ''}?" if list_type in ("map", "set") else ""
 
 
-def written(read: Read) -> str:
-    """The whole file."""
-    table = Table()
-    for (group, version), served in group_resources().items():
-        table.add(read(f"apis/{group}/{version}" if group else f"api/{version}"), served)
-    wrap = textwrap.TextWrapper(width=WIDTH, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False)
-    return "".join(f"{wrap.fill(table.lines[name])}\n" for name in sorted(table.lines))
+def render_types(read: DocumentReader) -> str:
+    """Return the full text of types.txt."""
+    table = TypeTable()
+    for (group, version), resources in group_resources().items():
+        table.add(read(f"apis/{group}/{version}" if group else f"api/{version}"), resources)
+    wrapper = textwrap.TextWrapper(
+        width=LINE_WIDTH, subsequent_indent="  ", break_long_words=False, break_on_hyphens=False
+    )
+    return "".join(f"{wrapper.fill(table.lines[name])}\n" for name in sorted(table.lines))
 
 
-def from_folder(folder: Path) -> Read:
+def make_folder_reader(folder: Path) -> DocumentReader:
     return lambda path: json.loads((folder / f"{path.replace('/', '__')}_openapi.json").read_text())
 
 
-def main(arguments: list[str]) -> int:
+def main(argv: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.e2e.types", description=__doc__)
     parser.add_argument("--check", action="store_true", help="compare with the file instead of writing it")
     parser.add_argument("--documents", type=Path, metavar="FOLDER", help="read the documents there, ask no server")
-    options = parser.parse_args(arguments)
-    if options.documents:
-        text = written(from_folder(options.documents))
+    args = parser.parse_args(argv)
+    if args.documents:
+        text = render_types(make_folder_reader(args.documents))
     else:
-        part = requirements.kwok()
-        if part.lacks:
-            tell(f"SKIPPED: {part.name}: this machine lacks {'; '.join(part.lacks)}")
-            return SKIPPED
+        requirement = requirements.check_kwok()
+        if requirement.missing:
+            print_stdout(f"SKIPPED: {requirement.name}: this machine lacks {'; '.join(requirement.missing)}")
+            return EXIT_SKIPPED
         build(KWOK)
-        with tempfile.TemporaryDirectory(prefix="zktui-types-") as folder, api_only(Path(folder)) as plane:
-            text = written(lambda path: json.loads(plane.kubectl("get", "--raw", f"/openapi/v3/{path}")))
-    if not options.check:
-        FILE.write_text(text, encoding="ascii")
-        say(f"{len(text.splitlines())} lines in {FILE.name}")
+        with tempfile.TemporaryDirectory(prefix="zktui-types-") as folder, run_api_server(Path(folder)) as plane:
+            text = render_types(lambda path: json.loads(plane.kubectl("get", "--raw", f"/openapi/v3/{path}")))
+    if not args.check:
+        TYPES_PATH.write_text(text, encoding="ascii")
+        log_progress(f"{len(text.splitlines())} lines in {TYPES_PATH.name}")
         return 0
-    before, now = (set(one.splitlines()) for one in (FILE.read_text(encoding="ascii"), text))
-    other = sorted([f"- {one}" for one in before - now] + [f"+ {one}" for one in now - before])
-    complain("\n".join(other) or "no difference")
-    return 1 if before != now else 0
+    old_lines, new_lines = (set(content.splitlines()) for content in (TYPES_PATH.read_text(encoding="ascii"), text))
+    diff_lines = sorted(
+        [f"- {line}" for line in old_lines - new_lines] + [f"+ {line}" for line in new_lines - old_lines]
+    )
+    print_stderr("\n".join(diff_lines) or "no difference")
+    return 1 if old_lines != new_lines else 0
 
 
 if __name__ == "__main__":

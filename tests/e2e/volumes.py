@@ -1,7 +1,7 @@
-"""PersistentVolumes for claims that are known by name, since nothing here provisions any.
+"""Static PersistentVolumes for PVCs with known names, because the test cluster has no provisioner.
 
-They are folders of this machine, which all nodes share: without a node affinity they behave like storage on the
-network. With one they are a node's own disk, and a member that was drained can't come back elsewhere.
+Each volume is a host directory that all nodes share. Without node affinity it behaves like network storage. With node
+affinity it behaves like a local disk, and an evicted member cannot move to another node.
 """
 
 from __future__ import annotations
@@ -10,31 +10,31 @@ import os
 from pathlib import Path
 from typing import Any
 
-MEMBER = 1000
-"""The group (fsGroup) and user that ZooKeeper's pods run as."""
+ZOOKEEPER_UID = 1000
+"""The user ID and group ID (fsGroup) of the ZooKeeper pods."""
 
 
-def volume(folder: Path, namespace: str, claim: str, node: str | None = None) -> dict[str, Any]:
-    """A PersistentVolume for that claim only, its folder made; on one node's disk if ``node`` is given.
+def make_volume(folder: Path, namespace: str, pvc_name: str, node: str | None = None) -> dict[str, Any]:
+    """Create a volume directory and return a PersistentVolume reserved for the PVC, pinned to `node` if given.
 
-    The kubelet gives no hostPath folder to the pod's fsGroup, as a storage driver would have it do; so the folder
-    is what it would be then: owned by the group, which new files inherit.
+    The kubelet does not apply fsGroup to hostPath volumes as it does with a storage driver. The directory is therefore
+    owned by the group, and new files inherit that group.
     """
-    place = folder / namespace / claim
-    place.mkdir(parents=True, exist_ok=True)
+    path = folder / namespace / pvc_name
+    path.mkdir(parents=True, exist_ok=True)
     if os.geteuid() == 0:  # kwok's pods write nothing
-        os.chown(place, MEMBER, MEMBER)
-        place.chmod(0o2775)
+        os.chown(path, ZOOKEEPER_UID, ZOOKEEPER_UID)
+        path.chmod(0o2775)
     spec: dict[str, Any] = {
         "capacity": {"storage": "10Gi"},
         "accessModes": ["ReadWriteOnce"],
         "persistentVolumeReclaimPolicy": "Retain",
         "storageClassName": "",
-        "claimRef": {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "namespace": namespace, "name": claim},
-        "hostPath": {"path": str(place), "type": "Directory"},
+        "claimRef": {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "namespace": namespace, "name": pvc_name},
+        "hostPath": {"path": str(path), "type": "Directory"},
     }
     if node is not None:
         match = [{"key": "kubernetes.io/hostname", "operator": "In", "values": [node]}]
         spec["nodeAffinity"] = {"required": {"nodeSelectorTerms": [{"matchExpressions": match}]}}
-    metadata = {"name": f"{namespace}-{claim}"}
+    metadata = {"name": f"{namespace}-{pvc_name}"}
     return {"apiVersion": "v1", "kind": "PersistentVolume", "metadata": metadata, "spec": spec}

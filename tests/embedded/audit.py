@@ -1,6 +1,6 @@
-"""Judging runs from outside, on an embedded cluster: by what its API server was asked, and by the members' `srvr`.
+"""An external audit of runs on an embedded cluster, based on the API server's requests and the members' `srvr` replies.
 
-Nothing here asks the program: its journals are read from disk, its lease and the nodes from the cluster's store.
+The audit never queries zktui. It reads the journals from disk, and the Lease and nodes from the cluster's store.
 """
 
 from __future__ import annotations
@@ -19,334 +19,346 @@ from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.cluster import DemoCluster
 from zktui.demo.storage.errors import ApiError
 
-POLL = 0.2
-"""Seconds between two questions to one member."""
-ASKING = 1.0
-"""Seconds that a member has for its answer."""
-EVIDENCE = 2.0
-"""Seconds for which the program may rely on an answer."""
-SLACK = 1.5
-"""Seconds that our own last question to a member may have come earlier than the program's, on a busy machine."""
+POLL_INTERVAL = 0.2
+"""The seconds between two queries to one member."""
+QUERY_TIMEOUT = 1.0
+"""The seconds that a member has to reply."""
+MAX_EVIDENCE_AGE = 2.0
+"""The seconds for which zktui may rely on a member's reply."""
+POLL_SLACK = 1.5
+"""The seconds by which the audit's last query to a member may precede zktui's on a busy machine."""
 LEASES, NODES, EVICTIONS = "leases", "nodes", "pods/eviction"
-LEASE = ("leases.coordination.k8s.io", "default", "zktui-maintenance")
+LEASE_KEY = ("leases.coordination.k8s.io", "default", "zktui-maintenance")
 MAJORITY = 2
-"""Of the three voters."""
-FAREWELL = 0.5
-"""Seconds within which the API server hears that an asker has gone."""
+"""The quorum size of the three voters."""
+DISCONNECT_DELAY = 0.5
+"""The seconds within which the API server notices that a client has disconnected."""
 
 
-class Servers:
-    """Asks every member `srvr`, five times a second, over connections of its own."""
+class MemberPoller:
+    """Sends `srvr` to every member five times a second, over its own connections."""
 
     def __init__(self, cluster: DemoCluster) -> None:
         self._cluster = cluster
-        self.served: dict[str, tuple[str, float]] = {}
-        """Pod UID to its name, and when it was asked when it last said that it leads or follows."""
-        self.leader = ""
-        """UID of the pod that said last that it leads."""
-        self._asked: dict[str, asyncio.Task[bool]] = {}
+        self.last_serving: dict[str, tuple[str, float]] = {}
+        """By pod UID, the pod's name and the monotonic time of the last query that found it leading or following."""
+        self.leader_uid = ""
+        """The UID of the pod that most recently reported being the leader."""
+        self._queries: dict[str, asyncio.Task[bool]] = {}
 
-    async def watch(self) -> None:
-        """Until it is cancelled."""
+    async def run(self) -> None:
+        """Poll the members until cancelled."""
         try:
             while True:
-                for uid, name in self._running():
-                    if uid not in self._asked or self._asked[uid].done():
-                        self._asked[uid] = asyncio.create_task(self._ask(uid, name))
-                await asyncio.sleep(POLL)
+                for uid, name in self._iter_running():
+                    if uid not in self._queries or self._queries[uid].done():
+                        self._queries[uid] = asyncio.create_task(self._query(uid, name))
+                await asyncio.sleep(POLL_INTERVAL)
         finally:
-            for task in self._asked.values():
+            for task in self._queries.values():
                 task.cancel()
-            await asyncio.gather(*self._asked.values(), return_exceptions=True)
+            await asyncio.gather(*self._queries.values(), return_exceptions=True)
 
-    def _running(self) -> Iterator[tuple[str, str]]:
-        for pod in self.pods():
+    def _iter_running(self) -> Iterator[tuple[str, str]]:
+        for pod in self.list_pods():
             if pod["status"].get("phase") == "Running":
                 yield pod["metadata"]["uid"], pod["metadata"]["name"]
 
-    def pods(self) -> list[Any]:
-        """The members' pods, of those that terminate too."""
+    def list_pods(self) -> list[Any]:
+        """Return the members' pods, including terminating ones."""
         return self._cluster.store.list("pods", "default", "app=zk")[0]
 
-    async def _ask(self, uid: str, name: str) -> bool:
-        """Whether it leads or follows now."""
-        asked = time.monotonic()
+    async def _query(self, uid: str, name: str) -> bool:
+        """Query a member, record its reply, and return whether it is a leader or follower."""
+        sent_at = time.monotonic()
         try:
-            async with asyncio.timeout(ASKING):
+            async with asyncio.timeout(QUERY_TIMEOUT):
                 reader, writer = await self._cluster.kubelet.dial("default", name, 2181)
                 try:
                     writer.write(b"srvr")
-                    told = (await reader.read()).decode()
+                    reply = (await reader.read()).decode()
                 finally:
                     writer.close()
         except (OSError, TimeoutError, ApiError):
             return False
-        if "Mode: leader" in told:
-            self.leader = uid
-        elif "Mode: follower" not in told:
+        if "Mode: leader" in reply:
+            self.leader_uid = uid
+        elif "Mode: follower" not in reply:
             return False
-        self.served[uid] = (name, asked)
+        self.last_serving[uid] = (name, sent_at)
         return True
 
-    def serving(self, since: float) -> set[str]:
-        """Names of the members that served at this monotonic time or after it."""
-        return {name for name, at in self.served.values() if at >= since}
+    def serving_since(self, since: float) -> set[str]:
+        """Return the names of the members that were serving at or after the given monotonic time."""
+        return {name for name, at in self.last_serving.values() if at >= since}
 
-    async def serves_now(self, name: str) -> bool:
-        """Asked once more."""
-        uids = [pod["metadata"]["uid"] for pod in self.pods() if pod["metadata"]["name"] == name]
-        return bool(uids) and await self._ask(uids[0], name)
+    async def is_serving_now(self, name: str) -> bool:
+        """Query the member again, and return whether it is serving."""
+        uids = [pod["metadata"]["uid"] for pod in self.list_pods() if pod["metadata"]["name"] == name]
+        return bool(uids) and await self._query(uids[0], name)
 
 
 @dataclass
-class Heard:
-    """A change that somebody asked the API server for."""
+class WriteRequest:
+    """A write that a client sent to the API server."""
 
     verb: str
-    target: str
+    resource: str
     name: str
     body: Any
 
     @property
-    def whom(self) -> str:
-        """What the journal and the lease call it: a pod's UID, or a node's name."""
-        if self.target == EVICTIONS:
+    def subject(self) -> str:
+        """The identifier that the journal and the Lease use for the target: a pod's UID or a node's name."""
+        if self.resource == EVICTIONS:
             return self.body.get("deleteOptions", {}).get("preconditions", {}).get("uid", "")
         return self.name
 
     @property
-    def flag(self) -> bool | None:
-        """What becomes of the node: True for a cordon; None when that is not asked for."""
+    def unschedulable(self) -> bool | None:
+        """True for a cordon, False for an uncordon, and None for any other write."""
         spec: dict[str, Any] = self.body.get("spec") or {}
-        return bool(spec["unschedulable"]) if self.target == NODES and "unschedulable" in spec else None
+        return bool(spec["unschedulable"]) if self.resource == NODES and "unschedulable" in spec else None
 
 
 @dataclass(eq=False)
-class Arrived:
-    """A change that the API server was asked for. Kept on its request, whose id() may be another's once it is over."""
+class TrackedWrite:
+    """A write that has reached the API server.
 
-    heard: Heard
+    It is stored on its request, because the `id()` of a finished request can be reused.
+    """
+
+    write: WriteRequest
     run: str
     request: web.Request
-    given_up: bool = False
+    abandoned: bool = False
 
     @property
-    def waited_for(self) -> bool:
-        """Whether somebody is there to hear the answer."""
-        return not self.given_up and self.request.transport is not None
+    def is_awaited(self) -> bool:
+        """Whether the client is still waiting for the response."""
+        return not self.abandoned and self.request.transport is not None
 
 
-READ = web.RequestKey("read", float)
-"""On a request for pods: when it came."""
-CHANGE = web.RequestKey("change", Arrived)
+READ_TIME_KEY = web.RequestKey("read", float)
+"""The request key for the monotonic arrival time of a read of pods."""
+WRITE_KEY = web.RequestKey("change", TrackedWrite)
 
 
 @dataclass
-class Journal:
-    """One part of a run's journal as it is on disk now."""
+class JournalFile:
+    """The current contents of one part of a run's journal."""
 
     name: str
-    """RUN, or RUN.2 once it was taken up: what the lease's holder has in brackets."""
+    """`RUN`, or `RUN.2` after a resume. The Lease's holder identity has this name in parentheses."""
     lines: list[dict[str, Any]]
-    written: float
-    """Monotonic seconds at which its last line was written, by the file's own time: no clock of the program's."""
+    written_at: float
+    """The monotonic time of the last write, derived from the file's mtime and not from zktui's clocks."""
 
     @property
-    def run(self) -> str:
+    def run_id(self) -> str:
         return self.name.split(".")[0]
 
-    def announces(self, heard: Heard) -> bool:
-        """Whether its newest lines say that this is about to be sent, and none says what came of it."""
+    def announces(self, write: WriteRequest) -> bool:
+        """Return whether the newest entries announce the write, and no entry records its outcome yet."""
         for line in reversed(self.lines):
             data: dict[str, Any] = line.get("data", {})
-            if heard.target == LEASES and "resourceVersion" in data:
-                spec, version = heard.body["spec"], heard.body["metadata"].get("resourceVersion", "")
+            if write.resource == LEASES and "resourceVersion" in data:
+                spec, version = write.body["spec"], write.body["metadata"].get("resourceVersion", "")
                 return (data["holder"], data["resourceVersion"]) == (spec.get("holderIdentity") or "", version)
-            if heard.target == LEASES or ("node" not in data and line["kind"] not in ("evict", "reply")):
+            if write.resource == LEASES or ("node" not in data and line["kind"] not in ("evict", "reply")):
                 continue
             if line["kind"] == "evict":
-                return heard.target == EVICTIONS and line["uid"] == heard.whom
-            if heard.flag is not None:
-                kind = "cordon" if heard.flag else "uncordon"
-                return line["kind"] == kind and data.get("node") == heard.whom
-            return heard.target == NODES and data.get("node") == heard.whom
+                return write.resource == EVICTIONS and line["uid"] == write.subject
+            if write.unschedulable is not None:
+                kind = "cordon" if write.unschedulable else "uncordon"
+                return line["kind"] == kind and data.get("node") == write.subject
+            return write.resource == NODES and data.get("node") == write.subject
         return False
 
-    def mentions(self, heard: Heard) -> bool:
-        """Whether it told of this pod before it announced the eviction."""
+    def mentions(self, write: WriteRequest) -> bool:
+        """Return whether an entry other than an eviction mentions the write's pod."""
         earlier = [line for line in self.lines if line["kind"] != "evict"]
-        return any(line.get("uid") == heard.whom or heard.name in line["text"] for line in earlier)
+        return any(line.get("uid") == write.subject or write.name in line["text"] for line in earlier)
 
 
-def journals(folders: Iterable[Path], since: float = 0.0) -> Iterator[Journal]:
-    """What these state folders have and was written at this time of the machine's clock or later."""
-    for folder in folders:
-        for path in sorted((folder / "runs").glob("*.jsonl")):
-            changed = path.stat().st_mtime
-            if not path.name.endswith(".report.jsonl") and changed >= since:
+def read_journals(state_dirs: Iterable[Path], since: float = 0.0) -> Iterator[JournalFile]:
+    """Yield the journals in the state directories that were modified at or after the wall-clock time `since`."""
+    for state_dir in state_dirs:
+        for path in sorted((state_dir / "runs").glob("*.jsonl")):
+            mtime = path.stat().st_mtime
+            if not path.name.endswith(".report.jsonl") and mtime >= since:
                 lines = [json.loads(line) for line in path.read_bytes().split(b"\n")[:-1]]
-                yield Journal(path.name.removesuffix(".jsonl"), lines, time.monotonic() - (time.time() - changed))
+                yield JournalFile(path.name.removesuffix(".jsonl"), lines, time.monotonic() - (time.time() - mtime))
 
 
 @dataclass
 class Audit:
-    """Hears every change as it reaches the API server, before it is carried out, and holds it against the promises.
+    """Checks each write against zktui's guarantees when it reaches the API server, before it is applied.
 
-    What is broken is kept in `broken`: an exception here would only be one more refusal to the program.
+    Violations are collected in `violations`, because zktui would see an exception here as just another rejection.
     """
 
     cluster: DemoCluster
-    servers: Servers
-    folders: list[Path]
-    """State folders of the machines that the program runs on."""
+    poller: MemberPoller
+    state_dirs: list[Path]
+    """The state directories of the machines on which zktui runs."""
     since: float = 0.0
-    """Journals that were last written before are of earlier schedules."""
-    broken: list[str] = field(default_factory=list[str])
-    asked: dict[str, set[str]] = field(default_factory=dict[str, set[str]])
-    """Run to the nodes that somebody asked it to take down."""
-    planned: dict[str, set[str]] = field(default_factory=dict[str, set[str]])
-    """Run to the UIDs of the pods that were on these nodes when it began."""
-    expected: frozenset[str] = frozenset()
-    """What a run takes that begins in another process: its id is known by its journal."""
+    """Journals last modified before this wall-clock time belong to earlier schedules."""
+    violations: list[str] = field(default_factory=list[str])
+    requested_nodes: dict[str, set[str]] = field(default_factory=dict[str, set[str]])
+    """The nodes that the user asked to take down, by run ID."""
+    planned_uids: dict[str, set[str]] = field(default_factory=dict[str, set[str]])
+    """The UIDs of the pods on the requested nodes when the run started, by run ID."""
+    expected_nodes: frozenset[str] = frozenset()
+    """The nodes of a run that starts in another process. Its ID is learned from its journal."""
     granted: set[str] = field(default_factory=set[str])
-    """UIDs whose eviction was answered with 201, and the answer was heard."""
+    """The UIDs of the pods whose eviction returned a 201 that the client received."""
     evicted: list[str] = field(default_factory=list[str])
-    """Names of the pods whose eviction was carried out."""
+    """The names of the pods whose eviction was applied."""
     cordoned: dict[str, str] = field(default_factory=dict[str, str])
-    """Node to the run whose cordon it has."""
-    doubtful: dict[str, float] = field(default_factory=dict[str, float])
-    """UIDs whose eviction was sent, and since when its answer is lost: no pod was read since."""
-    excused: set[str] = field(default_factory=set[str])
-    """Pods for which somebody typed the word that opens the gate of the quorum."""
-    _pending: list[Arrived] = field(default_factory=list[Arrived])
-    """Changes of nodes and pods without an answer yet."""
+    """The ID of the run that cordoned each node."""
+    unknown_outcomes: dict[str, float] = field(default_factory=dict[str, float])
+    """By pod UID, the time at which an eviction's response was lost. A later read of pods removes the entry."""
+    quorum_overrides: set[str] = field(default_factory=set[str])
+    """The pods for which the user confirmed an override of the quorum gate."""
+    _pending: list[TrackedWrite] = field(default_factory=list[TrackedWrite])
+    """The writes to nodes and pods that have no response yet."""
 
-    def begin(self) -> None:
-        """A new schedule."""
+    def reset(self) -> None:
+        """Clear the state for a new schedule."""
         self.since = time.time()
-        for told in (self.broken, self.evicted, self._pending):
-            told.clear()
-        for known in (
-            self.asked,
-            self.planned,
+        for records in (self.violations, self.evicted, self._pending):
+            records.clear()
+        for collection in (
+            self.requested_nodes,
+            self.planned_uids,
             self.granted,
-            self.doubtful,
+            self.unknown_outcomes,
             self.cordoned,
-            self.excused,
+            self.quorum_overrides,
         ):
-            known.clear()
-        self.expected = frozenset()
+            collection.clear()
+        self.expected_nodes = frozenset()
 
-    def takes(self, run: str, nodes: Iterable[str]) -> None:
-        """A run is about to begin with these nodes."""
-        self.asked[run] = set(nodes)
-        self.planned[run] = {p["metadata"]["uid"] for p in self.servers.pods() if p["spec"].get("nodeName") in nodes}
+    def register_run(self, run_id: str, nodes: Iterable[str]) -> None:
+        """Record the nodes of a run that is about to start, and the pods on them."""
+        self.requested_nodes[run_id] = set(nodes)
+        self.planned_uids[run_id] = {
+            pod["metadata"]["uid"] for pod in self.poller.list_pods() if pod["spec"].get("nodeName") in nodes
+        }
 
-    # -- what the API server hears ----------------------------------------------------------------------------------
+    # -- API server hooks --
 
-    async def arrives(self, info: RequestInfo, request: web.Request) -> None:
+    async def on_request(self, info: RequestInfo, request: web.Request) -> None:
         if info.verb in ("get", "list") and info.rbac_resource == "pods":
-            request[READ] = time.monotonic()
-        heard = await _change(info, request)
-        if heard is None:
+            request[READ_TIME_KEY] = time.monotonic()
+        write = await _parse_write(info, request)
+        if write is None:
             return
-        journal = next((j for j in journals(self.folders, self.since) if j.announces(heard)), None)
-        if journal is not None and self.expected and not self.asked:
-            self.takes(journal.run, self.expected)
-        arrived = request[CHANGE] = Arrived(heard, journal.run if journal is not None else "", request)
+        journal = next(
+            (journal for journal in read_journals(self.state_dirs, self.since) if journal.announces(write)), None
+        )
+        if journal is not None and self.expected_nodes and not self.requested_nodes:
+            self.register_run(journal.run_id, self.expected_nodes)
+        tracked = request[WRITE_KEY] = TrackedWrite(write, journal.run_id if journal is not None else "", request)
         if journal is None:
-            self._break(heard, "is in no journal")
-        elif heard.target != LEASES:
-            others = [each for each in self._pending if each.waited_for]
-            self._pending = [*others, arrived]
-            self._announced(heard, journal)
-            if heard.target == EVICTIONS:
-                await self._may_go(heard, journal)
-            await self._alone(heard, others)
+            self._add_violation(write, "is in no journal")
+        elif write.resource != LEASES:
+            others = [pending for pending in self._pending if pending.is_awaited]
+            self._pending = [*others, tracked]
+            self._check_announced(write, journal)
+            if write.resource == EVICTIONS:
+                await self._check_eviction(write, journal)
+            await self._check_no_concurrent_write(write, others)
 
-    def answered(self, request: web.Request, code: int, *, told: bool) -> None:
-        """It was carried out or refused; `told` is whether the answer is sent to the asker."""
-        if code < 300 and READ in request:
-            self.doubtful = {uid: since for uid, since in self.doubtful.items() if since > request[READ]}
-        arrived = request.get(CHANGE)
-        if arrived is None:
+    def on_response(self, request: web.Request, code: int, *, delivered: bool) -> None:
+        """Record that a request was applied or rejected. `delivered` is whether the response is sent to the client."""
+        if code < 300 and READ_TIME_KEY in request:
+            self.unknown_outcomes = {
+                uid: since for uid, since in self.unknown_outcomes.items() if since > request[READ_TIME_KEY]
+            }
+        tracked = request.get(WRITE_KEY)
+        if tracked is None:
             return
-        heard, told = arrived.heard, told and arrived.waited_for
-        self._pending = [each for each in self._pending if each is not arrived]
-        if not told or code >= 500:
-            self.given_up(request)  # a gateway's 5xx says nothing of what came of it
+        write, delivered = tracked.write, delivered and tracked.is_awaited
+        self._pending = [pending for pending in self._pending if pending is not tracked]
+        if not delivered or code >= 500:
+            self.mark_abandoned(request)  # a gateway's 5xx leaves the outcome unknown
         if code >= 300:
             return
-        if heard.target == EVICTIONS:
-            self.evicted.append(heard.name)
-            if told:
-                self.granted.add(heard.whom)
-        elif heard.flag:
-            self.cordoned[heard.name] = arrived.run
-        elif heard.flag is False:
-            self.cordoned.pop(heard.name, None)
+        if write.resource == EVICTIONS:
+            self.evicted.append(write.name)
+            if delivered:
+                self.granted.add(write.subject)
+        elif write.unschedulable:
+            self.cordoned[write.name] = tracked.run
+        elif write.unschedulable is False:
+            self.cordoned.pop(write.name, None)
 
-    def given_up(self, request: web.Request) -> None:
-        """Nobody waits for the answer any more, though it may still be carried out."""
-        arrived = request.get(CHANGE)
-        if arrived is not None and not arrived.given_up:
-            arrived.given_up = True
-            if arrived.heard.target == EVICTIONS:
-                self.doubtful[arrived.heard.whom] = time.monotonic()
+    def mark_abandoned(self, request: web.Request) -> None:
+        """Record that the client no longer waits for the response. The write may still be applied."""
+        tracked = request.get(WRITE_KEY)
+        if tracked is not None and not tracked.abandoned:
+            tracked.abandoned = True
+            if tracked.write.resource == EVICTIONS:
+                self.unknown_outcomes[tracked.write.subject] = time.monotonic()
 
-    # -- the promises -----------------------------------------------------------------------------------------------
+    # -- guarantees --
 
-    async def _alone(self, heard: Heard, others: list[Arrived]) -> None:
-        """One change at a time. The server may not have heard yet that an asker was killed or has given up."""
+    async def _check_no_concurrent_write(self, write: WriteRequest, others: list[TrackedWrite]) -> None:
+        """Check that only one write is in flight.
+
+        The server may not have noticed yet that a client was killed or gave up, so this waits before it reports.
+        """
         if others:
-            await asyncio.sleep(FAREWELL)
+            await asyncio.sleep(DISCONNECT_DELAY)
         for other in others:
-            if other.waited_for:
-                self._break(heard, f"while {other.heard.target} {other.heard.name} is under way")
+            if other.is_awaited:
+                self._add_violation(write, f"while {other.write.resource} {other.write.name} is under way")
 
-    def _announced(self, heard: Heard, journal: Journal) -> None:
-        """By who holds the lease, which says what it is."""
-        lease = self.cluster.store.find(*LEASE)
+    def _check_announced(self, write: WriteRequest, journal: JournalFile) -> None:
+        """Check that the run holds the Lease, that the Lease announces the write, and that a cordon was requested."""
+        lease = self.cluster.store.find(*LEASE_KEY)
         holder = (lease["spec"].get("holderIdentity") or "") if lease is not None else ""
         if lease is None or f"({journal.name})" not in holder:
-            self._break(heard, f"of {journal.name}, and the lease is {holder or 'nobody'}'s")
-        elif heard.target == EVICTIONS or heard.flag is not None:
+            self._add_violation(write, f"of {journal.name}, and the lease is {holder or 'nobody'}'s")
+        elif write.resource == EVICTIONS or write.unschedulable is not None:
             doing = json.loads(lease["metadata"]["annotations"]["zktui/state"]).get("doing")
-            if doing is None or doing[1] != heard.whom:
-                self._break(heard, f"and its lease says {doing}")
-        if heard.flag and heard.name not in self.asked.get(journal.run, ()):
-            self._break(heard, "which nobody asked for")
+            if doing is None or doing[1] != write.subject:
+                self._add_violation(write, f"and its lease says {doing}")
+        if write.unschedulable and write.name not in self.requested_nodes.get(journal.run_id, ()):
+            self._add_violation(write, "which nobody asked for")
 
-    async def _may_go(self, heard: Heard, journal: Journal) -> None:
-        if not heard.whom:
-            self._break(heard, "names no UID")
-        if heard.whom in self.granted:
-            self._break(heard, "again after 201")
-        if heard.whom in self.doubtful:
-            self._break(heard, "again, and nothing was read since the answer was lost")
-        if heard.whom not in self.planned.get(journal.run, ()) and not journal.mentions(heard):
-            self._break(heard, "was neither planned nor told before")
-        pod = self.cluster.store.find("pods", "default", heard.name)
-        if pod is None or pod["metadata"]["uid"] != heard.whom:
-            return  # it has gone meanwhile: the server refuses this
-        where = pod["spec"]["nodeName"]
-        if where not in self.asked.get(journal.run, ()):
-            self._break(heard, f"is on {where}, which nobody asked for")
-        others = {p["metadata"]["name"] for p in self.servers.pods()} - {heard.name}
-        since = journal.written - EVIDENCE - SLACK
-        missing = others - self.servers.serving(since)
-        still = [name for name in missing if not await self.servers.serves_now(name)]
-        if len(others) - len(still) < MAJORITY and heard.name not in self.excused:
-            self._break(heard, f"goes, and of {sorted(others)} do not serve: {still}")
+    async def _check_eviction(self, write: WriteRequest, journal: JournalFile) -> None:
+        if not write.subject:
+            self._add_violation(write, "names no UID")
+        if write.subject in self.granted:
+            self._add_violation(write, "again after 201")
+        if write.subject in self.unknown_outcomes:
+            self._add_violation(write, "again, and nothing was read since the answer was lost")
+        if write.subject not in self.planned_uids.get(journal.run_id, ()) and not journal.mentions(write):
+            self._add_violation(write, "was neither planned nor told before")
+        pod = self.cluster.store.find("pods", "default", write.name)
+        if pod is None or pod["metadata"]["uid"] != write.subject:
+            return  # the pod was deleted meanwhile, so the server rejects the eviction
+        node = pod["spec"]["nodeName"]
+        if node not in self.requested_nodes.get(journal.run_id, ()):
+            self._add_violation(write, f"is on {node}, which nobody asked for")
+        others = {pod["metadata"]["name"] for pod in self.poller.list_pods()} - {write.name}
+        since = journal.written_at - MAX_EVIDENCE_AGE - POLL_SLACK
+        unconfirmed = others - self.poller.serving_since(since)
+        not_serving = [name for name in unconfirmed if not await self.poller.is_serving_now(name)]
+        if len(others) - len(not_serving) < MAJORITY and write.name not in self.quorum_overrides:
+            self._add_violation(write, f"goes, and of {sorted(others)} do not serve: {not_serving}")
 
-    def _break(self, heard: Heard, what: str) -> None:
-        self.broken.append(f"{heard.verb} {heard.target} {heard.name} {what}")
+    def _add_violation(self, write: WriteRequest, problem: str) -> None:
+        self.violations.append(f"{write.verb} {write.resource} {write.name} {problem}")
 
 
-async def _change(info: RequestInfo, request: web.Request) -> Heard | None:
-    """The change that is asked for, if it is one that a run announces."""
+async def _parse_write(info: RequestInfo, request: web.Request) -> WriteRequest | None:
+    """Return the requested write if it is of a kind that a run announces, or else None."""
     if info.verb not in ("create", "update", "patch") or info.rbac_resource not in (EVICTIONS, NODES, LEASES):
         return None
     if info.namespace not in ("", "default"):
         return None
-    return Heard(info.verb, info.rbac_resource, info.name, json.loads(await request.read() or b"{}"))
+    return WriteRequest(info.verb, info.rbac_resource, info.name, json.loads(await request.read() or b"{}"))

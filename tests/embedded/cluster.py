@@ -1,4 +1,4 @@
-"""An embedded cluster in this process, with two operators' machines beside it, whose clocks can be set."""
+"""An embedded cluster in this process, with two simulated operator machines whose clocks can be adjusted."""
 
 from __future__ import annotations
 
@@ -14,10 +14,10 @@ from typing import Any
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.embedded.audit import Audit, Servers
+from tests.embedded.audit import Audit, MemberPoller
 from tests.scenarios.waits import is_ready
 from zktui.cli import bootstrap
-from zktui.clients.kube import connect as connecting
+from zktui.clients.kube import connect as connect_module
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.config.settings import Settings
 from zktui.core.interfaces.clock import SystemClock
@@ -25,98 +25,102 @@ from zktui.demo.cluster import DemoCluster
 from zktui.session import Session
 
 
-class Clock(SystemClock):
-    """A machine's, whose wall clock somebody sets, and which somebody suspends."""
+class AdjustableClock(SystemClock):
+    """A machine's clock that can simulate a change of the wall-clock time and a suspend."""
 
-    ahead = 0.0
-    slept = 0.0
+    timestamp_offset = 0.0
+    suspended_seconds = 0.0
 
     def now(self) -> float:
-        return super().now() + self.slept
+        return super().now() + self.suspended_seconds
 
     def timestamp(self) -> float:
-        return super().timestamp() + self.ahead
+        return super().timestamp() + self.timestamp_offset
 
 
-CLOCK: ContextVar[Clock] = ContextVar("CLOCK")
-"""Of the machine whose session is being opened."""
+CURRENT_CLOCK: ContextVar[AdjustableClock] = ContextVar("CLOCK")
+"""The clock of the machine whose session is being opened."""
 
 
 @dataclass
-class Place:
-    """The cluster with whoever watches it, and the operators' two machines: each has a state folder of its own."""
+class ScheduleEnv:
+    """The cluster, its poller and audit, and two operator machines, each with its own state directory."""
 
     cluster: DemoCluster
-    folder: Path
-    servers: Servers
+    directory: Path
+    poller: MemberPoller
     audit: Audit
-    clocks: list[Clock] = field(default_factory=list[Clock])
+    clocks: list[AdjustableClock] = field(default_factory=list[AdjustableClock])
     sessions: list[Session] = field(default_factory=list[Session])
 
-    async def well(self) -> None:
-        """Three members Ready and serving."""
-        await until("three serving members", self._well, CLUSTER_DEADLINE)
+    async def wait_for_healthy(self) -> None:
+        """Wait until all three members are Ready and serving."""
+        await wait_until("three serving members", self._is_healthy, CLUSTER_DEADLINE)
 
-    def _well(self) -> bool:
-        pods = self.servers.pods()
-        lately = time.monotonic() - 2.0
-        served = [self.servers.served.get(p["metadata"]["uid"], ("", 0.0))[1] >= lately for p in pods]
-        living = all("deletionTimestamp" not in p["metadata"] and is_ready(p) for p in pods)
-        return len(pods) == 3 and living and all(served)
+    def _is_healthy(self) -> bool:
+        pods = self.poller.list_pods()
+        cutoff = time.monotonic() - 2.0
+        serving = [self.poller.last_serving.get(pod["metadata"]["uid"], ("", 0.0))[1] >= cutoff for pod in pods]
+        ready = all("deletionTimestamp" not in pod["metadata"] and is_ready(pod) for pod in pods)
+        return len(pods) == 3 and ready and all(serving)
 
 
-async def until(what: str, look: Callable[[], bool], deadline: float) -> None:
-    """Look ten times a second. Fails after `deadline` seconds."""
-    end = time.monotonic() + deadline
-    while not look():
-        assert time.monotonic() < end, f"waited {deadline:.0f} s in vain for: {what}"
+async def wait_until(description: str, predicate: Callable[[], bool], timeout: float) -> None:
+    """Poll `predicate` ten times a second, and fail after `timeout` seconds."""
+    deadline = time.monotonic() + timeout
+    while not predicate():
+        assert time.monotonic() < deadline, f"waited {timeout:.0f} s in vain for: {description}"
         await asyncio.sleep(0.1)
 
 
 @contextlib.asynccontextmanager
-async def opened(folder: Path) -> AsyncGenerator[Place]:
+async def open_env(directory: Path) -> AsyncGenerator[ScheduleEnv]:
     async with contextlib.AsyncExitStack() as stack:
         cluster = await stack.enter_async_context(DemoCluster())
         await cluster.wait_ready()
-        cluster.write_kubeconfig(folder / "kubeconfig")
-        servers = Servers(cluster)
-        place = Place(cluster, folder, servers, Audit(cluster, servers, [folder / f"home-{n}/zktui" for n in (0, 1)]))
-        stack.push_async_callback(_ended, asyncio.create_task(servers.watch()))
-        for state in place.audit.folders:
-            clock = Clock()
-            CLOCK.set(clock)
-            settings = Settings(kubeconfig=str(folder / "kubeconfig"), state_dir=state)
-            connection = await asyncio.to_thread(_connected, settings)
+        cluster.write_kubeconfig(directory / "kubeconfig")
+        poller = MemberPoller(cluster)
+        env = ScheduleEnv(
+            cluster, directory, poller, Audit(cluster, poller, [directory / f"home-{n}/zktui" for n in (0, 1)])
+        )
+        stack.push_async_callback(_cancel_task, asyncio.create_task(poller.run()))
+        for state_dir in env.audit.state_dirs:
+            clock = AdjustableClock()
+            CURRENT_CLOCK.set(clock)
+            settings = Settings(kubeconfig=str(directory / "kubeconfig"), state_dir=state_dir)
+            connection = await asyncio.to_thread(_connect, settings)
             session = await stack.enter_async_context(bootstrap.open_session(settings, connection, poll=False))
             session.start_streams()
-            place.clocks.append(clock)
-            place.sessions.append(session)
-        yield place
+            env.clocks.append(clock)
+            env.sessions.append(session)
+        yield env
 
 
-def _connected(settings: Settings) -> ClusterConnection:
+def _connect(settings: Settings) -> ClusterConnection:
     connection = connect(settings.kubeconfig, settings.context, settings.namespace)
     connection.prepare()
     return connection
 
 
-async def _ended(task: asyncio.Task[Any]) -> None:
+async def _cancel_task(task: asyncio.Task[Any]) -> None:
     task.cancel()
     await asyncio.gather(task, return_exceptions=True)
 
 
 @contextlib.contextmanager
-def clocks_that_can_be_set() -> Generator[None]:
-    """Sessions that are opened meanwhile have the clock of their machine."""
+def patch_clocks() -> Generator[None]:
+    """Make the sessions that are opened in this context use their machine's `AdjustableClock`."""
     with pytest.MonkeyPatch.context() as patch:
-        for module in (bootstrap, connecting):
-            patch.setattr(module, "SystemClock", CLOCK.get)
+        for module in (bootstrap, connect_module):
+            patch.setattr(module, "SystemClock", CURRENT_CLOCK.get)
         yield
 
 
-async def eventually(what: str, look: Callable[[], Awaitable[bool]], deadline: float = CLUSTER_DEADLINE) -> None:
-    """Like `until`, for what itself takes time."""
-    end = time.monotonic() + deadline
-    while not await look():
-        assert time.monotonic() < end, f"waited {deadline:.0f} s in vain for: {what}"
+async def wait_until_async(
+    description: str, predicate: Callable[[], Awaitable[bool]], timeout: float = CLUSTER_DEADLINE
+) -> None:
+    """Wait like `wait_until`, but for an asynchronous predicate."""
+    deadline = time.monotonic() + timeout
+    while not await predicate():
+        assert time.monotonic() < deadline, f"waited {timeout:.0f} s in vain for: {description}"
         await asyncio.sleep(0.3)

@@ -1,4 +1,4 @@
-"""The embedded cluster, whatever ZKTUI_CLUSTER says: what is here is about it alone, and has no counterpart."""
+"""Fixtures for the embedded cluster. They ignore ZKTUI_CLUSTER, because these tests apply to no other cluster."""
 
 from __future__ import annotations
 
@@ -6,22 +6,22 @@ from collections.abc import Generator
 
 import pytest
 
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster
 
 
 @pytest.fixture(scope="session")
-def stage(tmp_path_factory: pytest.TempPathFactory) -> Generator[Stage]:
-    """Four nodes, three members, in quorum. Each test leaves the ensemble whole."""
-    playing = Stage(tmp_path_factory.mktemp("stage"))
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[ScenarioCluster]:
+    """Provide four nodes and three members in quorum. Each test must leave the ensemble healthy."""
+    started = ScenarioCluster(tmp_path_factory.mktemp("stage"))
     try:
-        yield playing.ready()
+        yield started.wait_for_quorum()
     finally:
-        playing.strike()
+        started.stop()
 
 
 @pytest.fixture
-def api(stage: Stage) -> Generator[Api]:
-    client = Api(stage.kubeconfig)
+def api(cluster: ScenarioCluster) -> Generator[RawApiClient]:
+    client = RawApiClient(cluster.kubeconfig)
     yield client
     client.close()

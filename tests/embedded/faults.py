@@ -1,4 +1,4 @@
-"""Trouble for an embedded cluster: at its API server, in its members' processes, and by other people."""
+"""Fault injection for an embedded cluster: API server faults, member process faults, and changes by other users."""
 
 from __future__ import annotations
 
@@ -15,169 +15,187 @@ from dataclasses import dataclass, field
 from aiohttp import web
 
 from tests.deadline import DEADLINE
-from tests.embedded.audit import EVICTIONS, LEASE, LEASES, NODES, POLL, Audit
-from tests.embedded.cluster import until
-from tests.status_errors import REFUSALS
+from tests.embedded.audit import EVICTIONS, LEASE_KEY, LEASES, NODES, POLL_INTERVAL, Audit
+from tests.embedded.cluster import wait_until
+from tests.status_errors import STATUS_ERRORS
 from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.cluster import DemoCluster
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.unstructured import JsonObject
 
-READS = frozenset({"get", "list"})
-LOSSES = ("lost", "reply lost", "late", "gateway", "slow")
-"""Never carried out; carried out, and nobody hears of it; carried out when nobody waits any more; carried out, and a
-gateway gave up before; carried out after a while."""
-ANY_CHANGE = ("500", "503", "throttled", "conflict", *LOSSES)
-"""What becomes of any change, and the run goes on."""
-OF_EVICTIONS = (*REFUSALS, *LOSSES, "reborn")
-"""What becomes of an eviction. `reborn`: just before it is carried out, the pod is made again under its name."""
-FATE = web.RequestKey("fate", str)
-REBORN = 20.0
-"""Seconds in which a deleted member's pod is there again."""
+READ_VERBS = frozenset({"get", "list"})
+DELIVERY_FAULTS = ("lost", "reply lost", "late", "gateway", "slow")
+"""The faults in the delivery of a request or its response.
+
+- `lost`: the write is never applied.
+- `reply lost`: the write is applied, but the response is lost.
+- `late`: the write is applied after the client has stopped waiting.
+- `gateway`: the write is applied, but a gateway times out first.
+- `slow`: the write is applied after a delay.
+"""
+WRITE_FAULTS = ("500", "503", "throttled", "conflict", *DELIVERY_FAULTS)
+"""The faults that can hit any write without ending the run."""
+EVICTION_FAULTS = (*STATUS_ERRORS, *DELIVERY_FAULTS, "reborn")
+"""The faults that can hit an eviction. `reborn` recreates the pod under its name just before the eviction is
+applied.
+"""
+FAULT_KEY = web.RequestKey("fate", str)
+RECREATE_TIMEOUT = 20.0
+"""The seconds within which a deleted member's pod is recreated."""
 
 
 @dataclass
-class Weather:
-    """What becomes of this schedule's requests, one after another, and what happens to the cluster itself."""
+class FaultInjector:
+    """Injects one schedule's faults into its requests, in order, and into the cluster itself."""
 
     rng: random.Random
     cluster: DemoCluster
     audit: Audit
-    note: Callable[[str], None]
+    log: Callable[[str], None]
     script: dict[str, list[str]] = field(default_factory=lambda: defaultdict[str, list[str]](list))
-    """EVICTIONS, NODES or LEASES to what becomes of the next ones; once it is empty, they are carried out."""
+    """The faults for the next writes to EVICTIONS, NODES or LEASES. Once a list is empty, writes are applied
+    normally.
+    """
     unread: float = 0.0
-    """How often a question is refused."""
-    on: dict[tuple[str, int], Callable[[], None]] = field(default_factory=dict[tuple[str, int], Callable[[], None]])
-    """What happens when the n-th change of this kind arrives."""
-    seen: Counter[str] = field(default_factory=Counter[str])
-    """What has really happened."""
-    _count: Counter[str] = field(default_factory=Counter[str])
-    _held: list[web.Request] = field(default_factory=list[web.Request])
-    """Changes that are carried out after a while, whether their askers still wait or not."""
-    _stopped: dict[int, asyncio.TimerHandle | None] = field(default_factory=dict[int, asyncio.TimerHandle | None])
-    """Processes that are stopped now, each with when it goes on, if it does by itself."""
+    """The probability that a read is rejected."""
+    triggers: dict[tuple[str, int], Callable[[], None]] = field(
+        default_factory=dict[tuple[str, int], Callable[[], None]]
+    )
+    """The callbacks to run when the nth write to a resource arrives, by (resource, n)."""
+    injected: Counter[str] = field(default_factory=Counter[str])
+    """The count of each fault that actually occurred."""
+    _write_counts: Counter[str] = field(default_factory=Counter[str])
+    _delayed: list[web.Request] = field(default_factory=list[web.Request])
+    """The writes that are applied after a delay, whether or not their clients still wait."""
+    _frozen: dict[int, asyncio.TimerHandle | None] = field(default_factory=dict[int, asyncio.TimerHandle | None])
+    """The PIDs of the frozen processes, each with the timer that resumes it, or None if there is no timer."""
 
-    # -- at the API server ------------------------------------------------------------------------------------------
+    # -- API server faults --
 
-    async def arriving(self, info: RequestInfo, request: web.Request) -> None:
-        """Before it is carried out."""
-        if info.verb in READS and not info.subresource and self.rng.random() < self.unread:
-            raise REFUSALS[self.rng.choice(("500", "503", "throttled"))]
+    async def on_request(self, info: RequestInfo, request: web.Request) -> None:
+        """Inject a request's fault before the request is applied."""
+        if info.verb in READ_VERBS and not info.subresource and self.rng.random() < self.unread:
+            raise STATUS_ERRORS[self.rng.choice(("500", "503", "throttled"))]
         if info.verb not in ("create", "update", "patch") or info.rbac_resource not in (EVICTIONS, NODES, LEASES):
             return
-        self._count[info.rbac_resource] += 1
-        happening = self.on.pop((info.rbac_resource, self._count[info.rbac_resource]), None)
-        if happening is not None:
-            happening()
-        fate = self.script[info.rbac_resource].pop(0) if self.script[info.rbac_resource] else ""
-        if fate:
-            self.note(f"{info.rbac_resource} {info.name}: {fate}")
-            self.seen[f"{info.rbac_resource}: {fate}"] += 1
-            await self._befalls(fate, info, request)
+        self._write_counts[info.rbac_resource] += 1
+        trigger = self.triggers.pop((info.rbac_resource, self._write_counts[info.rbac_resource]), None)
+        if trigger is not None:
+            trigger()
+        fault = self.script[info.rbac_resource].pop(0) if self.script[info.rbac_resource] else ""
+        if fault:
+            self.log(f"{info.rbac_resource} {info.name}: {fault}")
+            self.injected[f"{info.rbac_resource}: {fault}"] += 1
+            await self._inject(fault, info, request)
 
-    async def _befalls(self, fate: str, info: RequestInfo, request: web.Request) -> None:
-        if fate in REFUSALS:
-            self.audit.answered(request, REFUSALS[fate].code, told=True)
-            raise REFUSALS[fate]
-        if fate in ("lost", "late"):
-            _cut(request)
-            self.audit.given_up(request)
-        if fate == "lost":
-            self.audit.answered(request, 500, told=False)
+    async def _inject(self, fault: str, info: RequestInfo, request: web.Request) -> None:
+        if fault in STATUS_ERRORS:
+            self.audit.on_response(request, STATUS_ERRORS[fault].code, delivered=True)
+            raise STATUS_ERRORS[fault]
+        if fault in ("lost", "late"):
+            _abort_connection(request)
+            self.audit.mark_abandoned(request)
+        if fault == "lost":
+            self.audit.on_response(request, 500, delivered=False)
             raise ApiError(500, "InternalError", "nobody hears this")
-        if fate in ("late", "slow"):
-            await self._hold(request, self.rng.uniform(0.5, 2))
-        if fate == "reborn":
-            await self._reborn(info.name)
-        request[FATE] = fate
+        if fault in ("late", "slow"):
+            await self._delay(request, self.rng.uniform(0.5, 2))
+        if fault == "reborn":
+            await self._recreate_pod(info.name)
+        request[FAULT_KEY] = fault
 
-    async def _hold(self, request: web.Request, seconds: float) -> None:
-        """The server cancels whatever it does for an asker that has gone, once: this goes on, as a real one may."""
-        end = time.monotonic() + seconds
-        self._held.append(request)
-        while (left := end - time.monotonic()) > 0:
+    async def _delay(self, request: web.Request, seconds: float) -> None:
+        """Delay a request, even if its client disconnects.
+
+        The server cancels the handler once on a disconnect. This continues anyway, as a real server may.
+        """
+        deadline = time.monotonic() + seconds
+        self._delayed.append(request)
+        while (remaining := deadline - time.monotonic()) > 0:
             try:
-                await asyncio.sleep(left)
+                await asyncio.sleep(remaining)
             except asyncio.CancelledError:
-                self.audit.given_up(request)
+                self.audit.mark_abandoned(request)
 
-    async def _reborn(self, name: str) -> None:
-        uid = self._uid(name)
-        self._delete(name)
-        for _ in range(round(REBORN / POLL)):
-            if self._uid(name) not in ("", uid):
+    async def _recreate_pod(self, name: str) -> None:
+        uid = self._get_uid(name)
+        self._delete_pod(name)
+        for _ in range(round(RECREATE_TIMEOUT / POLL_INTERVAL)):
+            if self._get_uid(name) not in ("", uid):
                 break
-            await asyncio.sleep(POLL)
+            await asyncio.sleep(POLL_INTERVAL)
 
-    async def answering(self, _: RequestInfo, request: web.Request, code: int) -> None:
-        """After it was carried out or refused, before its answer is sent."""
-        fate = request.get(FATE, "")
-        if request in self._held:
-            self._held.remove(request)
-        self.audit.answered(request, code, told=fate not in ("reply lost", "late", "gateway"))
-        if fate == "reply lost":
-            _cut(request)
-        elif fate == "gateway":
+    async def on_response(self, _: RequestInfo, request: web.Request, code: int) -> None:
+        """Report the outcome to the audit, and inject a response fault before the response is sent."""
+        fault = request.get(FAULT_KEY, "")
+        if request in self._delayed:
+            self._delayed.remove(request)
+        self.audit.on_response(request, code, delivered=fault not in ("reply lost", "late", "gateway"))
+        if fault == "reply lost":
+            _abort_connection(request)
+        elif fault == "gateway":
             raise ApiError(504, "Timeout", "upstream request timeout")
 
-    # -- in the members' processes ----------------------------------------------------------------------------------
+    # -- member process faults --
 
-    def freeze(self, *, leader: bool = False, for_good: bool = False) -> None:
-        """SIGSTOP to a member's JVM, and SIGCONT some seconds later, or when the sky clears."""
-        pid = self._pid(leader=leader)
-        if pid is not None and pid not in self._stopped:
+    def freeze(self, *, leader: bool = False, indefinitely: bool = False) -> None:
+        """Send SIGSTOP to a member's JVM, and SIGCONT a few seconds later or, if `indefinitely`, in `clear`."""
+        pid = self._choose_pid(leader=leader)
+        if pid is not None and pid not in self._frozen:
             os.kill(pid, signal.SIGSTOP)
             loop = asyncio.get_running_loop()
-            later = None if for_good else loop.call_later(self.rng.uniform(5, 7), self._thaw, pid)
-            self._stopped[pid] = later
+            thaw_timer = None if indefinitely else loop.call_later(self.rng.uniform(5, 7), self._thaw, pid)
+            self._frozen[pid] = thaw_timer
 
     def crash(self, *, leader: bool = False) -> None:
-        """SIGKILL to a member's JVM: its kubelet starts it again."""
-        pid = self._pid(leader=leader)
+        """Send SIGKILL to a member's JVM. Its kubelet restarts it."""
+        pid = self._choose_pid(leader=leader)
         if pid is not None:
             self._thaw(pid)
             os.kill(pid, signal.SIGKILL)
 
     def _thaw(self, pid: int) -> None:
-        handle = self._stopped.pop(pid, None)
+        handle = self._frozen.pop(pid, None)
         if handle is not None:
             handle.cancel()
-        with suppress(ProcessLookupError):  # the kubelet has killed it meanwhile
+        with suppress(ProcessLookupError):  # the kubelet killed it meanwhile
             os.kill(pid, signal.SIGCONT)
 
-    def _pid(self, *, leader: bool) -> int | None:
-        alive = self._alive()
-        led = [p["metadata"]["name"] for p in alive if p["metadata"]["uid"] == self.audit.servers.leader]
-        names = led if leader and led else sorted(p["metadata"]["name"] for p in alive)
+    def _choose_pid(self, *, leader: bool) -> int | None:
+        pods = self._list_active_pods()
+        leaders = [pod["metadata"]["name"] for pod in pods if pod["metadata"]["uid"] == self.audit.poller.leader_uid]
+        names = leaders if leader and leaders else sorted(pod["metadata"]["name"] for pod in pods)
         try:
             return self.cluster.kubelet.get_pid("default", self.rng.choice(names)) if names else None
         except ApiError:
-            return None  # between two containers
+            return None  # the container is restarting
 
-    # -- other people -----------------------------------------------------------------------------------------------
+    # -- changes by other users --
 
     def cordon(self) -> None:
-        """`kubectl cordon`; not of a node that was ours, whose annotations would make that one ours again."""
-        nodes = [n for n in self._nodes() if "zktui/run" not in n["metadata"].get("annotations", {})]
-        names = [n["metadata"]["name"] for n in nodes if not n["spec"].get("unschedulable")]
+        """Cordon a node like `kubectl cordon`.
+
+        Nodes with zktui's annotations are skipped, because the cordon would count as zktui's.
+        """
+        nodes = [node for node in self._list_nodes() if "zktui/run" not in node["metadata"].get("annotations", {})]
+        names = [node["metadata"]["name"] for node in nodes if not node["spec"].get("unschedulable")]
         if names:
-            self._cordon(self.rng.choice(names), True)
+            self._set_unschedulable(self.rng.choice(names), True)
 
     def uncordon(self) -> None:
-        """`kubectl uncordon`: annotations stay."""
-        shut = [n["metadata"]["name"] for n in self._nodes() if n["spec"].get("unschedulable")]
-        if shut:
-            self._cordon(self.rng.choice(shut), False)
+        """Uncordon a node like `kubectl uncordon`, which leaves the annotations."""
+        cordoned = [node["metadata"]["name"] for node in self._list_nodes() if node["spec"].get("unschedulable")]
+        if cordoned:
+            self._set_unschedulable(self.rng.choice(cordoned), False)
 
     def delete(self) -> None:
-        """`kubectl delete pod` of a member."""
-        names = sorted(p["metadata"]["name"] for p in self._alive())
+        """Delete a member's pod like `kubectl delete pod`."""
+        names = sorted(pod["metadata"]["name"] for pod in self._list_active_pods())
         if names:
-            self._delete(self.rng.choice(names))
+            self._delete_pod(self.rng.choice(names))
 
     def roll(self) -> None:
-        """`kubectl rollout restart`."""
+        """Restart the StatefulSet like `kubectl rollout restart`."""
 
         def restart(owner: JsonObject) -> None:
             metadata = owner["spec"]["template"].setdefault("metadata", {})
@@ -186,56 +204,58 @@ class Weather:
         self.cluster.store.modify("statefulsets.apps", "default", "zk", restart)
 
     def budget(self) -> None:
-        """Somebody closes the budget, and opens it again some seconds later."""
-        self._allow(0)
-        asyncio.get_running_loop().call_later(self.rng.uniform(2, 5), self._allow, 1)
+        """Make the PDB allow no disruptions for a few seconds."""
+        self._set_max_unavailable(0)
+        asyncio.get_running_loop().call_later(self.rng.uniform(2, 5), self._set_max_unavailable, 1)
 
     def misread(self) -> None:
-        """For some seconds half of all questions are refused."""
+        """Reject half of all reads for a few seconds."""
         self.unread = 0.5
         asyncio.get_running_loop().call_later(self.rng.uniform(2, 4), setattr, self, "unread", 0.0)
 
-    # -- afterwards -------------------------------------------------------------------------------------------------
+    # -- cleanup --
 
-    async def landed(self) -> None:
-        """Whatever was held has been carried out."""
-        await until("what was held at the API server", lambda: not self._held, DEADLINE)
+    async def wait_for_delayed(self) -> None:
+        """Wait until all delayed writes have been applied."""
+        await wait_until("what was held at the API server", lambda: not self._delayed, DEADLINE)
 
     def clear(self) -> None:
-        """Nobody is refused, nobody stands still, no node is cordoned, and nobody has the lease."""
+        """Remove all faults, resume frozen processes, uncordon all nodes, restore the PDB and delete the Lease."""
         self.script.clear()
-        self.on.clear()
+        self.triggers.clear()
         self.unread = 0.0
-        for pid in list(self._stopped):
+        for pid in list(self._frozen):
             self._thaw(pid)
-        for node in self._nodes():
+        for node in self._list_nodes():
             if node["spec"].get("unschedulable"):
-                self._cordon(node["metadata"]["name"], False)
-        self._allow(1)
-        if self.cluster.store.find(*LEASE) is not None:
-            self.cluster.store.delete(*LEASE)
-        for pod in self._alive():
-            if any("waiting" in c.get("state", {}) for c in pod["status"].get("containerStatuses", ())):
-                self._delete(pod["metadata"]["name"])  # or its kubelet backs off for longer than anybody wants to wait
+                self._set_unschedulable(node["metadata"]["name"], False)
+        self._set_max_unavailable(1)
+        if self.cluster.store.find(*LEASE_KEY) is not None:
+            self.cluster.store.delete(*LEASE_KEY)
+        for pod in self._list_active_pods():
+            if any("waiting" in container.get("state", {}) for container in pod["status"].get("containerStatuses", ())):
+                self._delete_pod(pod["metadata"]["name"])  # otherwise the kubelet's backoff takes too long
 
-    def _alive(self) -> list[JsonObject]:
-        return [p for p in self.audit.servers.pods() if "deletionTimestamp" not in p["metadata"]]
+    def _list_active_pods(self) -> list[JsonObject]:
+        return [pod for pod in self.audit.poller.list_pods() if "deletionTimestamp" not in pod["metadata"]]
 
-    def _uid(self, name: str) -> str:
-        return next((p["metadata"]["uid"] for p in self.audit.servers.pods() if p["metadata"]["name"] == name), "")
+    def _get_uid(self, name: str) -> str:
+        return next(
+            (pod["metadata"]["uid"] for pod in self.audit.poller.list_pods() if pod["metadata"]["name"] == name), ""
+        )
 
-    def _nodes(self) -> list[JsonObject]:
+    def _list_nodes(self) -> list[JsonObject]:
         return self.cluster.store.list("nodes")[0]
 
-    def _delete(self, name: str) -> None:
-        with suppress(ApiError):  # it has gone
+    def _delete_pod(self, name: str) -> None:
+        with suppress(ApiError):  # already deleted
             self.cluster.store.delete("pods", "default", name)
 
-    def _allow(self, count: int) -> None:
+    def _set_max_unavailable(self, count: int) -> None:
         change: Callable[[JsonObject], None] = lambda budget: budget["spec"].update({"maxUnavailable": count})  # noqa: E731
         self.cluster.store.modify("poddisruptionbudgets.policy", "default", "zk-pdb", change)
 
-    def _cordon(self, name: str, unschedulable: bool) -> None:
+    def _set_unschedulable(self, name: str, unschedulable: bool) -> None:
         def change(node: JsonObject) -> None:
             node["spec"].pop("unschedulable", None)
             if unschedulable:
@@ -245,6 +265,6 @@ class Weather:
         self.audit.cordoned.pop(name, None)
 
 
-def _cut(request: web.Request) -> None:
+def _abort_connection(request: web.Request) -> None:
     if request.transport is not None:
         request.transport.abort()

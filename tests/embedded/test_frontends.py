@@ -1,4 +1,4 @@
-"""Other ways to the same program: another context from within, plain text, a login, and a web server."""
+"""Tests of context switching, plain text mode, the ZooKeeper login, and the web server."""
 
 from __future__ import annotations
 
@@ -16,101 +16,106 @@ import yaml
 from yarl import URL
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.scenarios.cluster import has
+from tests.scenarios.cluster import has_tool
 from tests.scenarios.terminal import Terminal
 
-ZKTUI = (sys.executable, "-m", "zktui")
-in_tmux = pytest.mark.skipif(not has("tmux"), reason="tmux is not on the PATH")
+ZKTUI_COMMAND = (sys.executable, "-m", "zktui")
+requires_tmux = pytest.mark.skipif(not has_tool("tmux"), reason="tmux is not on the PATH")
 
 
 @pytest.fixture
-def contexts(stage, tmp_path):
-    """Beside the demo's own: `a-prod`, which is read-only, and `zz-broken`."""
-    found = yaml.safe_load(stage.kubeconfig.read_text())
-    (own,) = found["contexts"]
-    found["contexts"] += [{**own, "name": "a-prod"}, {"name": "zz-broken", "context": {"cluster": "none"}}]
-    (tmp_path / "kubeconfig").write_text(yaml.safe_dump(found))
+def contexts_env(cluster, tmp_path):
+    """Provide an environment with two contexts besides the demo's: the read-only `a-prod`, and `zz-broken`."""
+    kubeconfig = yaml.safe_load(cluster.kubeconfig.read_text())
+    (demo_context,) = kubeconfig["contexts"]
+    kubeconfig["contexts"] += [
+        {**demo_context, "name": "a-prod"},
+        {"name": "zz-broken", "context": {"cluster": "none"}},
+    ]
+    (tmp_path / "kubeconfig").write_text(yaml.safe_dump(kubeconfig))
     (tmp_path / "zktui").mkdir()
     (tmp_path / "zktui" / "config.toml").write_text('[[context]]\nname = "*-prod"\nread_only = true\n')
     return {"KUBECONFIG": str(tmp_path / "kubeconfig"), "XDG_CONFIG_HOME": str(tmp_path)}
 
 
-@in_tmux
-def test_context_and_namespace_are_switched_from_within(stage, contexts, tmp_path):
-    with closing(Terminal(ZKTUI, stage.environment() | contexts, tmp_path)) as terminal:
+@requires_tmux
+def test_context_and_namespace_can_be_switched_in_tui(cluster, contexts_env, tmp_path):
+    with closing(Terminal(ZKTUI_COMMAND, cluster.build_env() | contexts_env, tmp_path)) as terminal:
 
         def switch(*keys):
             terminal.press("K")
-            terminal.wait("Contexts", "● here")
+            terminal.wait_for_text("Contexts", "● here")
             terminal.press(*keys)
 
-        terminal.wait("quorum 3/3")
+        terminal.wait_for_text("quorum 3/3")
         switch("Home", "Enter")
-        terminal.wait("a-prod / default / zk", "READ-ONLY")
+        terminal.wait_for_text("a-prod / default / zk", "READ-ONLY")
         switch("End", "Enter")
-        terminal.wait("Not switched", "a-prod / default / zk", "READ-ONLY")
+        terminal.wait_for_text("Not switched", "a-prod / default / zk", "READ-ONLY")
         switch("Down", "n")
-        terminal.wait("for all")
+        terminal.wait_for_text("for all")
         terminal.press("kafka", "Enter")
-        terminal.wait("no ZooKeeper ensemble in namespace kafka", without="READ-ONLY")
+        terminal.wait_for_text("no ZooKeeper ensemble in namespace kafka", without="READ-ONLY")
         terminal.press("q")
-        assert terminal.exit_code() == 0
+        assert terminal.wait_for_exit() == 0
 
 
-@pytest.mark.parametrize("words", ["znode create /never", "maintain node-1 --yes --hold 1s", "rollout restart --yes"])
-def test_a_read_only_context_refuses_commands_too(stage, contexts, words):
-    ended = stage.zktui("--context", "a-prod", *words.split(), **contexts)
-    assert ended.code != 0
-    assert "read-only" in ended.err, ended
+@pytest.mark.parametrize(
+    "command_line", ["znode create /never", "maintain node-1 --yes --hold 1s", "rollout restart --yes"]
+)
+def test_read_only_context_rejects_write_commands(cluster, contexts_env, command_line):
+    result = cluster.zktui("--context", "a-prod", *command_line.split(), **contexts_env)
+    assert result.code != 0
+    assert "read-only" in result.err, result
 
 
-@in_tmux
-def test_plain_is_sentences_and_typed_commands(stage, tmp_path):
-    command = ["env", "TERM=dumb", *ZKTUI, "--plain", "--read-only"]
-    with closing(Terminal(command, stage.environment(), tmp_path, rows=100)) as terminal:
-        terminal.wait("3 of 3 voters serve", "leader, ready, on node-", "Cordoned nodes: none.")
+@requires_tmux
+def test_plain_mode_prints_sentences_and_runs_commands(cluster, tmp_path):
+    command = ["env", "TERM=dumb", *ZKTUI_COMMAND, "--plain", "--read-only"]
+    with closing(Terminal(command, cluster.build_env(), tmp_path, rows=100)) as terminal:
+        terminal.wait_for_text("3 of 3 voters serve", "leader, ready, on node-", "Cordoned nodes: none.")
         terminal.press("znode tree /zookeeper", "Enter")
-        terminal.wait("quota", "exit code 0")
+        terminal.wait_for_text("quota", "exit code 0")
         terminal.press("znode create /never", "Enter")
-        assert terminal.wait("--read-only", "exit code 2").isascii()
+        assert terminal.wait_for_text("--read-only", "exit code 2").isascii()
         terminal.press("quit", "Enter")
-        assert terminal.exit_code() == 0
+        assert terminal.wait_for_exit() == 0
 
 
-@in_tmux
-def test_a_command_typed_in_plain_mode_names_the_read_only_section(stage, contexts, tmp_path):
-    command = ["env", "TERM=dumb", *ZKTUI, "--plain", "--context", "a-prod"]
-    with closing(Terminal(command, stage.environment() | contexts, tmp_path, rows=100)) as terminal:
-        terminal.wait("Cordoned nodes: none.")
+@requires_tmux
+def test_plain_mode_error_names_read_only_config_section(cluster, contexts_env, tmp_path):
+    command = ["env", "TERM=dumb", *ZKTUI_COMMAND, "--plain", "--context", "a-prod"]
+    with closing(Terminal(command, cluster.build_env() | contexts_env, tmp_path, rows=100)) as terminal:
+        terminal.wait_for_text("Cordoned nodes: none.")
         terminal.press("rollout pause", "Enter")
-        assert "line3setsread_only" in "".join(terminal.wait("exit code 3").split())
+        assert "line3setsread_only" in "".join(terminal.wait_for_text("exit code 3").split())
         terminal.press("quit", "Enter")
-        assert terminal.exit_code() == 0
+        assert terminal.wait_for_exit() == 0
 
 
-@in_tmux
-def test_a_login_on_screen_opens_what_an_acl_closes(stage, tmp_path):
+@requires_tmux
+def test_login_grants_access_to_acl_protected_znode(cluster, tmp_path):
     digest = base64.b64encode(hashlib.sha1(b"ann:s3cret").digest()).decode()
-    assert stage.zktui("znode", "create", "/shut", "for-ann", "--acl", f"digest:ann:{digest}:cdrwa").code == 0
-    with closing(Terminal(ZKTUI, stage.environment(), tmp_path)) as terminal:
-        terminal.wait("quorum 3/3", "shut")
+    assert cluster.zktui("znode", "create", "/shut", "for-ann", "--acl", f"digest:ann:{digest}:cdrwa").code == 0
+    with closing(Terminal(ZKTUI_COMMAND, cluster.build_env(), tmp_path)) as terminal:
+        terminal.wait_for_text("quorum 3/3", "shut")
         terminal.press("3")
-        terminal.wait("g go to")
+        terminal.wait_for_text("g go to")
         terminal.press("L")
-        terminal.wait("key password")
+        terminal.wait_for_text("key password")
         terminal.press("zk-2", "Tab", "digest:ann", "Tab", "s3cret", "Enter")
-        terminal.wait("by zk-2 as ann", "shut")
+        terminal.wait_for_text("by zk-2 as ann", "shut")
         terminal.press("g/shut", "Enter")
-        terminal.wait("for-ann")
+        terminal.wait_for_text("for-ann")
         terminal.press("D")
-        terminal.wait("Delete /shut?")
+        terminal.wait_for_text("Delete /shut?")
         terminal.press("/shut", "Enter")
-        terminal.wait("Deleted 1 znode")
+        terminal.wait_for_text("Deleted 1 znode")
 
 
 @contextmanager
-def served(stage, *flags):
-    with subprocess.Popen([*ZKTUI, "serve", *flags], env=stage.environment(), stdout=subprocess.PIPE) as server:
+def run_web_server(cluster, *flags):
+    with subprocess.Popen([*ZKTUI_COMMAND, "serve", *flags], env=cluster.build_env(), stdout=subprocess.PIPE) as server:
         try:
             yield URL(server.stdout.readline().decode().strip())
         finally:
@@ -124,33 +129,33 @@ def served(stage, *flags):
 
 @pytest.mark.parametrize("flags", [(), ("--allow-changes",)])
 @pytest.mark.sample
-async def test_the_web_server_wants_its_secret_its_host_and_its_origin(stage, flags):
-    with served(stage, *flags) as link:
-        assert link.host == "127.0.0.1"
+async def test_web_server_checks_secret_host_and_origin(cluster, flags):
+    with run_web_server(cluster, *flags) as base_url:
+        assert base_url.host == "127.0.0.1"
         async with aiohttp.ClientSession() as browser:
             for url, headers, code in (
-                (link, {}, 200),
-                (link.origin(), {}, 403),
-                (link.with_path("/wröng/ws"), {}, 403),
-                (link, {"Host": f"example.test:{link.port}"}, 403),
+                (base_url, {}, 200),
+                (base_url.origin(), {}, 403),
+                (base_url.with_path("/wröng/ws"), {}, 403),
+                (base_url, {"Host": f"example.test:{base_url.port}"}, 403),
             ):
                 async with browser.get(url, headers=headers) as page:
                     assert page.status == code
-                    assert (link.path in await page.text()) == (code == 200)
+                    assert (base_url.path in await page.text()) == (code == 200)
             for origin in (None, "null", "http://127.0.0.1:1"):
                 with pytest.raises(aiohttp.WSServerHandshakeError, match="403"):
-                    await browser.ws_connect(link / "ws", origin=origin)
+                    await browser.ws_connect(base_url / "ws", origin=origin)
             async with (
-                browser.ws_connect(link / "ws", origin=str(link.origin())) as screen,
+                browser.ws_connect(base_url / "ws", origin=str(base_url.origin())) as screen,
                 asyncio.timeout(CLUSTER_DEADLINE),
             ):
-                drawn = b""
-                while b"quorum 3/3" not in drawn:
-                    drawn += await screen.receive_bytes()
-                assert (b"READ-ONLY" in drawn) == (not flags)
+                output = b""
+                while b"quorum 3/3" not in output:
+                    output += await screen.receive_bytes()
+                assert (b"READ-ONLY" in output) == (not flags)
 
 
-def test_the_web_server_refuses_other_addresses_without_tls(stage):
-    ended = stage.zktui("serve", "--host", "0.0.0.0")
-    assert (ended.code, ended.out) == (2, "")
-    assert "needs TLS" in ended.err
+def test_web_server_requires_tls_for_non_loopback_address(cluster):
+    result = cluster.zktui("serve", "--host", "0.0.0.0")
+    assert (result.code, result.out) == (2, "")
+    assert "needs TLS" in result.err

@@ -1,6 +1,7 @@
-"""No command writes under --plan, --diff, --dry-run, --read-only or a broken config.toml.
+"""Tests that no command writes under --plan, --diff, --dry-run, --read-only or a broken config.toml.
 
-Commands and their flags come from the real parser. Add a new command to READING, INTERACTIVE or CHANGING.
+Commands and their flags come from the real parser. Add a new command to `READ_COMMANDS`, `INTERACTIVE_COMMANDS` or
+`WRITE_CASES`.
 """
 
 from __future__ import annotations
@@ -14,8 +15,8 @@ from dataclasses import dataclass
 import pytest
 
 from tests.embedded.witness import WitnessedCluster, start_witnessed_cluster
-from tests.scenarios.cluster import Ended, eventually
-from tests.scenarios.waits import LEASES, PODS, STATEFUL_SET
+from tests.scenarios.cluster import CommandResult, wait_for
+from tests.scenarios.waits import LEASES_PATH, PODS_PATH, STATEFUL_SET_PATH
 from zktui.cli.arguments import get_subcommands
 from zktui.cli.parser import build_parser
 from zktui.maintenance.model.run import LEASE_NAME
@@ -52,7 +53,7 @@ def prepare_znodes(cluster: WitnessedCluster, command_line: str = "") -> Generat
     cluster.zookeeper.create("/app/child", b"old", makepath=True)
     try:
         if command_line:
-            assert cluster.run(expand(cluster, command_line)).code == 0
+            assert cluster.run(expand_command_line(cluster, command_line)).code == 0
         yield
     finally:
         for path in ("/app", "/new"):
@@ -72,9 +73,9 @@ def prepare_held_update(cluster: WitnessedCluster) -> Generator[None]:
     """Change the pod template behind a partition, so that there is an update to resume or undo and no pod restarts."""
 
     def patch(spec: object) -> None:
-        generation = cluster.api.patch(STATEFUL_SET, {"spec": spec})["metadata"]["generation"]
-        eventually(
-            "the controller", lambda: cluster.api.get(STATEFUL_SET)["status"]["observedGeneration"] >= generation
+        generation = cluster.api.patch(STATEFUL_SET_PATH, {"spec": spec})["metadata"]["generation"]
+        wait_for(
+            "the controller", lambda: cluster.api.get(STATEFUL_SET_PATH)["status"]["observedGeneration"] >= generation
         )
 
     patch({"updateStrategy": {"rollingUpdate": {"partition": 3}}})
@@ -90,10 +91,10 @@ def prepare_held_update(cluster: WitnessedCluster) -> Generator[None]:
 def prepare_unfinished_run(cluster: WitnessedCluster) -> Generator[None]:
     """Leave the Lease and the journal of a maintenance that was killed just before it cordoned its node."""
     try:
-        cluster.kill_at("patch nodes", expand(cluster, "maintain {node} --yes"))
+        cluster.kill_at("patch nodes", expand_command_line(cluster, "maintain {node} --yes"))
         yield
     finally:
-        cluster.api.delete(f"{LEASES}/{LEASE_NAME}")
+        cluster.api.delete(f"{LEASES_PATH}/{LEASE_NAME}")
 
 
 @contextmanager
@@ -102,12 +103,12 @@ def prepare_unfinished_drill(cluster: WitnessedCluster) -> Generator[None]:
     try:
         cluster.kill_at("delete statefulsets", ["drill", "storage", "--yes"])
     finally:
-        cluster.api.delete(f"{LEASES}/{LEASE_NAME}")  # Otherwise --finish would wait for it to expire.
+        cluster.api.delete(f"{LEASES_PATH}/{LEASE_NAME}")  # Otherwise --finish would wait for it to expire.
     yield
 
 
 @dataclass(frozen=True)
-class Case:
+class WriteCase:
     """Arguments with which a command changes something, and the state that it needs for that."""
 
     command: str
@@ -120,46 +121,46 @@ class Case:
         return f"{self.command} {self.arguments}".strip()
 
 
-READING = {
+READ_COMMANDS = {
     *("completion", "incident", "logs", "man", "rbac", "report-fault", "runs", "status", "where"),
     *("rollout history", "rollout status"),
     *("znode diff", "znode du", "znode export", "znode find", "znode get", "znode grep", "znode ls"),
     *("znode stat", "znode tree", "znode watch", "znode whoami"),
 }
-INTERACTIVE = {"", "demo", "serve"}
+INTERACTIVE_COMMANDS = {"", "demo", "serve"}
 """These open the screen, where only a key press changes anything. tests/ui covers their read-only mode."""
-CHANGING = (
-    Case("maintain", "{node} --yes --probe-writes"),
-    Case("deploy", "--name other --yes"),
-    Case("deploy", "--cpu 123m --force --yes"),
-    Case("set-resources", "--requests cpu=123m --yes"),
-    Case("rollout restart", "--yes"),
-    Case("rollout pause", ""),
-    Case("rollout resume", "--yes", prepare_held_update),
-    Case("rollout undo", "--yes", prepare_held_update),
-    Case("check", "identity --writes"),
-    Case("check", "sanity", skips_writes=True),
-    Case("probe", "--writes --for 2s"),
-    Case("drill process", "zk-1 --yes"),
-    Case("drill storage", "--yes"),
-    Case("drill storage", "--finish --yes", prepare_unfinished_drill),
-    Case("resume", "--yes", prepare_unfinished_run),
-    Case("abort", "--yes", prepare_unfinished_run),
-    Case("znode create", "/new/child value --parents", prepare_znodes),
-    Case("znode set", "/app/child value", prepare_znodes),
-    Case("znode rm", "/app/child --yes", prepare_znodes),
-    Case("znode rm", "--recursive /app --yes", prepare_znodes),
-    Case("znode acl", "/app/child --set world:anyone:cdra --yes", prepare_znodes),
-    Case("znode acl", "--recursive /app --set world:anyone:cdra --yes", prepare_znodes),
-    Case("znode cp", "/app /new", prepare_znodes),
-    Case("znode mv", "/app /new", prepare_znodes),
-    Case("znode import", "/new {folder}/app.jsonl --yes", prepare_export),
-    Case("znode undo", "--yes", prepare_undoable_change),
+WRITE_CASES = (
+    WriteCase("maintain", "{node} --yes --probe-writes"),
+    WriteCase("deploy", "--name other --yes"),
+    WriteCase("deploy", "--cpu 123m --force --yes"),
+    WriteCase("set-resources", "--requests cpu=123m --yes"),
+    WriteCase("rollout restart", "--yes"),
+    WriteCase("rollout pause", ""),
+    WriteCase("rollout resume", "--yes", prepare_held_update),
+    WriteCase("rollout undo", "--yes", prepare_held_update),
+    WriteCase("check", "identity --writes"),
+    WriteCase("check", "sanity", skips_writes=True),
+    WriteCase("probe", "--writes --for 2s"),
+    WriteCase("drill process", "zk-1 --yes"),
+    WriteCase("drill storage", "--yes"),
+    WriteCase("drill storage", "--finish --yes", prepare_unfinished_drill),
+    WriteCase("resume", "--yes", prepare_unfinished_run),
+    WriteCase("abort", "--yes", prepare_unfinished_run),
+    WriteCase("znode create", "/new/child value --parents", prepare_znodes),
+    WriteCase("znode set", "/app/child value", prepare_znodes),
+    WriteCase("znode rm", "/app/child --yes", prepare_znodes),
+    WriteCase("znode rm", "--recursive /app --yes", prepare_znodes),
+    WriteCase("znode acl", "/app/child --set world:anyone:cdra --yes", prepare_znodes),
+    WriteCase("znode acl", "--recursive /app --set world:anyone:cdra --yes", prepare_znodes),
+    WriteCase("znode cp", "/app /new", prepare_znodes),
+    WriteCase("znode mv", "/app /new", prepare_znodes),
+    WriteCase("znode import", "/new {folder}/app.jsonl --yes", prepare_export),
+    WriteCase("znode undo", "--yes", prepare_undoable_change),
 )
 
 
-def expand(cluster: WitnessedCluster, command_line: str) -> list[str]:
-    node = cluster.api.get(f"{PODS}/zk-1")["spec"]["nodeName"]
+def expand_command_line(cluster: WitnessedCluster, command_line: str) -> list[str]:
+    node = cluster.api.get(f"{PODS_PATH}/zk-1")["spec"]["nodeName"]
     return [word.format(node=node, folder=cluster.folder) for word in command_line.split()]
 
 
@@ -172,7 +173,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[WitnessedClus
         yield running
 
 
-def run_without_writes(cluster: WitnessedCluster, argv: list[str], **environment: str) -> Ended:
+def run_without_writes(cluster: WitnessedCluster, argv: list[str], **environment: str) -> CommandResult:
     znodes, containers = cluster.dump_znodes(), cluster.list_containers()
     result = cluster.run(argv, **environment)
     assert cluster.writes == [], (argv, result)
@@ -181,7 +182,7 @@ def run_without_writes(cluster: WitnessedCluster, argv: list[str], **environment
     return result
 
 
-def assert_refused(case: Case, result: Ended, cause: str) -> None:
+def assert_refused(case: WriteCase, result: CommandResult, cause: str) -> None:
     if case.skips_writes:
         assert result.code == 0 and "skipped" in result.out, result
         return
@@ -194,16 +195,16 @@ def assert_refused(case: Case, result: Ended, cause: str) -> None:
 @pytest.mark.smoke
 @pytest.mark.sample
 def test_every_command_is_classified() -> None:
-    changing = {case.command for case in CHANGING}
-    assert sorted([*READING, *INTERACTIVE, *changing]) == sorted(COMMANDS)
-    assert {command for command in COMMANDS if list_preview_flags(command)} <= changing
+    write_commands = {case.command for case in WRITE_CASES}
+    assert sorted([*READ_COMMANDS, *INTERACTIVE_COMMANDS, *write_commands]) == sorted(COMMANDS)
+    assert {command for command in COMMANDS if list_preview_flags(command)} <= write_commands
 
 
 @pytest.mark.sample
-@pytest.mark.parametrize("case", CHANGING, ids=str)
-def test_a_guarded_command_writes_nothing(cluster: WitnessedCluster, case: Case) -> None:
+@pytest.mark.parametrize("case", WRITE_CASES, ids=str)
+def test_guarded_command_writes_nothing(cluster: WitnessedCluster, case: WriteCase) -> None:
     shutil.rmtree(cluster.folder / "state", ignore_errors=True)
-    argv = expand(cluster, str(case))
+    argv = expand_command_line(cluster, str(case))
     with case.prepare(cluster):
         for flag in list_preview_flags(case.command):
             preview = run_without_writes(cluster, [*argv, flag])

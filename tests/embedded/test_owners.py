@@ -1,4 +1,4 @@
-"""An ensemble of three Deployments, each with a claim, and an observer that belongs to a custom set, by kubectl."""
+"""A kubectl test of an ensemble of three Deployments, each with a PVC, and an observer owned by a custom set."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.scenarios.cluster import Stage, eventually, kubectl_program
+from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
 
 VOTERS = ("zoo1", "zoo2", "zoo3")
 PORTS = "2888:3888"
@@ -25,101 +25,114 @@ server.2=zoo2:{PORTS}
 server.3=zoo3:{PORTS}
 server.4=seer-0.seer:{PORTS}:observer
 """
-JVM = "-Dsun.net.inetaddr.ttl=1 -Dsun.net.inetaddr.negative.ttl=0"
-"""Java keeps an address for 30 s, and a pod that comes back has another."""
-SET = {"apiVersion": "example.org/v1", "kind": "ServerSet", "name": "seer", "uid": "5e70", "controller": True}
+JVM_FLAGS = "-Dsun.net.inetaddr.ttl=1 -Dsun.net.inetaddr.negative.ttl=0"
+"""Java caches an address for 30 s by default, but a recreated pod has a new one."""
+CUSTOM_SET_OWNER = {
+    "apiVersion": "example.org/v1",
+    "kind": "ServerSet",
+    "name": "seer",
+    "uid": "5e70",
+    "controller": True,
+}
 
 
-def template(server: str, number: int, **volume: Any) -> Any:
-    """Metadata and spec of a pod whose image is nobody's here."""
-    notes = {"zktui.demo/zoo.cfg": ZOO_CFG, "zktui.demo/first-id": str(number), "zktui.demo/jvm": JVM}
+def make_pod_template(server: str, server_id: int, **volume: Any) -> Any:
+    """Return the metadata and spec of a pod whose image is unknown to the demo."""
+    annotations = {"zktui.demo/zoo.cfg": ZOO_CFG, "zktui.demo/first-id": str(server_id), "zktui.demo/jvm": JVM_FLAGS}
     mounts = [{"name": "data", "mountPath": "/data"}]
     container = {"name": "server", "image": "example.org/any:1", "command": ["run.sh"], "volumeMounts": mounts}
     spec = {"containers": [container], "volumes": [{"name": "data", **volume}]}
-    return {"metadata": {"labels": {"server": server}, "annotations": notes}, "spec": spec}
+    return {"metadata": {"labels": {"server": server}, "annotations": annotations}, "spec": spec}
 
 
-def manifest() -> list[Any]:
-    found: list[Any] = []
+def make_manifest() -> list[Any]:
+    objects: list[Any] = []
     for server in (*VOTERS, "seer"):
         spec = {"clusterIP": "None", "publishNotReadyAddresses": True, "selector": {"server": server}}
         ports = [{"name": "client", "port": 2281}]
         service = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": server}}
-        found.append({**service, "spec": {**spec, "ports": ports}})
+        objects.append({**service, "spec": {**spec, "ports": ports}})
     for number, server in enumerate(VOTERS, 1):
         claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}}
-        about = {"metadata": {"name": server}}
-        found.append({"apiVersion": "v1", "kind": "PersistentVolumeClaim", **about, "spec": claim})
-        pod = template(server, number, persistentVolumeClaim={"claimName": server})
+        named = {"metadata": {"name": server}}
+        objects.append({"apiVersion": "v1", "kind": "PersistentVolumeClaim", **named, "spec": claim})
+        pod = make_pod_template(server, number, persistentVolumeClaim={"claimName": server})
         spec = {"selector": {"matchLabels": {"server": server}}, "template": pod}
-        found.append({"apiVersion": "apps/v1", "kind": "Deployment", **about, "spec": spec})
-    seer = template("seer", 4, emptyDir={})
-    seer["metadata"] |= {"name": "seer-0", "ownerReferences": [SET]}
-    seer["spec"] |= {"hostname": "seer-0", "subdomain": "seer"}
-    return [*found, {"apiVersion": "v1", "kind": "Pod", **seer}]
+        objects.append({"apiVersion": "apps/v1", "kind": "Deployment", **named, "spec": spec})
+    observer = make_pod_template("seer", 4, emptyDir={})
+    observer["metadata"] |= {"name": "seer-0", "ownerReferences": [CUSTOM_SET_OWNER]}
+    observer["spec"] |= {"hostname": "seer-0", "subdomain": "seer"}
+    return [*objects, {"apiVersion": "v1", "kind": "Pod", **observer}]
 
 
 @pytest.fixture
-def bare(tmp_path: Path) -> Generator[Stage]:
-    if kubectl_program() is None:
+def empty_cluster(tmp_path: Path) -> Generator[ScenarioCluster]:
+    if find_kubectl() is None:
         pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
-    playing = Stage(tmp_path, 4, 0)
+    cluster = ScenarioCluster(tmp_path, 4, 0)
     try:
-        eventually("the kubeconfig", playing.kubeconfig.exists, DEADLINE)
-        yield playing
+        wait_for("the kubeconfig", cluster.kubeconfig.exists, DEADLINE)
+        yield cluster
     finally:
-        playing.strike()
+        cluster.stop()
 
 
-def typed(stage: Stage, *words: str) -> str:
-    ended = stage.kubectl(*words)
-    assert ended.code == 0, ended
-    return ended.out
+def run_kubectl(cluster: ScenarioCluster, *args: str) -> str:
+    result = cluster.kubectl(*args)
+    assert result.code == 0, result
+    return result.out
 
 
-def pods(stage: Stage) -> dict[str, Any]:
-    """The one pod of each server; empty while there are others."""
-    found = json.loads(typed(stage, "get", "pods", "-o", "json"))["items"]
-    named = {pod["metadata"]["labels"]["server"]: pod for pod in found}
-    return named if len(found) == len(named) == 4 else {}
+def get_pods_by_server(cluster: ScenarioCluster) -> dict[str, Any]:
+    """Return the pod of each server, or an empty dict unless each has exactly one pod."""
+    pods = json.loads(run_kubectl(cluster, "get", "pods", "-o", "json"))["items"]
+    by_server = {pod["metadata"]["labels"]["server"]: pod for pod in pods}
+    return by_server if len(pods) == len(by_server) == 4 else {}
 
 
-def modes(stage: Stage) -> list[str]:
-    """What the servers say that they are, once all of them serve."""
-    found: list[str] = []
-    for pod in pods(stage).values():
-        asked = stage.kubectl("exec", pod["metadata"]["name"], "--", "sh", "-c", "echo srvr | nc localhost 2281")
-        found += [line.removeprefix("Mode: ") for line in asked.out.splitlines() if line.startswith("Mode: ")]
-    return sorted(found) if len(found) == 4 else []
+def read_modes(cluster: ScenarioCluster) -> list[str]:
+    """Return the sorted modes that the servers report, or an empty list unless all four are serving."""
+    modes: list[str] = []
+    for pod in get_pods_by_server(cluster).values():
+        result = cluster.kubectl("exec", pod["metadata"]["name"], "--", "sh", "-c", "echo srvr | nc localhost 2281")
+        modes += [line.removeprefix("Mode: ") for line in result.out.splitlines() if line.startswith("Mode: ")]
+    return sorted(modes) if len(modes) == 4 else []
 
 
-def evicted(stage: Stage, server: str) -> tuple[Any, Any]:
-    """The server's pod before and after its node is drained of it."""
-    before = pods(stage)[server]
-    typed(stage, "exec", before["metadata"]["name"], "--", "touch", "/data/mark")
+def drain_server(cluster: ScenarioCluster, server: str) -> tuple[Any, Any]:
+    """Drain the server's pod from its node, and return the pod before and after."""
+    before = get_pods_by_server(cluster)[server]
+    run_kubectl(cluster, "exec", before["metadata"]["name"], "--", "touch", "/data/mark")
     node = before["spec"]["nodeName"]
-    typed(stage, "drain", node, f"--pod-selector=server={server}", "--delete-emptydir-data")
-    assert eventually("all four to serve again", lambda: modes(stage)) == ["follower", "follower", "leader", "observer"]
-    typed(stage, "uncordon", node)
-    after = pods(stage)[server]
+    run_kubectl(cluster, "drain", node, f"--pod-selector=server={server}", "--delete-emptydir-data")
+    assert wait_for("all four to serve again", lambda: read_modes(cluster)) == [
+        "follower",
+        "follower",
+        "leader",
+        "observer",
+    ]
+    run_kubectl(cluster, "uncordon", node)
+    after = get_pods_by_server(cluster)[server]
     assert after["metadata"]["uid"] != before["metadata"]["uid"]
     assert after["spec"]["nodeName"] != node
     return before, after
 
 
-def test_pods_of_any_owner_serve_and_come_back(bare: Stage, tmp_path: Path) -> None:
+def test_pods_of_any_owner_serve_and_rejoin_after_drain(empty_cluster: ScenarioCluster, tmp_path: Path) -> None:
     path = tmp_path / "manifest.json"
-    path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": manifest()}))
-    typed(bare, "apply", "-f", str(path))
-    assert eventually("a quorum", lambda: modes(bare)) == ["follower", "follower", "leader", "observer"]
+    path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": make_manifest()}))
+    run_kubectl(empty_cluster, "apply", "-f", str(path))
+    assert wait_for("a quorum", lambda: read_modes(empty_cluster)) == ["follower", "follower", "leader", "observer"]
     for server in VOTERS:
-        assert f'deployment "{server}" successfully rolled out' in typed(bare, "rollout", "status", f"deploy/{server}")
+        assert f'deployment "{server}" successfully rolled out' in run_kubectl(
+            empty_cluster, "rollout", "status", f"deploy/{server}"
+        )
 
-    before, after = evicted(bare, "zoo1")
+    before, after = drain_server(empty_cluster, "zoo1")
     assert after["metadata"]["name"] != before["metadata"]["name"]
-    files = typed(bare, "exec", after["metadata"]["name"], "--", "ls", "/data").split()
+    files = run_kubectl(empty_cluster, "exec", after["metadata"]["name"], "--", "ls", "/data").split()
     assert {"mark", "myid", "version-2"} <= {*files}, "the claim's disk came along"
 
-    before, after = evicted(bare, "seer")
+    before, after = drain_server(empty_cluster, "seer")
     assert after["metadata"]["name"] == before["metadata"]["name"] == "seer-0"
-    assert "mark" not in typed(bare, "exec", "seer-0", "--", "ls", "/data").split()
+    assert "mark" not in run_kubectl(empty_cluster, "exec", "seer-0", "--", "ls", "/data").split()

@@ -1,4 +1,6 @@
-"""`kubectl drain` and `zktui maintain` do on the embedded cluster what they must do on a real one (tests/e2e)."""
+"""Tests that `kubectl drain` and `zktui maintain` behave on the embedded cluster as they must on a real one
+(tests/e2e).
+"""
 
 from __future__ import annotations
 
@@ -8,35 +10,35 @@ from collections.abc import Generator, Mapping
 import pytest
 
 from tests.e2e import gobuild
-from tests.e2e.parity import CASES, Case
-from tests.e2e.parity_rig import Rig
-from tests.e2e.parity_runner import hold_both_to
-from tests.scenarios.cluster import Stage, kubectl_program
+from tests.e2e.parity import CASES, ParityCase
+from tests.e2e.parity_rig import ParityRig
+from tests.e2e.parity_runner import assert_parity
+from tests.scenarios.cluster import ScenarioCluster, find_kubectl
 
 
-class Compared(Stage):
-    """With the kubectl that was built for the real cluster, where there is one; else with the machine's own."""
+class ParityCluster(ScenarioCluster):
+    """A cluster that uses the kubectl built for the real cluster if it exists, and the machine's own otherwise."""
 
-    def environment(self) -> Mapping[str, str]:
-        found = dict(super().environment())
-        return {**found, "PATH": f"{gobuild.binaries('kubernetes')}:{found.get('PATH', os.defpath)}"}
+    def build_env(self) -> Mapping[str, str]:
+        env = dict(super().build_env())
+        return {**env, "PATH": f"{gobuild.get_bin_dir('kubernetes')}:{env.get('PATH', os.defpath)}"}
 
 
 @pytest.fixture(scope="module")
-def rig(tmp_path_factory: pytest.TempPathFactory) -> Generator[Rig]:
-    if kubectl_program() is None:
+def rig(tmp_path_factory: pytest.TempPathFactory) -> Generator[ParityRig]:
+    if find_kubectl() is None:
         pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
-    stage = Compared(tmp_path_factory.mktemp("compared"))
+    cluster = ParityCluster(tmp_path_factory.mktemp("compared"))
     try:
-        yield Rig(stage.ready())
+        yield ParityRig(cluster.wait_for_quorum())
     finally:
-        stage.strike()
+        cluster.stop()
 
 
-def _param(case: Case) -> object:
+def _to_param(case: ParityCase) -> object:
     return pytest.param(case, id=case.name, marks=[pytest.mark.sample] if case.name == "managed" else [])
 
 
-@pytest.mark.parametrize("case", [_param(case) for case in CASES if not case.real_only])
-def test_both_do_the_same(rig: Rig, case: Case) -> None:
-    hold_both_to(rig, case)
+@pytest.mark.parametrize("case", [_to_param(case) for case in CASES if not case.real_only_reason])
+def test_maintain_matches_kubectl_drain(rig: ParityRig, case: ParityCase) -> None:
+    assert_parity(rig, case)

@@ -1,4 +1,4 @@
-"""An ensemble whose servers and clients know each other by certificates and by passwords."""
+"""A test of an ensemble whose servers and clients authenticate with TLS certificates and SASL passwords."""
 
 from __future__ import annotations
 
@@ -13,14 +13,14 @@ from typing import Any
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.cluster import Stage, eventually, kubectl_program
+from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
 from zktui.demo.kubelet import zk_distribution
 
-MEMBERS = 3
-MODULE = "org.apache.zookeeper.server.auth.DigestLoginModule required"
-JAAS = f"""Server {{ {MODULE} user_ann="secret"; }};
-QuorumServer {{ {MODULE} user_peer="word"; }};
-QuorumLearner {{ {MODULE} username="peer" password="word"; }};
+MEMBER_COUNT = 3
+LOGIN_MODULE = "org.apache.zookeeper.server.auth.DigestLoginModule required"
+JAAS = f"""Server {{ {LOGIN_MODULE} user_ann="secret"; }};
+QuorumServer {{ {LOGIN_MODULE} user_peer="word"; }};
+QuorumLearner {{ {LOGIN_MODULE} username="peer" password="word"; }};
 """
 ZOO_CFG = """tickTime=2000
 initLimit=10
@@ -44,95 +44,99 @@ quorum.auth.enableSasl=true
 quorum.auth.learnerRequireSasl=true
 quorum.auth.serverRequireSasl=true
 4lw.commands.whitelist=srvr
-""" + "".join(f"server.{n + 1}=zoo-{n}.zoo:2888:3888\n" for n in range(MEMBERS))
+""" + "".join(f"server.{n + 1}=zoo-{n}.zoo:2888:3888\n" for n in range(MEMBER_COUNT))
 
 
-def manifest() -> list[Any]:
-    notes = {"zktui.demo/zoo.cfg": ZOO_CFG, "zktui.demo/jaas": JAAS}
+def make_manifest() -> list[Any]:
+    annotations = {"zktui.demo/zoo.cfg": ZOO_CFG, "zktui.demo/jaas": JAAS}
     container = {"name": "server", "image": "example.org/any:1"}
-    template = {"metadata": {"labels": {"app": "zoo"}, "annotations": notes}, "spec": {"containers": [container]}}
-    sets = {"serviceName": "zoo", "replicas": MEMBERS, "podManagementPolicy": "Parallel", "template": template}
+    template = {"metadata": {"labels": {"app": "zoo"}, "annotations": annotations}, "spec": {"containers": [container]}}
+    sts_spec = {"serviceName": "zoo", "replicas": MEMBER_COUNT, "podManagementPolicy": "Parallel", "template": template}
     service = {"clusterIP": "None", "publishNotReadyAddresses": True, "selector": {"app": "zoo"}}
-    about = {"metadata": {"name": "zoo"}}
+    named = {"metadata": {"name": "zoo"}}
     return [
-        {"apiVersion": "v1", "kind": "Service", **about, "spec": {**service, "ports": [{"port": 2888}]}},
+        {"apiVersion": "v1", "kind": "Service", **named, "spec": {**service, "ports": [{"port": 2888}]}},
         {
             "apiVersion": "apps/v1",
             "kind": "StatefulSet",
-            **about,
-            "spec": {**sets, "selector": {"matchLabels": {"app": "zoo"}}},
+            **named,
+            "spec": {**sts_spec, "selector": {"matchLabels": {"app": "zoo"}}},
         },
     ]
 
 
 @pytest.fixture
-def bare(tmp_path: Path) -> Generator[Stage]:
-    if kubectl_program() is None:
+def empty_cluster(tmp_path: Path) -> Generator[ScenarioCluster]:
+    if find_kubectl() is None:
         pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
-    playing = Stage(tmp_path, 3, 0)
+    cluster = ScenarioCluster(tmp_path, 3, 0)
     try:
-        eventually("the kubeconfig", playing.kubeconfig.exists)
-        yield playing
+        wait_for("the kubeconfig", cluster.kubeconfig.exists)
+        yield cluster
     finally:
-        playing.strike()
+        cluster.stop()
 
 
-def typed(stage: Stage, *words: str) -> str:
-    ended = stage.kubectl(*words)
-    assert ended.code == 0, ended
-    return ended.out
+def run_kubectl(cluster: ScenarioCluster, *args: str) -> str:
+    result = cluster.kubectl(*args)
+    assert result.code == 0, result
+    return result.out
 
 
-def mode(address: str, context: ssl.SSLContext) -> str:
-    """What a member says by TLS that it is; empty where it does not answer."""
-    told = b""
+def read_mode(address: str, context: ssl.SSLContext) -> str:
+    """Return the mode that a member reports over TLS, or "" if it does not respond."""
+    reply = b""
     try:
         with socket.create_connection((address, 2281), 10) as plain, context.wrap_socket(plain) as secured:
             secured.sendall(b"srvr")
-            while more := secured.recv(4096):
-                told += more
+            while chunk := secured.recv(4096):
+                reply += chunk
     except (ConnectionError, TimeoutError):
         return ""
-    return next((line[6:] for line in told.decode().splitlines() if line.startswith("Mode: ")), "")
+    return next((line[6:] for line in reply.decode().splitlines() if line.startswith("Mode: ")), "")
 
 
-def listed(address: str, *properties: str) -> str:
-    """What ZooKeeper's own client prints that asks for the root's children."""
-    found = zk_distribution.find_distribution(lambda _: None)
-    client = [str(found.java), "-Dzookeeper.fips-mode=false", *properties, "-cp", found.classpath]
-    words = ["org.apache.zookeeper.ZooKeeperMain", "-server", f"{address}:2181", "ls", "/"]
-    done = subprocess.run([*client, *words], capture_output=True, text=True, timeout=CLUSTER_DEADLINE, check=False)
-    return done.stdout + done.stderr
+def list_root(address: str, *properties: str) -> str:
+    """Return the output of `ls /` in ZooKeeper's own client."""
+    distribution = zk_distribution.find_distribution(lambda _: None)
+    client = [str(distribution.java), "-Dzookeeper.fips-mode=false", *properties, "-cp", distribution.classpath]
+    args = ["org.apache.zookeeper.ZooKeeperMain", "-server", f"{address}:2181", "ls", "/"]
+    result = subprocess.run([*client, *args], capture_output=True, text=True, timeout=CLUSTER_DEADLINE, check=False)
+    return result.stdout + result.stderr
 
 
 @pytest.mark.sample
-def test_certificates_and_passwords_are_asked_for(bare: Stage, tmp_path: Path) -> None:
+def test_ensemble_requires_client_certificate_and_password(empty_cluster: ScenarioCluster, tmp_path: Path) -> None:
     path = tmp_path / "manifest.json"
-    path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": manifest()}))
-    typed(bare, "apply", "-f", str(path))
+    path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": make_manifest()}))
+    run_kubectl(empty_cluster, "apply", "-f", str(path))
 
-    def running() -> list[str]:
-        pods = json.loads(typed(bare, "get", "pods", "-o", "json"))["items"]
-        ready = [pod["status"]["podIP"] for pod in pods if pod["status"].get("phase") == "Running"]
-        return ready if len(ready) == MEMBERS else []
+    def list_running_ips() -> list[str]:
+        pods = json.loads(run_kubectl(empty_cluster, "get", "pods", "-o", "json"))["items"]
+        ips = [pod["status"]["podIP"] for pod in pods if pod["status"].get("phase") == "Running"]
+        return ips if len(ips) == MEMBER_COUNT else []
 
-    addresses = eventually("running pods", running)
-    # As on a real cluster, who has a server's key store can be its client.
-    (tmp_path / "key").write_text(typed(bare, "exec", "zoo-0", "--", "cat", "/tls/key.p12"))
-    known = ssl.create_default_context(cadata=typed(bare, "exec", "zoo-1", "--", "cat", "/tls/trust.p12"))
-    known.check_hostname = False
-    known.load_cert_chain(tmp_path / "key")
+    addresses = wait_for("running pods", list_running_ips)
+    # As on a real cluster, a server's key store also works as a client certificate.
+    (tmp_path / "key").write_text(run_kubectl(empty_cluster, "exec", "zoo-0", "--", "cat", "/tls/key.p12"))
+    with_cert = ssl.create_default_context(
+        cadata=run_kubectl(empty_cluster, "exec", "zoo-1", "--", "cat", "/tls/trust.p12")
+    )
+    with_cert.check_hostname = False
+    with_cert.load_cert_chain(tmp_path / "key")
 
-    def modes() -> list[str]:
-        found = sorted(mode(address, known) for address in addresses)
-        return found if all(found) else []
+    def read_modes() -> list[str]:
+        modes = sorted(read_mode(address, with_cert) for address in addresses)
+        return modes if all(modes) else []
 
-    assert eventually("a quorum", modes) == ["follower", "follower", "leader"]
-    stranger = ssl.create_default_context(cadata=typed(bare, "exec", "zoo-1", "--", "cat", "/tls/trust.p12"))
-    stranger.check_hostname = False
+    assert wait_for("a quorum", read_modes) == ["follower", "follower", "leader"]
+    without_cert = ssl.create_default_context(
+        cadata=run_kubectl(empty_cluster, "exec", "zoo-1", "--", "cat", "/tls/trust.p12")
+    )
+    without_cert.check_hostname = False
     with pytest.raises(ssl.SSLError, match="bad certificate"):
-        mode(addresses[0], stranger)
+        read_mode(addresses[0], without_cert)
 
-    (tmp_path / "jaas").write_text(f'Client {{ {MODULE} username="ann" password="secret"; }};')
-    assert "[zookeeper]" in listed(addresses[0], f"-Djava.security.auth.login.config={tmp_path / 'jaas'}")
-    assert "client failed to authenticate" in listed(addresses[0])
+    (tmp_path / "jaas").write_text(f'Client {{ {LOGIN_MODULE} username="ann" password="secret"; }};')
+    assert "[zookeeper]" in list_root(addresses[0], f"-Djava.security.auth.login.config={tmp_path / 'jaas'}")
+    assert "client failed to authenticate" in list_root(addresses[0])

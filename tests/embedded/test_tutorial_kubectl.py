@@ -1,6 +1,6 @@
-"""The Kubernetes tutorial, typed row by row with the real kubectl against `zktui demo --serve`, and what it prints.
+"""The Kubernetes ZooKeeper tutorial, run command by command with the real kubectl against `zktui demo --serve`.
 
-In the tutorial's own order and with the tutorial's own manifest; each test goes on where the one before ended.
+The tests check the output. They use the tutorial's manifest and order, and each continues from the previous one.
 """
 
 from __future__ import annotations
@@ -14,131 +14,137 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.scenarios.cluster import Stage, eventually, kubectl_program
+from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
 
 MANIFEST = Path(__file__).with_name("tutorial.yaml")
-CPU = "/spec/template/spec/containers/0/resources/requests/cpu"
+CPU_REQUEST_PATH = "/spec/template/spec/containers/0/resources/requests/cpu"
 MEMBERS = ("zk-0", "zk-1", "zk-2")
 NODES = tuple(f"node-{number}" for number in range(1, 5))
 
 
-class Typed:
-    """The tutorial's terminal. `home` is filled by the chapter on maintenance."""
+class TutorialKubectl:
+    """Runs the tutorial's kubectl commands. `test_node_failure` fills `initial_nodes` for the maintenance tests."""
 
-    def __init__(self, stage: Stage, program: str) -> None:
-        self.stage = stage
+    def __init__(self, cluster: ScenarioCluster, program: str) -> None:
+        self.cluster = cluster
         self._program = program
-        self.home: dict[str, str] = {}
+        self.initial_nodes: dict[str, str] = {}
 
-    def __call__(self, *words: str, code: int = 0, timeout: float = CLUSTER_DEADLINE) -> str:
-        """What `kubectl words…` prints, both streams."""
-        ended = self.stage.kubectl(*words, timeout=timeout)
-        assert ended.code == code, ended
-        return ended.out + ended.err
+    def __call__(self, *args: str, code: int = 0, timeout: float = CLUSTER_DEADLINE) -> str:
+        """Run kubectl, check its exit code, and return its stdout and stderr."""
+        result = self.cluster.kubectl(*args, timeout=timeout)
+        assert result.code == code, result
+        return result.out + result.err
 
-    def rows(self, *words: str) -> list[list[str]]:
-        """A table's rows without its header, columns apart."""
-        return [re.split(r" {2,}", line.strip()) for line in self(*words).splitlines()[1:]]
+    def get_rows(self, *args: str) -> list[list[str]]:
+        """Return the rows of a table, split into columns and without the header."""
+        return [re.split(r" {2,}", line.strip()) for line in self(*args).splitlines()[1:]]
 
-    def zk(self, pod: str, *words: str) -> list[str]:
-        """What its client prints, typed again while the member does not serve: Ready is by ``ruok`` here, alive."""
+    def run_zk_cli(self, pod: str, *args: str) -> list[str]:
+        """Run zkCli.sh in the pod, and return its output lines.
 
-        def served() -> str | None:
-            ended = self.stage.kubectl("exec", pod, "--", "zkCli.sh", *words)
-            return ended.out + ended.err if ended.code == 0 else None
+        The command is retried until the member is serving, because the readiness probe (`ruok`) only shows that it is
+        alive.
+        """
 
-        return eventually(f"{pod} to answer {words}", served).splitlines()
+        def try_command() -> str | None:
+            result = self.cluster.kubectl("exec", pod, "--", "zkCli.sh", *args)
+            return result.out + result.err if result.code == 0 else None
 
-    def watching(self, *words: str) -> subprocess.Popen[str]:
-        """A command that goes on; kill it to read what it printed."""
+        return wait_for(f"{pod} to answer {args}", try_command).splitlines()
+
+    def spawn(self, *args: str) -> subprocess.Popen[str]:
+        """Start a long-running kubectl command. Terminate it to read its output."""
         return subprocess.Popen(
-            [self._program, *words],
-            env=dict(self.stage.environment()),
+            [self._program, *args],
+            env=dict(self.cluster.build_env()),
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
         )
 
-    def ready(self, *members: str) -> bool:
-        found = {row[0]: row[1:3] for row in self.rows("get", "pods", "-l", "app=zk")}
-        return all(found.get(name) == ["1/1", "Running"] for name in members or MEMBERS)
+    def are_ready(self, *members: str) -> bool:
+        states = {row[0]: row[1:3] for row in self.get_rows("get", "pods", "-l", "app=zk")}
+        return all(states.get(name) == ["1/1", "Running"] for name in members or MEMBERS)
 
 
 @pytest.fixture(scope="module")
-def typed(tmp_path_factory: pytest.TempPathFactory) -> Generator[Typed]:
-    program = kubectl_program()
+def kubectl(tmp_path_factory: pytest.TempPathFactory) -> Generator[TutorialKubectl]:
+    program = find_kubectl()
     if program is None:
         pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
-    stage = Stage(tmp_path_factory.mktemp("tutorial"), 4, 0)
+    cluster = ScenarioCluster(tmp_path_factory.mktemp("tutorial"), 4, 0)
     try:
-        eventually("the kubeconfig", stage.kubeconfig.exists, DEADLINE)
-        yield Typed(stage, program)
+        wait_for("the kubeconfig", cluster.kubeconfig.exists, DEADLINE)
+        yield TutorialKubectl(cluster, program)
     finally:
-        stage.strike()
+        cluster.stop()
 
 
-def states(output: str) -> list[tuple[str, str, str]]:
-    """(pod, READY, STATUS) of each line of `get pods -w`, repetitions left out."""
-    found: list[tuple[str, str, str]] = []
+def parse_pod_states(output: str) -> list[tuple[str, str, str]]:
+    """Return (pod, READY, STATUS) for each line of `get pods -w`, without consecutive duplicates."""
+    states: list[tuple[str, str, str]] = []
     for line in output.splitlines():
         pod, ready, status, *_ = line.split()
-        if pod != "NAME" and found[-1:] != [(pod, ready, status)]:
-            found.append((pod, ready, status))
-    return found
+        if pod != "NAME" and states[-1:] != [(pod, ready, status)]:
+            states.append((pod, ready, status))
+    return states
 
 
-def in_order(wanted: list[tuple[str, str, str]], seen: list[tuple[str, str, str]]) -> bool:
-    rest = iter(seen)
-    return all(one in rest for one in wanted)
+def is_subsequence(expected: list[tuple[str, str, str]], states: list[tuple[str, str, str]]) -> bool:
+    remaining = iter(states)
+    return all(state in remaining for state in expected)
 
 
 # -- Creating an ensemble ----------------------------------------------------------------------------------
 
 
 @pytest.mark.sample
-def test_creating(typed: Typed) -> None:
-    watch = typed.watching("get", "pods", "-w", "-l", "app=zk")
+def test_create_ensemble(kubectl: TutorialKubectl) -> None:
+    watch = kubectl.spawn("get", "pods", "-w", "-l", "app=zk")
     try:
-        assert typed("apply", "-f", str(MANIFEST)).splitlines() == [
+        assert kubectl("apply", "-f", str(MANIFEST)).splitlines() == [
             "service/zk-hs created",
             "service/zk-cs created",
             "poddisruptionbudget.policy/zk-pdb created",
             "statefulset.apps/zk created",
         ]
-        eventually("three members", typed.ready)
+        wait_for("three members", kubectl.are_ready)
     finally:
         watch.terminate()
-    seen = states(watch.communicate(timeout=DEADLINE)[0])
-    each = [("0/1", "Pending"), ("0/1", "ContainerCreating"), ("0/1", "Running"), ("1/1", "Running")]
-    assert in_order([(pod, *state) for pod in MEMBERS for state in each], seen), seen
-    assert [row[:3] for row in typed.rows("get", "pods", "-l", "app=zk")] == [[p, "1/1", "Running"] for p in MEMBERS]
-    # Once more: kubectl sends what the server writes in another way (0.5 as 500m), and nothing comes of it.
-    assert typed("apply", "-f", str(MANIFEST)).splitlines() == [
+    states = parse_pod_states(watch.communicate(timeout=DEADLINE)[0])
+    startup_states = [("0/1", "Pending"), ("0/1", "ContainerCreating"), ("0/1", "Running"), ("1/1", "Running")]
+    assert is_subsequence([(pod, *state) for pod in MEMBERS for state in startup_states], states), states
+    assert [row[:3] for row in kubectl.get_rows("get", "pods", "-l", "app=zk")] == [
+        [pod, "1/1", "Running"] for pod in MEMBERS
+    ]
+    # Apply again. kubectl patches values that the server normalized (0.5 to 500m), but nothing changes.
+    assert kubectl("apply", "-f", str(MANIFEST)).splitlines() == [
         "service/zk-hs unchanged",
         "service/zk-cs unchanged",
         "poddisruptionbudget.policy/zk-pdb configured",
         "statefulset.apps/zk configured",
     ]
-    assert typed("get", "sts,pdb", "-o", "jsonpath={.items[*].metadata.generation}") == "1 1"
+    assert kubectl("get", "sts,pdb", "-o", "jsonpath={.items[*].metadata.generation}") == "1 1"
 
 
 # -- Identity, consensus, sanity ---------------------------------------------------------------------------
 
 
 @pytest.mark.sample
-def test_identity(typed: Typed) -> None:
+def test_identity(kubectl: TutorialKubectl) -> None:
     for number, pod in enumerate(MEMBERS):
-        assert typed("exec", pod, "--", "hostname") == f"{pod}\n"
-        assert typed("exec", pod, "--", "cat", "/var/lib/zookeeper/data/myid") == f"{number + 1}\n"
-        assert typed("exec", pod, "--", "hostname", "-f") == f"{pod}.zk-hs.default.svc.cluster.local\n"
+        assert kubectl("exec", pod, "--", "hostname") == f"{pod}\n"
+        assert kubectl("exec", pod, "--", "cat", "/var/lib/zookeeper/data/myid") == f"{number + 1}\n"
+        assert kubectl("exec", pod, "--", "hostname", "-f") == f"{pod}.zk-hs.default.svc.cluster.local\n"
 
 
-def test_consensus(typed: Typed) -> None:
+def test_consensus(kubectl: TutorialKubectl) -> None:
     settings = dict(
-        line.split("=", 1) for line in typed("exec", "zk-0", "--", "cat", "/opt/zookeeper/conf/zoo.cfg").splitlines()
+        line.split("=", 1) for line in kubectl("exec", "zk-0", "--", "cat", "/opt/zookeeper/conf/zoo.cfg").splitlines()
     )
-    # The whitelist is of ZooKeeper 3.5 and later; the tutorial's image answers every four-letter word without.
+    # ZooKeeper 3.5 and later need the whitelist. The tutorial's image allows every four-letter word without it.
     assert settings.pop("4lw.commands.whitelist") == "*"
     assert settings == {
         "clientPort": "2181",
@@ -156,41 +162,41 @@ def test_consensus(typed: Typed) -> None:
     }
 
 
-def test_sanity(typed: Typed) -> None:
-    created = typed.zk("zk-0", "create", "/hello", "world")
+def test_sanity(kubectl: TutorialKubectl) -> None:
+    created = kubectl.run_zk_cli("zk-0", "create", "/hello", "world")
     assert created[-1] == "Created /hello"
     assert "WatchedEvent state:SyncConnected type:None path:null" in "\n".join(created)
-    assert typed.zk("zk-1", "get", "/hello")[-1] == "world"
-    stat = typed.zk("zk-1", "get", "-s", "/hello")
+    assert kubectl.run_zk_cli("zk-1", "get", "/hello")[-1] == "world"
+    stat = kubectl.run_zk_cli("zk-1", "get", "-s", "/hello")
     assert [line.split(" = ")[0] for line in stat[stat.index("world") + 1 :]] == [
         *("cZxid", "ctime", "mZxid", "mtime", "pZxid", "cversion", "dataVersion", "aclVersion", "ephemeralOwner"),
         *("dataLength", "numChildren"),
     ]
-    # As the tutorial has it typed: an older kubectl still takes it, with a warning.
-    ended = typed.stage.kubectl("exec", "zk-1", "zkCli.sh", "get", "/hello")
-    if ended.code == 0:
-        assert "world" in ended.out.splitlines() and "exec [POD] [COMMAND] is DEPRECATED" in ended.err
+    # The tutorial omits `--`, which an older kubectl still accepts with a warning.
+    result = kubectl.cluster.kubectl("exec", "zk-1", "zkCli.sh", "get", "/hello")
+    if result.code == 0:
+        assert "world" in result.out.splitlines() and "exec [POD] [COMMAND] is DEPRECATED" in result.err
     else:
-        assert "exec [POD] [COMMAND] is not supported" in ended.err
+        assert "exec [POD] [COMMAND] is not supported" in result.err
 
 
 # -- Storage -----------------------------------------------------------------------------------------------
 
 
-def test_storage(typed: Typed) -> None:
-    # Newer ones add "from default namespace".
-    assert typed("delete", "statefulset", "zk").startswith('statefulset.apps "zk" deleted')
-    eventually("the members to be gone", lambda: typed("get", "pods").startswith("No resources found"))
-    applied = typed("apply", "-f", str(MANIFEST)).splitlines()
+def test_storage(kubectl: TutorialKubectl) -> None:
+    # Newer kubectl versions append "from default namespace".
+    assert kubectl("delete", "statefulset", "zk").startswith('statefulset.apps "zk" deleted')
+    wait_for("the members to be gone", lambda: kubectl("get", "pods").startswith("No resources found"))
+    applied = kubectl("apply", "-f", str(MANIFEST)).splitlines()
     assert applied == [
         "service/zk-hs unchanged",
         "service/zk-cs unchanged",
         "poddisruptionbudget.policy/zk-pdb configured",
         "statefulset.apps/zk created",
     ]
-    eventually("three members", typed.ready)
-    assert typed.zk("zk-2", "get", "/hello")[-1] == "world"
-    claims = typed.rows("get", "pvc", "-l", "app=zk")
+    wait_for("three members", kubectl.are_ready)
+    assert kubectl.run_zk_cli("zk-2", "get", "/hello")[-1] == "world"
+    claims = kubectl.get_rows("get", "pvc", "-l", "app=zk")
     assert [[row[0], row[1], *row[3:5]] for row in claims] == [
         [f"datadir-{pod}", "Bound", "10Gi", "RWO"] for pod in MEMBERS
     ]
@@ -199,9 +205,9 @@ def test_storage(typed: Typed) -> None:
 # -- Configuration, logging, non-root ----------------------------------------------------------------------
 
 
-def test_configuration(typed: Typed) -> None:
-    text = typed("get", "sts", "zk", "-o", "yaml")
-    flags = dict(found for found in re.findall(r"--(\w+)=(\S+)", text.partition("\nspec:")[2]))
+def test_configuration(kubectl: TutorialKubectl) -> None:
+    text = kubectl("get", "sts", "zk", "-o", "yaml")
+    flags = dict(pair for pair in re.findall(r"--(\w+)=(\S+)", text.partition("\nspec:")[2]))
     assert flags == {
         "servers": "3",
         "data_dir": "/var/lib/zookeeper/data",
@@ -223,8 +229,8 @@ def test_configuration(typed: Typed) -> None:
     }
 
 
-def test_logging(typed: Typed) -> None:
-    assert typed("exec", "zk-0", "--", "cat", "/usr/etc/zookeeper/log4j.properties").splitlines() == [
+def test_logging(kubectl: TutorialKubectl) -> None:
+    assert kubectl("exec", "zk-0", "--", "cat", "/usr/etc/zookeeper/log4j.properties").splitlines() == [
         "zookeeper.root.logger=CONSOLE",
         "zookeeper.console.threshold=INFO",
         "log4j.rootLogger=${zookeeper.root.logger}",
@@ -233,153 +239,157 @@ def test_logging(typed: Typed) -> None:
         "log4j.appender.CONSOLE.layout=org.apache.log4j.PatternLayout",
         "log4j.appender.CONSOLE.layout.ConversionPattern=%d{ISO8601} [myid:%X{myid}] - %-5p [%t:%C{1}@%L] - %m%n",
     ]
-    lines = typed("logs", "zk-0", "--tail", "20").splitlines()
+    lines = kubectl("logs", "zk-0", "--tail", "20").splitlines()
     assert len(lines) == 20
     assert all(re.match(r"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} \[myid:.*\] - (INFO|WARN)", line) for line in lines)
 
 
-def test_non_root(typed: Typed) -> None:
-    header, shell, server, *_ = typed("exec", "zk-0", "--", "ps", "-elf").splitlines()
+def test_non_root(kubectl: TutorialKubectl) -> None:
+    header, shell, server, *_ = kubectl("exec", "zk-0", "--", "ps", "-elf").splitlines()
     columns = ["F", "S", "UID", "PID", "PPID", "C", "PRI", "NI", "ADDR", "SZ", "WCHAN", "STIME", "TTY", "TIME", "CMD"]
     assert header.split() == columns
     assert shell.split()[1:5] == ["S", "zookeep+", "1", "0"]
     assert shell.split()[14:17] == ["sh", "-c", "start-zookeeper"]
     assert (server.split()[2], server.split()[14]) == ("zookeep+", "java")
-    folder = typed("exec", "zk-0", "--", "ls", "-ld", "/var/lib/zookeeper/data")
-    assert re.fullmatch(r"drwx\S+ +\d+ zookeeper zookeeper +\d+ \w{3} +\d+ \d\d:\d\d /var/lib/zookeeper/data\n", folder)
+    listing = kubectl("exec", "zk-0", "--", "ls", "-ld", "/var/lib/zookeeper/data")
+    assert re.fullmatch(
+        r"drwx\S+ +\d+ zookeeper zookeeper +\d+ \w{3} +\d+ \d\d:\d\d /var/lib/zookeeper/data\n", listing
+    )
 
 
-# -- The process: update, history, undo ------------------------------------------------------------------------
+# -- Update, history, undo --
 
 
-def test_updating_the_process(typed: Typed) -> None:
-    patch = json.dumps([{"op": "replace", "path": CPU, "value": "0.3"}])
-    assert typed("patch", "sts", "zk", "--type=json", f"-p={patch}") == "statefulset.apps/zk patched\n"
-    said = typed("rollout", "status", "sts/zk", "--timeout=200s").splitlines()
-    assert re.fullmatch(r"statefulset rolling update complete 3 pods at revision zk-\w+\.\.\.", said[-1])
-    assert {re.sub(r"\d|zk-\w+", "_", line) for line in said[:-1]} == {
+def test_rolling_update(kubectl: TutorialKubectl) -> None:
+    patch = json.dumps([{"op": "replace", "path": CPU_REQUEST_PATH, "value": "0.3"}])
+    assert kubectl("patch", "sts", "zk", "--type=json", f"-p={patch}") == "statefulset.apps/zk patched\n"
+    output = kubectl("rollout", "status", "sts/zk", "--timeout=200s").splitlines()
+    assert re.fullmatch(r"statefulset rolling update complete 3 pods at revision zk-\w+\.\.\.", output[-1])
+    assert {re.sub(r"\d|zk-\w+", "_", line) for line in output[:-1]} == {
         "Waiting for _ pods to be ready...",
         "waiting for statefulset rolling update to complete _ pods at revision _...",
     }
-    pods = json.loads(typed("get", "pods", "-l", "app=zk", "-o", "json"))["items"]
+    pods = json.loads(kubectl("get", "pods", "-l", "app=zk", "-o", "json"))["items"]
     assert {pod["spec"]["containers"][0]["resources"]["requests"]["cpu"] for pod in pods} == {"300m"}
-    births = sorted(pods, key=lambda pod: pod["metadata"]["creationTimestamp"])
-    assert [pod["metadata"]["name"] for pod in births] == ["zk-2", "zk-1", "zk-0"]
+    by_age = sorted(pods, key=lambda pod: pod["metadata"]["creationTimestamp"])
+    assert [pod["metadata"]["name"] for pod in by_age] == ["zk-2", "zk-1", "zk-0"]
     history = ["statefulset.apps/zk", "REVISION  CHANGE-CAUSE", "1         <none>", "2         <none>"]
-    assert [line.strip() for line in typed("rollout", "history", "sts/zk").splitlines() if line] == history
+    assert [line.strip() for line in kubectl("rollout", "history", "sts/zk").splitlines() if line] == history
 
 
-def test_undoing(typed: Typed) -> None:
-    assert typed("rollout", "undo", "sts/zk").startswith("statefulset.apps/zk rolled back\n")
-    typed("rollout", "status", "sts/zk", "--timeout=200s")
-    pods = json.loads(typed("get", "pods", "-l", "app=zk", "-o", "json"))["items"]
+def test_rollout_undo(kubectl: TutorialKubectl) -> None:
+    assert kubectl("rollout", "undo", "sts/zk").startswith("statefulset.apps/zk rolled back\n")
+    kubectl("rollout", "status", "sts/zk", "--timeout=200s")
+    pods = json.loads(kubectl("get", "pods", "-l", "app=zk", "-o", "json"))["items"]
     assert {pod["spec"]["containers"][0]["resources"]["requests"]["cpu"] for pod in pods} == {"500m"}
-    assert typed("rollout", "history", "sts/zk").split()[-4:] == ["2", "<none>", "3", "<none>"]
-    assert typed.zk("zk-0", "get", "/hello")[-1] == "world"
+    assert kubectl("rollout", "history", "sts/zk").split()[-4:] == ["2", "<none>", "3", "<none>"]
+    assert kubectl.run_zk_cli("zk-0", "get", "/hello")[-1] == "world"
 
 
 # -- Failure ---------------------------------------------------------------------------------------------------
 
 
-def test_a_process_that_fails(typed: Typed) -> None:
-    processes = typed("exec", "zk-0", "--", "ps", "-ef").splitlines()
+def test_process_failure(kubectl: TutorialKubectl) -> None:
+    processes = kubectl("exec", "zk-0", "--", "ps", "-ef").splitlines()
     assert processes[0].split() == ["UID", "PID", "PPID", "C", "STIME", "TTY", "TIME", "CMD"]
     assert [line.split()[2] for line in processes[1:3]] == ["0", "1"]
     assert processes[1].split()[1] == "1"
-    watch = typed.watching("get", "pod", "-w", "-l", "app=zk")
+    watch = kubectl.spawn("get", "pod", "-w", "-l", "app=zk")
     try:
-        assert typed("exec", "zk-0", "--", "pkill", "java") == ""
-        eventually("zk-0 to have restarted", lambda: "1 (" in typed("get", "pod", "zk-0") and typed.ready())
+        assert kubectl("exec", "zk-0", "--", "pkill", "java") == ""
+        wait_for("zk-0 to have restarted", lambda: "1 (" in kubectl("get", "pod", "zk-0") and kubectl.are_ready())
     finally:
         watch.terminate()
-    seen = states(watch.communicate(timeout=DEADLINE)[0])
-    assert in_order([("zk-0", "0/1", "Error"), ("zk-0", "0/1", "Running"), ("zk-0", "1/1", "Running")], seen), seen
-    restarts = {row[0]: row[3].split()[0] for row in typed.rows("get", "pods", "-l", "app=zk")}
+    states = parse_pod_states(watch.communicate(timeout=DEADLINE)[0])
+    assert is_subsequence([("zk-0", "0/1", "Error"), ("zk-0", "0/1", "Running"), ("zk-0", "1/1", "Running")], states), (
+        states
+    )
+    restarts = {row[0]: row[3].split()[0] for row in kubectl.get_rows("get", "pods", "-l", "app=zk")}
     assert restarts == {"zk-0": "1", "zk-1": "0", "zk-2": "0"}
 
 
-def test_a_probe_that_fails(typed: Typed) -> None:
-    assert typed("exec", "zk-0", "--", "rm", "/usr/bin/zookeeper-ready") == ""
-    eventually("zk-0 not to be ready", lambda: typed.rows("get", "pod", "zk-0")[0][1] == "0/1")
-    eventually("zk-0 to be restarted", lambda: "2 (" in typed("get", "pod", "zk-0"))
-    eventually("zk-0 to be ready again", typed.ready)
-    told = typed("get", "events", "--field-selector", "involvedObject.name=zk-0,reason=Unhealthy")
-    assert "Readiness probe failed: sh: 1: zookeeper-ready: not found" in told
-    assert "Liveness probe failed: sh: 1: zookeeper-ready: not found" in told
-    killed = "Container kubernetes-zookeeper failed liveness probe, will be restarted"
-    assert killed in typed("get", "events", "--field-selector", "involvedObject.name=zk-0,reason=Killing")
+def test_probe_failure(kubectl: TutorialKubectl) -> None:
+    assert kubectl("exec", "zk-0", "--", "rm", "/usr/bin/zookeeper-ready") == ""
+    wait_for("zk-0 not to be ready", lambda: kubectl.get_rows("get", "pod", "zk-0")[0][1] == "0/1")
+    wait_for("zk-0 to be restarted", lambda: "2 (" in kubectl("get", "pod", "zk-0"))
+    wait_for("zk-0 to be ready again", kubectl.are_ready)
+    output = kubectl("get", "events", "--field-selector", "involvedObject.name=zk-0,reason=Unhealthy")
+    assert "Readiness probe failed: sh: 1: zookeeper-ready: not found" in output
+    assert "Liveness probe failed: sh: 1: zookeeper-ready: not found" in output
+    kill_message = "Container kubernetes-zookeeper failed liveness probe, will be restarted"
+    assert kill_message in kubectl("get", "events", "--field-selector", "involvedObject.name=zk-0,reason=Killing")
 
 
-def test_node_failure(typed: Typed) -> None:
-    homes = {pod: typed("get", "pod", pod, "--template", "{{.spec.nodeName}}") for pod in MEMBERS}
-    assert len(set(homes.values())) == 3
-    rule = json.loads(typed("get", "sts", "zk", "-o", "jsonpath={.spec.template.spec.affinity.podAntiAffinity}"))[
+def test_node_failure(kubectl: TutorialKubectl) -> None:
+    nodes = {pod: kubectl("get", "pod", pod, "--template", "{{.spec.nodeName}}") for pod in MEMBERS}
+    assert len(set(nodes.values())) == 3
+    terms = json.loads(kubectl("get", "sts", "zk", "-o", "jsonpath={.spec.template.spec.affinity.podAntiAffinity}"))[
         "requiredDuringSchedulingIgnoredDuringExecution"
     ]
-    assert [one["topologyKey"] for one in rule] == ["kubernetes.io/hostname"]
-    typed.home = homes
+    assert [term["topologyKey"] for term in terms] == ["kubernetes.io/hostname"]
+    kubectl.initial_nodes = nodes
 
 
 # -- Maintenance -----------------------------------------------------------------------------------------------
 
 
-def test_four_nodes_and_a_budget(typed: Typed) -> None:
-    assert [row[:2] for row in typed.rows("get", "nodes")] == [[name, "Ready"] for name in NODES]
-    budget = typed("get", "pdb", "zk-pdb").splitlines()
+def test_nodes_and_pdb_before_maintenance(kubectl: TutorialKubectl) -> None:
+    assert [row[:2] for row in kubectl.get_rows("get", "nodes")] == [[name, "Ready"] for name in NODES]
+    budget = kubectl("get", "pdb", "zk-pdb").splitlines()
     assert re.split(r" {2,}", budget[0]) == ["NAME", "MIN AVAILABLE", "MAX UNAVAILABLE", "ALLOWED DISRUPTIONS", "AGE"]
     assert budget[1].split()[:4] == ["zk-pdb", "N/A", "1", "1"]
 
 
-def drain(typed: Typed, node: str, code: int = 0, timeout: str = "60s") -> str:
+def drain(kubectl: TutorialKubectl, node: str, code: int = 0, timeout: str = "60s") -> str:
     options = ("--ignore-daemonsets", "--force", "--delete-emptydir-data", f"--timeout={timeout}")
-    return typed("drain", node, *options, code=code)
+    return kubectl("drain", node, *options, code=code)
 
 
-def node_of(typed: Typed, pod: str) -> str:
-    return typed("get", "pod", pod, "--template", "{{.spec.nodeName}}")
+def get_node_name(kubectl: TutorialKubectl, pod: str) -> str:
+    return kubectl("get", "pod", pod, "--template", "{{.spec.nodeName}}")
 
 
-def test_the_first_drain_moves_a_member(typed: Typed) -> None:
-    first = typed.home["zk-0"]
-    assert drain(typed, first).splitlines() == [
+def test_first_drain_moves_member_to_spare_node(kubectl: TutorialKubectl) -> None:
+    first = kubectl.initial_nodes["zk-0"]
+    assert drain(kubectl, first).splitlines() == [
         f"node/{first} cordoned",
         "evicting pod default/zk-0",
         "pod/zk-0 evicted",
         f"node/{first} drained",
     ]
-    eventually("zk-0 on the spare node", typed.ready)
-    (spare,) = set(NODES) - set(typed.home.values())
-    assert node_of(typed, "zk-0") == spare
+    wait_for("zk-0 on the spare node", kubectl.are_ready)
+    (spare,) = set(NODES) - set(kubectl.initial_nodes.values())
+    assert get_node_name(kubectl, "zk-0") == spare
 
 
-def test_after_the_second_there_is_nowhere_to_go(typed: Typed) -> None:
-    second = typed.home["zk-1"]
-    assert f"node/{second} drained" in drain(typed, second)
-    eventually("zk-1 to be Pending", lambda: typed.rows("get", "pod", "zk-1")[0][:3] == ["zk-1", "0/1", "Pending"])
-    told = typed("describe", "pod", "zk-1")
-    assert "0/4 nodes are available: 2 node(s) didn't match pod anti-affinity rules, 2 node(s) were unsched" in told
-    assert "FailedScheduling" in told
+def test_second_drain_leaves_member_pending(kubectl: TutorialKubectl) -> None:
+    second = kubectl.initial_nodes["zk-1"]
+    assert f"node/{second} drained" in drain(kubectl, second)
+    wait_for("zk-1 to be Pending", lambda: kubectl.get_rows("get", "pod", "zk-1")[0][:3] == ["zk-1", "0/1", "Pending"])
+    output = kubectl("describe", "pod", "zk-1")
+    assert "0/4 nodes are available: 2 node(s) didn't match pod anti-affinity rules, 2 node(s) were unsched" in output
+    assert "FailedScheduling" in output
 
 
-def test_the_third_is_refused_by_the_budget(typed: Typed) -> None:
-    third = typed.home["zk-2"]
-    said = drain(typed, third, code=1, timeout="7s")
-    assert f"node/{third} cordoned\n" in said
-    assert "Cannot evict pod as it would violate the pod's disruption budget." in said
-    assert typed.rows("get", "node", third)[0][1] == "Ready,SchedulingDisabled"
-    assert typed.rows("get", "pdb", "zk-pdb")[0][3] == "0"
-    assert typed.zk("zk-0", "get", "/hello")[-1] == "world"
+def test_third_drain_is_blocked_by_pdb(kubectl: TutorialKubectl) -> None:
+    third = kubectl.initial_nodes["zk-2"]
+    output = drain(kubectl, third, code=1, timeout="7s")
+    assert f"node/{third} cordoned\n" in output
+    assert "Cannot evict pod as it would violate the pod's disruption budget." in output
+    assert kubectl.get_rows("get", "node", third)[0][1] == "Ready,SchedulingDisabled"
+    assert kubectl.get_rows("get", "pdb", "zk-pdb")[0][3] == "0"
+    assert kubectl.run_zk_cli("zk-0", "get", "/hello")[-1] == "world"
 
 
-def test_uncordoned_it_goes_on(typed: Typed) -> None:
-    first, third = typed.home["zk-0"], typed.home["zk-2"]
-    assert typed("uncordon", first) == f"node/{first} uncordoned\n"
-    eventually("zk-1 to be ready again", typed.ready)
-    assert node_of(typed, "zk-1") == first
-    eventually("the budget to allow one", lambda: typed.rows("get", "pdb", "zk-pdb")[0][3] == "1", DEADLINE)
-    assert f"pod/zk-2 evicted\nnode/{third} drained\n" in drain(typed, third)
-    second = typed.home["zk-1"]
-    assert typed("uncordon", second, third) == f"node/{second} uncordoned\nnode/{third} uncordoned\n"
-    eventually("all three again", typed.ready)
-    assert [row[:2] for row in typed.rows("get", "nodes")] == [[name, "Ready"] for name in NODES]
-    assert typed.zk("zk-2", "get", "/hello")[-1] == "world"
+def test_uncordon_lets_third_drain_complete(kubectl: TutorialKubectl) -> None:
+    first, third = kubectl.initial_nodes["zk-0"], kubectl.initial_nodes["zk-2"]
+    assert kubectl("uncordon", first) == f"node/{first} uncordoned\n"
+    wait_for("zk-1 to be ready again", kubectl.are_ready)
+    assert get_node_name(kubectl, "zk-1") == first
+    wait_for("the budget to allow one", lambda: kubectl.get_rows("get", "pdb", "zk-pdb")[0][3] == "1", DEADLINE)
+    assert f"pod/zk-2 evicted\nnode/{third} drained\n" in drain(kubectl, third)
+    second = kubectl.initial_nodes["zk-1"]
+    assert kubectl("uncordon", second, third) == f"node/{second} uncordoned\nnode/{third} uncordoned\n"
+    wait_for("all three again", kubectl.are_ready)
+    assert [row[:2] for row in kubectl.get_rows("get", "nodes")] == [[name, "Ready"] for name in NODES]
+    assert kubectl.run_zk_cli("zk-2", "get", "/hello")[-1] == "world"

@@ -1,4 +1,4 @@
-"""A demo cluster in this process, with two witnesses that do not rely on zktui: its API server's hooks, and kazoo."""
+"""A demo cluster in this process, observed independently of zktui through its API server's hooks and through kazoo."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ from kazoo.client import KazooClient
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios import fork_server
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Ended, eventually
-from tests.scenarios.waits import PODS, container
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import CommandResult, wait_for
+from tests.scenarios.waits import PODS_PATH, get_container_status
 from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.cluster import DemoCluster
 from zktui.demo.storage.errors import ApiError
 
-REVIEWS = ("selfsubjectaccessreviews", "selfsubjectrulesreviews", "selfsubjectreviews")
+REVIEW_RESOURCES = ("selfsubjectaccessreviews", "selfsubjectrulesreviews", "selfsubjectreviews")
 
 
 def is_write(info: RequestInfo, request: web.Request) -> bool:
@@ -33,18 +33,18 @@ def is_write(info: RequestInfo, request: web.Request) -> bool:
         return any("kill" in argument.split() for argument in request.query.getall("command", ()))
     if info.verb in ("get", "list", "watch") or info.subresource == "portforward":
         return False
-    return not info.dry_run and info.rbac_resource not in REVIEWS
+    return not info.dry_run and info.rbac_resource not in REVIEW_RESOURCES
 
 
 class WitnessedCluster:
     """Runs zktui commands, and records the writes that reach the API server."""
 
-    def __init__(self, cluster: DemoCluster, folder: Path, api: Api, zookeeper: KazooClient) -> None:
+    def __init__(self, cluster: DemoCluster, folder: Path, api: RawApiClient, zookeeper: KazooClient) -> None:
         self.folder = folder
         self.api = api
         self.zookeeper = zookeeper
         self.writes: list[str] = []
-        self._refuses: Callable[[str], bool] = lambda _: False
+        self._should_reject: Callable[[str], bool] = lambda _: False
         self._stalls_at = ""
         self._environment = {
             "PATH": os.environ.get("PATH", os.defpath),
@@ -61,17 +61,17 @@ class WitnessedCluster:
         self.writes.append(write)
         if write == self._stalls_at:
             await asyncio.Event().wait()  # The server cancels this when the client disconnects.
-        if self._refuses(write):
+        if self._should_reject(write):
             raise ApiError(403, "Forbidden", "this test refuses every write")
 
-    def run(self, argv: Sequence[str], **environment: str) -> Ended:
+    def run(self, argv: Sequence[str], **environment: str) -> CommandResult:
         """Run a command. Its writes to the API server are recorded and refused, so that the cluster stays healthy."""
         self.writes.clear()
-        self._refuses = lambda _: True
+        self._should_reject = lambda _: True
         try:
-            return Ended(*fork_server.command(argv, self._environment | environment, CLUSTER_DEADLINE))
+            return CommandResult(*fork_server.run_forked(argv, self._environment | environment, CLUSTER_DEADLINE))
         finally:
-            self._refuses = lambda _: False
+            self._should_reject = lambda _: False
 
     def kill_at(self, write: str, argv: Sequence[str]) -> None:
         """Run a command, and kill it when it sends `write`, such as "patch nodes". That write is never applied."""
@@ -80,7 +80,7 @@ class WitnessedCluster:
         command = [sys.executable, "-m", "zktui", *argv]
         with subprocess.Popen(command, env=self._environment, stdin=subprocess.DEVNULL) as process:
             try:
-                eventually(write, lambda: write in self.writes or process.poll() is not None)
+                wait_for(write, lambda: write in self.writes or process.poll() is not None)
                 assert process.poll() is None, f"{argv} exited before it sent {write}"
             finally:
                 process.kill()
@@ -98,7 +98,10 @@ class WitnessedCluster:
 
     def list_containers(self) -> dict[str, int]:
         """Return the restart count of each pod by its UID."""
-        return {pod["metadata"]["uid"]: container(pod)["restartCount"] for pod in self.api.get(PODS)["items"]}
+        return {
+            pod["metadata"]["uid"]: get_container_status(pod)["restartCount"]
+            for pod in self.api.get(PODS_PATH)["items"]
+        }
 
 
 @contextmanager
@@ -108,7 +111,7 @@ def start_witnessed_cluster(folder: Path) -> Generator[WitnessedCluster]:
     thread = threading.Thread(target=loop.run_forever, daemon=True)
     thread.start()
 
-    def call(coroutine: Any) -> Any:
+    def run_on_loop(coroutine: Any) -> Any:
         return asyncio.run_coroutine_threadsafe(coroutine, loop).result(CLUSTER_DEADLINE)
 
     with ExitStack() as stack:
@@ -116,13 +119,13 @@ def start_witnessed_cluster(folder: Path) -> Generator[WitnessedCluster]:
         stack.callback(thread.join, DEADLINE)
         stack.callback(loop.call_soon_threadsafe, loop.stop)
         cluster = DemoCluster()
-        stack.callback(lambda: call(cluster.stop()))
-        call(cluster.__aenter__())
-        call(cluster.wait_ready(CLUSTER_DEADLINE))
+        stack.callback(lambda: run_on_loop(cluster.stop()))
+        run_on_loop(cluster.__aenter__())
+        run_on_loop(cluster.wait_ready(CLUSTER_DEADLINE))
         cluster.write_kubeconfig(folder / "kubeconfig")
-        api = Api(folder / "kubeconfig")
+        api = RawApiClient(folder / "kubeconfig")
         stack.callback(api.close)
-        zookeeper = KazooClient(f"{api.get(f'{PODS}/zk-0')['status']['podIP']}:2181", timeout=DEADLINE)
+        zookeeper = KazooClient(f"{api.get(f'{PODS_PATH}/zk-0')['status']['podIP']}:2181", timeout=DEADLINE)
         stack.callback(zookeeper.close)
         stack.callback(zookeeper.stop)
         zookeeper.start(DEADLINE)

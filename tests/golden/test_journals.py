@@ -7,15 +7,15 @@ import shutil
 
 from tests.golden.compare import assert_golden, describe_documents, parse_documents
 from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command
-from tests.ui.maintenance.run_states import review
-from tests.unit.core.discovery.test_membership import ZOOS, crews
-from tests.unit.maintenance.engine.test_recorder import ALL, QUICK, laid
-from tests.unit.maintenance.schedules.test_schedules import DIRECTED, schedule
-from tests.unit.maintenance.state.test_lease_payload import state
-from tests.unit.maintenance.state.test_stored_ensemble import LINES
-from tests.unit.operations.drills.fakes import DrillBench
-from tests.unit.operations.drills.test_storage_drill import _left_behind
-from tests.unit.operations.drills.test_storage_drill import drilled as run_storage_drill
+from tests.ui.maintenance.run_states import make_review_plan
+from tests.unit.core.discovery.test_membership import ZOO_PODS, make_owner_groups
+from tests.unit.maintenance.engine.test_recorder import ALL_NODES, FAST_OPTIONS, make_recording_harness
+from tests.unit.maintenance.schedules.test_schedules import DIRECTED, make_schedule
+from tests.unit.maintenance.state.test_lease_payload import make_state
+from tests.unit.maintenance.state.test_stored_ensemble import ZOO_CONFIG
+from tests.unit.operations.drills.fakes import DrillHarness
+from tests.unit.operations.drills.test_storage_drill import _interrupt_drill
+from tests.unit.operations.drills.test_storage_drill import run_drill as run_storage_drill
 from zktui.cli.commands.maintain import build_request
 from zktui.cli.handlers.maintain import _RunFollower, resolve_options
 from zktui.cli.handlers.plan import build_plan_document
@@ -52,7 +52,7 @@ def describe_events(label, events):
 def test_options_from_flags_to_lease_and_journal():
     """The stored names of the options are derived from field names."""
     options = resolve_options(build_request(parse_command(f"maintain node-1 {ALL_OPTIONS}")), 1)
-    record = encode_record(state(options))
+    record = encode_record(make_state(options))
     stored = {"lease": json.loads(record)["options"], "journal": options_to_json(options)}
     assert all(len(values) == len(options.__struct_fields__) for values in stored.values()), "add it to ALL_OPTIONS"
     assert decode_record(record).options == options
@@ -62,16 +62,18 @@ def test_options_from_flags_to_lease_and_journal():
 
 
 async def test_maintenance(tmp_path, capsys):
-    bench = laid(tmp_path)
-    plan = await bench.finish(bench.desk.review(ALL, QUICK))
-    lines = describe_documents("plan", [build_plan_document(plan), build_plan_document(review(FindingLevel.STOP))])
-    engine = bench.desk.start(plan, "new kernel")
-    bench.witnesses[0].felt = PROBE_SUMMARY
-    await bench.finish(_RunFollower(engine, jsonl=True).follow())
+    bench = make_recording_harness(tmp_path)
+    plan = await bench.run_until_complete(bench.service.review(ALL_NODES, FAST_OPTIONS))
+    lines = describe_documents(
+        "plan", [build_plan_document(plan), build_plan_document(make_review_plan(FindingLevel.STOP))]
+    )
+    engine = bench.service.start(plan, "new kernel")
+    bench.probes[0].summary = PROBE_SUMMARY
+    await bench.run_until_complete(_RunFollower(engine, jsonl=True).follow())
     *events, result = parse_documents(capsys.readouterr().out)
     assert events == json.loads(json.dumps([to_json(event) for event in engine.journal.events]))
     lines |= describe_documents("stream", [result]) | describe_events("journal", engine.journal.events)
-    lines |= describe_documents("event", [_build_event(notice, 0.0) for notice in bench.board.notices])
+    lines |= describe_documents("event", [_build_event(notice, 0.0) for notice in bench.event_recorder.events])
     assert_golden("maintain", lines)
 
 
@@ -80,15 +82,15 @@ def test_journal_lines_of_runs_with_faults():
     operators = {}
     for mix, seeds in ((DIRECTED, range(10)), ("stormy", range(20)), ("worst", range(10))):
         for seed in seeds:
-            simulation = schedule(mix, seed)
-            simulation.judge.on_step = lambda operator, *_: operators.setdefault(id(operator), operator)
-            simulation.play()
+            simulation = make_schedule(mix, seed)
+            simulation.checker.on_step = lambda operator, *_: operators.setdefault(id(operator), operator)
+            simulation.run()
     events = [event for operator in operators.values() for event in operator.journal]
     lines = describe_events("journal", [event for event in events if event.kind != "plan"])
     lines = {line for line in lines if ".options." not in line}  # Other tests pin plans and options, without chance.
-    (deployments,) = merge_owner_groups(crews(ZOOS, LINES, LINES, LINES))
+    (deployments,) = merge_owner_groups(make_owner_groups(ZOO_PODS, ZOO_CONFIG, ZOO_CONFIG, ZOO_CONFIG))
     lines |= describe_documents("lease record", [{"crews": owner_groups_to_json(deployments.ensemble)}])
-    lines |= describe_documents("lease record", [json.loads(encode_record(state(Options())))])
+    lines |= describe_documents("lease record", [json.loads(encode_record(make_state(Options())))])
     assert_golden("journal", lines)
 
 
@@ -106,21 +108,23 @@ async def test_process_drill(tmp_path):
     """Another member is down for a while, so that the drill waits, or for good, so that it is refused."""
     events = []
     for downtime in (20.0, math.inf):
-        bench = DrillBench(tmp_path / str(downtime))
-        bench.executor.away = 30.0
+        bench = DrillHarness(tmp_path / str(downtime))
+        bench.executor.downtime = 30.0
         leader, follower = bench.leader, bench.follower
-        drill = await bench.finish(bench.drills.review_process(bench.world.ensemble(), leader))
-        bench.world.crash(bench.world.named(follower), downtime)
+        drill = await bench.wait_for(bench.drills.review_process(bench.world.get_ensemble(), leader))
+        bench.world.crash(bench.world.find_pod(follower), downtime)
         bench.world.advance(bench.clock.now())
         with contextlib.suppress(RunStartError):
-            await bench.finish(bench.drills.run_process_drill(drill, leader, events.append))
+            await bench.wait_for(bench.drills.run_process_drill(drill, leader, events.append))
     assert_golden("drill-process", describe_events("journal", events))
 
 
 async def test_storage_drill(tmp_path):
-    bench, interrupted = DrillBench(tmp_path / "whole"), DrillBench(tmp_path / "interrupted")
+    bench, interrupted = DrillHarness(tmp_path / "whole"), DrillHarness(tmp_path / "interrupted")
     await run_storage_drill(bench)
-    await interrupted.finish(interrupted.drills.finish(await _left_behind(interrupted, "deleted"), bench.events.append))
+    await interrupted.wait_for(
+        interrupted.drills.finish(await _interrupt_drill(interrupted, "deleted"), bench.events.append)
+    )
     (folder,) = (tmp_path / "whole/drills").iterdir()
     lines = describe_events("journal", bench.events) | {f"folder: {file.name}" for file in folder.iterdir()}
     lines |= describe_documents("drill.json", parse_documents((folder / "drill.json").read_text("utf-8")))

@@ -9,15 +9,15 @@ import pytest
 
 from tests.golden.compare import assert_golden, describe_documents, parse_documents
 from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command, read_unfinished_drill
-from tests.ui.checks.reports import TROUBLED
-from tests.ui.fakes import World
-from tests.unit.cli.handlers.test_incident import line
-from tests.unit.cli.handlers.test_status_explain import session_of
-from tests.unit.cli.handlers.test_where import IN_PROD, LEASE, PLACE, RUN
-from tests.unit.maintenance.engine.test_recorder import Witness
-from tests.unit.operations.rollout.simulator import World as WorkloadWorld
-from tests.unit.operations.rollout.test_service import Api
-from tests.unit.znodes.memory_client import Memory
+from tests.ui.checks.reports import MIXED_REPORT
+from tests.ui.fakes import FakeWorld
+from tests.unit.cli.handlers.test_incident import make_log_line
+from tests.unit.cli.handlers.test_status_explain import make_session
+from tests.unit.cli.handlers.test_where import LEASE_DENIED, PROD_RUN, RUN, STAGING_CONTEXT
+from tests.unit.maintenance.engine.test_recorder import FakeProbe
+from tests.unit.operations.rollout.simulator import RolloutSimulator as WorkloadWorld
+from tests.unit.operations.rollout.test_service import FakeApplyClient
+from tests.unit.znodes.memory_client import FakeZnodeClient
 from zktui.cli.commands.deploy import build_request as build_deploy_request
 from zktui.cli.commands.rollout import build_request as build_rollout_request
 from zktui.cli.commands.znode import build_handler
@@ -43,8 +43,8 @@ from zktui.util.errors import ZktuiError
 
 @pytest.fixture
 async def world():
-    world = World()
-    world.ensemble()
+    world = FakeWorld()
+    world.set_ensemble()
     return world
 
 
@@ -54,38 +54,40 @@ def describe_output(capfd):
 
 
 async def test_status(world, tmp_path, describe_output):
-    await run_status(session_of(world, tmp_path), "json", explain=True)
+    await run_status(make_session(world, tmp_path), "json", explain=True)
     assert_golden("status", describe_output("status"))
 
 
 def test_where():
     drill, node = read_unfinished_drill(), Node("node-2", "n2")
     tainted = OutOfServiceNode("node-3", "n3", "ann", False)
-    overview = UnfinishedOverview(PLACE, (RUN,), (IN_PROD,), (drill,), (), (node,), (tainted,), (LEASE,))
+    overview = UnfinishedOverview(
+        STAGING_CONTEXT, (RUN,), (PROD_RUN,), (drill,), (), (node,), (tainted,), (LEASE_DENIED,)
+    )
     assert_golden("where", describe_documents("where", [build_where_document(overview)]))
 
 
 async def test_check(world, tmp_path, describe_output):
-    world.inspector.report = TROUBLED
-    await run_check(world.session(tmp_path), (), "json")
+    world.inspector.report = MIXED_REPORT
+    await run_check(world.make_session(tmp_path), (), "json")
     assert_golden("check", describe_output("check"))
 
 
 async def test_incident(world, tmp_path, describe_output):
-    world.logs.past["uid-zk-1"] = [line(1, 0, "LEADING - LEADER ELECTION TOOK - 230 MS")]
-    await run_incident(world.session(tmp_path), IncidentRequest(output="json"))
+    world.logs.history["uid-zk-1"] = [make_log_line(1, 0, "LEADING - LEADER ELECTION TOOK - 230 MS")]
+    await run_incident(world.make_session(tmp_path), IncidentRequest(output="json"))
     assert_golden("incident", [*describe_output("incident"), *(f"incident event: {sign.kind}" for sign in SIGNATURES)])
 
 
 def test_logs():
-    lines = (line(1, 0, "started"), LogLine("zk-1", "uid-zk-1", "", "restarted", marker=True))
+    lines = (make_log_line(1, 0, "started"), LogLine("zk-1", "uid-zk-1", "", "restarted", marker=True))
     output = "".join(map(build_json_formatter("default"), lines))
     assert_golden("logs", describe_documents("logs", parse_documents(output)))
 
 
 async def test_probe(world, tmp_path, describe_output):
     session = dataclasses.replace(
-        world.session(tmp_path), make_probe=lambda writes: Witness(writes, [], 0, PROBE_SUMMARY)
+        world.make_session(tmp_path), make_probe=lambda writes: FakeProbe(writes, [], 0, PROBE_SUMMARY)
     )
     task = asyncio.ensure_future(run_probe(session, ProbeRequest(STATUS_INTERVAL + 1, True, "jsonl")))
     while not task.done():
@@ -98,9 +100,9 @@ async def test_probe(world, tmp_path, describe_output):
 def build_workload_session(world, folder, *missing):
     """Return a session on a simulated StatefulSet. Resources named in `missing` do not exist yet."""
     simulation = WorkloadWorld()
-    ports, objects = simulation.ports(), Api(simulation, *missing)
+    ports, objects = simulation.make_clients(), FakeApplyClient(simulation, *missing)
     objects.list = ports.objects.list
-    session = world.session(folder)
+    session = world.make_session(folder)
     return dataclasses.replace(session, cluster=ports.cluster, members=ports.members, objects=objects, clock=simulation)
 
 
@@ -159,7 +161,7 @@ ZNODE_COMMANDS = """
 
 
 async def test_znode_commands_exports_and_undo_files(tmp_path, capfd, describe_output):
-    memory, export = Memory(), tmp_path / "export.jsonl"
+    memory, export = FakeZnodeClient(), tmp_path / "export.jsonl"
     for path, data in {"/app/text": b"one", "/app/binary": b"\xff", "/other/text": b"1", "/other/more": b""}.items():
         memory.put(path, data)
     memory.put("/owned/lock", b"", CreateMode.EPHEMERAL)

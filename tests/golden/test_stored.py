@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from tests.golden.compare import parse_documents
 from tests.golden.samples import STORED, STORED_CLUSTER, read_unfinished_drill
-from tests.ui.fakes import World
-from tests.unit.maintenance.resume.test_from_journals import STORED as V1_JOURNALS
-from tests.unit.znodes.transfer.test_export_file import RELEASED
+from tests.ui.fakes import FakeWorld
+from tests.unit.maintenance.resume.test_from_journals import STORED_JOURNALS_DIR as V1_JOURNALS
+from tests.unit.znodes.transfer.test_export_file import RELEASED_DIR
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.resources import LEASES, NODES
 from zktui.clients.kube.codec.decode import encode_lease
@@ -204,17 +204,17 @@ def test_storage_drill(tmp_path):
     assert list_unfinished_drills(STATE, STORED_CLUSTER) == ()
 
 
-@for_each_file((RELEASED / "exports").iterdir(), 3)
+@for_each_file((RELEASED_DIR / "exports").iterdir(), 3)
 def test_znode_export(file):
     _header, *stored, _end = load(file)
     with load_export(str(file)) as records:
         assert [encode_record(records.get(row["path"])) for row in stored] == stored
 
 
-@for_each_file((RELEASED / "znodes").glob("*.jsonl"), 10)
+@for_each_file((RELEASED_DIR / "znodes").glob("*.jsonl"), 10)
 def test_znode_undo_file(file):
     header, *rows = load(file)
-    (backup,) = (backup for backup in list_backups(RELEASED) if backup.file == file)
+    (backup,) = (backup for backup in list_backups(RELEASED_DIR) if backup.file == file)
     assert (backup.ensemble_id, backup.description, backup.created_at) == (
         header["place"],
         header["what"],
@@ -254,6 +254,6 @@ async def test_bookmarks_theme_and_lesson(tmp_path):
     bookmarks = NavigationHistory(folder, f"{STORED_CLUSTER.context} {STORED_CLUSTER.server}")
     bookmarks.set_ensemble("default/zk")
     assert bookmarks.suggestions == ("/aaa",)
-    session = dataclasses.replace(World().session(folder), config=read_config(CONFIG))
+    session = dataclasses.replace(FakeWorld().make_session(folder), config=read_config(CONFIG))
     assert resolve_initial_theme(session, ("nord", "zktui-contrast")) == "nord"
     assert LessonPanel(session, None)._lesson_index == 2

@@ -1,4 +1,4 @@
-"""Requests to the API server as they go over the wire, for what a scenario sets up and for refusals word by word."""
+"""A raw client of the API server, for setting up scenarios and for checking the exact text of errors."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import kubernetes
 import kubernetes.stream as streaming
 
 from tests.deadline import DEADLINE
-from tests.scenarios.cluster import Ended, eventually
+from tests.scenarios.cluster import CommandResult, wait_for
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
 
 PATCH_TYPES = {
@@ -23,8 +23,8 @@ PATCH_TYPES = {
 
 
 @dataclass(frozen=True)
-class Reply:
-    """A reply: HTTP code, headers by lower-case name, and the object or Status in it."""
+class ApiResponse:
+    """An HTTP response: its code, its headers by lower-case name, and the object or Status in its body."""
 
     code: int
     headers: Mapping[str, str]
@@ -32,77 +32,76 @@ class Reply:
 
     @property
     def causes(self) -> list[tuple[str, str]]:
-        """(reason, message) of each cause of a Status."""
+        """The (reason, message) of each cause of a Status."""
         return [(cause["reason"], cause["message"]) for cause in self.body.get("details", {}).get("causes", ())]
 
 
-class Api:
-    """One client with the credentials of a kubeconfig. Paths start with `/`; bodies and replies are JSON."""
+class RawApiClient:
+    """A client with the credentials of a kubeconfig. Paths start with `/`, and bodies and responses are JSON."""
 
     def __init__(self, kubeconfig: Path) -> None:
-        self._access = ApiEndpoint.from_kubeconfig(str(kubeconfig), None, None)
-        self._access.prepare()
+        self._endpoint = ApiEndpoint.from_kubeconfig(str(kubeconfig), None, None)
+        self._endpoint.prepare()
         self._kubeconfig = kubeconfig
 
     def close(self) -> None:
-        self._access.close()
+        self._endpoint.close()
 
-    def send(self, method: str, path: str, body: Any = None, kind: str = "application/json") -> Reply:
-        """One request, never repeated."""
-        headers = {**dict(self._access.build_headers()), "Accept": "application/json", "Content-Type": kind}
-        sent = None if body is None else json.dumps(body).encode()
-        answer = self._access.client.pool_manager.request(
-            method, self._access.server + path, body=sent, headers=headers, retries=False, timeout=DEADLINE
+    def send(self, method: str, path: str, body: Any = None, content_type: str = "application/json") -> ApiResponse:
+        """Send one request, without retries."""
+        headers = {**dict(self._endpoint.build_headers()), "Accept": "application/json", "Content-Type": content_type}
+        payload = None if body is None else json.dumps(body).encode()
+        response = self._endpoint.client.pool_manager.request(
+            method, self._endpoint.server + path, body=payload, headers=headers, retries=False, timeout=DEADLINE
         )
-        lower = {name.lower(): value for name, value in answer.headers.items()}
-        return Reply(answer.status, lower, json.loads(answer.data) if answer.data else None)
+        response_headers = {name.lower(): value for name, value in response.headers.items()}
+        return ApiResponse(response.status, response_headers, json.loads(response.data) if response.data else None)
 
     def get(self, path: str) -> Any:
-        return done(self.send("GET", path))
+        return unwrap_response(self.send("GET", path))
 
     def create(self, path: str, body: Any) -> Any:
-        return done(self.send("POST", path, body))
+        return unwrap_response(self.send("POST", path, body))
 
-    def patch(self, path: str, body: Any, kind: str = "merge") -> Any:
-        return done(self.send("PATCH", path, body, PATCH_TYPES[kind]))
+    def patch(self, path: str, body: Any, patch_type: str = "merge") -> Any:
+        return unwrap_response(self.send("PATCH", path, body, PATCH_TYPES[patch_type]))
 
     def apply(self, path: str, body: Any, manager: str) -> Any:
-        """Server-side apply, by force."""
+        """Apply the object on the server side, forcing conflicts."""
         query = f"{path}?fieldManager={manager}&force=true"
-        return done(self.send("PATCH", query, body, "application/apply-patch+yaml"))
+        return unwrap_response(self.send("PATCH", query, body, "application/apply-patch+yaml"))
 
     def watch(self, path: str, version: str, seconds: int) -> Generator[Any]:
-        """Events of a list since a resourceVersion, for so long at most."""
+        """Yield the watch events of a list since a resourceVersion, for at most `seconds`."""
         query = f"{path}?watch=true&resourceVersion={version}&timeoutSeconds={seconds}"
-        headers = {**dict(self._access.build_headers()), "Accept": "application/json"}
-        answer = self._access.client.pool_manager.request(
+        headers = {**dict(self._endpoint.build_headers()), "Accept": "application/json"}
+        response = self._endpoint.client.pool_manager.request(
             "GET",
-            self._access.server + query,
+            self._endpoint.server + query,
             headers=headers,
             retries=False,
             timeout=seconds + 10.0,
             preload_content=False,
         )
         try:
-            assert answer.status == 200, answer.status
+            assert response.status == 200, response.status
             rest = b""
-            for chunk in answer.stream():
+            for chunk in response.stream():
                 *lines, rest = (rest + chunk).split(b"\n")
                 yield from (json.loads(line) for line in lines)
         finally:
-            answer.close()
+            response.close()
 
     def delete(self, path: str, grace: int | None = None) -> None:
-        """Ask for deletion; an object that is not there any more is no failure."""
-        reply = self.send("DELETE", path, None if grace is None else {"gracePeriodSeconds": grace})
-        assert reply.code in (200, 202, 404), reply
+        """Request deletion. An object that is already absent is not an error."""
+        response = self.send("DELETE", path, None if grace is None else {"gracePeriodSeconds": grace})
+        assert response.code in (200, 202, 404), response
 
-    def gone(self, path: str) -> None:
-        """Wait until the object is absent."""
-        eventually(f"{path} to be gone", lambda: self.send("GET", path).code == 404)
+    def wait_for_deletion(self, path: str) -> None:
+        wait_for(f"{path} to be gone", lambda: self.send("GET", path).code == 404)
 
-    def evict(self, namespace: str, pod: str, uid: str | None = None, *, dry_run: bool = False) -> Reply:
-        """POST one eviction; with `uid` as its precondition if that is given, as kubectl does without."""
+    def evict(self, namespace: str, pod: str, uid: str | None = None, *, dry_run: bool = False) -> ApiResponse:
+        """POST one eviction, with `uid` as its precondition if given. kubectl sends no precondition."""
         options: dict[str, Any] = {}
         if uid is not None:
             options["preconditions"] = {"uid": uid}
@@ -117,13 +116,13 @@ class Api:
         query = "?dryRun=All" if dry_run else ""
         return self.send("POST", f"/api/v1/namespaces/{namespace}/pods/{pod}/eviction{query}", eviction)
 
-    def exec(self, namespace: str, pod: str, *command: str, stdin: str | None = None) -> Ended:
-        """Run a command in a pod's first container by the official Python client."""
+    def exec(self, namespace: str, pod: str, *command: str, stdin: str | None = None) -> CommandResult:
+        """Run a command in a pod's first container with the official Python client."""
         library: Any = kubernetes
         client: Any = library.config.new_client_from_config(str(self._kubeconfig))
         try:
-            opening: Any = streaming
-            socket: Any = opening.stream(
+            stream_module: Any = streaming
+            socket: Any = stream_module.stream(
                 library.client.CoreV1Api(client).connect_get_namespaced_pod_exec,
                 pod,
                 namespace,
@@ -138,14 +137,14 @@ class Api:
             try:
                 socket.run_forever(timeout=DEADLINE)
                 out, err = socket.read_stdout(), socket.read_stderr()
-                return Ended(int(socket.returncode), str(out or ""), str(err or ""))
+                return CommandResult(int(socket.returncode), str(out or ""), str(err or ""))
             finally:
                 socket.sock.shutdown()  # `close` leaves the connection open once the server has closed its side
         finally:
             client.close()
 
 
-def done(reply: Reply) -> Any:
-    """The object of a reply that must not be a refusal."""
-    assert reply.code < 300, reply
-    return reply.body
+def unwrap_response(response: ApiResponse) -> Any:
+    """Assert that the response is successful, and return its body."""
+    assert response.code < 300, response
+    return response.body

@@ -1,4 +1,4 @@
-"""What a test run must undo is undone also when the run is killed, which no ``finally`` and no fixture hears."""
+"""Cleanup that also runs when the test process is killed, which skips `finally` blocks and fixture teardown."""
 
 from __future__ import annotations
 
@@ -7,24 +7,24 @@ from pathlib import Path
 
 from tests.deadline import DEADLINE
 
-UNLESS_DISMISSED = 'read -r _ || exec "$@"'
-"""Its standard input is a pipe from the process that it watches: it ends with that process, without a line."""
+WATCHDOG_SCRIPT = 'read -r _ || exec "$@"'
+"""Runs its arguments if stdin ends without a line. Stdin is a pipe that closes when the watched process exits."""
 
 
-class Guard:
-    """Runs a command as soon as this process has ended, however that came, unless it was dismissed before."""
+class CleanupGuard:
+    """Runs a command as soon as this process exits for any reason, unless the guard was dismissed first."""
 
-    def __init__(self, *command: str | Path, folder: Path | None = None) -> None:
+    def __init__(self, *command: str | Path, cwd: Path | None = None) -> None:
         self._process = subprocess.Popen(
-            ["sh", "-c", UNLESS_DISMISSED, "sh", *map(str, command)],
+            ["sh", "-c", WATCHDOG_SCRIPT, "sh", *map(str, command)],
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
-            cwd=folder,
+            cwd=cwd,
             start_new_session=True,
         )
 
     def dismiss(self) -> None:
-        """What it was there for is done. Safe to call again."""
+        """Cancel the command, because the cleanup is done. Safe to call again."""
         if self._process.returncode is None:
             self._process.communicate(b"done\n", timeout=DEADLINE)

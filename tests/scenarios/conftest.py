@@ -1,8 +1,8 @@
-"""One cluster for all scenarios that leave it as they found it: the embedded one, or the real one.
+"""Fixtures for the scenarios, which share one cluster and must leave it as they found it.
 
-``ZKTUI_CLUSTER=real`` plays them on real Kubernetes nodes with real ZooKeeper pods (tests/e2e), which takes root on
-Linux and, the first time, some twenty minutes of building. ``ZKTUI_CLUSTER=kwok`` plays on a real control plane with
-simulated nodes those that need nothing to run in a pod.
+The default is the embedded cluster. `ZKTUI_CLUSTER=real` uses real Kubernetes nodes with real ZooKeeper pods
+(tests/e2e), which needs root on Linux and about twenty minutes of building the first time. `ZKTUI_CLUSTER=kwok` uses a
+real control plane with simulated nodes, for the scenarios that need nothing to run in a pod.
 """
 
 from __future__ import annotations
@@ -12,81 +12,80 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import CLUSTER, Stage, eventually
-from tests.scenarios.extra_ensembles import NODES, typed
-from tests.scenarios.waits import needs_kubectl, whole
-from tests.scenarios.znode_client import Znodes
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster, wait_for
+from tests.scenarios.extra_ensembles import NODES, run_kubectl
+from tests.scenarios.waits import require_kubectl, wait_for_healthy
+from tests.scenarios.znode_client import ZnodeTestClient
 
 NOT_ON_EMBEDDED: dict[str, str] = {}
-"""Scenarios, by name, that the embedded cluster can't play, and why: none."""
+"""The scenarios that the embedded cluster cannot run, by name, with the reason."""
 
 
 NOT_ON_KWOK = {
-    "test_a_terminating_pod_is_evicted_again": "its pods take no time to end",
-    "test_one_eviction_at_a_time": "its pods are Ready from birth",
+    "test_evicting_terminating_pod_again_has_no_effect": "its pods take no time to end",
+    "test_eviction_blocks_next_one_until_replacement_is_ready": "its pods are Ready from birth",
     "test_an_unready_pod[AlwaysAllow]": "its pods are Ready from birth",
 }
-"""Scenarios marked `kwok` that it cannot run after all, with the reason."""
+"""The scenarios marked `kwok` that kwok cannot run after all, by name, with the reason."""
 
 
-@pytest.hookimpl(tryfirst=True)  # before xdist looks for groups
+@pytest.hookimpl(tryfirst=True)  # before xdist reads the groups
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     """Group the scenarios by file, and skip those that the chosen cluster cannot run."""
     for item in items:
         if not item.path.is_relative_to(Path(__file__).parent):
             continue
-        # Side by side with others (pytest -n), a file's scenarios share one cluster and follow each other.
+        # Under pytest -n, the scenarios of a file share one cluster and run in sequence.
         item.add_marker(pytest.mark.xdist_group(item.path.stem))
-        if why := _left_out(item):
-            item.add_marker(pytest.mark.skip(reason=why))
+        if reason := _skip_reason(item):
+            item.add_marker(pytest.mark.skip(reason=reason))
 
 
-def _left_out(item: pytest.Item) -> str:
-    if CLUSTER == "embedded" and item.name in NOT_ON_EMBEDDED:
+def _skip_reason(item: pytest.Item) -> str:
+    if CLUSTER_KIND == "embedded" and item.name in NOT_ON_EMBEDDED:
         return f"not on the embedded cluster: {NOT_ON_EMBEDDED[item.name]}"
-    if CLUSTER == "kwok" and not item.get_closest_marker("kwok"):
+    if CLUSTER_KIND == "kwok" and not item.get_closest_marker("kwok"):
         return "NODES=kwok: it needs pods that run"
-    if CLUSTER == "kwok" and item.name in NOT_ON_KWOK:
+    if CLUSTER_KIND == "kwok" and item.name in NOT_ON_KWOK:
         return f"NODES=kwok: {NOT_ON_KWOK[item.name]}"
     return ""
 
 
 @pytest.fixture(scope="session")
-def stage(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Generator[Stage]:
-    """Four nodes, three members, in quorum. Scenarios uncordon what they cordon."""
-    if CLUSTER == "real":
-        yield request.getfixturevalue("real_stage")
+def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Generator[ScenarioCluster]:
+    """Four nodes and three members in quorum. Scenarios must uncordon the nodes that they cordon."""
+    if CLUSTER_KIND == "real":
+        yield request.getfixturevalue("real_cluster")
         return
-    playing = _raised(tmp_path_factory.mktemp("stage"))
+    started = _start_cluster(tmp_path_factory.mktemp("stage"))
     try:
-        yield playing.ready()
+        yield started.wait_for_quorum()
     finally:
-        playing.strike()
+        started.stop()
 
 
-def _raised(folder: Path) -> Stage:
-    if CLUSTER == "embedded":
-        return Stage(folder)
-    if CLUSTER == "kwok":
-        from tests.e2e import requirements
-        from tests.e2e import scenario_cluster as stage
+def _start_cluster(folder: Path) -> ScenarioCluster:
+    if CLUSTER_KIND == "embedded":
+        return ScenarioCluster(folder)
+    if CLUSTER_KIND == "kwok":
+        from tests.e2e import requirements, scenario_cluster
 
-        stage.need(requirements.kwok())
-        return stage.SimulatedStage(folder)
-    raise pytest.UsageError(f"ZKTUI_CLUSTER={CLUSTER}: embedded, real or kwok")
+        scenario_cluster.skip_if_unmet(requirements.check_kwok())
+        return scenario_cluster.KwokCluster(folder)
+    raise pytest.UsageError(f"ZKTUI_CLUSTER={CLUSTER_KIND}: embedded, real or kwok")
 
 
 @pytest.fixture
-def api(stage: Stage) -> Generator[Api]:
-    client = Api(stage.kubeconfig)
+def api(cluster: ScenarioCluster) -> Generator[RawApiClient]:
+    client = RawApiClient(cluster.kubeconfig)
     yield client
     client.close()
 
 
 @pytest.fixture
-def znodes(stage: Stage) -> Generator[Znodes]:
-    client = Znodes(stage.kubeconfig)
+def znodes(cluster: ScenarioCluster) -> Generator[ZnodeTestClient]:
+    client = ZnodeTestClient(cluster.kubeconfig)
     yield client
     client.close()
 
@@ -97,20 +96,22 @@ def folder(tmp_path: Path) -> Path:
 
 
 @pytest.fixture(scope="module")
-def theatre(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Generator[Stage]:
+def empty_cluster(
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+) -> Generator[ScenarioCluster]:
     """Four nodes and no ensemble."""
-    needs_kubectl()
-    if CLUSTER == "real":
-        stage: Stage = request.getfixturevalue("real_stage")
-        typed(stage, "scale", "statefulset/zk", "--replicas=0")
-        typed(stage, "wait", "--for=delete", "pods", "--selector=app=zk")
-        yield stage
-        typed(stage, "scale", "statefulset/zk", f"--replicas={stage.members}")
-        whole(stage)
+    require_kubectl()
+    if CLUSTER_KIND == "real":
+        real: ScenarioCluster = request.getfixturevalue("real_cluster")
+        run_kubectl(real, "scale", "statefulset/zk", "--replicas=0")
+        run_kubectl(real, "wait", "--for=delete", "pods", "--selector=app=zk")
+        yield real
+        run_kubectl(real, "scale", "statefulset/zk", f"--replicas={real.members}")
+        wait_for_healthy(real)
         return
-    playing = Stage(tmp_path_factory.mktemp("theatre"), len(NODES), 0)
+    started = ScenarioCluster(tmp_path_factory.mktemp("theatre"), len(NODES), 0)
     try:
-        eventually("the kubeconfig", playing.kubeconfig.exists)
-        yield playing
+        wait_for("the kubeconfig", started.kubeconfig.exists)
+        yield started
     finally:
-        playing.strike()
+        started.stop()

@@ -1,4 +1,4 @@
-"""Ensembles of other shapes than the project's own, each in its namespace, played one after another on four nodes."""
+"""Helpers that deploy and maintain the ensembles of shapes.py, one at a time on four nodes, each in its namespace."""
 
 from __future__ import annotations
 
@@ -10,103 +10,112 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.drain_methods import Bench
-from tests.e2e.measure import judging
-from tests.e2e.quorum_stats import Verdict
-from tests.scenarios.cluster import CLUSTER, Ended, Stage, eventually
+from tests.e2e.drain_methods import DrainHarness
+from tests.e2e.measure import monitor_ensemble
+from tests.e2e.quorum_stats import QuorumStats
+from tests.scenarios.cluster import CLUSTER_KIND, CommandResult, ScenarioCluster, wait_for
 from tests.scenarios.shapes import Shape
-from tests.scenarios.waits import put_back
+from tests.scenarios.waits import clear_leftovers
 
 NODES = ("node-1", "node-2", "node-3", "node-4")
-NO_GO = 3
-SHORT = ("--dwell", "2s", "--hold", "0s")
+EXIT_NO_GO = 3
+SHORT_WAIT_FLAGS = ("--dwell", "2s", "--hold", "0s")
 
 
-def typed(stage: Stage, *words: str) -> str:
-    ended = stage.kubectl(*words)
-    assert ended.code == 0, ended
-    return ended.out
+def run_kubectl(cluster: ScenarioCluster, *args: str) -> str:
+    result = cluster.kubectl(*args)
+    assert result.code == 0, result
+    return result.out
 
 
-def pods(stage: Stage, shape: Shape) -> list[Any]:
-    return json.loads(typed(stage, "-n", shape.name, "get", "pods", "-l", shape.selector, "-o", "json"))["items"]
+def list_pods(cluster: ScenarioCluster, shape: Shape) -> list[Any]:
+    return json.loads(run_kubectl(cluster, "-n", shape.name, "get", "pods", "-l", shape.selector, "-o", "json"))[
+        "items"
+    ]
 
 
-Play = Callable[[Shape, int], None]
-"""Applies a shape's objects and waits until so many of its pods run."""
+ApplyShape = Callable[[Shape, int], None]
+"""Applies a shape's objects and waits until the given number of its pods are running."""
 
 
 @contextmanager
-def playing(stage: Stage, shape: Shape, folder: Path) -> Iterator[Play]:
-    """The shape's first pods run while the block does, and what it plays in their place. Nothing of it is left."""
-    if CLUSTER == "real" and shape.only_embedded:
-        pytest.skip(f"not on real nodes: {shape.only_embedded}")
+def deploy_shape(cluster: ScenarioCluster, shape: Shape, folder: Path) -> Iterator[ApplyShape]:
+    """Run up to three of the shape's pods during the block, and then delete its namespace and volumes.
+
+    Yields a function that applies another version of the shape.
+    """
+    if CLUSTER_KIND == "real" and shape.embedded_only_reason:
+        pytest.skip(f"not on real nodes: {shape.embedded_only_reason}")
     path = folder / "manifest.json"
-    disks = set[str]()
+    volume_names = set[str]()
 
-    def play(shape: Shape, count: int) -> None:
-        def running() -> bool:
-            if CLUSTER == "real":
-                disks.update(made(stage, shape, path))
-            return [pod["status"].get("phase") for pod in pods(stage, shape)].count("Running") == count
+    def apply_shape(shape: Shape, count: int) -> None:
+        def is_running() -> bool:
+            if CLUSTER_KIND == "real":
+                volume_names.update(provision_volumes(cluster, shape, path))
+            return [pod["status"].get("phase") for pod in list_pods(cluster, shape)].count("Running") == count
 
-        path.write_text(json.dumps(shape.manifest(real=CLUSTER == "real")))
-        typed(stage, "apply", "-f", str(path))
-        eventually(f"{count} running pods", running)
+        path.write_text(json.dumps(shape.to_manifest(real=CLUSTER_KIND == "real")))
+        run_kubectl(cluster, "apply", "-f", str(path))
+        wait_for(f"{count} running pods", is_running)
 
     try:
-        play(shape, min(3, shape.members))
-        yield play
+        apply_shape(shape, min(3, shape.members))
+        yield apply_shape
     finally:
-        left = put_back(stage)
-        typed(stage, "delete", "namespace", shape.name, "--grace-period=1")
-        if disks:
-            typed(stage, "delete", "persistentvolume", *disks)
-    assert not left, left
+        leftovers = clear_leftovers(cluster)
+        run_kubectl(cluster, "delete", "namespace", shape.name, "--grace-period=1")
+        if volume_names:
+            run_kubectl(cluster, "delete", "persistentvolume", *volume_names)
+    assert not leftovers, leftovers
 
 
-def made(stage: Stage, shape: Shape, path: Path) -> list[str]:
-    """Names of the volumes made for claims that have none: nothing provisions any where the nodes are real."""
-    from tests.e2e.scenario_cluster import RealStage
-    from tests.e2e.volumes import volume
+def provision_volumes(cluster: ScenarioCluster, shape: Shape, path: Path) -> list[str]:
+    """Create volumes for the unbound PVCs and return their names. The real cluster has no provisioner."""
+    from tests.e2e.scenario_cluster import RealCluster
+    from tests.e2e.volumes import make_volume
 
-    assert isinstance(stage, RealStage)
-    claims = json.loads(typed(stage, "-n", shape.name, "get", "persistentvolumeclaims", "-o", "json"))["items"]
-    lacking = [claim["metadata"]["name"] for claim in claims if not claim["spec"].get("volumeName")]
-    disks = [volume(stage.cluster.folder / "disks", shape.name, name) for name in lacking]
-    if disks:
-        path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": disks}))
-        typed(stage, "apply", "-f", str(path))
-    return [disk["metadata"]["name"] for disk in disks]
+    assert isinstance(cluster, RealCluster)
+    claims = json.loads(run_kubectl(cluster, "-n", shape.name, "get", "persistentvolumeclaims", "-o", "json"))["items"]
+    unbound = [claim["metadata"]["name"] for claim in claims if not claim["spec"].get("volumeName")]
+    volumes = [make_volume(cluster.backend.folder / "disks", shape.name, name) for name in unbound]
+    if volumes:
+        path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": volumes}))
+        run_kubectl(cluster, "apply", "-f", str(path))
+    return [pv["metadata"]["name"] for pv in volumes]
 
 
-def options(stage: Stage, shape: Shape, folder: Path) -> list[str]:
-    """How the judge gets at the members; a client's certificate is in a server's own key store."""
-    found = [f"--namespace={shape.name}", f"--selector={shape.selector}", f"--service={','.join(shape.services)}"]
+def build_monitor_args(cluster: ScenarioCluster, shape: Shape, folder: Path) -> list[str]:
+    """Return the quorum monitor's options for reaching the members. The client certificate is a server's own."""
+    args = [f"--namespace={shape.name}", f"--selector={shape.selector}", f"--service={','.join(shape.services)}"]
     if shape.tls:
-        first = pods(stage, shape)[0]["metadata"]["name"]
+        first_pod = list_pods(cluster, shape)[0]["metadata"]["name"]
         for option, store in (("key", "/tls/key.p12"), ("authority", "/tls/trust.p12")):
-            held = folder / option
-            held.write_text(typed(stage, "-n", shape.name, "exec", first, "--", "cat", store))
-            found.append(f"--{option}={held}")
-    return [*found, f"--port={shape.port}", f"--members={shape.members}"]
+            local_copy = folder / option
+            local_copy.write_text(run_kubectl(cluster, "-n", shape.name, "exec", first_pod, "--", "cat", store))
+            args.append(f"--{option}={local_copy}")
+    return [*args, f"--port={shape.port}", f"--members={shape.members}"]
 
 
-def maintained(stage: Stage, shape: Shape, folder: Path, *words: str) -> tuple[Ended, Verdict]:
-    """`zktui maintain` of these nodes or with these options, and what the members said of it."""
-    with judging(Bench(stage), folder / "client.log", *options(stage, shape, folder)) as judgement:
-        ended = stage.zktui("-n", shape.name, "maintain", *words, "--yes", *SHORT, "-o", "jsonl")
-    (folder / "maintain.jsonl").write_text(ended.out)
-    assert judgement.verdict is not None
-    return ended, judgement.verdict
+def run_maintenance(
+    cluster: ScenarioCluster, shape: Shape, folder: Path, *args: str
+) -> tuple[CommandResult, QuorumStats]:
+    """Run `zktui maintain` with these nodes or options, and return its result and the quorum monitor's statistics."""
+    with monitor_ensemble(
+        DrainHarness(cluster), folder / "client.log", *build_monitor_args(cluster, shape, folder)
+    ) as monitoring:
+        result = cluster.zktui("-n", shape.name, "maintain", *args, "--yes", *SHORT_WAIT_FLAGS, "-o", "jsonl")
+    (folder / "maintain.jsonl").write_text(result.out)
+    assert monitoring.stats is not None
+    return result, monitoring.stats
 
 
-def evicted(ended: Ended) -> list[str]:
-    return [event["pod"] for event in ended.documents() if event["kind"] == "evict"]
+def list_evicted_pods(result: CommandResult) -> list[str]:
+    return [event["pod"] for event in result.json_lines() if event["kind"] == "evict"]
 
 
-def assert_no_trouble_but_elections(verdict: Verdict) -> None:
-    """A majority served, and somebody led, but for the moments in which the epoch grew."""
-    trouble = [episode for episode in verdict.episodes if not episode.epochs]
-    assert not trouble, f"{trouble} among {verdict.episodes}"
-    assert verdict.whole_since is not None, verdict
+def assert_no_outage_except_elections(stats: QuorumStats) -> None:
+    """Assert that a majority was serving with a leader, except during episodes in which the epoch increased."""
+    outages = [episode for episode in stats.episodes if not episode.epochs]
+    assert not outages, f"{outages} among {stats.episodes}"
+    assert stats.whole_since is not None, stats

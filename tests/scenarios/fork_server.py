@@ -1,8 +1,8 @@
-"""zktui's commands in processes of their own that do not import everything anew: half of what a short one costs.
+"""Run zktui commands in forked processes, which saves the imports: half of the cost of a short command.
 
-A server process has the modules loaded, and forks for each command; what is run is `cli.main.main`, with the command
-line, environment, output and exit code of a process. What a scenario signals, or types into, is started as a user
-would start it.
+A server process keeps the modules loaded and forks for each command. The child runs `cli.main.main` with its own
+command line, environment, output and exit code. A command that a scenario signals or types into is started normally
+instead.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from multiprocessing.context import ForkServerContext
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-LOADED = (
+PRELOADED_MODULES = (
     "zktui.cli.main",
     "zktui.cli.bootstrap",
     "zktui.clients.kube.connect",
@@ -38,11 +38,16 @@ LOADED = (
 )
 
 
-def command(arguments: Sequence[str], environment: Mapping[str, str], timeout: float) -> tuple[int, str, str]:
-    """Exit code, output and errors of one command. Raises subprocess.TimeoutExpired, with the end of its output."""
+def run_forked(arguments: Sequence[str], environment: Mapping[str, str], timeout: float) -> tuple[int, str, str]:
+    """Run one command and return its exit code, stdout and stderr.
+
+    Raises subprocess.TimeoutExpired, with the end of the output as a note.
+    """
     with TemporaryDirectory(prefix="zktui-command-") as name:
         folder = Path(name)
-        process = _nursery().Process(target=_live, args=(tuple(arguments), dict(environment), folder), daemon=True)
+        process = _get_fork_context().Process(
+            target=_run_child, args=(tuple(arguments), dict(environment), folder), daemon=True
+        )
         process.start()
         try:
             process.join(timeout)
@@ -52,25 +57,25 @@ def command(arguments: Sequence[str], environment: Mapping[str, str], timeout: f
                 raise error
             return process.exitcode, (folder / "out").read_text(), (folder / "err").read_text()
         finally:
-            # Also when the tests are broken off: no command outlives them.
+            # No command may outlive the tests, even if they are interrupted.
             if process.exitcode is None:
                 process.kill()
                 process.join()
             process.close()
 
 
-def alike(environment: Mapping[str, str]) -> bool:
-    """Whether a fork can stand for a process with this environment: Python reads some of it only when it starts."""
+def can_fork(environment: Mapping[str, str]) -> bool:
+    """Return whether a fork can honor this environment. Python reads some variables only at startup."""
     return not any(name.startswith("PYTHON") and name != "PYTHONPATH" for name in environment)
 
 
-def _nursery() -> ForkServerContext:
+def _get_fork_context() -> ForkServerContext:
     context = multiprocessing.get_context("forkserver")
-    context.set_forkserver_preload([*LOADED])
+    context.set_forkserver_preload([*PRELOADED_MODULES])
     return context
 
 
-def _live(arguments: tuple[str, ...], environment: dict[str, str], folder: Path) -> None:
+def _run_child(arguments: tuple[str, ...], environment: dict[str, str], folder: Path) -> None:
     from zktui.cli.main import main
 
     for descriptor, name in ((1, "out"), (2, "err")):
@@ -83,6 +88,6 @@ def _live(arguments: tuple[str, ...], environment: dict[str, str], folder: Path)
     try:
         code = main()
     finally:
-        # multiprocessing ends its processes without it, and ZooKeeper sessions say goodbye in it.
+        # multiprocessing exits without running the atexit handlers, which close ZooKeeper sessions.
         atexit._run_exitfuncs()  # pyright: ignore[reportPrivateUsage]
     sys.exit(code)

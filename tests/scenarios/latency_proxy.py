@@ -1,4 +1,4 @@
-"""A long way to the API server: a proxy on loopback that holds back what passes it, in both directions."""
+"""A proxy on loopback that adds latency and a bandwidth limit in both directions to and from the API server."""
 
 from __future__ import annotations
 
@@ -22,40 +22,39 @@ from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.demo.apiserver.listener import TrackingListener
 from zktui.demo.certificates import KeyPair
 
-BLOCK = 65536
-QUEUE = 0.25
-"""Seconds' worth of data that may wait before a slow line; then its sender has to wait, as TCP has it."""
+CHUNK_SIZE = 65536
+MAX_QUEUE_SECONDS = 0.25
+"""Seconds of data that may queue for a slow link. Beyond that the sender blocks, as with TCP."""
 
 
-class Line:
-    """One direction of a line, shared by all that goes over it: says when each part arrives at the other end."""
+class SimulatedLink:
+    """One direction of a network link, shared by all connections. It computes when each chunk arrives."""
 
-    def __init__(self, seconds: float = 0.0, bits: float = math.inf) -> None:
-        self.seconds = seconds
-        self.bits = bits
-        """A second."""
-        self.carried = 0
-        """Bytes so far."""
+    def __init__(self, latency: float = 0.0, bits_per_second: float = math.inf) -> None:
+        self.latency = latency
+        self.bits_per_second = bits_per_second
+        self.bytes_carried = 0
         self.free_at = 0.0
 
     @property
-    def block(self) -> int:
-        """Bytes to send at once: a few packets on a slow line, since the first arrives before the last is sent."""
-        return int(min(BLOCK, max(1448, self.bits / 400)))
+    def chunk_size(self) -> int:
+        """Bytes to send at once: only a few packets on a slow link, where the first arrives before the last is sent."""
+        return int(min(CHUNK_SIZE, max(1448, self.bits_per_second / 400)))
 
-    def arrival(self, at: float, size: int) -> float:
-        """When that many bytes are there, sent at this moment and after all before them."""
-        self.carried += size
-        self.free_at = max(at, self.free_at) + size * 8 / self.bits
-        return self.free_at + self.seconds
+    def schedule(self, at: float, size: int) -> float:
+        """Queue `size` bytes that are sent at time `at`, behind all earlier data, and return their arrival time."""
+        self.bytes_carried += size
+        self.free_at = max(at, self.free_at) + size * 8 / self.bits_per_second
+        return self.free_at + self.latency
 
 
-class Distance:
-    """Listens on loopback; `kubeconfig` leads there, and on to the server as the same user.
+class LatencyProxy:
+    """A proxy on loopback that delays traffic. `kubeconfig` points at it, and keeps the same user.
 
-    `round_trip` holds for every connection, `slow` for those whose first request matches an expression: to see it, the
-    proxy then ends TLS itself, and adds the round trip that it would have taken. All connections together get so
-    many `bits` a second, there and back; `there` and `back` count what they carried.
+    `round_trip` applies to every connection. `slow_requests` overrides it for connections whose first request matches a
+    regular expression. To read that request, the proxy terminates TLS itself and adds the round trip that the handshake
+    would have taken. All connections share `bits_per_second` in each direction, and `uplink` and `downlink` count the
+    bytes.
     """
 
     def __init__(
@@ -63,30 +62,33 @@ class Distance:
         server_kubeconfig: Path,
         kubeconfig: Path,
         round_trip: float = 0.0,
-        slow: dict[str, float] | None = None,
-        bits: float = math.inf,
+        slow_requests: dict[str, float] | None = None,
+        bits_per_second: float = math.inf,
     ) -> None:
-        self.there, self.back = Line(bits=bits), Line(bits=bits)
+        self.uplink, self.downlink = (
+            SimulatedLink(bits_per_second=bits_per_second),
+            SimulatedLink(bits_per_second=bits_per_second),
+        )
         self.round_trip = round_trip
-        self.slow = slow or {}
-        self.asked: list[str] = []
-        """The first request of each connection, as far as it can be seen."""
+        self.slow_requests = slow_requests or {}
+        self.first_requests: list[str] = []
+        """The first request of each connection, or "" if the proxy does not terminate TLS."""
         self.kubeconfig = kubeconfig
-        self._server = server_kubeconfig
+        self._server_kubeconfig = server_kubeconfig
         self._loop = asyncio.new_event_loop()
         self._thread = threading.Thread(target=self._loop.run_forever, name="distance", daemon=True)
         self._tasks = set[asyncio.Task[None]]()
-        self._own = KeyPair.create_self_signed("127.0.0.1")
+        self._key_pair = KeyPair.create_self_signed("127.0.0.1")
 
-    def __enter__(self) -> Distance:
-        self._access = ApiEndpoint.from_kubeconfig(str(self._server), None, None)
-        self._access.prepare()
+    def __enter__(self) -> LatencyProxy:
+        self._endpoint = ApiEndpoint.from_kubeconfig(str(self._server_kubeconfig), None, None)
+        self._endpoint.prepare()
         self._thread.start()
-        port = self._do(self._listen())
-        config: Any = yaml.safe_load(self._server.read_text())
+        port = self._run_on_loop(self._listen())
+        config: Any = yaml.safe_load(self._server_kubeconfig.read_text())
         for cluster in config["clusters"]:
-            if self.slow:
-                trust = {"certificate-authority-data": self._own.to_base64()}
+            if self.slow_requests:
+                trust = {"certificate-authority-data": self._key_pair.to_base64()}
                 cluster["cluster"] = {"server": f"https://127.0.0.1:{port}", **trust}
             else:
                 host = urlsplit(str(cluster["cluster"]["server"])).hostname
@@ -96,22 +98,22 @@ class Distance:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self._do(self._end())
+        self._run_on_loop(self._shut_down())
         self._loop.call_soon_threadsafe(self._loop.stop)
         self._thread.join()
         self._loop.close()
-        self._access.close()
+        self._endpoint.close()
 
-    def _do(self, work: Coroutine[Any, Any, Any]) -> Any:
-        return asyncio.run_coroutine_threadsafe(work, self._loop).result(DEADLINE)
+    def _run_on_loop(self, coroutine: Coroutine[Any, Any, Any]) -> Any:
+        return asyncio.run_coroutine_threadsafe(coroutine, self._loop).result(DEADLINE)
 
     async def _listen(self) -> int:
-        tls = self._own.create_server_context() if self.slow else None
+        tls = self._key_pair.create_server_context() if self.slow_requests else None
         self._socket = TrackingListener()
         self._listener = await asyncio.start_server(self._accept, sock=self._socket, ssl=tls)
         return self._socket.port
 
-    async def _end(self) -> None:
+    async def _shut_down(self) -> None:
         self._listener.close()
         for task in self._tasks:
             task.cancel()
@@ -124,69 +126,75 @@ class Distance:
         task.add_done_callback(self._tasks.discard)
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        far: asyncio.StreamWriter | None = None
+        upstream_writer: asyncio.StreamWriter | None = None
         try:
             with suppress(OSError, asyncio.IncompleteReadError, asyncio.LimitOverrunError):
-                head = await reader.readuntil(b"\r\n\r\n") if self.slow else b""
+                head = await reader.readuntil(b"\r\n\r\n") if self.slow_requests else b""
                 line = " ".join(head.decode("latin-1").split()[:2])
-                self.asked.append(line)
-                trip = next((s for pattern, s in self.slow.items() if re.search(pattern, line)), self.round_trip)
-                # The kernel has answered the client's SYN at once.
-                await asyncio.sleep(trip * (2 if self.slow else 1))
-                answers, far = await self._dial()
-                there = self._loop.create_task(_carry(reader, far, self.there, trip / 2, head))
-                back = self._loop.create_task(_carry(answers, writer, self.back, trip / 2))
+                self.first_requests.append(line)
+                round_trip = next(
+                    (s for pattern, s in self.slow_requests.items() if re.search(pattern, line)), self.round_trip
+                )
+                # The kernel answered the client's SYN immediately, so add the handshake's delay here.
+                await asyncio.sleep(round_trip * (2 if self.slow_requests else 1))
+                upstream_reader, upstream_writer = await self._dial()
+                upload = self._loop.create_task(_relay(reader, upstream_writer, self.uplink, round_trip / 2, head))
+                download = self._loop.create_task(_relay(upstream_reader, writer, self.downlink, round_trip / 2))
                 try:
-                    await asyncio.wait({there, back}, return_when=asyncio.FIRST_COMPLETED)
+                    await asyncio.wait({upload, download}, return_when=asyncio.FIRST_COMPLETED)
                 finally:
-                    there.cancel()
-                    back.cancel()
-                    await asyncio.gather(there, back, return_exceptions=True)
+                    upload.cancel()
+                    download.cancel()
+                    await asyncio.gather(upload, download, return_exceptions=True)
         finally:
-            for end in (writer, far):
-                if end is not None:
-                    end.transport.abort()
+            for stream in (writer, upstream_writer):
+                if stream is not None:
+                    stream.transport.abort()
 
     async def _dial(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
-        to = urlsplit(self._access.server)
-        options = self._access.client.pool_manager.connection_pool_kw
-        tls: ssl.SSLContext | None = options["ssl_context"] if self.slow else None
-        name = options.get("server_hostname", to.hostname) if tls is not None else None
-        return await asyncio.open_connection(to.hostname, to.port, ssl=tls, server_hostname=name)
+        url = urlsplit(self._endpoint.server)
+        options = self._endpoint.client.pool_manager.connection_pool_kw
+        tls: ssl.SSLContext | None = options["ssl_context"] if self.slow_requests else None
+        name = options.get("server_hostname", url.hostname) if tls is not None else None
+        return await asyncio.open_connection(url.hostname, url.port, ssl=tls, server_hostname=name)
 
 
-async def _carry(
-    source: asyncio.StreamReader, to: asyncio.StreamWriter, line: Line, seconds: float, first: bytes = b""
+async def _relay(
+    source: asyncio.StreamReader,
+    destination: asyncio.StreamWriter,
+    link: SimulatedLink,
+    delay: float,
+    initial_data: bytes = b"",
 ) -> None:
-    """Each part when the line has carried it, and so much later, and the end of the stream, too."""
+    """Forward each chunk, and the end of the stream, `delay` seconds after the link has carried it."""
     loop = asyncio.get_running_loop()
-    due = deque[tuple[float, bytes]]()
-    if first:
-        due.append((line.arrival(loop.time(), len(first)) + seconds, first))
-    came = asyncio.Event()
+    queue = deque[tuple[float, bytes]]()
+    if initial_data:
+        queue.append((link.schedule(loop.time(), len(initial_data)) + delay, initial_data))
+    received = asyncio.Event()
 
     async def read() -> None:
         while True:
-            data = await source.read(line.block)
-            due.append((line.arrival(loop.time(), len(data)) + seconds, data))
-            came.set()
+            data = await source.read(link.chunk_size)
+            queue.append((link.schedule(loop.time(), len(data)) + delay, data))
+            received.set()
             if not data:
                 return
-            await asyncio.sleep(max(0.0, line.free_at - loop.time() - QUEUE))
+            await asyncio.sleep(max(0.0, link.free_at - loop.time() - MAX_QUEUE_SECONDS))
 
-    reading = loop.create_task(read())
+    read_task = loop.create_task(read())
     try:
         while True:
-            while not due:
-                came.clear()
-                await came.wait()
-            at, data = due.popleft()
+            while not queue:
+                received.clear()
+                await received.wait()
+            at, data = queue.popleft()
             await asyncio.sleep(at - loop.time())
             if not data:
                 return
-            to.write(data)
-            await to.drain()
+            destination.write(data)
+            await destination.drain()
     finally:
-        reading.cancel()
+        read_task.cancel()
         with suppress(asyncio.CancelledError, OSError):
-            await reading
+            await read_task

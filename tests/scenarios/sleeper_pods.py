@@ -1,6 +1,6 @@
-"""A StatefulSet of pods that only sleep, in a namespace of its own: budgets can be tried on it within seconds.
+"""A StatefulSet of pods that only sleep, in its own namespace, on which PDBs can be tested within seconds.
 
-A sleeper is Ready while its file /flags/ready is there, so that a scenario decides who is healthy.
+A sleeper is Ready while its file /flags/ready exists, so a scenario controls which pods are healthy.
 """
 
 from __future__ import annotations
@@ -9,34 +9,35 @@ import uuid
 from typing import Any
 
 from tests.deadline import DEADLINE
-from tests.scenarios.api import Api, Reply
-from tests.scenarios.cluster import eventually
+from tests.scenarios.api import ApiResponse, RawApiClient
+from tests.scenarios.cluster import wait_for
 
-BUDGETS = "/apis/policy/v1/namespaces/{}/poddisruptionbudgets"
+PDBS_PATH = "/apis/policy/v1/namespaces/{}/poddisruptionbudgets"
 LABELS = {"app": "sleep"}
 
 
-class Sleepers:
-    """Three sleepers, all Ready. Ends by `end`.
+class SleeperPods:
+    """Sleeper pods, three by default, that are all Ready. Call `delete` when done.
 
-    With ``simulated`` no kubelet looks at their files: they are Ready from the start, and as `flag` says.
+    With `simulated`, no kubelet probes their files. They are Ready from the start, and `set_ready` patches their
+    status.
     """
 
-    def __init__(self, api: Api, count: int = 3, *, simulated: bool = False) -> None:
+    def __init__(self, api: RawApiClient, count: int = 3, *, simulated: bool = False) -> None:
         self.api = api
         self.simulated = simulated
         self.namespace = f"sleepers-{uuid.uuid4().hex[:8]}"
         self.names = [f"sleep-{number}" for number in range(count)]
         api.create("/api/v1/namespaces", {"metadata": {"name": self.namespace}})
         account = f"/api/v1/namespaces/{self.namespace}/serviceaccounts/default"
-        eventually("the namespace's ServiceAccount", lambda: api.send("GET", account).code == 200)
-        api.create(f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets", self._stateful_set(count))
+        wait_for("the namespace's ServiceAccount", lambda: api.send("GET", account).code == 200)
+        api.create(f"/apis/apps/v1/namespaces/{self.namespace}/statefulsets", self._make_stateful_set(count))
         for name in self.names:
-            eventually(f"{name} to run", lambda pod=name: self.phase(pod) == "Running")
-        self.all_ready()
+            wait_for(f"{name} to run", lambda pod=name: self.get_phase(pod) == "Running")
+        self.set_all_ready()
 
-    def _stateful_set(self, count: int) -> Any:
-        template = {"metadata": {"labels": LABELS}, "spec": sleeping("cat", "/flags/ready")}
+    def _make_stateful_set(self, count: int) -> Any:
+        template = {"metadata": {"labels": LABELS}, "spec": make_sleeper_spec("cat", "/flags/ready")}
         spec = {
             "serviceName": "sleep",
             "replicas": count,
@@ -46,111 +47,111 @@ class Sleepers:
         }
         return {"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "sleep"}, "spec": spec}
 
-    def end(self) -> None:
+    def delete(self) -> None:
         """Delete the namespace and wait until it is gone."""
         path = f"/api/v1/namespaces/{self.namespace}"
         self.api.delete(path)
-        self.api.gone(path)
+        self.api.wait_for_deletion(path)
 
     # -- pods ------------------------------------------------------------------------------------------------------
 
-    def path(self, pod: str) -> str:
+    def get_pod_path(self, pod: str) -> str:
         return f"/api/v1/namespaces/{self.namespace}/pods/{pod}"
 
-    def pod(self, name: str) -> Any:
-        """The pod; an empty object while it is absent."""
-        reply = self.api.send("GET", self.path(name))
-        return reply.body if reply.code == 200 else {"metadata": {}, "status": {}}
+    def get_pod(self, name: str) -> Any:
+        """Return the pod, or an empty object while it is absent."""
+        response = self.api.send("GET", self.get_pod_path(name))
+        return response.body if response.code == 200 else {"metadata": {}, "status": {}}
 
-    def phase(self, name: str) -> str:
-        return self.pod(name)["status"].get("phase", "")
+    def get_phase(self, name: str) -> str:
+        return self.get_pod(name)["status"].get("phase", "")
 
-    def uid(self, name: str) -> str:
-        return self.pod(name)["metadata"]["uid"]
+    def get_uid(self, name: str) -> str:
+        return self.get_pod(name)["metadata"]["uid"]
 
     def is_ready(self, name: str) -> bool:
-        pod = self.pod(name)
+        pod = self.get_pod(name)
         conditions = pod["status"].get("conditions", ())
-        up = any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
-        return up and "deletionTimestamp" not in pod["metadata"]
+        ready = any(c["type"] == "Ready" and c["status"] == "True" for c in conditions)
+        return ready and "deletionTimestamp" not in pod["metadata"]
 
-    def flag(self, name: str, ready: bool) -> None:
-        """Make a sleeper Ready or not, and wait until it is."""
+    def set_ready(self, name: str, ready: bool) -> None:
+        """Make a sleeper Ready or unready, and wait until its status shows that."""
         if self.simulated:
             condition = {"type": "Ready", "status": "True" if ready else "False"}
-            self.api.patch(f"{self.path(name)}/status", {"status": {"conditions": [condition]}}, "strategic")
+            self.api.patch(f"{self.get_pod_path(name)}/status", {"status": {"conditions": [condition]}}, "strategic")
             return
         command = ["touch", "/flags/ready"] if ready else ["rm", "-f", "/flags/ready"]
 
-        def said() -> bool:
+        def try_command() -> bool:
             return self.api.exec(self.namespace, name, *command).code == 0
 
-        eventually(f"{' '.join(command)} in {name}", said)
-        eventually(f"{name} to be {'Ready' if ready else 'unready'}", lambda: self.is_ready(name) is ready)
+        wait_for(f"{' '.join(command)} in {name}", try_command)
+        wait_for(f"{name} to be {'Ready' if ready else 'unready'}", lambda: self.is_ready(name) is ready)
 
-    def all_ready(self) -> None:
-        """Every sleeper there and Ready, those that were reborn too."""
+    def set_all_ready(self) -> None:
+        """Wait until every sleeper is running, including recreated ones, and make each Ready."""
         for name in self.names:
 
-            def runs(pod: str = name) -> bool:
-                found = self.pod(pod)
-                return found["status"].get("phase") == "Running" and "deletionTimestamp" not in found["metadata"]
+            def is_running(pod: str = name) -> bool:
+                current = self.get_pod(pod)
+                return current["status"].get("phase") == "Running" and "deletionTimestamp" not in current["metadata"]
 
-            eventually(f"{name} to run", runs)
+            wait_for(f"{name} to run", is_running)
             if self.simulated:
-                eventually(f"kwok to have judged {name}", lambda pod=name: self._judged(pod))
+                wait_for(f"kwok to have judged {name}", lambda pod=name: self._has_ready_condition(pod))
             if not self.is_ready(name):
-                self.flag(name, True)
+                self.set_ready(name, True)
 
-    def _judged(self, name: str) -> bool:
-        return any(condition["type"] == "Ready" for condition in self.pod(name)["status"].get("conditions", ()))
+    def _has_ready_condition(self, name: str) -> bool:
+        return any(condition["type"] == "Ready" for condition in self.get_pod(name)["status"].get("conditions", ()))
 
-    def reborn(self, name: str, uid: str) -> None:
-        """Wait until another pod of that name is there."""
-        eventually(f"{name} to be made anew", lambda: self.pod(name)["metadata"].get("uid", uid) != uid)
+    def wait_for_replacement(self, name: str, uid: str) -> None:
+        """Wait until a pod with this name and another UID exists."""
+        wait_for(f"{name} to be made anew", lambda: self.get_pod(name)["metadata"].get("uid", uid) != uid)
 
-    def evict(self, name: str, uid: str | None = None, *, dry_run: bool = False) -> Reply:
+    def evict(self, name: str, uid: str | None = None, *, dry_run: bool = False) -> ApiResponse:
         return self.api.evict(self.namespace, name, uid, dry_run=dry_run)
 
     # -- budgets -----------------------------------------------------------------------------------------------------
 
-    def budget(self, name: str) -> Any:
-        return self.api.get(f"{BUDGETS.format(self.namespace)}/{name}")
+    def get_budget(self, name: str) -> Any:
+        return self.api.get(f"{PDBS_PATH.format(self.namespace)}/{name}")
 
-    def make_budget(self, name: str, labels: dict[str, str] | None = None, **spec: Any) -> Reply:
-        """POST a budget for all sleepers, or for the pods with these labels."""
+    def create_budget(self, name: str, labels: dict[str, str] | None = None, **spec: Any) -> ApiResponse:
+        """POST a PDB for all sleepers, or for the pods with these labels."""
         body = {
             "apiVersion": "policy/v1",
             "kind": "PodDisruptionBudget",
             "metadata": {"name": name},
             "spec": {"selector": {"matchLabels": labels or LABELS}, **spec},
         }
-        return self.api.send("POST", BUDGETS.format(self.namespace), body)
+        return self.api.send("POST", PDBS_PATH.format(self.namespace), body)
 
-    def change_budget(self, name: str, **spec: Any) -> None:
-        self.api.patch(f"{BUDGETS.format(self.namespace)}/{name}", {"spec": spec})
+    def patch_budget(self, name: str, **spec: Any) -> None:
+        self.api.patch(f"{PDBS_PATH.format(self.namespace)}/{name}", {"spec": spec})
 
-    def settled(self, name: str, **status: int) -> Any:
-        """The budget once its controller has seen its last change and its status is the one expected."""
+    def wait_for_budget(self, name: str, **status: int) -> Any:
+        """Wait until the controller has observed the PDB's last change and the status matches, and return the PDB."""
 
-        def look() -> Any | None:
-            budget = self.budget(name)
-            found = budget["status"]
-            seen = found.get("observedGeneration") == budget["metadata"]["generation"]
-            return budget if seen and all(found.get(key) == value for key, value in status.items()) else None
+        def probe() -> Any | None:
+            budget = self.get_budget(name)
+            actual = budget["status"]
+            observed = actual.get("observedGeneration") == budget["metadata"]["generation"]
+            return budget if observed and all(actual.get(key) == value for key, value in status.items()) else None
 
         try:
-            return eventually(f"budget {name} with {status}", look, DEADLINE)
-        except AssertionError as why:
-            raise AssertionError(f"{why}\n{self.budget(name)['status']}") from why
+            return wait_for(f"budget {name} with {status}", probe, DEADLINE)
+        except AssertionError as error:
+            raise AssertionError(f"{error}\n{self.get_budget(name)['status']}") from error
 
-    def drop_budgets(self) -> None:
-        for budget in self.api.get(BUDGETS.format(self.namespace))["items"]:
-            self.api.delete(f"{BUDGETS.format(self.namespace)}/{budget['metadata']['name']}")
+    def delete_budgets(self) -> None:
+        for budget in self.api.get(PDBS_PATH.format(self.namespace))["items"]:
+            self.api.delete(f"{PDBS_PATH.format(self.namespace)}/{budget['metadata']['name']}")
 
 
-def sleeping(*ready: str, grace: int = 1) -> Any:
-    """A pod's spec: one container that sleeps and, like most programs that are process 1, ignores SIGTERM."""
+def make_sleeper_spec(*readiness_command: str, grace: int = 1) -> Any:
+    """Return a pod spec with one container that sleeps and, like most programs that run as PID 1, ignores SIGTERM."""
     container: dict[str, Any] = {
         "name": "sleep",
         "image": "zookeeper:3.9",
@@ -158,7 +159,11 @@ def sleeping(*ready: str, grace: int = 1) -> Any:
         "command": ["sleep", "86400"],
         "volumeMounts": [{"name": "flags", "mountPath": "/flags"}],
     }
-    if ready:
-        container["readinessProbe"] = {"exec": {"command": list(ready)}, "periodSeconds": 1, "failureThreshold": 1}
+    if readiness_command:
+        container["readinessProbe"] = {
+            "exec": {"command": list(readiness_command)},
+            "periodSeconds": 1,
+            "failureThreshold": 1,
+        }
     volumes: list[dict[str, Any]] = [{"name": "flags", "emptyDir": {}}]
     return {"terminationGracePeriodSeconds": grace, "containers": [container], "volumes": volumes}

@@ -1,4 +1,4 @@
-"""The real program in a real terminal: keys in, the screen out, through tmux."""
+"""Run the real program in a real terminal through tmux, send it keys and read its screen."""
 
 from __future__ import annotations
 
@@ -13,102 +13,109 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 
 from tests.deadline import DEADLINE
-from tests.scenarios.cleanup import Guard
-from tests.scenarios.cluster import eventually
+from tests.scenarios.cleanup import CleanupGuard
+from tests.scenarios.cluster import wait_for
 
 
 class Terminal:
-    """A tmux server of its own with one window. Ends by `close`."""
+    """A private tmux server with one window. Call `close` when done."""
 
     def __init__(
         self, command: Sequence[str], environment: Mapping[str, str], folder: Path, columns: int = 120, rows: int = 36
     ) -> None:
         self._socket = str(folder / f"tmux-{uuid.uuid4().hex[:8]}")
-        self._pid = Path(f"{self._socket}.pid")
-        line = f"sh -c 'echo $$ >$0; exec \"$@\"' {shlex.quote(str(self._pid))} env -i "
-        line += " ".join(shlex.quote(f"{k}={v}") for k, v in environment.items() if k != "TERM")
-        line += " TERM=tmux-256color COLORTERM=truecolor " + shlex.join(command)
-        # The exit code stays readable after the program has ended.
-        line += "; echo EXIT-CODE $?; exec sleep 600"
-        self._guard = Guard("tmux", "-S", self._socket, "kill-server")
-        self._tmux("new-session", "-d", "-x", str(columns), "-y", str(rows), line)
+        self._pid_file = Path(f"{self._socket}.pid")
+        shell_command = f"sh -c 'echo $$ >$0; exec \"$@\"' {shlex.quote(str(self._pid_file))} env -i "
+        shell_command += " ".join(shlex.quote(f"{k}={v}") for k, v in environment.items() if k != "TERM")
+        shell_command += " TERM=tmux-256color COLORTERM=truecolor " + shlex.join(command)
+        # Keep the exit code on the screen after the program exits.
+        shell_command += "; echo EXIT-CODE $?; exec sleep 600"
+        self._guard = CleanupGuard("tmux", "-S", self._socket, "kill-server")
+        self._run_tmux("new-session", "-d", "-x", str(columns), "-y", str(rows), shell_command)
 
-    def _tmux(self, *arguments: str) -> str:
-        done = subprocess.run(
+    def _run_tmux(self, *arguments: str) -> str:
+        completed = subprocess.run(
             ["tmux", "-S", self._socket, "-f", "/dev/null", *arguments], capture_output=True, text=True, check=True
         )
-        return done.stdout
+        return completed.stdout
 
     @property
     def pid(self) -> int:
-        """Of the program."""
-        return int(self._pid.read_text())
+        """The process ID of the program."""
+        return int(self._pid_file.read_text())
 
     def press(self, *keys: str) -> None:
-        """Press keys by tmux's names (`Enter`, `Space`, `C-c`); one that is no name is typed as it is."""
+        """Press keys by their tmux names (`Enter`, `Space`, `C-c`). Any other string is typed literally."""
         for key in keys:
-            self._tmux("send-keys", key)
+            self._run_tmux("send-keys", key)
 
     def type(self, text: str) -> None:
-        self._tmux("send-keys", "-l", text)
+        self._run_tmux("send-keys", "-l", text)
 
     def resize(self, columns: int, rows: int) -> None:
-        self._tmux("resize-window", "-x", str(columns), "-y", str(rows))
+        self._run_tmux("resize-window", "-x", str(columns), "-y", str(rows))
 
-    def screen(self) -> str:
-        return self._tmux("capture-pane", "-p")
+    def read_screen(self) -> str:
+        return self._run_tmux("capture-pane", "-p")
 
-    def wait(self, *texts: str | re.Pattern[str], without: str | None = None, deadline: float = DEADLINE) -> str:
-        """The screen once it shows all of the texts, and not `without`. Fails with the screen as it is.
+    def wait_for_text(
+        self, *texts: str | re.Pattern[str], without: str | None = None, deadline: float = DEADLINE
+    ) -> str:
+        """Wait until the screen shows all of the texts and not `without`, and return it. Fail with the current screen.
 
-        Widgets are painted one by one, so the rest of that screen may be a frame old: name all that is expected.
+        Widgets are painted one by one, so the rest of that screen may be a frame old. Pass every text that is expected.
         """
 
-        def shown() -> str | None:
-            screen = self.screen()
-            found = all(text in screen if isinstance(text, str) else text.search(screen) for text in texts)
-            return screen if found and (without is None or without not in screen) else None
+        def probe() -> str | None:
+            screen = self.read_screen()
+            matched = all(text in screen if isinstance(text, str) else text.search(screen) for text in texts)
+            return screen if matched and (without is None or without not in screen) else None
 
-        what = " and ".join(map(str, texts)) + (f", without {without}" if without is not None else "")
+        description = " and ".join(map(str, texts)) + (f", without {without}" if without is not None else "")
         try:
-            return eventually(what, shown, deadline, 0.1)
+            return wait_for(description, probe, deadline, 0.1)
         except AssertionError as error:
-            raise AssertionError(f"{error}\n{self.screen()}") from None
+            raise AssertionError(f"{error}\n{self.read_screen()}") from None
 
-    def exit_code(self, deadline: float = DEADLINE) -> int:
-        screen = self.wait("EXIT-CODE", deadline=deadline)
+    def wait_for_exit(self, deadline: float = DEADLINE) -> int:
+        screen = self.wait_for_text("EXIT-CODE", deadline=deadline)
         code = int(screen.split("EXIT-CODE")[1].split()[0])
         if code:
-            print(self._tmux("capture-pane", "-p", "-S", "-"))  # noqa: T201  what it said stands beside a failure
+            print(self._run_tmux("capture-pane", "-p", "-S", "-"))  # noqa: T201  shown with a failure
         return code
 
     def kill(self) -> None:
-        """SIGKILL the program: nothing of what it does at an end is done."""
+        """Kill the program with SIGKILL, so that none of its cleanup runs."""
         os.kill(self.pid, signal.SIGKILL)
-        self.wait(f"EXIT-CODE {128 + signal.SIGKILL}")
+        self.wait_for_text(f"EXIT-CODE {128 + signal.SIGKILL}")
 
     def close(self) -> None:
-        """Returns once the program has ended: nothing that it does comes after this."""
-        # No program yet, or no tmux any more; or it does not even end by SIGKILL.
+        """End the program and tmux. Return only after the program has exited, so that it has no later effects."""
+        # The program may not have started, tmux may have exited, or even SIGKILL may fail to end the program.
         with contextlib.suppress(OSError, ValueError, subprocess.CalledProcessError, AssertionError):
-            if "EXIT-CODE" not in self.screen():
+            if "EXIT-CODE" not in self.read_screen():
                 os.kill(self.pid, signal.SIGHUP)
                 try:
-                    self.wait("EXIT-CODE")
+                    self.wait_for_text("EXIT-CODE")
                 except AssertionError:
                     self.kill()
         subprocess.run(["tmux", "-S", self._socket, "kill-server"], capture_output=True, check=False)
         self._guard.dismiss()
 
 
-def to_node(terminal: Terminal, node: str) -> None:
-    """Move the cursor of the wizard's list of nodes down to this one, looking at the screen after each key."""
+def move_cursor_to_node(terminal: Terminal, node: str) -> None:
+    """Move the cursor down to this node in the wizard's node list, checking the screen after each key."""
 
-    def under_cursor() -> str:
-        # Between the cursor and the name stands the mark of a node that is marked.
-        found = re.search(r"^▸\W*([\w.-]+)", terminal.screen(), re.MULTILINE)
-        return found[1] if found is not None else ""
+    def read_cursor_node() -> str:
+        # A selected node has a mark between the cursor and its name.
+        match = re.search(r"^▸\W*([\w.-]+)", terminal.read_screen(), re.MULTILINE)
+        return match[1] if match is not None else ""
 
-    while (at := eventually("the cursor", under_cursor, DEADLINE, 0.05)) != node:
+    while (current := wait_for("the cursor", read_cursor_node, DEADLINE, 0.05)) != node:
         terminal.press("Down")
-        eventually(f"the cursor to leave {at}", lambda old=at: under_cursor() not in ("", old), DEADLINE, 0.05)
+        wait_for(
+            f"the cursor to leave {current}",
+            lambda previous=current: read_cursor_node() not in ("", previous),
+            DEADLINE,
+            0.05,
+        )

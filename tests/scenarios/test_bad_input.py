@@ -1,4 +1,4 @@
-"""Bad input gets one clear sentence and what to do, the right exit code, and never a traceback."""
+"""Bad input gets a one-line error with advice and the right exit code, and never a traceback."""
 
 from __future__ import annotations
 
@@ -11,15 +11,15 @@ from typing import Any, cast
 import pytest
 import yaml
 
-from tests.scenarios.cluster import Ended, Stage, on_terminal
+from tests.scenarios.cluster import CommandResult, ScenarioCluster, run_in_pty
 
 pytestmark = pytest.mark.no_nodes
 
 COMMANDS = [("status",), ("maintain", "node-1", "--plan"), ()]
-"""Headless, planning, and the interactive program, which must say it in the terminal and take no screen."""
+"""A headless command, a plan, and the TUI, which must print the error without entering the alternate screen."""
 
 
-def zktui(folder: Path, *arguments: str, kubeconfig: Path | None = None) -> Ended:
+def run_zktui(folder: Path, *arguments: str, kubeconfig: Path | None = None) -> CommandResult:
     environment: Mapping[str, str] = {
         "PATH": "/usr/bin:/bin",
         "HOME": str(folder),
@@ -27,21 +27,21 @@ def zktui(folder: Path, *arguments: str, kubeconfig: Path | None = None) -> Ende
         "XDG_STATE_HOME": str(folder / "state"),
         "TERM": "xterm",
     }
-    return on_terminal([sys.executable, "-m", "zktui", *arguments], environment)
+    return run_in_pty([sys.executable, "-m", "zktui", *arguments], environment)
 
 
-def assert_one_sentence(ended: Ended, code: int, *words: str) -> None:
-    said = ended.err.strip()
-    assert ended.code == code, ended
-    assert "Traceback" not in ended.out + ended.err
-    assert "\x1b[?1049h" not in ended.out + ended.err, "the screen was taken"
-    assert said.startswith("zktui: "), said
-    assert len(said.splitlines()) == 1, said
-    for word in words:
-        assert word in said, said
+def assert_one_line_error(result: CommandResult, code: int, *fragments: str) -> None:
+    message = result.err.strip()
+    assert result.code == code, result
+    assert "Traceback" not in result.out + result.err
+    assert "\x1b[?1049h" not in result.out + result.err, "the screen was taken"
+    assert message.startswith("zktui: "), message
+    assert len(message.splitlines()) == 1, message
+    for fragment in fragments:
+        assert fragment in message, message
 
 
-def config(folder: Path, server: str, **user: str) -> Path:
+def write_kubeconfig(folder: Path, server: str, **user: str) -> Path:
     document = {
         "apiVersion": "v1",
         "kind": "Config",
@@ -55,9 +55,9 @@ def config(folder: Path, server: str, **user: str) -> Path:
     return path
 
 
-def changed(stage: Stage, folder: Path, **user: str) -> Path:
-    """The stage's own kubeconfig with another user."""
-    document = cast(dict[str, Any], yaml.safe_load(stage.kubeconfig.read_text()))
+def write_kubeconfig_with_user(cluster: ScenarioCluster, folder: Path, **user: str) -> Path:
+    """Write a copy of the cluster's kubeconfig with other credentials."""
+    document = cast(dict[str, Any], yaml.safe_load(cluster.kubeconfig.read_text()))
     document["users"][0]["user"] = user
     path = folder / "changed"
     path.write_text(yaml.safe_dump(document))
@@ -65,28 +65,28 @@ def changed(stage: Stage, folder: Path, **user: str) -> Path:
 
 
 @pytest.mark.parametrize("command", COMMANDS)
-def test_no_kubeconfig(folder: Path, command: tuple[str, ...]) -> None:
-    assert_one_sentence(zktui(folder, *command), 2, "kubeconfig", "zktui demo")
+def test_missing_kubeconfig_is_usage_error(folder: Path, command: tuple[str, ...]) -> None:
+    assert_one_line_error(run_zktui(folder, *command), 2, "kubeconfig", "zktui demo")
 
 
-def test_a_kubeconfig_that_is_not_yaml(folder: Path) -> None:
+def test_invalid_yaml_kubeconfig_is_usage_error(folder: Path) -> None:
     path = folder / "broken"
     path.write_text("clusters: [")
-    assert_one_sentence(zktui(folder, "status", kubeconfig=path), 2, "broken")
+    assert_one_line_error(run_zktui(folder, "status", kubeconfig=path), 2, "broken")
 
 
 @pytest.mark.parametrize("command", COMMANDS)
-def test_unknown_context(folder: Path, command: tuple[str, ...]) -> None:
-    path = config(folder, "http://127.0.0.1:9")
-    assert_one_sentence(zktui(folder, "--context", "prod", *command, kubeconfig=path), 2, "prod", "here")
+def test_unknown_context_is_usage_error(folder: Path, command: tuple[str, ...]) -> None:
+    path = write_kubeconfig(folder, "http://127.0.0.1:9")
+    assert_one_line_error(run_zktui(folder, "--context", "prod", *command, kubeconfig=path), 2, "prod", "here")
 
 
 @pytest.mark.parametrize("command", COMMANDS)
-def test_a_server_that_can_not_be_reached(folder: Path, command: tuple[str, ...]) -> None:
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))  # bound and not listening: every connection is refused
-        path = config(folder, f"http://127.0.0.1:{taken.getsockname()[1]}")
-        assert_one_sentence(zktui(folder, *command, kubeconfig=path), 1, "127.0.0.1", "Nothing was changed")
+def test_unreachable_api_server_fails_with_one_line_error(folder: Path, command: tuple[str, ...]) -> None:
+    with socket.socket() as sock:
+        sock.bind(("127.0.0.1", 0))  # bound and not listening: every connection is refused
+        path = write_kubeconfig(folder, f"http://127.0.0.1:{sock.getsockname()[1]}")
+        assert_one_line_error(run_zktui(folder, *command, kubeconfig=path), 1, "127.0.0.1", "Nothing was changed")
 
 
 @pytest.mark.parametrize(
@@ -101,36 +101,36 @@ def test_a_server_that_can_not_be_reached(folder: Path, command: tuple[str, ...]
         ("--nonsense",),
     ],
 )
-def test_flags_that_can_not_be_followed(folder: Path, arguments: tuple[str, ...]) -> None:
-    ended = zktui(folder, *arguments)
-    assert ended.code == 2
-    assert ended.err.startswith("zktui")
-    assert "Traceback" not in ended.err
+def test_invalid_arguments_are_usage_errors(folder: Path, arguments: tuple[str, ...]) -> None:
+    result = run_zktui(folder, *arguments)
+    assert result.code == 2
+    assert result.err.startswith("zktui")
+    assert "Traceback" not in result.err
 
 
 @pytest.mark.parametrize("command", COMMANDS)
-def test_credentials_that_are_not_accepted(stage: Stage, folder: Path, command: tuple[str, ...]) -> None:
-    path = changed(stage, folder, token="expired")
-    assert_one_sentence(zktui(folder, *command, kubeconfig=path), 4, "401", "--context")
+def test_rejected_credentials_report_401(cluster: ScenarioCluster, folder: Path, command: tuple[str, ...]) -> None:
+    path = write_kubeconfig_with_user(cluster, folder, token="expired")
+    assert_one_line_error(run_zktui(folder, *command, kubeconfig=path), 4, "401", "--context")
 
 
-def test_no_ensemble_here(stage: Stage) -> None:
-    assert_one_sentence(stage.zktui("--namespace", "kube-system", "status"), 3, "kube-system", "--all-namespaces")
-    assert_one_sentence(stage.zktui("--ensemble", "kafka", "status"), 3, "kafka")
+def test_missing_ensemble_exits_with_code_3(cluster: ScenarioCluster) -> None:
+    assert_one_line_error(cluster.zktui("--namespace", "kube-system", "status"), 3, "kube-system", "--all-namespaces")
+    assert_one_line_error(cluster.zktui("--ensemble", "kafka", "status"), 3, "kafka")
 
 
-def test_a_node_that_is_not_there(stage: Stage) -> None:
-    ended = stage.zktui("maintain", "node-9", "--plan")
-    assert ended.code == 3
-    assert "node-9" in ended.out
-    assert "Traceback" not in ended.err
+def test_plan_rejects_unknown_node(cluster: ScenarioCluster) -> None:
+    result = cluster.zktui("maintain", "node-9", "--plan")
+    assert result.code == 3
+    assert "node-9" in result.out
+    assert "Traceback" not in result.err
 
 
-def test_no_terminal_to_ask(stage: Stage) -> None:
-    assert_one_sentence(stage.zktui("maintain", "node-1"), 2, "--yes")
+def test_maintain_without_terminal_requires_yes_flag(cluster: ScenarioCluster) -> None:
+    assert_one_line_error(cluster.zktui("maintain", "node-1"), 2, "--yes")
 
 
-def test_read_only_changes_nothing(stage: Stage) -> None:
-    ended = stage.zktui("--read-only", "maintain", "node-4", "--yes")
-    assert_one_sentence(Ended(ended.code, "", ended.err), 3, "read-only")
-    assert not any(node["unschedulable"] for node in stage.zktui("status", "-o", "json").json()["nodes"])
+def test_read_only_changes_nothing(cluster: ScenarioCluster) -> None:
+    result = cluster.zktui("--read-only", "maintain", "node-4", "--yes")
+    assert_one_line_error(CommandResult(result.code, "", result.err), 3, "read-only")
+    assert not any(node["unschedulable"] for node in cluster.zktui("status", "-o", "json").json()["nodes"])

@@ -1,4 +1,4 @@
-"""`zktui check`: a healthy ensemble passes; one thing broken on purpose makes exactly its check fail."""
+"""`zktui check` passes on a healthy ensemble, and each deliberate misconfiguration fails only its own checks."""
 
 from __future__ import annotations
 
@@ -9,60 +9,61 @@ from typing import Any
 
 import pytest
 
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, kubectl_program
-from tests.scenarios.waits import kubectl, whole
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, find_kubectl
+from tests.scenarios.waits import kubectl, wait_for_healthy
 
-MYID = "/var/lib/zookeeper/data/myid"
-OF_THE_CLUSTER = {
+MYID_PATH = "/var/lib/zookeeper/data/myid"
+ENVIRONMENT_WARNINGS = {
     "nodes.single-zone": "warn",
     "storage.movable": "warn",
     "storage.room": "warn",
     "process-failure.exits": "warn",
 }
-"""Nodes without zones, volumes that stay on their node, a disk that others fill, servers that another scenario has
-ended: no fault of the ensemble's."""
-SERVICE = "/api/v1/namespaces/default/services/zk-hs"
+"""Warnings that the test environment can cause: nodes without zones, node-local volumes, a shared disk that fills up,
+and servers that another scenario has killed.
+"""
+HEADLESS_SERVICE_PATH = "/api/v1/namespaces/default/services/zk-hs"
 
 
-def checked(stage: Stage, *chapters: str, code: int = 0) -> dict[str, Any]:
-    """Each check by its code, of `zktui check -o json` that ended with this exit code."""
-    ended = stage.zktui("check", *chapters, "-o", "json")
-    assert ended.code == code, ended
-    document = ended.json()
+def run_checks(cluster: ScenarioCluster, *chapters: str, code: int = 0) -> dict[str, Any]:
+    """Run `zktui check -o json`, assert its exit code, and return the checks by code."""
+    result = cluster.zktui("check", *chapters, "-o", "json")
+    assert result.code == code, result
+    document = result.json()
     assert (document["apiVersion"], document["kind"]) == ("zktui/v1", "Check")
     (ensemble,) = document["ensembles"]
     assert (ensemble["namespace"], ensemble["name"]) == ("default", "zk")
     return {check["code"]: check for check in ensemble["checks"]}
 
 
-def not_passing(checks: dict[str, Any]) -> dict[str, str]:
+def find_not_passing(checks: dict[str, Any]) -> dict[str, str]:
     return {code: check["result"] for code, check in checks.items() if check["result"] != "pass"}
 
 
 @pytest.fixture(scope="module")
-def healthy(stage: Stage) -> dict[str, Any]:
-    """Every check of this cluster while all is well."""
-    whole(stage)
-    return checked(stage)
+def healthy_checks(cluster: ScenarioCluster) -> dict[str, Any]:
+    """The results of every check while the cluster is healthy."""
+    wait_for_healthy(cluster)
+    return run_checks(cluster)
 
 
 @pytest.fixture
-def usual(stage: Stage, healthy: dict[str, Any]) -> dict[str, str]:
-    """What does not pass even then."""
-    whole(stage)
-    return not_passing(healthy)
+def baseline(cluster: ScenarioCluster, healthy_checks: dict[str, Any]) -> dict[str, str]:
+    """The checks that do not pass even on the healthy cluster."""
+    wait_for_healthy(cluster)
+    return find_not_passing(healthy_checks)
 
 
-def of(usual: dict[str, str], *chapters: str) -> dict[str, str]:
-    """Those whose code begins with one of these words."""
-    return {code: result for code, result in usual.items() if code.partition(".")[0] in chapters}
+def filter_by_chapter(results: dict[str, str], *chapters: str) -> dict[str, str]:
+    """Return the results whose code starts with one of these chapters."""
+    return {code: result for code, result in results.items() if code.partition(".")[0] in chapters}
 
 
 @pytest.mark.sample
-def test_a_healthy_ensemble(healthy: dict[str, Any]) -> None:
-    checks = healthy
-    assert not_passing(checks).items() <= OF_THE_CLUSTER.items()
+def test_healthy_ensemble_has_only_environment_warnings(healthy_checks: dict[str, Any]) -> None:
+    checks = healthy_checks
+    assert find_not_passing(checks).items() <= ENVIRONMENT_WARNINGS.items()
     assert {code.partition(".")[0] for code in checks} >= {
         "identity",
         "discovery",
@@ -81,18 +82,18 @@ def test_a_healthy_ensemble(healthy: dict[str, Any]) -> None:
     assert myid["patch"] == []
 
 
-def test_one_chapter_by_name_and_by_number(stage: Stage) -> None:
-    whole(stage)
-    by_name = checked(stage, "identity")
+def test_chapter_can_be_selected_by_name_or_number(cluster: ScenarioCluster) -> None:
+    wait_for_healthy(cluster)
+    by_name = run_checks(cluster, "identity")
     assert {code.partition(".")[0] for code in by_name} == {"identity"}
-    assert by_name.keys() == checked(stage, "2").keys()
+    assert by_name.keys() == run_checks(cluster, "2").keys()
 
 
-def test_for_people(stage: Stage) -> None:
-    whole(stage)
-    ended = stage.zktui("check", "identity")
-    assert (ended.code, ended.err) == (0, "")
-    assert ended.out.splitlines()[:5] == [
+def test_text_output_lists_checks_with_evidence(cluster: ScenarioCluster) -> None:
+    wait_for_healthy(cluster)
+    result = cluster.zktui("check", "identity")
+    assert (result.code, result.err) == (0, "")
+    assert result.out.splitlines()[:5] == [
         "default/zk   4 pass",
         "",
         "2. Identity",
@@ -101,70 +102,75 @@ def test_for_people(stage: Stage) -> None:
     ]
 
 
-def test_no_such_chapter(stage: Stage) -> None:
-    ended = stage.zktui("check", "weather")
-    assert ended.code == 2
-    assert "There is no chapter weather." in ended.err
+def test_unknown_chapter_is_usage_error(cluster: ScenarioCluster) -> None:
+    result = cluster.zktui("check", "weather")
+    assert result.code == 2
+    assert "There is no chapter weather." in result.err
 
 
 @contextmanager
-def spoiled_myid(api: Api, pod: str) -> Generator[None]:
-    saved = f"{MYID}.saved"
-    assert api.exec("default", pod, "cp", MYID, saved).code == 0
+def corrupt_myid(api: RawApiClient, pod: str) -> Generator[None]:
+    saved = f"{MYID_PATH}.saved"
+    assert api.exec("default", pod, "cp", MYID_PATH, saved).code == 0
     try:
-        assert api.exec("default", pod, "cp", "/opt/zookeeper/conf/zoo.cfg", MYID).code == 0
+        assert api.exec("default", pod, "cp", "/opt/zookeeper/conf/zoo.cfg", MYID_PATH).code == 0
         yield
     finally:
-        assert api.exec("default", pod, "cp", saved, MYID).code == 0
+        assert api.exec("default", pod, "cp", saved, MYID_PATH).code == 0
         assert api.exec("default", pod, "rm", saved).code == 0
 
 
-def test_a_spoiled_myid(stage: Stage, api: Api, usual: dict[str, str]) -> None:
-    with spoiled_myid(api, "zk-1"):
-        checks = checked(stage, code=1)
-    assert not_passing(checks) == {**usual, "identity.myid": "fail"}
+def test_corrupt_myid_fails_only_myid_check(
+    cluster: ScenarioCluster, api: RawApiClient, baseline: dict[str, str]
+) -> None:
+    with corrupt_myid(api, "zk-1"):
+        checks = run_checks(cluster, code=1)
+    assert find_not_passing(checks) == {**baseline, "identity.myid": "fail"}
     assert [e["result"] for e in checks["identity.myid"]["evidence"]] == ["pass", "fail", "pass"]
-    assert not_passing(checked(stage, "identity")) == {}
+    assert find_not_passing(run_checks(cluster, "identity")) == {}
 
 
-def test_a_service_that_hides_members(stage: Stage, api: Api, usual: dict[str, str]) -> None:
-    api.patch(SERVICE, {"spec": {"publishNotReadyAddresses": False}})
+def test_service_without_publish_not_ready_is_reported_with_working_patch(
+    cluster: ScenarioCluster, api: RawApiClient, baseline: dict[str, str]
+) -> None:
+    api.patch(HEADLESS_SERVICE_PATH, {"spec": {"publishNotReadyAddresses": False}})
     try:
-        # Ready means serving here, and who is hidden until then may never find the others to serve with.
-        checks = checked(stage, code=1)
-        hidden = {"discovery.publish-not-ready": "warn", "process-failure.readiness": "fail"}
-        assert not_passing(checks) == {**usual, **hidden}
-        # The patch that is offered mends it, word for word.
+        # Here Ready means serving, and a member that has no DNS record until then may never form a quorum.
+        checks = run_checks(cluster, code=1)
+        expected = {"discovery.publish-not-ready": "warn", "process-failure.readiness": "fail"}
+        assert find_not_passing(checks) == {**baseline, **expected}
+        # The suggested patch fixes the problem when it is run verbatim.
         (line,) = checks["discovery.publish-not-ready"]["patch"]
-        command, *words = shlex.split(line)
+        command, *args = shlex.split(line)
         assert command == "kubectl"
-        if kubectl_program() is not None:
-            assert kubectl(stage, *words) == "service/zk-hs patched\n"
-            assert not_passing(checked(stage, "discovery", "process-failure")) == of(usual, "process-failure")
+        if find_kubectl() is not None:
+            assert kubectl(cluster, *args) == "service/zk-hs patched\n"
+            assert find_not_passing(run_checks(cluster, "discovery", "process-failure")) == filter_by_chapter(
+                baseline, "process-failure"
+            )
     finally:
-        api.patch(SERVICE, {"spec": {"publishNotReadyAddresses": True}})
+        api.patch(HEADLESS_SERVICE_PATH, {"spec": {"publishNotReadyAddresses": True}})
 
 
-def test_a_file_that_differs_from_its_server(stage: Stage, api: Api) -> None:
-    """zoo.cfg of one member taken away: what can't be read is unknown, and the exit code says so. Then it and the
-    logging configuration in each other's place."""
+def test_missing_zoo_cfg_is_unknown_and_wrong_one_fails(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    """Remove one member's zoo.cfg, so that its checks are unknown. Then swap it with the logging configuration."""
     path, logback = "/opt/zookeeper/conf/zoo.cfg", "/opt/zookeeper/conf/logback.xml"
     for file in (path, logback):
         assert api.exec("default", "zk-2", "cp", file, f"{file}.saved").code == 0
     try:
         assert api.exec("default", "zk-2", "rm", path).code == 0
-        checks = checked(stage, "configuration", code=3)
-        assert not_passing(checks) == {
+        checks = run_checks(cluster, "configuration", code=3)
+        assert find_not_passing(checks) == {
             "configuration.zoo-cfg": "unknown",
             "configuration.flags": "unknown",
             "configuration.in-effect": "unknown",
         }
         assert api.exec("default", "zk-2", "cp", logback, path).code == 0
         assert api.exec("default", "zk-2", "cp", f"{path}.saved", logback).code == 0
-        checks = checked(stage, "configuration", "logging", code=1)
-        found = not_passing(checks)
-        assert found["configuration.zoo-cfg"] == found["configuration.flags"] == "fail"
-        assert found["logging.level"] == found["logging.destination"] == "warn"
+        checks = run_checks(cluster, "configuration", "logging", code=1)
+        results = find_not_passing(checks)
+        assert results["configuration.zoo-cfg"] == results["configuration.flags"] == "fail"
+        assert results["logging.level"] == results["logging.destination"] == "warn"
         assert [e["message"] for e in checks["logging.level"]["evidence"]] == [
             "logback: root INFO",
             "logback: root INFO",
@@ -174,21 +180,23 @@ def test_a_file_that_differs_from_its_server(stage: Stage, api: Api) -> None:
         for file in (path, logback):
             assert api.exec("default", "zk-2", "cp", f"{file}.saved", file).code == 0
             assert api.exec("default", "zk-2", "rm", f"{file}.saved").code == 0
-    assert not_passing(checked(stage, "configuration", "logging")) == {}
+    assert find_not_passing(run_checks(cluster, "configuration", "logging")) == {}
 
 
-def test_a_cordon_takes_the_spare_node(stage: Stage, api: Api, usual: dict[str, str]) -> None:
-    ensemble = whole(stage)
-    taken = {member["node"] for member in ensemble["members"]}
+def test_cordoned_spare_node_causes_warning(
+    cluster: ScenarioCluster, api: RawApiClient, baseline: dict[str, str]
+) -> None:
+    ensemble = wait_for_healthy(cluster)
+    member_nodes = {member["node"] for member in ensemble["members"]}
     names = [n["metadata"]["name"] for n in api.get("/api/v1/nodes")["items"]]
-    free = [name for name in names if name not in taken]
+    spare_nodes = [name for name in names if name not in member_nodes]
     try:
-        for name in free:
+        for name in spare_nodes:
             api.patch(f"/api/v1/nodes/{name}", {"spec": {"unschedulable": True}})
-        assert not_passing(checked(stage, "node")) == {
-            **of(usual, "nodes"),
+        assert find_not_passing(run_checks(cluster, "node")) == {
+            **filter_by_chapter(baseline, "nodes"),
             "nodes.spare": "warn",
         }
     finally:
-        for name in free:
+        for name in spare_nodes:
             api.patch(f"/api/v1/nodes/{name}", {"spec": {"unschedulable": None}})

@@ -1,4 +1,4 @@
-"""The pane of checks in a real terminal, by keys, on a running cluster."""
+"""The checks pane, driven by keys in a real terminal against a running cluster."""
 
 from __future__ import annotations
 
@@ -9,52 +9,54 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually, has
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, has_tool, wait_for
 from tests.scenarios.terminal import Terminal
-from tests.scenarios.test_tutorial_nodes import homes, nodes_with, spares
-from tests.scenarios.waits import whole
+from tests.scenarios.test_tutorial_nodes import get_member_nodes, list_spare_nodes, patch_nodes
+from tests.scenarios.waits import wait_for_healthy
 
 
-def test_by_keys(stage: Stage, api: Api, folder: Path) -> None:
-    """All chapters, then one alone after something has changed, at two sizes; and a key right after Escape."""
-    if not has("tmux"):
+def test_checks_pane_runs_filters_and_resizes_by_keys(
+    cluster: ScenarioCluster, api: RawApiClient, folder: Path
+) -> None:
+    """Run all chapters, rerun one after a change, use two terminal sizes, and press a key right after Escape."""
+    if not has_tool("tmux"):
         pytest.skip("tmux is not on the PATH")
-    whole(stage)
-    home = homes(stage)
-    terminal = Terminal([sys.executable, "-m", "zktui"], stage.environment(), folder, 140, 40)
+    wait_for_healthy(cluster)
+    member_nodes = get_member_nodes(cluster)
+    terminal = Terminal([sys.executable, "-m", "zktui"], cluster.build_env(), folder, 140, 40)
     try:
-        terminal.wait("quorum 3/3", "follower")
+        terminal.wait_for_text("quorum 3/3", "follower")
         terminal.press("4")
-        terminal.wait("· not run  11 Maintenance", "Not run yet: c runs this chapter, r runs all.")
+        terminal.wait_for_text("· not run  11 Maintenance", "Not run yet: c runs this chapter, r runs all.")
         terminal.press("r")
-        screen = terminal.wait(
+        screen = terminal.wait_for_text(
             "looked at", re.compile(r"✓ pass +2 Identity"), without="not run", deadline=CLUSTER_DEADLINE
         )
         assert "✗" not in screen, "nothing fails on a healthy ensemble"
         terminal.press("End")
-        terminal.wait("11 Maintenance · maintenance.order", "first: zktui maintain", "lands on")
-        with nodes_with(api, "spec", {name: {"unschedulable": True} for name in spares(api, home)}):
+        terminal.wait_for_text("11 Maintenance · maintenance.order", "first: zktui maintain", "lands on")
+        with patch_nodes(api, "spec", {name: {"unschedulable": True} for name in list_spare_nodes(api, member_nodes)}):
             terminal.press("c")
-            terminal.wait("! warn", "nowhere to land", deadline=CLUSTER_DEADLINE)
+            terminal.wait_for_text("! warn", "nowhere to land", deadline=CLUSTER_DEADLINE)
         terminal.resize(80, 24)
-        terminal.wait("▸4 Checks", "! warn")
+        terminal.wait_for_text("▸4 Checks", "! warn")
         terminal.press("/")
-        terminal.wait("filter: type words")
+        terminal.wait_for_text("filter: type words")
         terminal.type("identity.myid")
         terminal.press("Enter")
-        terminal.wait("zk-2  myid 3, as the configuration says")
+        terminal.wait_for_text("zk-2  myid 3, as the configuration says")
         terminal.press(":")
-        terminal.wait("Search for commands")
+        terminal.wait_for_text("Search for commands")
         terminal.type("Run checks: 10")
-        terminal.wait("zktui check 10")
+        terminal.wait_for_text("zktui check 10")
         terminal.press("Enter")
-        eventually("the palette to close", lambda: "zktui check 10" not in terminal.screen(), DEADLINE)
-        terminal.wait("looked at")
+        wait_for("the palette to close", lambda: "zktui check 10" not in terminal.read_screen(), DEADLINE)
+        terminal.wait_for_text("looked at")
         terminal.press("?")
-        terminal.wait("Keys and marks")
+        terminal.wait_for_text("Keys and marks")
         terminal.press("Escape", "q")
-        assert terminal.exit_code() == 0
+        assert terminal.wait_for_exit() == 0
     finally:
         terminal.close()
-    whole(stage)
+    wait_for_healthy(cluster)

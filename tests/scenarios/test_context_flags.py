@@ -1,4 +1,4 @@
-"""With `--context`, every line that zktui prints or writes leads to that cluster, whatever the shell's context is."""
+"""With `--context`, every command that zktui prints or writes targets that cluster, whatever the shell's context."""
 
 from __future__ import annotations
 
@@ -8,19 +8,19 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.context_flags import bare
-from tests.scenarios.cluster import Ended, Stage
-from tests.scenarios.waits import restore
+from tests.context_flags import find_bare_commands
+from tests.scenarios.cluster import CommandResult, ScenarioCluster
+from tests.scenarios.waits import restore_cluster
 
 
 @pytest.fixture
-def two(stage: Stage, folder: Path) -> Path:
-    """A kubeconfig whose current context leads to a server that is not there, and `prod` to the stage."""
-    config: Any = yaml.safe_load(stage.kubeconfig.read_text())
+def two_context_kubeconfig(cluster: ScenarioCluster, folder: Path) -> Path:
+    """A kubeconfig whose current context points at a missing server, and whose `prod` points at the test cluster."""
+    config: Any = yaml.safe_load(cluster.kubeconfig.read_text())
     config["contexts"] = [{**config["contexts"][0], "name": "prod"}]
     config["clusters"].append({"name": "nowhere", "cluster": {"server": "http://127.0.0.1:1"}})
-    away = {"cluster": "nowhere", "user": config["contexts"][0]["context"]["user"]}
-    config["contexts"].append({"name": "staging", "context": away})
+    unreachable_context = {"cluster": "nowhere", "user": config["contexts"][0]["context"]["user"]}
+    config["contexts"].append({"name": "staging", "context": unreachable_context})
     config["current-context"] = "staging"
     path = folder / "two"
     path.write_text(yaml.safe_dump(config))
@@ -28,36 +28,36 @@ def two(stage: Stage, folder: Path) -> Path:
     return path
 
 
-def test_no_line_goes_to_another_cluster(stage: Stage, two: Path) -> None:
-    def zktui(*words: str) -> Ended:
-        return stage.zktui("--context", "prod", *words, KUBECONFIG=str(two))
+def test_every_suggested_command_names_its_context(cluster: ScenarioCluster, two_context_kubeconfig: Path) -> None:
+    def run_zktui(*args: str) -> CommandResult:
+        return cluster.zktui("--context", "prod", *args, KUBECONFIG=str(two_context_kubeconfig))
 
-    said: dict[str, str] = {}
-    for words in (
+    outputs: dict[str, str] = {}
+    for args in (
         ("status",),
         ("check",),
         ("check", "-o", "json"),
         ("maintain", "--ensemble-nodes", "--plan", "--explain"),
         ("maintain", "node-4", "--plan", "-o", "json"),
     ):
-        ended = zktui(*words)
-        said[" ".join(words)] = ended.out + ended.err
-    member = stage.member("follower")
+        result = run_zktui(*args)
+        outputs[" ".join(args)] = result.out + result.err
+    member = cluster.find_member("follower")
     try:
-        run = zktui("maintain", member["node"], "--yes", "--hold", "leave", "--dwell", "2s", "--no-probe")
+        run = run_zktui("maintain", member["node"], "--yes", "--hold", "leave", "--dwell", "2s", "--no-probe")
         assert run.code == 0, run
-        said["maintain"] = run.out + run.err
-        again = zktui("maintain", member["node"], "--plan")
-        said["once more"] = again.out + again.err
-        for words in (("where",), ("where", "-o", "json"), ("runs", "last"), ("rollout", "status")):
-            ended = zktui(*words)
-            said[" ".join(words)] = ended.out + ended.err
-        (report,) = sorted((stage.folder / "state/zktui/runs").glob("*.md"))[-1:]
-        said["report"] = report.read_text()
+        outputs["maintain"] = run.out + run.err
+        second_plan = run_zktui("maintain", member["node"], "--plan")
+        outputs["once more"] = second_plan.out + second_plan.err
+        for args in (("where",), ("where", "-o", "json"), ("runs", "last"), ("rollout", "status")):
+            result = run_zktui(*args)
+            outputs[" ".join(args)] = result.out + result.err
+        (report,) = sorted((cluster.folder / "state/zktui/runs").glob("*.md"))[-1:]
+        outputs["report"] = report.read_text()
     finally:
-        restore(stage)
-    assert {what: lines for what, text in said.items() if (lines := bare(text))} == {}
-    assert "- context prod, " in said["report"], "a list or a report names its context"
+        restore_cluster(cluster)
+    assert {label: lines for label, text in outputs.items() if (lines := find_bare_commands(text))} == {}
+    assert "- context prod, " in outputs["report"], "a list or a report names its context"
     undo = f"--context prod uncordon {member['node']}"
-    assert all(undo in said[what] for what in ("maintain", "once more", "runs last", "report"))
-    assert "kubectl --context prod exec" in said["check -o json"]
+    assert all(undo in outputs[label] for label in ("maintain", "once more", "runs last", "report"))
+    assert "kubectl --context prod exec" in outputs["check -o json"]

@@ -1,4 +1,4 @@
-"""A server that ends by itself: the kubelet starts it again in its pod, and the ensemble takes it back."""
+"""When a server's process exits, the kubelet restarts it in the same pod and it rejoins the ensemble."""
 
 from __future__ import annotations
 
@@ -7,42 +7,52 @@ import uuid
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually
-from tests.scenarios.waits import by_name, container, events_of, is_ready, kubectl, pod, whole
-from tests.scenarios.znode_client import Znodes
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.waits import (
+    get_container_status,
+    get_pod,
+    index_members,
+    is_ready,
+    kubectl,
+    list_events,
+    wait_for_healthy,
+)
+from tests.scenarios.znode_client import ZnodeTestClient
 
 
 @pytest.mark.parametrize("role", ["follower", "leader"])
-def test_pkill_java(stage: Stage, api: Api, znodes: Znodes, role: str) -> None:
-    before = whole(stage)
+def test_killed_server_restarts_in_place_and_keeps_data(
+    cluster: ScenarioCluster, api: RawApiClient, znodes: ZnodeTestClient, role: str
+) -> None:
+    before = wait_for_healthy(cluster)
     victim = next(m for m in before["members"] if m["role"] == role)
-    name, restarts = victim["pod"], container(pod(api, victim["pod"]))["restartCount"]
+    name, restarts = victim["pod"], get_container_status(get_pod(api, victim["pod"]))["restartCount"]
     path = f"/crash-{uuid.uuid4().hex[:8]}"
     znodes.create(victim, path, b"kept")
 
     api.exec("default", name, "pkill", "java")
 
-    eventually(
+    wait_for(
         "the container to be started again",
-        lambda: container(pod(api, name)).get("restartCount") == restarts + 1,
+        lambda: get_container_status(get_pod(api, name)).get("restartCount") == restarts + 1,
     )
-    eventually("its readiness to be back", lambda: is_ready(pod(api, name)))
-    after = whole(stage)
-    found = pod(api, name)
+    wait_for("its readiness to be back", lambda: is_ready(get_pod(api, name)))
+    after = wait_for_healthy(cluster)
+    restarted_pod = get_pod(api, name)
     assert {m["pod"]: m["uid"] for m in after["members"]} == {m["pod"]: m["uid"] for m in before["members"]}
-    assert found["spec"]["nodeName"] == victim["node"]
-    ended = container(found)["lastState"]["terminated"]
-    assert (ended["exitCode"], ended["reason"]) == (143, "Error")
-    assert "running" in container(found)["state"]
-    assert ("Started", "Container started") in events_of(api, found["metadata"]["uid"])
+    assert restarted_pod["spec"]["nodeName"] == victim["node"]
+    terminated = get_container_status(restarted_pod)["lastState"]["terminated"]
+    assert (terminated["exitCode"], terminated["reason"]) == (143, "Error")
+    assert "running" in get_container_status(restarted_pod)["state"]
+    assert ("Started", "Container started") in list_events(api, restarted_pod["metadata"]["uid"])
     if role == "follower":
         assert after["leader"] == before["leader"], "losing a follower elects nobody"
     else:
-        assert by_name(after)[after["leader"]]["role"] == "leader"
+        assert index_members(after)[after["leader"]]["role"] == "leader"
     for member in after["members"]:
         assert znodes.get(member, path) == b"kept"
-    # A busy kubelet can fail to ask containerd about a container that has ended, and says so in place of its log.
-    eventually(
-        "its log", lambda: "ZooKeeper" in kubectl(stage, "logs", name, "--previous", "--tail", "200"), DEADLINE, 1.0
+    # A busy kubelet can fail to query containerd about an exited container, and returns that error as the log.
+    wait_for(
+        "its log", lambda: "ZooKeeper" in kubectl(cluster, "logs", name, "--previous", "--tail", "200"), DEADLINE, 1.0
     )

@@ -1,4 +1,4 @@
-"""What applying the manifest makes, what applying it again changes, and what deleting the StatefulSet leaves."""
+"""The objects that the manifest creates, and the effects of reapplying it and of deleting the StatefulSet."""
 
 from __future__ import annotations
 
@@ -7,107 +7,121 @@ import uuid
 
 import pytest
 
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually
-from tests.scenarios.test_rollout import settled
-from tests.scenarios.waits import MANIFEST, PODS, STATEFUL_SET, by_name, events_of, kubectl, needs_kubectl, pod, whole
-from tests.scenarios.znode_client import Znodes
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.test_rollout import is_rollout_settled
+from tests.scenarios.waits import (
+    MANIFEST,
+    PODS_PATH,
+    STATEFUL_SET_PATH,
+    get_pod,
+    index_members,
+    kubectl,
+    list_events,
+    require_kubectl,
+    wait_for_healthy,
+)
+from tests.scenarios.znode_client import ZnodeTestClient
 
-DEFAULT = "/api/v1/namespaces/default"
-CLAIMS = f"{DEFAULT}/persistentvolumeclaims"
-BUDGET = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/zk-pdb"
+NAMESPACE_PATH = "/api/v1/namespaces/default"
+PVCS_PATH = f"{NAMESPACE_PATH}/persistentvolumeclaims"
+PDB_PATH = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/zk-pdb"
 
 
-def test_what_there_is(stage: Stage, api: Api) -> None:
-    whole(stage)
-    headless, client = (api.get(f"{DEFAULT}/services/{name}")["spec"] for name in ("zk-hs", "zk-cs"))
+def test_manifest_creates_services_pdb_pvcs_and_pods(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    wait_for_healthy(cluster)
+    headless, client = (api.get(f"{NAMESPACE_PATH}/services/{name}")["spec"] for name in ("zk-hs", "zk-cs"))
     assert headless["clusterIP"] == "None"
     assert headless["publishNotReadyAddresses"] is True
     assert re.fullmatch(r"\d+\.\d+\.\d+\.\d+", client["clusterIP"])
-    status = api.get(STATEFUL_SET)["status"]
+    status = api.get(STATEFUL_SET_PATH)["status"]
     assert (status["replicas"], status["readyReplicas"], status["updatedReplicas"]) == (3, 3, 3)
     assert status["currentRevision"] == status["updateRevision"]
-    assert api.get(BUDGET)["status"]["disruptionsAllowed"] == 1
-    claims = {claim["metadata"]["name"]: claim for claim in api.get(CLAIMS)["items"]}
-    for number in range(3):
-        claim = claims[f"datadir-zk-{number}"]
+    assert api.get(PDB_PATH)["status"]["disruptionsAllowed"] == 1
+    claims = {claim["metadata"]["name"]: claim for claim in api.get(PVCS_PATH)["items"]}
+    for ordinal in range(3):
+        claim = claims[f"datadir-zk-{ordinal}"]
         assert (claim["status"]["phase"], claim["spec"]["accessModes"]) == ("Bound", ["ReadWriteOnce"])
-    members = [pod(api, f"zk-{number}") for number in range(3)]
+    members = [get_pod(api, f"zk-{ordinal}") for ordinal in range(3)]
     assert len({member["spec"]["nodeName"] for member in members}) == 3, "anti-affinity keeps them apart"
-    for number, member in enumerate(members):
-        assert (member["spec"]["hostname"], member["spec"]["subdomain"]) == (f"zk-{number}", "zk-hs")
-        assert member["metadata"]["labels"]["apps.kubernetes.io/pod-index"] == str(number)
+    for ordinal, member in enumerate(members):
+        assert (member["spec"]["hostname"], member["spec"]["subdomain"]) == (f"zk-{ordinal}", "zk-hs")
+        assert member["metadata"]["labels"]["apps.kubernetes.io/pod-index"] == str(ordinal)
         assert member["metadata"]["labels"]["controller-revision-hash"] == status["currentRevision"]
         (owner,) = member["metadata"]["ownerReferences"]
         assert (owner["kind"], owner["name"], owner["controller"]) == ("StatefulSet", "zk", True)
 
 
-def test_every_member_has_an_address_under_its_name(stage: Stage, api: Api) -> None:
-    whole(stage)
+def test_headless_service_has_endpoint_for_each_member(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    wait_for_healthy(cluster)
     query = "?labelSelector=kubernetes.io/service-name%3Dzk-hs"
     slices = api.get(f"/apis/discovery.k8s.io/v1/namespaces/default/endpointslices{query}")["items"]
-    found = {end["hostname"]: end for part in slices for end in part["endpoints"]}
-    assert sorted(found) == ["zk-0", "zk-1", "zk-2"]
-    for name, end in found.items():
-        member = pod(api, name)
-        assert end["addresses"] == [member["status"]["podIP"]]
-        assert end["nodeName"] == member["spec"]["nodeName"]
-        assert end["conditions"]["ready"] is True
+    endpoints = {
+        endpoint["hostname"]: endpoint for endpoint_slice in slices for endpoint in endpoint_slice["endpoints"]
+    }
+    assert sorted(endpoints) == ["zk-0", "zk-1", "zk-2"]
+    for name, endpoint in endpoints.items():
+        member = get_pod(api, name)
+        assert endpoint["addresses"] == [member["status"]["podIP"]]
+        assert endpoint["nodeName"] == member["spec"]["nodeName"]
+        assert endpoint["conditions"]["ready"] is True
 
 
 @pytest.mark.sample
-def test_applying_it_again_moves_nobody(stage: Stage, api: Api) -> None:
-    kubectl(stage, "apply", "-f", str(MANIFEST))
-    eventually("what a former scenario left of an update to be over", lambda: settled(api))
-    before = whole(stage)
-    generation = api.get(STATEFUL_SET)["metadata"]["generation"]
-    said = kubectl(stage, "apply", "-f", str(MANIFEST)).splitlines()
-    # kubectl replaces a budget's selector and the claims' templates as a whole, and calls that configured.
-    assert said == [
+def test_reapplying_manifest_replaces_no_pod(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    kubectl(cluster, "apply", "-f", str(MANIFEST))
+    wait_for("what a former scenario left of an update to be over", lambda: is_rollout_settled(api))
+    before = wait_for_healthy(cluster)
+    generation = api.get(STATEFUL_SET_PATH)["metadata"]["generation"]
+    output = kubectl(cluster, "apply", "-f", str(MANIFEST)).splitlines()
+    # kubectl replaces a PDB's selector and the PVC templates as a whole, and reports that as "configured".
+    assert output == [
         "service/zk-hs unchanged",
         "service/zk-cs unchanged",
         "poddisruptionbudget.policy/zk-pdb configured",
         "configmap/zk-scripts unchanged",
         "statefulset.apps/zk configured",
     ]
-    assert api.get(STATEFUL_SET)["metadata"]["generation"] == generation
-    after = by_name(whole(stage))
-    assert {name: m["uid"] for name, m in by_name(before).items()} == {name: m["uid"] for name, m in after.items()}
+    assert api.get(STATEFUL_SET_PATH)["metadata"]["generation"] == generation
+    after = index_members(wait_for_healthy(cluster))
+    assert {name: m["uid"] for name, m in index_members(before).items()} == {
+        name: m["uid"] for name, m in after.items()
+    }
 
 
-def test_what_the_events_tell(stage: Stage, api: Api) -> None:
-    """The story of a pod, as kubectl describe prints it."""
-    member = by_name(whole(stage))["zk-0"]
-    told = events_of(api, member["uid"])
-    assert ("Scheduled", f"Successfully assigned default/zk-0 to {member['node']}") in told
-    assert ("Created", "Container created") in told
-    assert ("Started", "Container started") in told
-    pulled = [words for reason, words in told if reason == "Pulled"]
+def test_pod_and_stateful_set_have_lifecycle_events(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    member = index_members(wait_for_healthy(cluster))["zk-0"]
+    pod_events = list_events(api, member["uid"])
+    assert ("Scheduled", f"Successfully assigned default/zk-0 to {member['node']}") in pod_events
+    assert ("Created", "Container created") in pod_events
+    assert ("Started", "Container started") in pod_events
+    pulled = [message for reason, message in pod_events if reason == "Pulled"]
     assert pulled[0].startswith('Container image "zookeeper:3.9" already present on machine')
-    made = events_of(api, api.get(STATEFUL_SET)["metadata"]["uid"])
-    assert ("SuccessfulCreate", "Create Pod zk-0 in StatefulSet zk successful") in made
+    stateful_set_events = list_events(api, api.get(STATEFUL_SET_PATH)["metadata"]["uid"])
+    assert ("SuccessfulCreate", "Create Pod zk-0 in StatefulSet zk successful") in stateful_set_events
 
 
-def test_deleted_and_applied_again(stage: Stage, api: Api, znodes: Znodes) -> None:
-    """The pods go with their StatefulSet; the claims stay, and so does what was written."""
-    needs_kubectl()
-    before = whole(stage)
+def test_recreated_stateful_set_keeps_pvcs_and_data(
+    cluster: ScenarioCluster, api: RawApiClient, znodes: ZnodeTestClient
+) -> None:
+    require_kubectl()
+    before = wait_for_healthy(cluster)
     path = f"/kept-{uuid.uuid4().hex[:8]}"
     znodes.create(before["members"][0], path, b"world")
-    claims = {claim["metadata"]["name"]: claim["metadata"]["uid"] for claim in api.get(CLAIMS)["items"]}
+    claims = {claim["metadata"]["name"]: claim["metadata"]["uid"] for claim in api.get(PVCS_PATH)["items"]}
 
-    said = kubectl(stage, "delete", "statefulset", "zk")
-    assert said.splitlines()[0].startswith('statefulset.apps "zk" deleted')
-    for number in range(3):
-        api.gone(f"{PODS}/zk-{number}")
-    assert {claim["metadata"]["name"]: claim["metadata"]["uid"] for claim in api.get(CLAIMS)["items"]} == claims
-    ended = stage.zktui("status")
-    assert ended.code == 3, ended
-    assert eventually("the budget to count nobody", lambda: api.get(BUDGET)["status"]["expectedPods"] == 0)
+    output = kubectl(cluster, "delete", "statefulset", "zk")
+    assert output.splitlines()[0].startswith('statefulset.apps "zk" deleted')
+    for ordinal in range(3):
+        api.wait_for_deletion(f"{PODS_PATH}/zk-{ordinal}")
+    assert {claim["metadata"]["name"]: claim["metadata"]["uid"] for claim in api.get(PVCS_PATH)["items"]} == claims
+    result = cluster.zktui("status")
+    assert result.code == 3, result
+    assert wait_for("the budget to count nobody", lambda: api.get(PDB_PATH)["status"]["expectedPods"] == 0)
 
-    assert "statefulset.apps/zk created" in kubectl(stage, "apply", "-f", str(MANIFEST))
-    after = whole(stage)
-    old, new = by_name(before), by_name(after)
+    assert "statefulset.apps/zk created" in kubectl(cluster, "apply", "-f", str(MANIFEST))
+    after = wait_for_healthy(cluster)
+    old, new = index_members(before), index_members(after)
     for name, member in new.items():
         assert member["uid"] != old[name]["uid"]
         assert member["myid"] == old[name]["myid"]

@@ -1,4 +1,4 @@
-"""Commands in a member's container: by kubectl, and by the API as the Python client speaks it."""
+"""Commands in a member's container, run with kubectl and with the official Python client."""
 
 from __future__ import annotations
 
@@ -7,11 +7,11 @@ import uuid
 
 import pytest
 
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage
-from tests.scenarios.waits import by_name, kubectl, whole
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.waits import index_members, kubectl, wait_for_healthy
 
-IDENTITY = [
+IDENTITY_COMMANDS = [
     (("hostname",), "zk-{n}\n"),
     (("hostname", "-f"), "zk-{n}.zk-hs.default.svc.cluster.local\n"),
     (("cat", "/var/lib/zookeeper/data/myid"), "{myid}\n"),
@@ -19,25 +19,25 @@ IDENTITY = [
 ]
 
 
-@pytest.mark.parametrize("number", [0, 1, 2])
-def test_identity(stage: Stage, api: Api, number: int) -> None:
-    whole(stage)
-    for command, expected in IDENTITY:
-        ended = api.exec("default", f"zk-{number}", *command)
-        assert (ended.code, ended.out, ended.err) == (0, expected.format(n=number, myid=number + 1), ""), command
+@pytest.mark.parametrize("ordinal", [0, 1, 2])
+def test_hostname_and_myid_match_ordinal(cluster: ScenarioCluster, api: RawApiClient, ordinal: int) -> None:
+    wait_for_healthy(cluster)
+    for command, expected in IDENTITY_COMMANDS:
+        result = api.exec("default", f"zk-{ordinal}", *command)
+        assert (result.code, result.out, result.err) == (0, expected.format(n=ordinal, myid=ordinal + 1), ""), command
 
 
 @pytest.mark.e2e_smoke
-def test_the_roles_that_the_servers_name_themselves(stage: Stage, api: Api) -> None:
-    for name, member in by_name(whole(stage)).items():
-        said = api.exec("default", name, "zkServer.sh", "--config", "/opt/zookeeper/conf", "status")
-        found = re.search(r"Mode: (\S+)", said.out)
-        assert found is not None, said
-        assert found[1] == member["role"]
+def test_roles_match_zkserver_status(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    for name, member in index_members(wait_for_healthy(cluster)).items():
+        result = api.exec("default", name, "zkServer.sh", "--config", "/opt/zookeeper/conf", "status")
+        match = re.search(r"Mode: (\S+)", result.out)
+        assert match is not None, result
+        assert match[1] == member["role"]
 
 
-def test_the_configuration(stage: Stage, api: Api) -> None:
-    whole(stage)
+def test_zoo_cfg_has_tutorial_settings(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    wait_for_healthy(cluster)
     lines = api.exec("default", "zk-0", "cat", "/opt/zookeeper/conf/zoo.cfg").out.splitlines()
     for line in (
         "clientPort=2181",
@@ -59,20 +59,20 @@ def test_the_configuration(stage: Stage, api: Api) -> None:
         assert line in lines
 
 
-def test_the_process_and_whose_it_is(stage: Stage, api: Api) -> None:
-    whole(stage)
+def test_server_runs_as_pid_1_and_zookeeper_user(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    wait_for_healthy(cluster)
     header, *rows = [line.split(maxsplit=7) for line in api.exec("default", "zk-0", "ps", "-ef").out.splitlines()]
     assert header == ["UID", "PID", "PPID", "C", "STIME", "TTY", "TIME", "CMD"]
     (server,) = [row for row in rows if "QuorumPeerMain" in row[7]]
     assert (server[0], server[1], server[2]) == ("zookeep+", "1", "0")
-    folder = api.exec("default", "zk-0", "ls", "-ld", "/var/lib/zookeeper/data").out.split()
-    assert folder[0].startswith("drwx")
-    assert folder[2:4] == ["zookeeper", "zookeeper"]
+    listing = api.exec("default", "zk-0", "ls", "-ld", "/var/lib/zookeeper/data").out.split()
+    assert listing[0].startswith("drwx")
+    assert listing[2:4] == ["zookeeper", "zookeeper"]
 
 
 @pytest.mark.e2e_smoke
-def test_exit_codes_and_streams(stage: Stage, api: Api) -> None:
-    whole(stage)
+def test_exit_codes_and_streams(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    wait_for_healthy(cluster)
     assert api.exec("default", "zk-0", "true").code == 0
     assert api.exec("default", "zk-0", "false").code == 1
     missing = api.exec("default", "zk-0", "cat", "/nowhere")
@@ -84,27 +84,27 @@ def test_exit_codes_and_streams(stage: Stage, api: Api) -> None:
     assert read_only.err == "rm: cannot remove '/opt/scripts/zookeeper-ready': Read-only file system\n"
 
 
-def test_by_kubectl(stage: Stage) -> None:
-    whole(stage)
-    assert kubectl(stage, "exec", "zk-1", "--", "hostname") == "zk-1\n"
-    said = kubectl(stage, "exec", "zk-0", "--", "cat", "/nowhere", code=1)
-    assert said.splitlines() == ["cat: /nowhere: No such file or directory", "command terminated with exit code 1"]
-    assert "NotFound" in kubectl(stage, "exec", "zk-7", "--", "hostname", code=1)
-    said = kubectl(stage, "exec", "zk-0", "-c", "nobody", "--", "hostname", code=1)
-    assert "container nobody is not valid for pod zk-0" in said or "container not found" in said
+def test_kubectl_exec_reports_output_and_errors(cluster: ScenarioCluster) -> None:
+    wait_for_healthy(cluster)
+    assert kubectl(cluster, "exec", "zk-1", "--", "hostname") == "zk-1\n"
+    output = kubectl(cluster, "exec", "zk-0", "--", "cat", "/nowhere", code=1)
+    assert output.splitlines() == ["cat: /nowhere: No such file or directory", "command terminated with exit code 1"]
+    assert "NotFound" in kubectl(cluster, "exec", "zk-7", "--", "hostname", code=1)
+    output = kubectl(cluster, "exec", "zk-0", "-c", "nobody", "--", "hostname", code=1)
+    assert "container nobody is not valid for pod zk-0" in output or "container not found" in output
 
 
-def test_a_program_that_is_not_there(stage: Stage) -> None:
-    said = kubectl(stage, "exec", "zk-0", "--", "no-such-program", code=1)
-    assert 'exec: "no-such-program": executable file not found in $PATH' in said
+def test_exec_reports_missing_executable(cluster: ScenarioCluster) -> None:
+    output = kubectl(cluster, "exec", "zk-0", "--", "no-such-program", code=1)
+    assert 'exec: "no-such-program": executable file not found in $PATH' in output
 
 
-def test_zookeepers_own_client(stage: Stage) -> None:
-    """The tutorial's sanity check: written through one member, read through another."""
-    whole(stage)
+def test_zkcli_writes_and_reads_through_different_members(cluster: ScenarioCluster) -> None:
+    """This is the tutorial's sanity check."""
+    wait_for_healthy(cluster)
     path = f"/cli-{uuid.uuid4().hex[:8]}"
-    assert f"Created {path}" in kubectl(stage, "exec", "zk-0", "--", "zkCli.sh", "create", path, "world")
-    assert "world" in kubectl(stage, "exec", "zk-1", "--", "zkCli.sh", "get", path).splitlines()
-    kubectl(stage, "exec", "zk-2", "--", "zkCli.sh", "delete", path)
-    said = kubectl(stage, "exec", "zk-0", "--", "zkCli.sh", "get", path, code=1)
-    assert f"Node does not exist: {path}" in said
+    assert f"Created {path}" in kubectl(cluster, "exec", "zk-0", "--", "zkCli.sh", "create", path, "world")
+    assert "world" in kubectl(cluster, "exec", "zk-1", "--", "zkCli.sh", "get", path).splitlines()
+    kubectl(cluster, "exec", "zk-2", "--", "zkCli.sh", "delete", path)
+    output = kubectl(cluster, "exec", "zk-0", "--", "zkCli.sh", "get", path, code=1)
+    assert f"Node does not exist: {path}" in output

@@ -1,4 +1,4 @@
-"""What others do while a node is held: the hold ends all the same, and a second pair of hands waits for the first."""
+"""Interference with a run: a hold ends even if the quorum is lost, and a maintenance waits for a rollout."""
 
 from __future__ import annotations
 
@@ -10,17 +10,17 @@ from pathlib import Path
 from typing import Any
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.e2e.drain_methods import Bench
-from tests.e2e.measure import judging
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually
-from tests.scenarios.test_resume import held, maintaining
-from tests.scenarios.waits import PODS, by_name, nodes, serving, whole
+from tests.e2e.drain_methods import DrainHarness
+from tests.e2e.measure import monitor_ensemble
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.test_resume import find_holding_run, start_maintenance
+from tests.scenarios.waits import PODS_PATH, index_members, read_nodes, wait_for_healthy, wait_for_serving
 
 
 @contextmanager
-def closed(api: Api, *names: str) -> Iterator[None]:
-    """Nodes that somebody else has cordoned."""
+def cordon_nodes(api: RawApiClient, *names: str) -> Iterator[None]:
+    """Keep the nodes cordoned during the block, as another user would."""
     for name in names:
         api.patch(f"/api/v1/nodes/{name}", {"spec": {"unschedulable": True}})
     try:
@@ -30,30 +30,30 @@ def closed(api: Api, *names: str) -> Iterator[None]:
             api.patch(f"/api/v1/nodes/{name}", {"spec": {"unschedulable": None}})
 
 
-def test_the_node_is_given_back_though_the_quorum_was_lost_meanwhile(stage: Stage, api: Api) -> None:
-    """The held node is the only one that can take a member: nothing but its uncordon brings the quorum back."""
-    before = by_name(whole(stage))
+def test_hold_uncordons_node_even_after_quorum_loss(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    """Only the held node can take a member, so only its uncordon can restore the quorum."""
+    before = index_members(wait_for_healthy(cluster))
     victim, other = (member for member in before.values() if member["role"] == "follower")
-    spare = nodes(stage).keys() - {member["node"] for member in before.values()}
-    with maintaining(stage, victim["node"], "--hold", "15s") as process:
-        with closed(api, other["node"], *spare):
-            eventually("the lease to say that a node is held", lambda: held(api))
-            assert nodes(stage)[victim["node"]]["unschedulable"] is True
-            api.delete(f"{PODS}/{other['pod']}")
-            eventually("one member to be left", lambda: stage.status()["quorum"]["serving"] <= 1, DEADLINE)
-            eventually("the node to be given back", lambda: not nodes(stage)[victim["node"]]["unschedulable"])
-            eventually("a majority", lambda: stage.status()["quorum"]["serving"] == 2)
+    spare = read_nodes(cluster).keys() - {member["node"] for member in before.values()}
+    with start_maintenance(cluster, victim["node"], "--hold", "15s") as process:
+        with cordon_nodes(api, other["node"], *spare):
+            wait_for("the lease to say that a node is held", lambda: find_holding_run(api))
+            assert read_nodes(cluster)[victim["node"]]["unschedulable"] is True
+            api.delete(f"{PODS_PATH}/{other['pod']}")
+            wait_for("one member to be left", lambda: cluster.read_ensemble()["quorum"]["serving"] <= 1, DEADLINE)
+            wait_for("the node to be given back", lambda: not read_nodes(cluster)[victim["node"]]["unschedulable"])
+            wait_for("a majority", lambda: cluster.read_ensemble()["quorum"]["serving"] == 2)
         assert process.wait(CLUSTER_DEADLINE) == 0
-    moved = by_name(whole(stage))
-    assert {name for name in before if moved[name]["uid"] != before[name]["uid"]} == {victim["pod"], other["pod"]}
+    after = index_members(wait_for_healthy(cluster))
+    assert {name for name in before if after[name]["uid"] != before[name]["uid"]} == {victim["pod"], other["pod"]}
 
 
 @contextmanager
-def restarting(stage: Stage, log: Path) -> Iterator[subprocess.Popen[bytes]]:
-    """`zktui rollout restart` in the background."""
+def start_rollout_restart(cluster: ScenarioCluster, log: Path) -> Iterator[subprocess.Popen[bytes]]:
+    """Run `zktui rollout restart` in the background during the block."""
     command = [sys.executable, "-m", "zktui", "rollout", "restart", "zk", "--yes", "--dwell", "3s"]
     with log.open("wb") as out:
-        process = subprocess.Popen(command, env=stage.environment(), stdin=subprocess.DEVNULL, stdout=out, stderr=out)
+        process = subprocess.Popen(command, env=cluster.build_env(), stdin=subprocess.DEVNULL, stdout=out, stderr=out)
         try:
             yield process
         finally:
@@ -62,27 +62,27 @@ def restarting(stage: Stage, log: Path) -> Iterator[subprocess.Popen[bytes]]:
             process.wait(DEADLINE)
 
 
-def test_a_maintenance_begun_between_the_steps_of_a_rollout(stage: Stage, api: Api, folder: Path) -> None:
-    """It waits until the rollout, which it names, is over. Never are two members away."""
-    before: dict[str, Any] = by_name(whole(stage))
+def test_maintenance_waits_for_running_rollout(cluster: ScenarioCluster, api: RawApiClient, folder: Path) -> None:
+    """The maintenance names the rollout and waits until it ends. Two members are never down at once."""
+    before: dict[str, Any] = index_members(wait_for_healthy(cluster))
     with (
-        judging(Bench(stage), folder / "client.log") as judgement,
-        restarting(stage, folder / "rollout.log") as process,
+        monitor_ensemble(DrainHarness(cluster), folder / "client.log") as monitoring,
+        start_rollout_restart(cluster, folder / "rollout.log") as process,
     ):
-        eventually("zk-2 to be replaced", lambda: renewed(api, "zk-2", before))
-        ended = stage.zktui("maintain", before["zk-0"]["node"], "--yes", "--dwell", "2s", "-o", "jsonl")
+        wait_for("zk-2 to be replaced", lambda: is_replaced(api, "zk-2", before))
+        result = cluster.zktui("maintain", before["zk-0"]["node"], "--yes", "--dwell", "2s", "-o", "jsonl")
         assert process.wait(DEADLINE) == 0, (folder / "rollout.log").read_text()
-    assert ended.code == 0, ended
-    told = [event["text"] for event in ended.documents() if event["kind"] in ("note", "gate", "wait")]
-    assert any("rollout" in text for text in told), told
-    verdict = judgement.verdict
-    assert verdict is not None
-    assert verdict.below_majority == 0 or verdict.elections, verdict
-    assert [episode for episode in verdict.episodes if not episode.epochs] == []
-    assert all(renewed(api, name, before) for name in before)
-    assert by_name(serving(stage)).keys() == before.keys()
+    assert result.code == 0, result
+    messages = [event["text"] for event in result.json_lines() if event["kind"] in ("note", "gate", "wait")]
+    assert any("rollout" in text for text in messages), messages
+    stats = monitoring.stats
+    assert stats is not None
+    assert stats.below_majority == 0 or stats.elections, stats
+    assert [episode for episode in stats.episodes if not episode.epochs] == []
+    assert all(is_replaced(api, name, before) for name in before)
+    assert index_members(wait_for_serving(cluster)).keys() == before.keys()
 
 
-def renewed(api: Api, name: str, before: dict[str, Any]) -> bool:
-    reply = api.send("GET", f"{PODS}/{name}")
-    return reply.code == 200 and reply.body["metadata"]["uid"] != before[name]["uid"]
+def is_replaced(api: RawApiClient, name: str, before: dict[str, Any]) -> bool:
+    response = api.send("GET", f"{PODS_PATH}/{name}")
+    return response.code == 200 and response.body["metadata"]["uid"] != before[name]["uid"]

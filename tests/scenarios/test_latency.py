@@ -1,4 +1,4 @@
-"""A long way to the API server, or to one member: what is slow is not dead."""
+"""High latency to the API server or to one member must not be mistaken for an outage."""
 
 from __future__ import annotations
 
@@ -6,33 +6,33 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenarios.cluster import Stage
-from tests.scenarios.latency_proxy import Distance
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.latency_proxy import LatencyProxy
 
 
 @pytest.mark.parametrize("round_trip", [0.4, 0.8])
-def test_a_distant_ensemble_is_known(stage: Stage, folder: Path, round_trip: float) -> None:
-    with Distance(stage.kubeconfig, folder / "far", round_trip) as far:
-        ended = stage.zktui("status", "-o", "json", KUBECONFIG=str(far.kubeconfig))
-    (ensemble,) = ended.json()["ensembles"]
+def test_status_sees_quorum_despite_high_latency(cluster: ScenarioCluster, folder: Path, round_trip: float) -> None:
+    with LatencyProxy(cluster.kubeconfig, folder / "far", round_trip) as proxy:
+        result = cluster.zktui("status", "-o", "json", KUBECONFIG=str(proxy.kubeconfig))
+    (ensemble,) = result.json()["ensembles"]
     quorum = ensemble["quorum"]
-    assert (quorum["health"], quorum["serving"]) == ("quorum", 3), f"{ended.out}{ended.err}"
+    assert (quorum["health"], quorum["serving"]) == ("quorum", 3), f"{result.out}{result.err}"
     assert sorted(m["role"] for m in ensemble["members"]) == ["follower", "follower", "leader"]
 
 
-def test_a_slow_way_to_the_leader_is_no_lost_quorum(stage: Stage, folder: Path) -> None:
-    leader = stage.member("leader")["pod"]
-    slow = {rf"/pods/{leader}/portforward": 2.5}
-    with Distance(stage.kubeconfig, folder / "slow", slow=slow) as way:
-        ended = stage.zktui("status", "-o", "json", KUBECONFIG=str(way.kubeconfig))
-    (ensemble,) = ended.json()["ensembles"]
+def test_slow_port_forward_to_leader_is_not_quorum_loss(cluster: ScenarioCluster, folder: Path) -> None:
+    leader = cluster.find_member("leader")["pod"]
+    delays = {rf"/pods/{leader}/portforward": 2.5}
+    with LatencyProxy(cluster.kubeconfig, folder / "slow", slow_requests=delays) as proxy:
+        result = cluster.zktui("status", "-o", "json", KUBECONFIG=str(proxy.kubeconfig))
+    (ensemble,) = result.json()["ensembles"]
     roles = {m["pod"]: m["role"] for m in ensemble["members"]}
-    assert ensemble["quorum"]["health"] != "no quorum", ended
+    assert ensemble["quorum"]["health"] != "no quorum", result
     assert roles.pop(leader) == "unknown"
-    assert set(roles.values()) == {"follower"}, f"{ended.out}{ended.err}"
+    assert set(roles.values()) == {"follower"}, f"{result.out}{result.err}"
 
 
-def test_clients_are_not_kept_waiting_by_the_way_of_the_probe(stage: Stage, folder: Path) -> None:
-    with Distance(stage.kubeconfig, folder / "far", 0.8) as far:
-        ended = stage.zktui("probe", "--for", "8s", "-o", "jsonl", KUBECONFIG=str(far.kubeconfig))
-    assert ended.documents()[-1]["failures"] == 0, ended
+def test_client_probe_reports_no_failures_despite_high_latency(cluster: ScenarioCluster, folder: Path) -> None:
+    with LatencyProxy(cluster.kubeconfig, folder / "far", 0.8) as proxy:
+        result = cluster.zktui("probe", "--for", "8s", "-o", "jsonl", KUBECONFIG=str(proxy.kubeconfig))
+    assert result.json_lines()[-1]["failures"] == 0, result

@@ -1,4 +1,4 @@
-"""Logins that end in the middle of a maintenance, and what else the way to the API server does meanwhile."""
+"""Credentials that expire during a maintenance, alone and together with other faults of the API connection."""
 
 from __future__ import annotations
 
@@ -14,95 +14,113 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.chaos.faults import Storm
+from tests.chaos.faults import FaultStorm
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.cluster import Stage, has
-from tests.scenarios.fault_proxy import Between
+from tests.scenarios.cluster import ScenarioCluster, has_tool
+from tests.scenarios.fault_proxy import FaultProxy
 from tests.scenarios.terminal import Terminal
-from tests.scenarios.waits import by_name, whole
+from tests.scenarios.waits import index_members, wait_for_healthy
 
-VERSION = "client.authentication.k8s.io/v1"
+EXEC_API_VERSION = "client.authentication.k8s.io/v1"
 
 
-def short_logins(kubeconfig: Path, seconds: int, *, told: bool) -> None:
-    """Give its user a plugin that makes a new login each time, and says when it ends if `told`."""
+def install_exec_plugin(kubeconfig: Path, seconds: int, *, reports_expiry: bool) -> None:
+    """Give the user an exec plugin that issues a new token on each call, with its expiry if `reports_expiry`."""
     plugin = kubeconfig.with_name("plugin")
-    end = f'"expirationTimestamp": "$(date -u -d "+{seconds} sec" +%FT%TZ)", ' if told else ""
-    answer = f'{{"apiVersion": "{VERSION}", "kind": "ExecCredential", "status": {{{end}"token": "t$(date +%s%N)"}}}}'
-    plugin.write_text(f"#!/bin/sh\ncat <<END\n{answer}\nEND\n")
+    expiry = f'"expirationTimestamp": "$(date -u -d "+{seconds} sec" +%FT%TZ)", ' if reports_expiry else ""
+    credential = f'{{"apiVersion": "{EXEC_API_VERSION}", "kind": "ExecCredential", "status": {{{expiry}"token": "t$(date +%s%N)"}}}}'
+    plugin.write_text(f"#!/bin/sh\ncat <<END\n{credential}\nEND\n")
     plugin.chmod(0o700)
     config: Any = yaml.safe_load(kubeconfig.read_text())
-    config["users"][0]["user"] = {"exec": {"command": "./plugin", "apiVersion": VERSION, "interactiveMode": "Never"}}
+    config["users"][0]["user"] = {
+        "exec": {"command": "./plugin", "apiVersion": EXEC_API_VERSION, "interactiveMode": "Never"}
+    }
     kubeconfig.write_text(json.dumps(config))
 
 
-@pytest.mark.parametrize(("seconds", "told"), [(5, True), (11, False)], ids=["told", "untold"])
-def test_a_maintenance_outlives_its_logins(stage: Stage, folder: Path, seconds: int, told: bool) -> None:
-    before = whole(stage)
+@pytest.mark.parametrize(("seconds", "reports_expiry"), [(5, True), (11, False)], ids=["told", "untold"])
+def test_maintenance_survives_token_expiry(
+    cluster: ScenarioCluster, folder: Path, seconds: int, reports_expiry: bool
+) -> None:
+    before = wait_for_healthy(cluster)
     victim = next(member for member in before["members"] if member["role"] == "follower")
-    with Between(stage.kubeconfig, folder / "between", lasting=seconds) as between:
-        short_logins(between.kubeconfig, seconds, told=told)
-        ended = stage.zktui(
-            "maintain", victim["node"], "--yes", "--dwell", "8s", "-o", "jsonl", KUBECONFIG=str(between.kubeconfig)
+    with FaultProxy(cluster.kubeconfig, folder / "between", token_lifetime=seconds) as proxy:
+        install_exec_plugin(proxy.kubeconfig, seconds, reports_expiry=reports_expiry)
+        result = cluster.zktui(
+            "maintain", victim["node"], "--yes", "--dwell", "8s", "-o", "jsonl", KUBECONFIG=str(proxy.kubeconfig)
         )
 
-    assert ended.code == 0, ended
-    assert len(between.logins) > 1
-    assert (between.came(r"\[401\]") == []) is told, "a login is renewed before its end where that is known"
-    assert "HTTP 401" not in ended.out
-    kept = [file for file in (stage.folder / "state").rglob("*") if file.is_file()]
-    assert kept, "the journal"
-    written = ended.out + ended.err + "".join(file.read_text() for file in kept)
-    assert not [login for login in between.logins if login.removeprefix("Bearer ") in written]
-    after = by_name(whole(stage))
-    assert [name for name, member in by_name(before).items() if after[name]["uid"] != member["uid"]] == [victim["pod"]]
+    assert result.code == 0, result
+    assert len(proxy.token_first_seen) > 1
+    assert (proxy.find_requests(r"\[401\]") == []) is reports_expiry, (
+        "a login is renewed before its end where that is known"
+    )
+    assert "HTTP 401" not in result.out
+    state_files = [file for file in (cluster.folder / "state").rglob("*") if file.is_file()]
+    assert state_files, "the journal"
+    written = result.out + result.err + "".join(file.read_text() for file in state_files)
+    assert not [token for token in proxy.token_first_seen if token.removeprefix("Bearer ") in written]
+    after = index_members(wait_for_healthy(cluster))
+    assert [name for name, member in index_members(before).items() if after[name]["uid"] != member["uid"]] == [
+        victim["pod"]
+    ]
 
 
-def test_a_maintenance_outlives_a_login_a_busy_server_and_a_gateway(stage: Stage, folder: Path) -> None:
-    """From its eviction on every request is throttled for a while; then the gateway is started anew."""
-    before = whole(stage)
+def test_maintenance_survives_token_expiry_throttling_and_gateway_restart(
+    cluster: ScenarioCluster, folder: Path
+) -> None:
+    """From the eviction on, every request is throttled for a while. Then the gateway restarts."""
+    before = wait_for_healthy(cluster)
     victim = next(member for member in before["members"] if member["role"] == "follower")
-    storm = Storm("429", 5.0, random.Random(1), "eviction", share=1.0)
-    restart = threading.Timer(8.0, lambda: between.restart(2.0))
+    storm = FaultStorm("429", 5.0, random.Random(1), "eviction", share=1.0)
+    restart = threading.Timer(8.0, lambda: proxy.restart(2.0))
 
-    def evicts(line: str, _: bytes) -> None:
-        if "eviction" in line and storm.since is None:
+    def schedule_restart_on_eviction(line: str, _: bytes) -> None:
+        if "eviction" in line and storm.started_at is None:
             restart.start()
 
-    with Between(stage.kubeconfig, folder / "between", before=evicts, storm=storm, lasting=11) as between:
-        short_logins(between.kubeconfig, 11, told=False)
-        ended = stage.zktui(
-            "maintain", victim["node"], "--yes", "--dwell", "8s", "-o", "jsonl", KUBECONFIG=str(between.kubeconfig)
+    with FaultProxy(
+        cluster.kubeconfig,
+        folder / "between",
+        on_request=schedule_restart_on_eviction,
+        choose_fault=storm,
+        token_lifetime=11,
+    ) as proxy:
+        install_exec_plugin(proxy.kubeconfig, 11, reports_expiry=False)
+        result = cluster.zktui(
+            "maintain", victim["node"], "--yes", "--dwell", "8s", "-o", "jsonl", KUBECONFIG=str(proxy.kubeconfig)
         )
-        assert ended.code == 0, ended
+        assert result.code == 0, result
         restart.join()
 
-    assert between.came(r"\[401\]")
-    assert between.came(r"eviction \[throttled\]")
-    assert between.asked.index("[restarted]") < len(between.asked) - 1, "it goes on after that"
-    assert [line["status"] for line in ended.documents()[-1:]] == ["done"]
-    after = by_name(whole(stage))
-    assert [name for name, member in by_name(before).items() if after[name]["uid"] != member["uid"]] == [victim["pod"]]
+    assert proxy.find_requests(r"\[401\]")
+    assert proxy.find_requests(r"eviction \[throttled\]")
+    assert proxy.requests.index("[restarted]") < len(proxy.requests) - 1, "it goes on after that"
+    assert [line["status"] for line in result.json_lines()[-1:]] == ["done"]
+    after = index_members(wait_for_healthy(cluster))
+    assert [name for name, member in index_members(before).items() if after[name]["uid"] != member["uid"]] == [
+        victim["pod"]
+    ]
 
 
-@pytest.mark.skipif(not has("tmux"), reason="tmux is not on the PATH")
-def test_the_screen_says_how_to_log_in_again_and_goes_on_afterwards(stage: Stage, folder: Path) -> None:
-    """Its watches stay open when the login ends, and the plugin takes longer to fail than a member has to answer."""
-    whole(stage)
-    with Between(stage.kubeconfig, folder / "between", lasting=3600) as between:
-        short_logins(between.kubeconfig, 3600, told=False)
-        plugin = between.kubeconfig.with_name("plugin")
+@pytest.mark.skipif(not has_tool("tmux"), reason="tmux is not on the PATH")
+def test_tui_shows_login_advice_and_recovers_after_login(cluster: ScenarioCluster, folder: Path) -> None:
+    """The watches stay open when the token expires, and the plugin fails more slowly than a member query times out."""
+    wait_for_healthy(cluster)
+    with FaultProxy(cluster.kubeconfig, folder / "between", token_lifetime=3600) as proxy:
+        install_exec_plugin(proxy.kubeconfig, 3600, reports_expiry=False)
+        plugin = proxy.kubeconfig.with_name("plugin")
         expired = folder / "expired"
         advice = "The session has expired. " * 5 + "Run sso login --profile my-company-production"
-        fails = f"if [ -e {expired} ]; then sleep 3; echo '{advice}' >&2; exit 255; fi\ncat"
-        plugin.write_text(plugin.read_text().replace("cat", fails, 1))
-        environment = {**stage.environment(), "KUBECONFIG": str(between.kubeconfig)}
+        failure_script = f"if [ -e {expired} ]; then sleep 3; echo '{advice}' >&2; exit 255; fi\ncat"
+        plugin.write_text(plugin.read_text().replace("cat", failure_script, 1))
+        environment = {**cluster.build_env(), "KUBECONFIG": str(proxy.kubeconfig)}
         with closing(Terminal([sys.executable, "-m", "zktui"], environment, folder, 80, 23)) as terminal:
-            terminal.wait("quorum 3/3")
+            terminal.wait_for_text("quorum 3/3")
             expired.touch()
-            between.logins.update(dict.fromkeys(between.logins, -math.inf))
-            terminal.wait("quorum not known", "(401)", "my-company-production)")
+            proxy.token_first_seen.update(dict.fromkeys(proxy.token_first_seen, -math.inf))
+            terminal.wait_for_text("quorum not known", "(401)", "my-company-production)")
             expired.unlink()
-            terminal.wait("quorum 3/3", without="(401)", deadline=CLUSTER_DEADLINE)
+            terminal.wait_for_text("quorum 3/3", without="(401)", deadline=CLUSTER_DEADLINE)
             terminal.press("q")
-            assert terminal.exit_code() == 0
+            assert terminal.wait_for_exit() == 0

@@ -1,4 +1,4 @@
-"""A member's log, followed while its pod goes and another one is born under its name."""
+"""Read a member's log, and follow it while its pod is deleted and replaced."""
 
 from __future__ import annotations
 
@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually, has
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, has_tool, wait_for
 from tests.scenarios.terminal import Terminal
-from tests.scenarios.waits import PODS, by_name, kubectl, pod, whole
+from tests.scenarios.waits import PODS_PATH, get_pod, index_members, kubectl, wait_for_healthy
 from zktui.clients.kube.connect import connect
 from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import PodKey
@@ -25,39 +25,39 @@ CONTAINER = "kubernetes-zookeeper"
 
 
 @pytest.mark.e2e_smoke
-def test_the_last_lines(stage: Stage) -> None:
-    whole(stage)
-    lines = kubectl(stage, "logs", "zk-0", "--tail", "20").splitlines()
+def test_kubectl_logs_honors_tail_timestamps_and_limit_bytes(cluster: ScenarioCluster) -> None:
+    wait_for_healthy(cluster)
+    lines = kubectl(cluster, "logs", "zk-0", "--tail", "20").splitlines()
     assert len(lines) == 20
-    stamped = kubectl(stage, "logs", "zk-0", "--tail", "1", "--timestamps").split(maxsplit=1)
+    stamped = kubectl(cluster, "logs", "zk-0", "--tail", "1", "--timestamps").split(maxsplit=1)
     assert stamped[0].endswith("Z")
     assert stamped[1].strip()
-    assert len(kubectl(stage, "logs", "zk-0", "--limit-bytes", "100").encode()) == 100
+    assert len(kubectl(cluster, "logs", "zk-0", "--limit-bytes", "100").encode()) == 100
 
 
-def test_followed_to_the_pods_end_and_on_from_the_next_ones_birth(stage: Stage, api: Api) -> None:
-    before = whole(stage)
+def test_log_stream_ends_with_old_pod_and_starts_with_new_one(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    before = wait_for_healthy(cluster)
     member = next(m for m in before["members"] if m["role"] == "follower")
     old = PodKey("default", member["pod"], member["uid"])
-    connection = connect(str(stage.kubeconfig))
+    connection = connect(str(cluster.kubeconfig))
 
-    async def play() -> tuple[list[LogLine], str, list[LogLine]]:
+    async def follow_across_replacement() -> tuple[list[LogLine], str, list[LogLine]]:
         stream = connection.logs.follow(old, CONTAINER, tail=5)
-        first = [line async for line in lines(stream, 5)]
-        api.delete(f"{PODS}/{old.name}")
-        ended = ""
+        old_lines = [line async for line in read_lines(stream, 5)]
+        api.delete(f"{PODS_PATH}/{old.name}")
+        end_reason = ""
         async with asyncio.timeout(CLUSTER_DEADLINE):
             async for batch in stream:
-                first += batch.lines
-                ended = batch.end_reason or ended
-        eventually("a pod of that name again", lambda: reborn(api, old))
-        new = PodKey("default", old.name, pod(api, old.name)["metadata"]["uid"])
-        following = connection.logs.follow(new, CONTAINER, tail=500)
+                old_lines += batch.lines
+                end_reason = batch.end_reason or end_reason
+        wait_for("a pod of that name again", lambda: is_replaced(api, old))
+        new = PodKey("default", old.name, get_pod(api, old.name)["metadata"]["uid"])
+        new_stream = connection.logs.follow(new, CONTAINER, tail=500)
         async with asyncio.timeout(CLUSTER_DEADLINE):
-            second = [line async for line in until(following, "LOOKING")]
-        return first, ended, second
+            new_lines = [line async for line in read_until(new_stream, "LOOKING")]
+        return old_lines, end_reason, new_lines
 
-    async def lines(stream: AsyncIterator[LogBatch], count: int) -> AsyncIterator[LogLine]:
+    async def read_lines(stream: AsyncIterator[LogBatch], count: int) -> AsyncIterator[LogLine]:
         async for batch in stream:
             for line in batch.lines:
                 yield line
@@ -65,71 +65,74 @@ def test_followed_to_the_pods_end_and_on_from_the_next_ones_birth(stage: Stage, 
             if count <= 0:
                 return
 
-    async def until(stream: AsyncIterator[LogBatch], word: str) -> AsyncIterator[LogLine]:
+    async def read_until(stream: AsyncIterator[LogBatch], text: str) -> AsyncIterator[LogLine]:
         async for batch in stream:
             assert not batch.end_reason, batch.end_reason
             for line in batch.lines:
                 yield line
-            if any(word in line.text for line in batch.lines):
+            if any(text in line.text for line in batch.lines):
                 return
 
     try:
-        first, ended, second = asyncio.run(play())
+        old_lines, end_reason, new_lines = asyncio.run(follow_across_replacement())
     finally:
         connection.close()
-    assert ended, "the old pod's log has an end, and zktui says so"
-    assert {line.uid for line in first} == {old.uid}
-    (uid,) = {line.uid for line in second}
-    assert uid == by_name(whole(stage))[old.name]["uid"]
-    stamps = [line.stamp for line in first + second]
+    assert end_reason, "the old pod's log has an end, and zktui says so"
+    assert {line.uid for line in old_lines} == {old.uid}
+    (uid,) = {line.uid for line in new_lines}
+    assert uid == index_members(wait_for_healthy(cluster))[old.name]["uid"]
+    stamps = [line.stamp for line in old_lines + new_lines]
     assert stamps == sorted(stamps), "no line twice or out of its place"
-    assert "QuorumPeer" in "".join(line.text for line in second), "from the first line on"
+    assert "QuorumPeer" in "".join(line.text for line in new_lines), "from the first line on"
 
 
-def reborn(api: Api, old: PodKey) -> bool:
-    return pod(api, old.name)["metadata"].get("uid", old.uid) != old.uid
+def is_replaced(api: RawApiClient, old: PodKey) -> bool:
+    return get_pod(api, old.name)["metadata"].get("uid", old.uid) != old.uid
 
 
-def test_on_the_screen(stage: Stage, api: Api, folder: Path) -> None:
-    """The pane of logs says that there is a new pod, and goes on with the new one's lines."""
-    if not has("tmux"):
+def test_log_pane_announces_replacement_pod(cluster: ScenarioCluster, api: RawApiClient, folder: Path) -> None:
+    if not has_tool("tmux"):
         pytest.skip("tmux is not on the PATH")
-    before = whole(stage)
+    before = wait_for_healthy(cluster)
     name = next(m["pod"] for m in before["members"] if m["role"] == "follower")
-    terminal = Terminal([sys.executable, "-m", "zktui"], stage.environment(), folder, 160, 60)
+    terminal = Terminal([sys.executable, "-m", "zktui"], cluster.build_env(), folder, 160, 60)
     try:
-        terminal.wait("quorum 3/3", "Logs  zk-0 zk-1 zk-2 · follow", "INFO")
-        api.delete(f"{PODS}/{name}")
-        screen = terminal.wait(re.compile(rf"{name} has a new pod.*\(uid \w+\)"), deadline=CLUSTER_DEADLINE)
-        uid = pod(api, name)["metadata"]["uid"]
+        terminal.wait_for_text("quorum 3/3", "Logs  zk-0 zk-1 zk-2 · follow", "INFO")
+        api.delete(f"{PODS_PATH}/{name}")
+        screen = terminal.wait_for_text(re.compile(rf"{name} has a new pod.*\(uid \w+\)"), deadline=CLUSTER_DEADLINE)
+        uid = get_pod(api, name)["metadata"]["uid"]
         assert f"(uid {uid[:8]})" in screen
-        terminal.wait("quorum 3/3", deadline=CLUSTER_DEADLINE)
+        terminal.wait_for_text("quorum 3/3", deadline=CLUSTER_DEADLINE)
         terminal.press("q")
-        assert terminal.exit_code() == 0
+        assert terminal.wait_for_exit() == 0
     finally:
         terminal.close()
 
 
 @pytest.mark.sample
-def test_printed_they_are_every_line_that_kubectl_prints(stage: Stage) -> None:
-    """Merged by time, none twice and none lost, each member's in its own order."""
-    before = whole(stage)
-    written = {member["pod"]: kubectl(stage, "logs", member["pod"]).splitlines() for member in before["members"]}
-    ended = stage.zktui("logs", "--health-checks", "-o", "json")
-    assert ended.code == 0, ended
-    told = [json.loads(row) for row in ended.out.splitlines()]
-    for name, lines in written.items():
-        assert [line["text"] for line in told if line["pod"] == name][: len(lines)] == lines
-    heads = [line["time"].removesuffix("Z") for line in told if line["source"]]
-    assert heads == sorted(heads)
-    (leads,) = stage.zktui("logs", "--grep", "LEADING - LEADER ELECTION TOOK", "--tail", "2000").out.splitlines()[-1:]
-    assert before["leader"] in leads
+def test_logs_command_prints_same_lines_as_kubectl(cluster: ScenarioCluster) -> None:
+    """The lines are merged by time, with none repeated or lost, and each member's lines stay in order."""
+    before = wait_for_healthy(cluster)
+    kubectl_lines = {
+        member["pod"]: kubectl(cluster, "logs", member["pod"]).splitlines() for member in before["members"]
+    }
+    result = cluster.zktui("logs", "--health-checks", "-o", "json")
+    assert result.code == 0, result
+    records = [json.loads(row) for row in result.out.splitlines()]
+    for name, lines in kubectl_lines.items():
+        assert [line["text"] for line in records if line["pod"] == name][: len(lines)] == lines
+    timestamps = [line["time"].removesuffix("Z") for line in records if line["source"]]
+    assert timestamps == sorted(timestamps)
+    (election_line,) = cluster.zktui(
+        "logs", "--grep", "LEADING - LEADER ELECTION TOOK", "--tail", "2000"
+    ).out.splitlines()[-1:]
+    assert before["leader"] in election_line
 
 
-def test_what_happened_names_who_was_elected(stage: Stage) -> None:
-    leader = whole(stage)["leader"]
-    ended = stage.zktui("incident", "--since", "1d", "-o", "json")
-    assert ended.code == 0, ended
-    elected = [each for each in ended.json()["events"] if each["kind"] == "leads"]
-    assert elected[-1]["pod"] == leader
-    assert "LEADER ELECTION TOOK" in elected[-1]["lines"][0]["text"]
+def test_incident_names_elected_leader(cluster: ScenarioCluster) -> None:
+    leader = wait_for_healthy(cluster)["leader"]
+    result = cluster.zktui("incident", "--since", "1d", "-o", "json")
+    assert result.code == 0, result
+    elections = [event for event in result.json()["events"] if event["kind"] == "leads"]
+    assert elections[-1]["pod"] == leader
+    assert "LEADER ELECTION TOOK" in elections[-1]["lines"][0]["text"]

@@ -1,4 +1,4 @@
-"""Answers of the API server that never arrive: what came of the change is read, and nothing is sent twice."""
+"""When a response of the API server is lost, zktui reads the outcome and does not send the change again."""
 
 from __future__ import annotations
 
@@ -7,37 +7,43 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenarios.cluster import Stage
-from tests.scenarios.fault_proxy import LOST, REPLY_LOST, RETRY_AFTER, THROTTLED, Between
-from tests.scenarios.waits import by_name, whole
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.fault_proxy import REPLY_LOST, REQUEST_LOST, RETRY_AFTER, THROTTLED, FaultProxy
+from tests.scenarios.waits import index_members, wait_for_healthy
 
-CORDON = r"^PATCH /api/v1/nodes/"
-EVICT = r"^POST /api/v1/namespaces/default/pods/[^/]+/eviction"
-LEASE = r"^PUT /apis/coordination.k8s.io/"
+CORDON_REQUEST = r"^PATCH /api/v1/nodes/"
+EVICT_REQUEST = r"^POST /api/v1/namespaces/default/pods/[^/]+/eviction"
+LEASE_REQUEST = r"^PUT /apis/coordination.k8s.io/"
 
 
 @pytest.mark.sample
-def test_each_change_s_answer_is_lost_once(stage: Stage, folder: Path) -> None:
-    """The eviction is throttled first, as by API priority and fairness; then granted, and nobody hears of it."""
-    before = whole(stage)
+def test_maintenance_repeats_no_write_after_lost_response(cluster: ScenarioCluster, folder: Path) -> None:
+    """The eviction is first throttled, as by API Priority and Fairness. Then it succeeds, but its response is lost."""
+    before = wait_for_healthy(cluster)
     victim = next(m for m in before["members"] if m["role"] == "follower")
-    fates = [(CORDON, REPLY_LOST), (EVICT, THROTTLED), (EVICT, REPLY_LOST), (CORDON, REPLY_LOST), (LEASE, LOST)]
-    with Between(stage.kubeconfig, folder / "between", fates) as between:
-        ended = stage.zktui(
-            "maintain", victim["node"], "--yes", "--dwell", "2s", "-o", "jsonl", KUBECONFIG=str(between.kubeconfig)
+    rules = [
+        (CORDON_REQUEST, REPLY_LOST),
+        (EVICT_REQUEST, THROTTLED),
+        (EVICT_REQUEST, REPLY_LOST),
+        (CORDON_REQUEST, REPLY_LOST),
+        (LEASE_REQUEST, REQUEST_LOST),
+    ]
+    with FaultProxy(cluster.kubeconfig, folder / "between", rules) as proxy:
+        result = cluster.zktui(
+            "maintain", victim["node"], "--yes", "--dwell", "2s", "-o", "jsonl", KUBECONFIG=str(proxy.kubeconfig)
         )
 
-    assert ended.code == 0, ended
-    assert between.fates == [], "all of it has happened"
-    lines = [json.loads(line) for line in ended.out.splitlines()]
+    assert result.code == 0, result
+    assert proxy.rules == [], "all of it has happened"
+    lines = [json.loads(line) for line in result.out.splitlines()]
     assert (lines[-1]["status"], lines[-1]["cordoned"]) == ("done", [])
-    assert len(between.came(CORDON)) == 2, "one cordon and one uncordon"
-    assert len(between.came(EVICT)) == 2, "the one that was refused, and the one that was granted"
-    sent = [line["time"] for line in lines if line["kind"] == "evict"]
-    assert sent[1] - sent[0] >= RETRY_AFTER, "it waits for as long as it is told"
-    told = [line["text"] for line in lines if line["kind"] in ("reply", "note")]
-    assert any("429" in text and "try again later" in text for text in told), told
-    assert any("is cordoned, by this run" in text for text in told), told
-    after = by_name(whole(stage))
-    moved = [name for name, member in by_name(before).items() if after[name]["uid"] != member["uid"]]
+    assert len(proxy.find_requests(CORDON_REQUEST)) == 2, "one cordon and one uncordon"
+    assert len(proxy.find_requests(EVICT_REQUEST)) == 2, "the one that was refused, and the one that was granted"
+    eviction_times = [line["time"] for line in lines if line["kind"] == "evict"]
+    assert eviction_times[1] - eviction_times[0] >= RETRY_AFTER, "it waits for as long as it is told"
+    messages = [line["text"] for line in lines if line["kind"] in ("reply", "note")]
+    assert any("429" in text and "try again later" in text for text in messages), messages
+    assert any("is cordoned, by this run" in text for text in messages), messages
+    after = index_members(wait_for_healthy(cluster))
+    moved = [name for name, member in index_members(before).items() if after[name]["uid"] != member["uid"]]
     assert moved == [victim["pod"]]

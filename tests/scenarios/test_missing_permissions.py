@@ -1,4 +1,4 @@
-"""Rights that are missing: what may not be seen is told, with the right, and is never called none, over or well."""
+"""A forbidden read is reported with the missing permission, and never as empty, finished or healthy."""
 
 from __future__ import annotations
 
@@ -7,52 +7,52 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenarios.cluster import CLUSTER, Stage
-from tests.scenarios.faults import InProcess, OnStage, Troubled
-from tests.scenarios.waits import restore
+from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster
+from tests.scenarios.faults import DemoFaultInjector, FaultInjector, RbacFaultInjector
+from tests.scenarios.waits import restore_cluster
 from zktui.demo.cluster import DemoCluster
 
 
 @pytest.fixture
-async def troubled(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncGenerator[Troubled]:
-    if CLUSTER == "embedded":
-        async with DemoCluster() as cluster:
-            await cluster.wait_ready()
-            yield InProcess(cluster, tmp_path)
+async def injector(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncGenerator[FaultInjector]:
+    if CLUSTER_KIND == "embedded":
+        async with DemoCluster() as demo:
+            await demo.wait_ready()
+            yield DemoFaultInjector(demo, tmp_path)
         return
-    stage: Stage = request.getfixturevalue("stage")
-    real = OnStage(stage)
+    cluster: ScenarioCluster = request.getfixturevalue("cluster")
+    rbac_injector = RbacFaultInjector(cluster)
     try:
-        yield real
+        yield rbac_injector
     finally:
-        real.close()
-        restore(stage)
+        rbac_injector.close()
+        restore_cluster(cluster)
 
 
-async def test_where_and_resume_say_what_they_may_not_read(troubled: Troubled) -> None:
-    before = await troubled.zktui("where")
+async def test_where_and_resume_report_forbidden_lease_read(injector: FaultInjector) -> None:
+    before = await injector.zktui("where")
     assert (before.code, "Nothing is unfinished." in before.out) == (0, True), before
-    troubled.deny("get", "leases")
-    told = await troubled.zktui("where")
-    assert (told.code, "Nothing is unfinished." in told.out) == (4, False), told
-    assert 'cannot get resource "leases"' in told.out
-    refused = await troubled.zktui("resume", "--yes")
-    assert (refused.code, refused.out) == (4, ""), refused
-    assert 'cannot get resource "leases"' in refused.err
+    injector.deny("get", "leases")
+    result = await injector.zktui("where")
+    assert (result.code, "Nothing is unfinished." in result.out) == (4, False), result
+    assert 'cannot get resource "leases"' in result.out
+    resume_result = await injector.zktui("resume", "--yes")
+    assert (resume_result.code, resume_result.out) == (4, ""), resume_result
+    assert 'cannot get resource "leases"' in resume_result.err
 
 
-async def test_status_and_plan_take_nothing_unseen_for_none(troubled: Troubled) -> None:
-    troubled.deny("list", "poddisruptionbudgets")
-    told = await troubled.zktui("status")
-    assert (told.code, "no budget" in told.out) == (4, False), told
-    assert "poddisruptionbudgets" in told.err
-    plan = await troubled.zktui("maintain", troubled.node("zk-0"), "--plan")
+async def test_status_and_plan_do_not_treat_forbidden_pdbs_as_absent(injector: FaultInjector) -> None:
+    injector.deny("list", "poddisruptionbudgets")
+    result = await injector.zktui("status")
+    assert (result.code, "no budget" in result.out) == (4, False), result
+    assert "poddisruptionbudgets" in result.err
+    plan = await injector.zktui("maintain", injector.get_node_name("zk-0"), "--plan")
     assert (plan.code, "no budget" in plan.out) == (3, False), plan
 
 
-async def test_members_that_may_not_be_reached(troubled: Troubled) -> None:
+async def test_status_reports_forbidden_port_forward(injector: FaultInjector) -> None:
     for verb in ("get", "create"):
-        troubled.deny(verb, "pods/portforward")
-    told = await troubled.zktui("status")
-    assert (told.code, "silent" in told.out) == (4, False), told
-    assert "pods/portforward" in told.err
+        injector.deny(verb, "pods/portforward")
+    result = await injector.zktui("status")
+    assert (result.code, "silent" in result.out) == (4, False), result
+    assert "pods/portforward" in result.err

@@ -1,23 +1,23 @@
-"""Planning for the day after: which nodes, what it will cost, what has to be accepted, and what a cordon carries."""
+"""Maintenance plans: node selection, predicted cost, required acknowledgments, and the annotations of a cordon."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually
-from tests.scenarios.waits import nodes, whole
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.waits import read_nodes, wait_for_healthy
 
-BUDGETS = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
-BUDGET = f"{BUDGETS}/zk-pdb"
-SHORT = ("--dwell", "2s")
+PDBS_PATH = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
+PDB_PATH = f"{PDBS_PATH}/zk-pdb"
+SHORT_DWELL = ("--dwell", "2s")
 
 
-def test_the_nodes_that_carry_the_ensemble_are_planned_to_the_last_step(stage: Stage) -> None:
-    before = whole(stage)
-    ended = stage.zktui("maintain", "--ensemble-nodes", "--plan", "-o", "json")
-    assert ended.code == 0, ended
-    plan = ended.json()
+def test_ensemble_nodes_plan_simulates_every_step(cluster: ScenarioCluster) -> None:
+    before = wait_for_healthy(cluster)
+    result = cluster.zktui("maintain", "--ensemble-nodes", "--plan", "-o", "json")
+    assert result.code == 0, result
+    plan = result.json()
     leader = next(m for m in before["members"] if m["role"] == "leader")
     names = [node["name"] for node in plan["nodes"]]
     assert set(names) == {"node-1", "node-2", "node-3", "node-4"}, "the first member that goes has only the empty node"
@@ -36,89 +36,95 @@ def test_the_nodes_that_carry_the_ensemble_are_planned_to_the_last_step(stage: S
             assert isinstance(member["watches"], int)
             assert member["ephemerals"] is None, "cons and dump are closed, and mntr counts those of the whole ensemble"
             assert {gate["standing"] for gate in member["gates"]} <= {"ok", "waiting"}
-    whole(stage)
+    wait_for_healthy(cluster)
 
 
-def test_nodes_by_label_are_joined_with_those_named_and_all_of_it_is_explained(stage: Stage) -> None:
-    ended = stage.zktui("maintain", "node-1", "-l", "kubernetes.io/hostname in (node-2,node-3)", "--plan", "--explain")
-    assert ended.code == 0, ended
-    for said in ("3 nodes in this order", "gates as of now:", "Step by step, as simulated:", "anti-affinity keeps"):
-        assert said in ended.out
-    none = stage.zktui("maintain", "-l", "zone=moon", "--plan")
-    assert none.code == 3 and "No node has the labels zone=moon" in none.err
+def test_plan_combines_named_nodes_with_selector_and_explains(cluster: ScenarioCluster) -> None:
+    result = cluster.zktui(
+        "maintain", "node-1", "-l", "kubernetes.io/hostname in (node-2,node-3)", "--plan", "--explain"
+    )
+    assert result.code == 0, result
+    for expected in ("3 nodes in this order", "gates as of now:", "Step by step, as simulated:", "anti-affinity keeps"):
+        assert expected in result.out
+    no_match = cluster.zktui("maintain", "-l", "zone=moon", "--plan")
+    assert no_match.code == 3 and "No node has the labels zone=moon" in no_match.err
 
 
-def test_an_ensemble_without_a_budget_is_moved_only_once_that_is_accepted(stage: Stage, api: Api) -> None:
-    kept = api.get(BUDGET)
-    member = next(m for m in whole(stage)["members"] if m["role"] == "follower")
-    api.delete(BUDGET)
+def test_ensemble_without_pdb_requires_acknowledgment(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    original_pdb = api.get(PDB_PATH)
+    member = next(m for m in wait_for_healthy(cluster)["members"] if m["role"] == "follower")
+    api.delete(PDB_PATH)
     try:
-        plan = stage.zktui("maintain", member["node"], "--plan", "-o", "json")
+        plan = cluster.zktui("maintain", member["node"], "--plan", "-o", "json")
         assert plan.code == 3 and plan.json()["unacknowledged"] == ["no-budget"]
-        refused = stage.zktui("maintain", member["node"], "--yes", *SHORT)
-        assert refused.code == 3 and "--acknowledge no-budget" in refused.err
-        assert whole(stage)["members"] and nodes(stage)[member["node"]]["unschedulable"] is False
-        accepted = stage.zktui("maintain", member["node"], "--yes", *SHORT, "--acknowledge", "no-budget")
+        rejected = cluster.zktui("maintain", member["node"], "--yes", *SHORT_DWELL)
+        assert rejected.code == 3 and "--acknowledge no-budget" in rejected.err
+        assert wait_for_healthy(cluster)["members"] and read_nodes(cluster)[member["node"]]["unschedulable"] is False
+        accepted = cluster.zktui("maintain", member["node"], "--yes", *SHORT_DWELL, "--acknowledge", "no-budget")
         assert accepted.code == 0, accepted
     finally:
-        made = {**kept, "metadata": {"name": "zk-pdb", "namespace": "default"}, "status": {}}
-        api.create(BUDGETS, made)
-        eventually("the budget to allow one", lambda: api.get(BUDGET)["status"].get("disruptionsAllowed") == 1)
-    whole(stage)
+        restored_pdb = {**original_pdb, "metadata": {"name": "zk-pdb", "namespace": "default"}, "status": {}}
+        api.create(PDBS_PATH, restored_pdb)
+        wait_for("the budget to allow one", lambda: api.get(PDB_PATH)["status"].get("disruptionsAllowed") == 1)
+    wait_for_healthy(cluster)
 
 
-def test_a_member_that_two_budgets_cover_is_refused_in_the_review(stage: Stage, api: Api) -> None:
-    """The server would answer each eviction with 500."""
-    before = whole(stage)
+def test_plan_rejects_member_covered_by_two_pdbs(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    """The API server would respond to each eviction with 500."""
+    before = wait_for_healthy(cluster)
     member = next(m for m in before["members"] if m["role"] == "follower")
-    spec = api.get(BUDGET)["spec"]
-    api.create(BUDGETS, {"metadata": {"name": "another"}, "spec": spec})
+    spec = api.get(PDB_PATH)["spec"]
+    api.create(PDBS_PATH, {"metadata": {"name": "another"}, "spec": spec})
     try:
-        plan = stage.zktui("maintain", member["node"], "--plan", "-o", "json")
+        plan = cluster.zktui("maintain", member["node"], "--plan", "-o", "json")
         assert plan.code == 3 and plan.json()["go"] is False
         (planned,) = plan.json()["nodes"][0]["members"]
         assert "two-budgets" in [finding["code"] for finding in planned["findings"]]
-        refused = stage.zktui("maintain", member["node"], "--yes", *SHORT)
-        assert refused.code == 3 and "covered by more than one budget" in refused.out
+        rejected = cluster.zktui("maintain", member["node"], "--yes", *SHORT_DWELL)
+        assert rejected.code == 3 and "covered by more than one budget" in rejected.out
     finally:
-        api.delete(f"{BUDGETS}/another")
-        api.gone(f"{BUDGETS}/another")
-    eventually("the budget to allow one", lambda: api.get(BUDGET)["status"].get("disruptionsAllowed") == 1)
-    assert [m["uid"] for m in whole(stage)["members"]] == [m["uid"] for m in before["members"]]
+        api.delete(f"{PDBS_PATH}/another")
+        api.wait_for_deletion(f"{PDBS_PATH}/another")
+    wait_for("the budget to allow one", lambda: api.get(PDB_PATH)["status"].get("disruptionsAllowed") == 1)
+    assert [m["uid"] for m in wait_for_healthy(cluster)["members"]] == [m["uid"] for m in before["members"]]
 
 
-def test_a_cordon_carries_the_run_and_autoscalers_are_asked_to_wait(stage: Stage, api: Api) -> None:
-    used = {m["node"] for m in whole(stage)["members"]}
+def test_keep_node_annotates_cordon_with_run_and_autoscaler_opt_outs(
+    cluster: ScenarioCluster, api: RawApiClient
+) -> None:
+    used = {m["node"] for m in wait_for_healthy(cluster)["members"]}
     empty = next(n for n in ("node-1", "node-2", "node-3", "node-4") if n not in used)
     path = f"/api/v1/nodes/{empty}"
-    theirs = {"cluster-autoscaler.kubernetes.io/scale-down-disabled": "false"}
-    api.patch(path, {"metadata": {"annotations": theirs}})
-    left = stage.zktui("maintain", empty, "--yes", *SHORT, "--keep-node", "--hold", "leave", "-o", "jsonl")
+    existing_annotations = {"cluster-autoscaler.kubernetes.io/scale-down-disabled": "false"}
+    api.patch(path, {"metadata": {"annotations": existing_annotations}})
+    leave_result = cluster.zktui(
+        "maintain", empty, "--yes", *SHORT_DWELL, "--keep-node", "--hold", "leave", "-o", "jsonl"
+    )
     try:
-        assert left.code == 0, left
-        told = carried_by(api, path)
-        runs = list((stage.folder / "state" / "zktui" / "runs").glob("*.jsonl"))
-        assert told["zktui/run"] in {run.stem for run in runs}
-        assert told["karpenter.sh/do-not-disrupt"] == "true"
-        assert told["cluster-autoscaler.kubernetes.io/scale-down-disabled"] == "true"
-        plan = stage.zktui("maintain", empty, "--plan", "-o", "json").json()
+        assert leave_result.code == 0, leave_result
+        annotations = get_annotations(api, path)
+        runs = list((cluster.folder / "state" / "zktui" / "runs").glob("*.jsonl"))
+        assert annotations["zktui/run"] in {run.stem for run in runs}
+        assert annotations["karpenter.sh/do-not-disrupt"] == "true"
+        assert annotations["cluster-autoscaler.kubernetes.io/scale-down-disabled"] == "true"
+        plan = cluster.zktui("maintain", empty, "--plan", "-o", "json").json()
         cordoned = next(f for f in plan["nodes"][0]["findings"] if f["code"] == "was-cordoned")
-        assert told["zktui/run"] in cordoned["message"]
+        assert annotations["zktui/run"] in cordoned["message"]
     finally:
         api.patch(path, {"spec": {"unschedulable": None}})
-        gone = ("zktui/run", "zktui/kept", "karpenter.sh/do-not-disrupt", *theirs)
-        api.patch(path, {"metadata": {"annotations": dict.fromkeys(gone)}})
+        keys_to_remove = ("zktui/run", "zktui/kept", "karpenter.sh/do-not-disrupt", *existing_annotations)
+        api.patch(path, {"metadata": {"annotations": dict.fromkeys(keys_to_remove)}})
 
-    held = stage.zktui("maintain", empty, "--yes", *SHORT, "--keep-node", "-o", "jsonl")
-    assert held.code == 0, held
-    assert not any(key.startswith(("zktui/", "karpenter.sh/")) for key in carried_by(api, path)), "put back"
-    whole(stage)
+    hold_result = cluster.zktui("maintain", empty, "--yes", *SHORT_DWELL, "--keep-node", "-o", "jsonl")
+    assert hold_result.code == 0, hold_result
+    assert not any(key.startswith(("zktui/", "karpenter.sh/")) for key in get_annotations(api, path)), "put back"
+    wait_for_healthy(cluster)
 
 
-def carried_by(api: Api, path: str) -> dict[str, Any]:
+def get_annotations(api: RawApiClient, path: str) -> dict[str, Any]:
     return api.get(path)["metadata"].get("annotations") or {}
 
 
-def test_the_plan_document_is_one_line_in_json_lines(stage: Stage) -> None:
-    ended = stage.zktui("maintain", "--ensemble-nodes", "--plan", "-o", "jsonl")
-    assert [line["kind"] for line in ended.documents()] == ["Plan"]
+def test_plan_is_single_line_in_jsonl(cluster: ScenarioCluster) -> None:
+    result = cluster.zktui("maintain", "--ensemble-nodes", "--plan", "-o", "jsonl")
+    assert [line["kind"] for line in result.json_lines()] == ["Plan"]

@@ -1,4 +1,4 @@
-"""zktui is killed while a node is drained, and while it is held: what it was at is found, and finished."""
+"""zktui is killed during a drain or a hold, and the unfinished run is then found and completed."""
 
 from __future__ import annotations
 
@@ -16,22 +16,24 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Ended, Stage, eventually, kubectl_program, run
-from tests.scenarios.waits import by_name, kubectl, nodes, restore, whole
-from tests.scenarios.znode_client import Znodes
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import CommandResult, ScenarioCluster, find_kubectl, run_command, wait_for
+from tests.scenarios.waits import index_members, kubectl, read_nodes, restore_cluster, wait_for_healthy
+from tests.scenarios.znode_client import ZnodeTestClient
 
-LEASE = "/apis/coordination.k8s.io/v1/namespaces/default/leases/zktui-maintenance"
-RUNS = Path("state") / "zktui" / "runs"
+LEASE_PATH = "/apis/coordination.k8s.io/v1/namespaces/default/leases/zktui-maintenance"
+RUNS_DIR = Path("state") / "zktui" / "runs"
 
 
 @contextmanager
-def maintaining(stage: Stage, *arguments: str, **environment: str) -> Generator[subprocess.Popen[bytes]]:
-    """`zktui maintain` in the background, in a process that a test may kill; ended at the latest here."""
+def start_maintenance(
+    cluster: ScenarioCluster, *arguments: str, **environment: str
+) -> Generator[subprocess.Popen[bytes]]:
+    """Run `zktui maintain` in a background process that the test may kill. It is killed when the block ends."""
     command = [sys.executable, "-m", "zktui", "maintain", *arguments, "--yes", "--dwell", "2s", "-o", "jsonl"]
-    with (stage.folder / f"maintain-{uuid.uuid4().hex[:8]}.log").open("wb") as out:
+    with (cluster.folder / f"maintain-{uuid.uuid4().hex[:8]}.log").open("wb") as out:
         process = subprocess.Popen(
-            command, env={**stage.environment(), **environment}, stdin=subprocess.DEVNULL, stdout=out, stderr=out
+            command, env={**cluster.build_env(), **environment}, stdin=subprocess.DEVNULL, stdout=out, stderr=out
         )
         try:
             yield process
@@ -41,51 +43,58 @@ def maintaining(stage: Stage, *arguments: str, **environment: str) -> Generator[
             process.wait(DEADLINE)
 
 
-def journal(folder: Path, run_id: str, part: int = 1) -> list[dict[str, Any]]:
-    """The lines of a run's journal so far; a torn last one is left out."""
-    path = folder / RUNS / (f"{run_id}.jsonl" if part == 1 else f"{run_id}.{part}.jsonl")
+def read_journal(folder: Path, run_id: str, part: int = 1) -> list[dict[str, Any]]:
+    """Return the entries of a run's journal so far, without an incomplete last line."""
+    path = folder / RUNS_DIR / (f"{run_id}.jsonl" if part == 1 else f"{run_id}.{part}.jsonl")
     return [json.loads(line) for line in path.read_text().split("\n")[:-1]] if path.exists() else []
 
 
-def newest(folder: Path) -> str:
-    """Id of the newest run in a state folder; empty while there is none."""
-    return max((path.name.split(".")[0] for path in (folder / RUNS).glob("*.jsonl")), default="")
+def find_newest_run(folder: Path) -> str:
+    """Return the ID of the newest run in a state folder, or "" if there is none."""
+    return max((path.name.split(".")[0] for path in (folder / RUNS_DIR).glob("*.jsonl")), default="")
 
 
-SENT_AGAIN = "one that was cut off on its way may be sent again; by its UID it takes nobody twice"
+RESEND_MESSAGE = "one that was cut off on its way may be sent again; by its UID it takes nobody twice"
 
 
-def killed_once(stage: Stage, process: subprocess.Popen[bytes], before: str, kind: str, pod: str = "") -> str:
-    """SIGKILL as soon as the journal of the new run has such a line; the run's id."""
+def kill_after_event(
+    cluster: ScenarioCluster, process: subprocess.Popen[bytes], previous_run: str, kind: str, pod: str = ""
+) -> str:
+    """Kill the process as soon as the new run's journal has an event of this kind, and return the run's ID."""
 
-    def told() -> str:
-        run_id = newest(stage.folder)
-        lines = journal(stage.folder, run_id) if run_id != before else []
+    def find_run_with_event() -> str:
+        run_id = find_newest_run(cluster.folder)
+        lines = read_journal(cluster.folder, run_id) if run_id != previous_run else []
         return run_id if any(e["kind"] == kind and pod in e.get("pod", "") for e in lines) else ""
 
-    run_id = eventually(f"the journal to tell of {kind} {pod}", told, every=0.02)
+    run_id = wait_for(f"the journal to tell of {kind} {pod}", find_run_with_event, interval=0.02)
     kill(process)
     return run_id
 
 
-def held(api: Api, before: str = "") -> str:
-    """Id of a run other than `before` of which the lease says that it holds a node: up to a second after a screen."""
-    reply = api.send("GET", LEASE)
-    kept: Any = json.loads(reply.body["metadata"]["annotations"]["zktui/state"]) if reply.code == 200 else {}
-    new = kept.get("run", before) != before
-    return kept["run"] if new and any(node["step"] == "hold" for node in kept["nodes"]) else ""
+def find_holding_run(api: RawApiClient, previous_run: str = "") -> str:
+    """Return the ID of a run other than `previous_run` that holds a node according to the Lease, or "".
+
+    The Lease can lag the screen by up to a second.
+    """
+    response = api.send("GET", LEASE_PATH)
+    state: Any = json.loads(response.body["metadata"]["annotations"]["zktui/state"]) if response.code == 200 else {}
+    is_new = state.get("run", previous_run) != previous_run
+    return state["run"] if is_new and any(node["step"] == "hold" for node in state["nodes"]) else ""
 
 
-def killed_in_hold(stage: Stage, api: Api, process: subprocess.Popen[bytes], before: str) -> str:
-    """SIGKILL once the lease of the new run says that a node is held; the run's id."""
-    run_id = eventually("the lease to say that a node is held", lambda: held(api, before))
+def kill_during_hold(
+    cluster: ScenarioCluster, api: RawApiClient, process: subprocess.Popen[bytes], previous_run: str
+) -> str:
+    """Kill the process once the Lease shows that the new run holds a node, and return the run's ID."""
+    run_id = wait_for("the lease to say that a node is held", lambda: find_holding_run(api, previous_run))
     kill(process)
     return run_id
 
 
-def shorten(api: Api) -> None:
-    """Others wait for as long as a lease itself says, 40 s. Whoever held this one is dead and renews it no more."""
-    api.patch(LEASE, {"spec": {"leaseDurationSeconds": 12}})
+def shorten_lease(api: RawApiClient) -> None:
+    """Shorten the 40 s Lease of a dead run, because others wait for the duration that the Lease states."""
+    api.patch(LEASE_PATH, {"spec": {"leaseDurationSeconds": 12}})
 
 
 def kill(process: subprocess.Popen[bytes]) -> None:
@@ -94,170 +103,181 @@ def kill(process: subprocess.Popen[bytes]) -> None:
     assert process.returncode == -signal.SIGKILL, "it has ended by itself"
 
 
-def where(stage: Stage, code: int = 3, state: str = "") -> Any:
-    """`state`: another folder for it, as on another machine."""
-    ended = stage.zktui("where", "-o", "json", XDG_STATE_HOME=state or stage.environment()["XDG_STATE_HOME"])
-    assert ended.code == code, ended
-    return ended.json()
+def run_where(cluster: ScenarioCluster, code: int = 3, state_dir: str = "") -> Any:
+    """Return the document of `zktui where`. Another `state_dir` simulates another machine."""
+    result = cluster.zktui("where", "-o", "json", XDG_STATE_HOME=state_dir or cluster.build_env()["XDG_STATE_HOME"])
+    assert result.code == code, result
+    return result.json()
 
 
-def evictions(lines: list[dict[str, Any]]) -> list[str]:
-    """UIDs whose eviction was sent."""
+def list_evicted_uids(lines: list[dict[str, Any]]) -> list[str]:
+    """Return the UID of each pod whose eviction was sent."""
     return [line["uid"] for line in lines if line["kind"] == "evict"]
 
 
-def assert_kubectl_sees_cordon(stage: Stage, node: str, cordoned: bool) -> None:
-    """What kubectl says of the node, where there is a kubectl."""
-    if kubectl_program() is not None:
-        assert ("SchedulingDisabled" in kubectl(stage, "get", "node", node)) is cordoned
+def assert_kubectl_sees_cordon(cluster: ScenarioCluster, node: str, cordoned: bool) -> None:
+    """Assert that kubectl shows the expected cordon state, if kubectl is available."""
+    if find_kubectl() is not None:
+        assert ("SchedulingDisabled" in kubectl(cluster, "get", "node", node)) is cordoned
 
 
-def assert_finished(stage: Stage, before: Any, victim: Any, run_id: str, ended: Ended, znodes: Znodes) -> None:
-    """The member has moved once, and nothing is left of the run: not for zktui, and not for kubectl."""
-    assert ended.code == 0, ended
-    result = json.loads(ended.out.splitlines()[-1])
-    assert (result["status"], result["cordoned"]) == ("done", [])
-    old, new = by_name(before), by_name(whole(stage))
+def assert_finished(
+    cluster: ScenarioCluster, before: Any, victim: Any, run_id: str, result: CommandResult, znodes: ZnodeTestClient
+) -> None:
+    """Assert that only the victim was replaced, and that neither zktui nor kubectl sees any trace of the run."""
+    assert result.code == 0, result
+    final_event = json.loads(result.out.splitlines()[-1])
+    assert (final_event["status"], final_event["cordoned"]) == ("done", [])
+    old, new = index_members(before), index_members(wait_for_healthy(cluster))
     assert new[victim["pod"]]["uid"] != old[victim["pod"]]["uid"]
     for other in old.keys() - {victim["pod"]}:
         assert new[other]["uid"] == old[other]["uid"], f"{other} was moved as well"
-    assert where(stage, code=0)["runs"] == []
-    assert_kubectl_sees_cordon(stage, victim["node"], False)
-    assert f"run {run_id}" not in stage.zktui("where").out
+    assert run_where(cluster, code=0)["runs"] == []
+    assert_kubectl_sees_cordon(cluster, victim["node"], False)
+    assert f"run {run_id}" not in cluster.zktui("where").out
 
 
 @pytest.mark.parametrize("kind", ["evict", "gone"])
-def test_killed_in_the_middle_of_a_drain(stage: Stage, api: Api, znodes: Znodes, kind: str) -> None:
-    before = whole(stage)
+def test_run_killed_during_drain_is_found_and_resumed(
+    cluster: ScenarioCluster, api: RawApiClient, znodes: ZnodeTestClient, kind: str
+) -> None:
+    before = wait_for_healthy(cluster)
     victim = next(m for m in before["members"] if m["role"] == "follower")
-    path, last = f"/resume-{uuid.uuid4().hex[:8]}", newest(stage.folder)
+    path, previous_run = f"/resume-{uuid.uuid4().hex[:8]}", find_newest_run(cluster.folder)
     znodes.create(victim, path, b"written before")
 
-    with maintaining(stage, victim["node"], "--note", "new kernel") as process:
-        run_id = killed_once(stage, process, last, kind, victim["pod"])
+    with start_maintenance(cluster, victim["node"], "--note", "new kernel") as process:
+        run_id = kill_after_event(cluster, process, previous_run, kind, victim["pod"])
 
-    lease = api.get(LEASE)
+    lease = api.get(LEASE_PATH)
     assert run_id in lease["metadata"]["annotations"]["zktui/run"]
     state = json.loads(lease["metadata"]["annotations"]["zktui/state"])
     assert (state["run"], state["status"], state["note"]) == (run_id, "running", "new kernel")
-    (found,) = where(stage)["runs"]
-    assert found["run"] == run_id
-    assert found["cordoned"] == [victim["node"]]
-    assert (found["free"], found["takeOver"]) == (True, None), "its process is known to be dead: no word, no waiting"
-    assert found["note"] == "new kernel"
-    assert f"kubectl uncordon {victim['node']}" in found["byHand"]
-    assert_kubectl_sees_cordon(stage, victim["node"], True)
-    told = stage.zktui("where")
-    assert told.code == 3
+    (unfinished,) = run_where(cluster)["runs"]
+    assert unfinished["run"] == run_id
+    assert unfinished["cordoned"] == [victim["node"]]
+    assert (unfinished["free"], unfinished["takeOver"]) == (True, None), (
+        "its process is known to be dead: no word, no waiting"
+    )
+    assert unfinished["note"] == "new kernel"
+    assert f"kubectl uncordon {victim['node']}" in unfinished["byHand"]
+    assert_kubectl_sees_cordon(cluster, victim["node"], True)
+    where_result = cluster.zktui("where")
+    assert where_result.code == 3
     for text in (run_id, "is gone", "To continue: zktui resume", f"kubectl uncordon {victim['node']}", "new kernel"):
-        assert text in told.out, told.out
-    plan = stage.zktui("maintain", victim["node"], "--plan", "-o", "json")
+        assert text in where_result.out, where_result.out
+    plan = cluster.zktui("maintain", victim["node"], "--plan", "-o", "json")
     assert plan.code == 3, "two runs would undo each other"
     assert "unfinished" in [finding["code"] for finding in plan.json()["findings"]]
 
-    ended = stage.zktui("resume", "--yes", "-o", "jsonl")
+    result = cluster.zktui("resume", "--yes", "-o", "jsonl")
 
-    assert_finished(stage, before, victim, run_id, ended, znodes)
-    first, second = journal(stage.folder, run_id), journal(stage.folder, run_id, 2)
+    assert_finished(cluster, before, victim, run_id, result, znodes)
+    first, second = read_journal(cluster.folder, run_id), read_journal(cluster.folder, run_id, 2)
     assert second[0]["kind"] == "note" and f"{run_id}.jsonl" in second[0]["text"]
-    sent = evictions(first) + evictions(second)
-    assert set(sent) == {victim["uid"]}, SENT_AGAIN
-    for member in whole(stage)["members"]:
+    evicted_uids = list_evicted_uids(first) + list_evicted_uids(second)
+    assert set(evicted_uids) == {victim["uid"]}, RESEND_MESSAGE
+    for member in wait_for_healthy(cluster)["members"]:
         assert znodes.get(member, path) == b"written before"
 
 
 @pytest.mark.e2e_smoke
-def test_killed_in_hold(stage: Stage, api: Api, znodes: Znodes) -> None:
-    before = whole(stage)
+def test_run_killed_during_hold_resumes_without_eviction(
+    cluster: ScenarioCluster, api: RawApiClient, znodes: ZnodeTestClient
+) -> None:
+    before = wait_for_healthy(cluster)
     victim = next(m for m in before["members"] if m["role"] == "leader")
-    last = newest(stage.folder)
+    previous_run = find_newest_run(cluster.folder)
 
-    with maintaining(stage, victim["node"], "--hold", "600") as process:
-        run_id = killed_in_hold(stage, api, process, last)
+    with start_maintenance(cluster, victim["node"], "--hold", "600") as process:
+        run_id = kill_during_hold(cluster, api, process, previous_run)
 
-    (found,) = where(stage)["runs"]
-    assert [(n["node"], n["step"]) for n in found["nodes"]] == [(victim["node"], "hold")]
-    assert found["away"] == []
-    assert nodes(stage)[victim["node"]]["unschedulable"] is True
-    ended = stage.zktui("resume", run_id, "--yes", "--hold", "1", "-o", "jsonl")
-    assert_finished(stage, before, victim, run_id, ended, znodes)
-    assert evictions(journal(stage.folder, run_id, 2)) == []
+    (unfinished,) = run_where(cluster)["runs"]
+    assert [(n["node"], n["step"]) for n in unfinished["nodes"]] == [(victim["node"], "hold")]
+    assert unfinished["away"] == []
+    assert read_nodes(cluster)[victim["node"]]["unschedulable"] is True
+    result = cluster.zktui("resume", run_id, "--yes", "--hold", "1", "-o", "jsonl")
+    assert_finished(cluster, before, victim, run_id, result, znodes)
+    assert list_evicted_uids(read_journal(cluster.folder, run_id, 2)) == []
 
 
 @pytest.mark.sample
-def test_ended_instead_of_resumed(stage: Stage, api: Api) -> None:
-    """Nothing is uncordoned but named, and the lines that are printed do finish it by hand."""
-    before = whole(stage)
+def test_abort_keeps_cordon_and_prints_working_manual_commands(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    before = wait_for_healthy(cluster)
     victim = next(m for m in before["members"] if m["role"] == "follower")
-    last = newest(stage.folder)
-    with maintaining(stage, victim["node"], "--hold", "600") as process:
-        run_id = killed_in_hold(stage, api, process, last)
+    previous_run = find_newest_run(cluster.folder)
+    with start_maintenance(cluster, victim["node"], "--hold", "600") as process:
+        run_id = kill_during_hold(cluster, api, process, previous_run)
 
-    ended = stage.zktui("abort", "--yes")
+    result = cluster.zktui("abort", "--yes")
 
-    assert ended.code == 0, ended
-    assert f"kubectl uncordon {victim['node']}" in ended.out
-    assert nodes(stage)[victim["node"]]["unschedulable"] is True
-    (found,) = where(stage)["runs"]
-    assert (found["run"], found["status"]) == (run_id, "aborted")
-    if kubectl_program() is not None:
-        for line in found["byHand"]:
-            done = run(["sh", "-c", line], stage.environment())
-            assert done.code == 0, (line, done)
+    assert result.code == 0, result
+    assert f"kubectl uncordon {victim['node']}" in result.out
+    assert read_nodes(cluster)[victim["node"]]["unschedulable"] is True
+    (unfinished,) = run_where(cluster)["runs"]
+    assert (unfinished["run"], unfinished["status"]) == (run_id, "aborted")
+    if find_kubectl() is not None:
+        for line in unfinished["byHand"]:
+            command_result = run_command(["sh", "-c", line], cluster.build_env())
+            assert command_result.code == 0, (line, command_result)
     else:
-        resumed = stage.zktui("resume", run_id, "--yes", "--hold", "0")
+        resumed = cluster.zktui("resume", run_id, "--yes", "--hold", "0")
         assert resumed.code == 0, resumed
-    assert where(stage, code=0)["runs"] == []
-    whole(stage)
+    assert run_where(cluster, code=0)["runs"] == []
+    wait_for_healthy(cluster)
 
 
-def test_taken_over_from_another_state_folder_by_the_typed_word(stage: Stage, api: Api, znodes: Znodes) -> None:
-    """Another machine has no journal of it: only the lease's own silence tells, and a person who types."""
-    before = whole(stage)
+def test_takeover_from_another_machine_requires_run_id(
+    cluster: ScenarioCluster, api: RawApiClient, znodes: ZnodeTestClient
+) -> None:
+    """Another machine has no journal of the run, so it needs the Lease to expire and the user to confirm."""
+    before = wait_for_healthy(cluster)
     victim = next(m for m in before["members"] if m["role"] == "follower")
-    last = newest(stage.folder)
-    with maintaining(stage, victim["node"]) as process:
-        run_id = killed_once(stage, process, last, "evict", victim["pod"])
-    shorten(api)
-    elsewhere = str(stage.folder / "elsewhere" / "state")
+    previous_run = find_newest_run(cluster.folder)
+    with start_maintenance(cluster, victim["node"]) as process:
+        run_id = kill_after_event(cluster, process, previous_run, "evict", victim["pod"])
+    shorten_lease(api)
+    elsewhere = str(cluster.folder / "elsewhere" / "state")
 
-    (found,) = where(stage, state=elsewhere)["runs"]
-    assert (found["free"], found["takeOver"]) == (False, run_id)
-    assert 0 < found["wait"] <= 12
-    refused = stage.zktui("resume", "--yes", XDG_STATE_HOME=elsewhere)
-    assert refused.code == 3
-    assert f"zktui resume --take-over {run_id}" in refused.err
-    wrong = stage.zktui("resume", "--take-over", "20000101-000000-0000", XDG_STATE_HOME=elsewhere)
-    assert wrong.code == 2, wrong
+    (unfinished,) = run_where(cluster, state_dir=elsewhere)["runs"]
+    assert (unfinished["free"], unfinished["takeOver"]) == (False, run_id)
+    assert 0 < unfinished["wait"] <= 12
+    rejected = cluster.zktui("resume", "--yes", XDG_STATE_HOME=elsewhere)
+    assert rejected.code == 3
+    assert f"zktui resume --take-over {run_id}" in rejected.err
+    wrong_id_result = cluster.zktui("resume", "--take-over", "20000101-000000-0000", XDG_STATE_HOME=elsewhere)
+    assert wrong_id_result.code == 2, wrong_id_result
 
-    ended = stage.zktui("resume", "--take-over", run_id, "-o", "jsonl", XDG_STATE_HOME=elsewhere)
+    result = cluster.zktui("resume", "--take-over", run_id, "-o", "jsonl", XDG_STATE_HOME=elsewhere)
 
-    assert "Watching its lease" in ended.err
-    assert_finished(stage, before, victim, run_id, ended, znodes)
-    sent = evictions(journal(stage.folder, run_id)) + evictions(journal(stage.folder / "elsewhere", run_id, 2))
-    assert set(sent) == {victim["uid"]}, SENT_AGAIN
-    restore(stage)
-    assert where(stage, code=0)["runs"] == [], "the journal here tells of no end, and the lease that did is gone"
+    assert "Watching its lease" in result.err
+    assert_finished(cluster, before, victim, run_id, result, znodes)
+    evicted_uids = list_evicted_uids(read_journal(cluster.folder, run_id)) + list_evicted_uids(
+        read_journal(cluster.folder / "elsewhere", run_id, 2)
+    )
+    assert set(evicted_uids) == {victim["uid"]}, RESEND_MESSAGE
+    restore_cluster(cluster)
+    assert run_where(cluster, code=0)["runs"] == [], "the journal here tells of no end, and the lease that did is gone"
 
 
-def test_a_living_run_is_nobody_elses(stage: Stage) -> None:
-    whole(stage)
-    follower = next(m for m in stage.status()["members"] if m["role"] == "follower")
-    last = newest(stage.folder)
-    with maintaining(stage, follower["node"], "--hold", "600") as process:
+def test_live_run_cannot_be_taken_over(cluster: ScenarioCluster) -> None:
+    wait_for_healthy(cluster)
+    follower = next(m for m in cluster.read_ensemble()["members"] if m["role"] == "follower")
+    previous_run = find_newest_run(cluster.folder)
+    with start_maintenance(cluster, follower["node"], "--hold", "600") as process:
 
-        def held() -> bool:
-            run_id = newest(stage.folder)
-            return run_id != last and any(e["kind"] == "hold" for e in journal(stage.folder, run_id))
+        def is_holding() -> bool:
+            run_id = find_newest_run(cluster.folder)
+            return run_id != previous_run and any(e["kind"] == "hold" for e in read_journal(cluster.folder, run_id))
 
-        eventually("the node to be held", held)
-        (found,) = where(stage)["runs"]
-        assert (found["free"], found["wait"]) == (False, None)
-        refused = stage.zktui("resume", "--take-over", found["run"])
-        assert refused.code == 3 and "under way" in refused.err
+        wait_for("the node to be held", is_holding)
+        (unfinished,) = run_where(cluster)["runs"]
+        assert (unfinished["free"], unfinished["wait"]) == (False, None)
+        rejected = cluster.zktui("resume", "--take-over", unfinished["run"])
+        assert rejected.code == 3 and "under way" in rejected.err
         os.kill(process.pid, signal.SIGINT)
         assert process.wait(DEADLINE) == 130
-    # It named what it left; whoever resumes it gives that back.
-    resumed = stage.zktui("resume", "--yes", "--hold", "0")
+    # The interrupted run recorded its cordon, so resuming it uncordons the node.
+    resumed = cluster.zktui("resume", "--yes", "--hold", "0")
     assert resumed.code == 0, resumed
-    whole(stage)
+    wait_for_healthy(cluster)

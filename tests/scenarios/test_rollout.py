@@ -1,4 +1,4 @@
-"""Changes of the StatefulSet's template: a rolling update, its undoing, and one whose probes fail."""
+"""Changes to the StatefulSet's template: a rolling update, its rollback, and an update whose probes fail."""
 
 from __future__ import annotations
 
@@ -10,140 +10,153 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually
-from tests.scenarios.waits import STATEFUL_SET, by_name, container, events_of, is_ready, kubectl, pod, serving, whole
-from tests.scenarios.znode_client import Znodes
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.waits import (
+    STATEFUL_SET_PATH,
+    get_container_status,
+    get_pod,
+    index_members,
+    is_ready,
+    kubectl,
+    list_events,
+    wait_for_healthy,
+    wait_for_serving,
+)
+from tests.scenarios.znode_client import ZnodeTestClient
 
-BUDGET = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/zk-pdb"
-CONTAINER = "/spec/template/spec/containers/0"
+PDB_PATH = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/zk-pdb"
+CONTAINER_POINTER = "/spec/template/spec/containers/0"
 
 
 @pytest.fixture
-def as_it_was(stage: Stage, api: Api) -> Generator[None]:
-    """The template of before is back in the end, also after a failure in the middle."""
-    before = api.get(STATEFUL_SET)["spec"]["template"]
+def restored_template(cluster: ScenarioCluster, api: RawApiClient) -> Generator[None]:
+    """Restore the pod template after the test, even if it fails midway."""
+    before = api.get(STATEFUL_SET_PATH)["spec"]["template"]
     yield
-    if api.get(STATEFUL_SET)["spec"]["template"] != before:
-        api.patch(STATEFUL_SET, [{"op": "replace", "path": "/spec/template", "value": before}], "json")
-        eventually("the update back", lambda: settled(api))
+    if api.get(STATEFUL_SET_PATH)["spec"]["template"] != before:
+        api.patch(STATEFUL_SET_PATH, [{"op": "replace", "path": "/spec/template", "value": before}], "json")
+        wait_for("the update back", lambda: is_rollout_settled(api))
 
 
-def patch(stage: Stage, *changes: tuple[str, Any]) -> str:
-    operations = [{"op": "replace", "path": f"{CONTAINER}/{path}", "value": value} for path, value in changes]
-    return kubectl(stage, "patch", "statefulset", "zk", "--type=json", "-p", json.dumps(operations))
+def patch_container(cluster: ScenarioCluster, *changes: tuple[str, Any]) -> str:
+    operations = [{"op": "replace", "path": f"{CONTAINER_POINTER}/{path}", "value": value} for path, value in changes]
+    return kubectl(cluster, "patch", "statefulset", "zk", "--type=json", "-p", json.dumps(operations))
 
 
-def revision(api: Api, name: str) -> str:
-    return pod(api, name)["metadata"].get("labels", {}).get("controller-revision-hash", "")
+def get_revision(api: RawApiClient, name: str) -> str:
+    return get_pod(api, name)["metadata"].get("labels", {}).get("controller-revision-hash", "")
 
 
-def order_of_births(api: Api, before: Any) -> list[str]:
-    """The members by the age of their pods, the oldest first; all of them must be new."""
-    pods = [pod(api, name) for name in by_name(before)]
+def list_members_by_age(api: RawApiClient, before: Any) -> list[str]:
+    """Assert that every member has a new pod, and return their names, oldest pod first."""
+    pods = [get_pod(api, name) for name in index_members(before)]
     assert not {p["metadata"]["uid"] for p in pods} & {m["uid"] for m in before["members"]}
     return [p["metadata"]["name"] for p in sorted(pods, key=lambda p: p["metadata"]["creationTimestamp"])]
 
 
-@pytest.mark.usefixtures("as_it_was")
-def test_rolling_update_and_undo(stage: Stage, api: Api, znodes: Znodes) -> None:
-    before = whole(stage)
+@pytest.mark.usefixtures("restored_template")
+def test_rolling_update_and_undo(cluster: ScenarioCluster, api: RawApiClient, znodes: ZnodeTestClient) -> None:
+    before = wait_for_healthy(cluster)
     path = f"/roll-{uuid.uuid4().hex[:8]}"
     znodes.create(before["members"][0], path, b"kept")
-    old = api.get(STATEFUL_SET)["status"]["currentRevision"]
-    numbers = history(stage)
+    old = api.get(STATEFUL_SET_PATH)["status"]["currentRevision"]
+    revisions = list_revision_numbers(cluster)
 
-    assert patch(stage, ("resources/requests/cpu", "0.3")) == "statefulset.apps/zk patched\n"
-    plan = eventually("the update to begin", lambda: no_go(stage), DEADLINE)
+    assert patch_container(cluster, ("resources/requests/cpu", "0.3")) == "statefulset.apps/zk patched\n"
+    plan = wait_for("the update to begin", lambda: find_no_go_plan(cluster), DEADLINE)
     assert "update" in plan.lower()
-    said = kubectl(stage, "rollout", "status", "statefulset", "zk", "--timeout=240s")
-    new = api.get(STATEFUL_SET)["status"]["updateRevision"]
+    output = kubectl(cluster, "rollout", "status", "statefulset", "zk", "--timeout=240s")
+    new = api.get(STATEFUL_SET_PATH)["status"]["updateRevision"]
     assert new != old
-    assert said.endswith(f"statefulset rolling update complete 3 pods at revision {new}...\n")
-    assert order_of_births(api, before) == ["zk-2", "zk-1", "zk-0"]
-    between = whole(stage)
-    assert [revision(api, name) for name in by_name(between)] == [new] * 3
-    assert pod(api, "zk-0")["spec"]["containers"][0]["resources"]["requests"]["cpu"] == "300m"
-    # Beside the two that are in use, the oldest go beyond revisionHistoryLimit: ten.
-    assert history(stage)[-2:] == [max(numbers), max(numbers) + 1]
+    assert output.endswith(f"statefulset rolling update complete 3 pods at revision {new}...\n")
+    assert list_members_by_age(api, before) == ["zk-2", "zk-1", "zk-0"]
+    updated = wait_for_healthy(cluster)
+    assert [get_revision(api, name) for name in index_members(updated)] == [new] * 3
+    assert get_pod(api, "zk-0")["spec"]["containers"][0]["resources"]["requests"]["cpu"] == "300m"
+    # Apart from the two in use, revisions beyond revisionHistoryLimit (10) are deleted, oldest first.
+    assert list_revision_numbers(cluster)[-2:] == [max(revisions), max(revisions) + 1]
 
-    # Newer clients warn of what was applied before.
-    assert kubectl(stage, "rollout", "undo", "statefulset", "zk").startswith("statefulset.apps/zk rolled back\n")
-    kubectl(stage, "rollout", "status", "statefulset", "zk", "--timeout=240s")
-    after = whole(stage)
-    assert order_of_births(api, between) == ["zk-2", "zk-1", "zk-0"]
-    assert [revision(api, name) for name in by_name(after)] == [old] * 3
-    assert history(stage)[-1] == max(numbers) + 2, "the old template is the newest revision now"
-    assert pod(api, "zk-0")["spec"]["containers"][0]["resources"]["requests"]["cpu"] == "500m"
+    # Newer kubectl versions add a warning about the last applied configuration.
+    assert kubectl(cluster, "rollout", "undo", "statefulset", "zk").startswith("statefulset.apps/zk rolled back\n")
+    kubectl(cluster, "rollout", "status", "statefulset", "zk", "--timeout=240s")
+    after = wait_for_healthy(cluster)
+    assert list_members_by_age(api, updated) == ["zk-2", "zk-1", "zk-0"]
+    assert [get_revision(api, name) for name in index_members(after)] == [old] * 3
+    assert list_revision_numbers(cluster)[-1] == max(revisions) + 2, "the old template is the newest revision now"
+    assert get_pod(api, "zk-0")["spec"]["containers"][0]["resources"]["requests"]["cpu"] == "500m"
     for member in after["members"]:
         assert znodes.get(member, path) == b"kept"
 
 
-def history(stage: Stage) -> list[int]:
-    """The numbers of the revisions, as `rollout history` lists them."""
-    lines = kubectl(stage, "rollout", "history", "statefulset", "zk").splitlines()
+def list_revision_numbers(cluster: ScenarioCluster) -> list[int]:
+    """Return the revision numbers that `kubectl rollout history` lists."""
+    lines = kubectl(cluster, "rollout", "history", "statefulset", "zk").splitlines()
     return [int(line.split()[0]) for line in lines if line[:1].isdigit()]
 
 
-def no_go(stage: Stage) -> str | None:
-    """The plan for a node, once it says no."""
-    ended = stage.zktui("maintain", "node-1", "node-2", "node-3", "--plan")
-    return ended.out if ended.code == 3 and "no-go" in ended.out else None
+def find_no_go_plan(cluster: ScenarioCluster) -> str | None:
+    """Return the text of the plan for three nodes if it is a no-go, else None."""
+    result = cluster.zktui("maintain", "node-1", "node-2", "node-3", "--plan")
+    return result.out if result.code == 3 and "no-go" in result.out else None
 
 
-@pytest.mark.usefixtures("as_it_was")
-def test_probes_that_fail_and_undo(stage: Stage, api: Api) -> None:
-    """Readiness and liveness ask a port that nobody listens on: one member is lost to the update, and no more."""
-    before = whole(stage)
-    wrong = ["/opt/scripts/zookeeper-ready", "2182"]
-    patch(
-        stage,
-        ("readinessProbe/exec/command", wrong),
-        ("livenessProbe/exec/command", wrong),
+@pytest.mark.usefixtures("restored_template")
+def test_failing_probes_stop_update_at_one_member_until_undo(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    """The readiness and liveness probes use a port on which nothing listens."""
+    before = wait_for_healthy(cluster)
+    failing_command = ["/opt/scripts/zookeeper-ready", "2182"]
+    patch_container(
+        cluster,
+        ("readinessProbe/exec/command", failing_command),
+        ("livenessProbe/exec/command", failing_command),
         ("livenessProbe/periodSeconds", 1),
         ("livenessProbe/failureThreshold", 3),
     )
-    bad = eventually("another revision", lambda: other_revision(api), DEADLINE)
-    eventually(
+    bad_revision = wait_for("another revision", lambda: find_update_revision(api), DEADLINE)
+    wait_for(
         "zk-2 to be started again by its liveness probe",
-        lambda: revision(api, "zk-2") == bad and (container(pod(api, "zk-2")).get("restartCount") or 0) >= 1,
+        lambda: (
+            get_revision(api, "zk-2") == bad_revision
+            and (get_container_status(get_pod(api, "zk-2")).get("restartCount") or 0) >= 1
+        ),
     )
-    broken = pod(api, "zk-2")
+    broken = get_pod(api, "zk-2")
     assert not is_ready(broken)
-    assert container(broken)["ready"] is False
-    told = events_of(api, broken["metadata"]["uid"])
-    assert any(reason == "Unhealthy" and words.startswith("Readiness probe failed") for reason, words in told)
-    assert any(reason == "Unhealthy" and words.startswith("Liveness probe failed") for reason, words in told)
-    killed = "Container kubernetes-zookeeper failed liveness probe, will be restarted"
-    assert ("Killing", killed) in told
-    status = api.get(BUDGET)["status"]
+    assert get_container_status(broken)["ready"] is False
+    events = list_events(api, broken["metadata"]["uid"])
+    assert any(reason == "Unhealthy" and message.startswith("Readiness probe failed") for reason, message in events)
+    assert any(reason == "Unhealthy" and message.startswith("Liveness probe failed") for reason, message in events)
+    kill_message = "Container kubernetes-zookeeper failed liveness probe, will be restarted"
+    assert ("Killing", kill_message) in events
+    status = api.get(PDB_PATH)["status"]
     assert (status["currentHealthy"], status["desiredHealthy"], status["disruptionsAllowed"]) == (2, 2, 0)
-    assert no_go(stage) is not None
-    said = kubectl(stage, "rollout", "status", "statefulset", "zk", "--timeout=2s", code=1)
-    assert "Waiting for" in said
-    now, old = by_name(stage.status()), by_name(before)
-    assert (now["zk-0"]["uid"], now["zk-1"]["uid"]) == (old["zk-0"]["uid"], old["zk-1"]["uid"])
-    assert now["zk-2"]["ready"] is False
+    assert find_no_go_plan(cluster) is not None
+    output = kubectl(cluster, "rollout", "status", "statefulset", "zk", "--timeout=2s", code=1)
+    assert "Waiting for" in output
+    current, old = index_members(cluster.read_ensemble()), index_members(before)
+    assert (current["zk-0"]["uid"], current["zk-1"]["uid"]) == (old["zk-0"]["uid"], old["zk-1"]["uid"])
+    assert current["zk-2"]["ready"] is False
 
-    kubectl(stage, "rollout", "undo", "statefulset", "zk")
-    after = by_name(serving(stage))
+    kubectl(cluster, "rollout", "undo", "statefulset", "zk")
+    after = index_members(wait_for_serving(cluster))
     assert (after["zk-0"]["uid"], after["zk-1"]["uid"]) == (old["zk-0"]["uid"], old["zk-1"]["uid"])
     assert after["zk-2"]["uid"] not in (old["zk-2"]["uid"], broken["metadata"]["uid"])
-    kubectl(stage, "rollout", "status", "statefulset", "zk", "--timeout=60s")
-    whole(stage)
+    kubectl(cluster, "rollout", "status", "statefulset", "zk", "--timeout=60s")
+    wait_for_healthy(cluster)
 
 
-def other_revision(api: Api) -> str | None:
-    """The revision that an update goes to, once the controller has seen the change; None when there is none."""
-    found = api.get(STATEFUL_SET)
-    status = found["status"]
-    seen = status["observedGeneration"] == found["metadata"]["generation"]
-    return status["updateRevision"] if seen and status["updateRevision"] != status["currentRevision"] else None
+def find_update_revision(api: RawApiClient) -> str | None:
+    """Return the target revision of an update that the controller has observed, or None."""
+    stateful_set = api.get(STATEFUL_SET_PATH)
+    status = stateful_set["status"]
+    observed = status["observedGeneration"] == stateful_set["metadata"]["generation"]
+    return status["updateRevision"] if observed and status["updateRevision"] != status["currentRevision"] else None
 
 
-def settled(api: Api) -> bool:
-    """No update goes on, nor is one about to begin."""
-    found = api.get(STATEFUL_SET)
-    status = found["status"]
-    seen = status["observedGeneration"] == found["metadata"]["generation"]
-    return seen and status["updateRevision"] == status["currentRevision"] and status["readyReplicas"] == 3
+def is_rollout_settled(api: RawApiClient) -> bool:
+    """Return whether no update is in progress or about to start."""
+    stateful_set = api.get(STATEFUL_SET_PATH)
+    status = stateful_set["status"]
+    observed = status["observedGeneration"] == stateful_set["metadata"]["generation"]
+    return observed and status["updateRevision"] == status["currentRevision"] and status["readyReplicas"] == 3

@@ -1,4 +1,4 @@
-"""What a run leaves to be read, held against what kubectl, the members and a judge from outside say."""
+"""Compare a run's report and Events with what kubectl, the members and an independent monitor observe."""
 
 from __future__ import annotations
 
@@ -13,108 +13,122 @@ from pathlib import Path
 from typing import Any
 
 from tests.deadline import DEADLINE
-from tests.e2e.drain_methods import Bench
-from tests.e2e.measure import judging
-from tests.e2e.quorum_stats import Verdict
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually
-from tests.scenarios.waits import by_name, kubectl, needs_kubectl, nodes, pod, serving, whole
-from tests.scenarios.znode_client import Znodes
+from tests.e2e.drain_methods import DrainHarness
+from tests.e2e.measure import monitor_ensemble
+from tests.e2e.quorum_stats import QuorumStats
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.waits import (
+    get_pod,
+    index_members,
+    kubectl,
+    read_nodes,
+    require_kubectl,
+    wait_for_healthy,
+    wait_for_serving,
+)
+from tests.scenarios.znode_client import ZnodeTestClient
 
-LEASE = "/apis/coordination.k8s.io/v1/namespaces/default/leases/zktui-maintenance"
-BUDGET = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/zk-pdb"
-SLACK = 0.4
-"""Seconds by which two who look ten times a second, or twice, may differ on a busy machine."""
-RETURN = 10.0
-"""Seconds in which a client finds a member that serves: a second for each of three to fail, as much for a pause."""
+LEASE_PATH = "/apis/coordination.k8s.io/v1/namespaces/default/leases/zktui-maintenance"
+PDB_PATH = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/zk-pdb"
+TOLERANCE_SECONDS = 0.4
+"""The difference allowed on a busy machine between two observers that poll ten times or twice a second."""
+RECONNECT_SECONDS = 10.0
+"""The time in which a client finds a serving member: a second for each of three to fail, and as much for pauses."""
 
 
-def test_a_whole_maintenance_and_its_report(stage: Stage, api: Api, znodes: Znodes, folder: Path) -> None:
-    needs_kubectl()
-    before = whole(stage)
+def test_maintenance_report_matches_independent_observations(
+    cluster: ScenarioCluster, api: RawApiClient, znodes: ZnodeTestClient, folder: Path
+) -> None:
+    require_kubectl()
+    before = wait_for_healthy(cluster)
     leader = next(m for m in before["members"] if m["role"] == "leader")
     other = next(m for m in before["members"] if m["role"] == "follower")
-    why = f"disk {uuid.uuid4().hex[:8]}"
+    note = f"disk {uuid.uuid4().hex[:8]}"
     names = [leader["node"], other["node"]]
-    with judging(Bench(stage), folder / "judge.log") as judgement:
-        asked = ("--yes", "--dwell", "2s", "--probe-writes", "--note", why)
-        ended = stage.zktui("maintain", *names, *asked)
-    assert ended.code == 0, ended
-    after = whole(stage)
-    told = stage.zktui("runs", "last", "-o", "json").json()
+    with monitor_ensemble(DrainHarness(cluster), folder / "judge.log") as monitoring:
+        flags = ("--yes", "--dwell", "2s", "--probe-writes", "--note", note)
+        result = cluster.zktui("maintain", *names, *flags)
+    assert result.code == 0, result
+    after = wait_for_healthy(cluster)
+    report = cluster.zktui("runs", "last", "-o", "json").json()
 
-    assert (told["status"], told["cordoned"], told["notes"]) == ("done", [], [why])
-    assert told["plan"]["nodes"] == [other["node"], leader["node"]]
-    assert f"({told['run']})" in told["who"]
-    moved = {move["pod"]: move for move in told["moves"] if move["member"]}
+    assert (report["status"], report["cordoned"], report["notes"]) == ("done", [], [note])
+    assert report["plan"]["nodes"] == [other["node"], leader["node"]]
+    assert f"({report['run']})" in report["who"]
+    moved = {move["pod"]: move for move in report["moves"] if move["member"]}
     assert set(moved) == {leader["pod"], other["pod"]}
-    by_the_api(stage, api, told, moved, by_name(before))
-    assert judgement.verdict is not None
-    by_the_members(told, after, judgement.verdict)
-    by_clients(told, {m["pod"] for m in before["members"]}, judgement.verdict)
-    eventually("the probe's znodes to be gone", lambda: not probes(znodes, after["members"][0]))
-    as_files(stage, told)
-    described(stage, told, moved)
+    assert_matches_api(cluster, api, report, moved, index_members(before))
+    assert monitoring.stats is not None
+    assert_matches_members(report, after, monitoring.stats)
+    assert_probe_results(report, {m["pod"] for m in before["members"]}, monitoring.stats)
+    wait_for("the probe's znodes to be gone", lambda: not list_probe_znodes(znodes, after["members"][0]))
+    assert_report_files(cluster, report)
+    assert_kubernetes_events(cluster, report, moved)
 
 
-def by_the_api(stage: Stage, api: Api, told: Any, moved: Any, before: Any) -> None:
-    """What moved where, what is cordoned, and the budget as its status is."""
+def assert_matches_api(cluster: ScenarioCluster, api: RawApiClient, report: Any, moved: Any, before: Any) -> None:
+    """Assert that the moves, the cordons, the Lease and the PDB status agree with the API server."""
     for name, move in moved.items():
-        now = pod(api, name)
+        pod = get_pod(api, name)
         assert (move["uid"], move["from"]) == (before[name]["uid"], before[name]["node"])
-        assert now["metadata"]["uid"] != move["uid"]
-        assert move["to"] == now["spec"]["nodeName"]
+        assert pod["metadata"]["uid"] != move["uid"]
+        assert move["to"] == pod["spec"]["nodeName"]
         assert move["replies"] == [f"evict {name}: 201"]
         assert move["evicted"] < move["gone"] < move["verified"]
-    assert not [node for node in nodes(stage).values() if node["unschedulable"]]
-    assert api.get(LEASE)["spec"].get("holderIdentity", "") == ""
-    status, last = api.get(BUDGET)["status"], told["budget"][-1]
+    assert not [node for node in read_nodes(cluster).values() if node["unschedulable"]]
+    assert api.get(LEASE_PATH)["spec"].get("holderIdentity", "") == ""
+    status, last = api.get(PDB_PATH)["status"], report["budget"][-1]
     keys = ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods")
     assert {key: last[key] for key in keys} == {key: status[key] for key in keys}
-    assert {point["disruptionsAllowed"] for point in told["budget"]} == {0, 1}
+    assert {point["disruptionsAllowed"] for point in report["budget"]} == {0, 1}
 
 
-def by_the_members(told: Any, after: Any, verdict: Verdict) -> None:
-    """Who leads; and how long nobody did, by the judge, who asked each member ten times a second."""
-    assert told["electionsSeen"] == verdict.elections == len(told["elections"])
-    assert told["elections"][-1]["leader"] == next(m["pod"] for m in after["members"] if m["role"] == "leader")
-    assert told["elections"][-1]["epoch"] == after["quorum"]["epoch"]
-    judged = {"belowMajority": verdict.below_majority, "withoutLeader": verdict.without_leader}
-    for key, seconds in judged.items():
-        span = told[key]
-        assert span["atLeast"] - SLACK <= seconds <= span["atMost"] + SLACK, (span, seconds)
-    assert not any(verdict.writes.lost.values()), verdict.writes
+def assert_matches_members(report: Any, after: Any, stats: QuorumStats) -> None:
+    """Assert that the leader and the outage times agree with the monitor, which polls members ten times a second."""
+    assert report["electionsSeen"] == stats.elections == len(report["elections"])
+    assert report["elections"][-1]["leader"] == next(m["pod"] for m in after["members"] if m["role"] == "leader")
+    assert report["elections"][-1]["epoch"] == after["quorum"]["epoch"]
+    measured = {"belowMajority": stats.below_majority, "withoutLeader": stats.without_leader}
+    for key, seconds in measured.items():
+        span = report[key]
+        assert span["atLeast"] - TOLERANCE_SECONDS <= seconds <= span["atMost"] + TOLERANCE_SECONDS, (span, seconds)
+    assert not any(stats.writes.lost.values()), stats.writes
 
 
-def by_clients(told: Any, members: set[str], verdict: Verdict) -> None:
-    sessions = told["probe"]["sessions"]
+def assert_probe_results(report: Any, members: set[str], stats: QuorumStats) -> None:
+    sessions = report["probe"]["sessions"]
     assert {session["session"] for session in sessions} == members
     for session in sessions:
         assert session["writes"] > 5
         assert (session["lostWrites"], session["expired"]) == (0, 0)
         assert session["failures"] >= 1, "an election is felt by every session"
-    assert 0.0 < told["probe"]["longestGap"] < verdict.without_leader + RETURN
+    assert 0.0 < report["probe"]["longestGap"] < stats.without_leader + RECONNECT_SECONDS
 
 
-def as_files(stage: Stage, told: Any) -> None:
-    """Beside the journal, and the same as what is printed."""
-    runs = Path(stage.environment()["XDG_STATE_HOME"]) / "zktui" / "runs"
-    text = (runs / f"{told['run']}.md").read_text()
-    assert text == stage.zktui("runs", told["run"]).out
-    assert told["notes"][0] in text and "| left cordoned | none |" in text
-    lines = [json.loads(line) for line in (runs / f"{told['run']}.report.jsonl").read_text().splitlines()]
-    assert (lines[0]["run"], lines[0]["membersMoved"]) == (told["run"], 2)
-    listed = stage.zktui("runs", "-o", "json").json()["runs"]
-    assert (listed[0]["run"], listed[0]["status"], listed[0]["nodes"]) == (told["run"], "done", told["plan"]["nodes"])
-    assert told["run"] in stage.zktui("runs").out
+def assert_report_files(cluster: ScenarioCluster, report: Any) -> None:
+    """Assert that the report is saved beside the journal, and matches the printed one."""
+    runs = Path(cluster.build_env()["XDG_STATE_HOME"]) / "zktui" / "runs"
+    text = (runs / f"{report['run']}.md").read_text()
+    assert text == cluster.zktui("runs", report["run"]).out
+    assert report["notes"][0] in text and "| left cordoned | none |" in text
+    lines = [json.loads(line) for line in (runs / f"{report['run']}.report.jsonl").read_text().splitlines()]
+    assert (lines[0]["run"], lines[0]["membersMoved"]) == (report["run"], 2)
+    listed = cluster.zktui("runs", "-o", "json").json()["runs"]
+    assert (listed[0]["run"], listed[0]["status"], listed[0]["nodes"]) == (
+        report["run"],
+        "done",
+        report["plan"]["nodes"],
+    )
+    assert report["run"] in cluster.zktui("runs").out
 
 
-def described(stage: Stage, told: Any, moved: Any) -> None:
-    """Events that kubectl describe shows, on the nodes and on the StatefulSet."""
-    for name in told["plan"]["nodes"]:
-        text = kubectl(stage, "describe", "node", name)
-        lines = [line for line in text.splitlines() if told["run"] in line]
-        # By name: kubectl orders events by the second, and a member can be verified and its node uncordoned in one.
+def assert_kubernetes_events(cluster: ScenarioCluster, report: Any, moved: Any) -> None:
+    """Assert that `kubectl describe` shows the run's Events on the nodes and on the StatefulSet."""
+    for name in report["plan"]["nodes"]:
+        text = kubectl(cluster, "describe", "node", name)
+        lines = [line for line in text.splitlines() if report["run"] in line]
+        # Sort by name: kubectl orders Events by the second, and verification and uncordon can fall in the same one.
         assert sorted(word for line in lines for word in line.split() if word.startswith("Zktui")) == [
             "ZktuiCordoned",
             "ZktuiDrained",
@@ -123,19 +137,19 @@ def described(stage: Stage, told: Any, moved: Any) -> None:
         ], text
         (drained,) = [line for line in lines if "ZktuiDrained" in line]
         assert [pod for pod, move in moved.items() if move["from"] == name and pod in drained]
-    text = kubectl(stage, "describe", "statefulset", "zk")
-    verified = [line for line in text.splitlines() if "ZktuiVerified" in line and told["run"] in line]
+    text = kubectl(cluster, "describe", "statefulset", "zk")
+    verified = [line for line in text.splitlines() if "ZktuiVerified" in line and report["run"] in line]
     assert len(verified) == 2, text
     for name, move in moved.items():
         assert [line for line in verified if f"{name} on {move['to']}" in line]
 
 
 @contextmanager
-def probing(stage: Stage, *arguments: str) -> Generator[subprocess.Popen[str]]:
+def start_probe(cluster: ScenarioCluster, *arguments: str) -> Generator[subprocess.Popen[str]]:
     command = [sys.executable, "-m", "zktui", "probe", "-o", "jsonl", *arguments]
     process = subprocess.Popen(
         command,
-        env=dict(stage.environment()),
+        env=dict(cluster.build_env()),
         stdin=subprocess.DEVNULL,
         stdout=subprocess.PIPE,
         stderr=subprocess.PIPE,
@@ -149,26 +163,31 @@ def probing(stage: Stage, *arguments: str) -> Generator[subprocess.Popen[str]]:
             process.communicate()
 
 
-def test_the_probe_through_an_election(stage: Stage, api: Api, znodes: Znodes, folder: Path) -> None:
-    needs_kubectl()
-    before = whole(stage)
+def test_probe_reports_gap_but_no_lost_writes_during_election(
+    cluster: ScenarioCluster, api: RawApiClient, znodes: ZnodeTestClient, folder: Path
+) -> None:
+    require_kubectl()
+    before = wait_for_healthy(cluster)
     leader = next(m for m in before["members"] if m["role"] == "leader")
     member = next(m for m in before["members"] if m["role"] == "follower")
-    with judging(Bench(stage), folder / "judge.log") as judgement, probing(stage, "--writes") as process:
-        eventually("writes in all sessions", lambda: len(written(znodes, member, 3)) == 3)
+    with (
+        monitor_ensemble(DrainHarness(cluster), folder / "judge.log") as monitoring,
+        start_probe(cluster, "--writes") as process,
+    ):
+        wait_for("writes in all sessions", lambda: len(read_write_counters(znodes, member, 3)) == 3)
         api.delete(f"/api/v1/namespaces/default/pods/{leader['pod']}")
-        after = serving(stage)
-        numbers = written(znodes, by_name(after)[member["pod"]])
-        later = {name: number + 3 for name, number in numbers.items()}
+        after = wait_for_serving(cluster)
+        numbers = read_write_counters(znodes, index_members(after)[member["pod"]])
+        targets = {name: number + 3 for name, number in numbers.items()}
 
-        def goes_on() -> bool:
-            now = written(znodes, by_name(after)[member["pod"]])
-            return all(now.get(name, 0) >= number for name, number in later.items())
+        def has_progressed() -> bool:
+            current = read_write_counters(znodes, index_members(after)[member["pod"]])
+            return all(current.get(name, 0) >= number for name, number in targets.items())
 
-        eventually("more writes in all sessions", goes_on)
+        wait_for("more writes in all sessions", has_progressed)
         process.terminate()
         out, err = process.communicate(timeout=DEADLINE)
-    assert judgement.verdict is not None
+    assert monitoring.stats is not None
     assert process.returncode == 3, err
     *lines, result = [json.loads(line) for line in out.splitlines()]
     sessions = {s["session"]: s for s in result["sessions"]}
@@ -179,35 +198,38 @@ def test_the_probe_through_an_election(stage: Stage, api: Api, znodes: Znodes, f
         assert (session["expired"], session["lostWrites"], session["refused"]) == (0, 0, "")
         assert session["through"] in {m["pod"] for m in after["members"]}
         assert session["writes"] > 4
-        assert 0.2 < session["longestGap"] < judgement.verdict.without_leader + RETURN
-        mine = [gap["seconds"] for gap in gaps if gap["session"] == name]
-        assert session["longestGap"] <= 0.3 or max(mine) == session["longestGap"]
+        assert 0.2 < session["longestGap"] < monitoring.stats.without_leader + RECONNECT_SECONDS
+        session_gaps = [gap["seconds"] for gap in gaps if gap["session"] == name]
+        assert session["longestGap"] <= 0.3 or max(session_gaps) == session["longestGap"]
     assert [gap for gap in gaps if gap["lost"] == leader["pod"]], "who was lost is named"
     assert result["longestGap"] == max(s["longestGap"] for s in sessions.values())
-    eventually("its znodes to be gone", lambda: not probes(znodes, by_name(after)[member["pod"]]))
-    whole(stage)
+    wait_for("its znodes to be gone", lambda: not list_probe_znodes(znodes, index_members(after)[member["pod"]]))
+    wait_for_healthy(cluster)
 
 
-def written(znodes: Znodes, member: dict[str, Any], least: int = 0) -> dict[str, int]:
-    """Name of each session's znode to the number of its newest write, from `least` on."""
-    numbers = {name: int(znodes.get(member, f"/{name}")) for name in probes(znodes, member)}
-    return {name: number for name, number in numbers.items() if number >= least}
+def read_write_counters(znodes: ZnodeTestClient, member: dict[str, Any], minimum: int = 0) -> dict[str, int]:
+    """Map each session's znode name to the number of its latest write, omitting numbers below `minimum`."""
+    numbers = {name: int(znodes.get(member, f"/{name}")) for name in list_probe_znodes(znodes, member)}
+    return {name: number for name, number in numbers.items() if number >= minimum}
 
 
-def probes(znodes: Znodes, member: dict[str, Any]) -> list[str]:
-    return [name for name in znodes.children(member, "/") if name.startswith("zktui-probe-")]
+def list_probe_znodes(znodes: ZnodeTestClient, member: dict[str, Any]) -> list[str]:
+    return [name for name in znodes.list_children(member, "/") if name.startswith("zktui-probe-")]
 
 
-def test_the_probe_adds_nothing_to_the_members_logs(stage: Stage) -> None:
-    ensemble = whole(stage)
-    with probing(stage, "--output", "text") as process:
+def test_probe_adds_nothing_to_member_logs(cluster: ScenarioCluster) -> None:
+    ensemble = wait_for_healthy(cluster)
+    with start_probe(cluster, "--output", "text") as process:
         assert process.stdout is not None
         assert "3 sessions" in process.stdout.readline()
-        measured(1.0)  # they connect
-        logged = {m["pod"]: len(unasked(stage, m["pod"])) for m in ensemble["members"]}
-        measured(5.0)
-        more = {name: living(unasked(stage, name)[lines:]) for name, lines in logged.items()}
-        assert not any(more.values()), f"its reads are logged: {more}"
+        let_time_pass(1.0)  # let the sessions connect
+        logged = {m["pod"]: len(read_log_without_probes(cluster, m["pod"])) for m in ensemble["members"]}
+        let_time_pass(5.0)
+        new_lines = {
+            name: drop_expired_sessions(read_log_without_probes(cluster, name)[count:])
+            for name, count in logged.items()
+        }
+        assert not any(new_lines.values()), f"its reads are logged: {new_lines}"
         process.terminate()
         out, err = process.communicate(timeout=DEADLINE)
     assert process.returncode == 0, err
@@ -216,21 +238,23 @@ def test_the_probe_adds_nothing_to_the_members_logs(stage: Stage) -> None:
     assert all(int(row[2]) > 30 for row in rows)
 
 
-def measured(seconds: float) -> None:
-    """Let so much time pass: it is what is measured."""
-    began = time.monotonic()
-    eventually(f"{seconds:g} s", lambda: time.monotonic() - began >= seconds)
+def let_time_pass(seconds: float) -> None:
+    """Wait for a fixed period. The period itself is the subject of the test."""
+    started_at = time.monotonic()
+    wait_for(f"{seconds:g} s", lambda: time.monotonic() - started_at >= seconds)
 
 
-def unasked(stage: Stage, name: str) -> list[str]:
-    """Lines of a member's log, but for the four-letter words that probes of the kubelet ask."""
-    log = kubectl(stage, "logs", name)
+def read_log_without_probes(cluster: ScenarioCluster, name: str) -> list[str]:
+    """Return a member's log lines, except those about the four-letter words of the kubelet's probes."""
+    log = kubectl(cluster, "logs", name)
     return [line for line in log.splitlines() if "command from" not in line]
 
 
-def living(lines: list[str]) -> list[str]:
-    """Without what is said of sessions that expire: those are of clients that went before, and none of the probe's
-    does, by its own figures."""
+def drop_expired_sessions(lines: list[str]) -> list[str]:
+    """Remove the lines about expiring sessions.
+
+    Those sessions belong to earlier clients. The probe's own counters show that none of its sessions expires.
+    """
     expired = [
         line.rpartition("Expiring session ")[2].partition(",")[0] for line in lines if "Expiring session" in line
     ]

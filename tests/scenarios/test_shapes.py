@@ -1,4 +1,4 @@
-"""Maintenance of ensembles of every shape that people run, judged from outside by every member's own `srvr`."""
+"""Maintenance of every common ensemble shape, verified independently by each member's `srvr`."""
 
 from __future__ import annotations
 
@@ -7,81 +7,86 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.extra_ensembles import (
-    NO_GO,
+    EXIT_NO_GO,
     NODES,
-    SHORT,
-    assert_no_trouble_but_elections,
-    evicted,
-    maintained,
-    playing,
-    pods,
-    typed,
+    SHORT_WAIT_FLAGS,
+    assert_no_outage_except_elections,
+    deploy_shape,
+    list_evicted_pods,
+    list_pods,
+    run_kubectl,
+    run_maintenance,
 )
-from tests.scenarios.shapes import MOVED, deployments, weighted
+from tests.scenarios.shapes import MOVABLE_SHAPES, make_deployments_shape, make_weighted_shape
 
 
-@pytest.mark.parametrize("shape", MOVED)
-def test_all_nodes(theatre: Stage, folder: Path, shape: str) -> None:
-    played = MOVED[shape]()
-    with playing(theatre, played, folder):
-        ended, verdict = maintained(theatre, played, folder, *NODES)
-    assert ended.code == 0, ended
-    assert len(evicted(ended)) == len({*verdict.evictions}) == len(verdict.evictions) == 3
-    assert verdict.elections == 1
-    assert_no_trouble_but_elections(verdict)
-    assert verdict.writes.kept, verdict.writes
+@pytest.mark.parametrize("shape_name", MOVABLE_SHAPES)
+def test_maintain_all_nodes_causes_one_election_and_no_outage(
+    empty_cluster: ScenarioCluster, folder: Path, shape_name: str
+) -> None:
+    shape = MOVABLE_SHAPES[shape_name]()
+    with deploy_shape(empty_cluster, shape, folder):
+        result, stats = run_maintenance(empty_cluster, shape, folder, *NODES)
+    assert result.code == 0, result
+    assert len(list_evicted_pods(result)) == len({*stats.evictions}) == len(stats.evictions) == 3
+    assert stats.elections == 1
+    assert_no_outage_except_elections(stats)
+    assert stats.writes.is_durable, stats.writes
 
 
-def test_a_member_that_outweighs_all_others(theatre: Stage, folder: Path) -> None:
-    played = weighted("clickhouse", 10, 1, 1)
-    with playing(theatre, played, folder):
-        home = {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in pods(theatre, played)}
+def test_evicting_member_with_majority_weight_requires_accept_outage(
+    empty_cluster: ScenarioCluster, folder: Path
+) -> None:
+    shape = make_weighted_shape("clickhouse", 10, 1, 1)
+    with deploy_shape(empty_cluster, shape, folder):
+        member_nodes = {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in list_pods(empty_cluster, shape)}
         light, heavy = ("zookeeper-1", "zookeeper-2"), "zookeeper-0"
-        ended, verdict = maintained(theatre, played, folder, *(home[name] for name in light))
-        assert ended.code == 0, ended
-        assert sorted(evicted(ended)) == sorted(verdict.evictions) == [*light]
-        assert verdict.elections <= 1
-        assert_no_trouble_but_elections(verdict)
+        result, stats = run_maintenance(empty_cluster, shape, folder, *(member_nodes[name] for name in light))
+        assert result.code == 0, result
+        assert sorted(list_evicted_pods(result)) == sorted(stats.evictions) == [*light]
+        assert stats.elections <= 1
+        assert_no_outage_except_elections(stats)
 
-        node = next(pod["spec"]["nodeName"] for pod in pods(theatre, played) if pod["metadata"]["name"] == heavy)
-        refused = theatre.zktui("-n", played.name, "maintain", node, "--yes", *SHORT)
-        assert refused.code == NO_GO, refused
-        assert "--accept-outage" in refused.out + refused.err
-        ended, verdict = maintained(theatre, played, folder, node, "--accept-outage")
-        assert ended.code == 0, ended
-        assert evicted(ended) == [*verdict.evictions] == [heavy]
-        assert verdict.whole_since is not None
+        node = next(
+            pod["spec"]["nodeName"] for pod in list_pods(empty_cluster, shape) if pod["metadata"]["name"] == heavy
+        )
+        rejected = empty_cluster.zktui("-n", shape.name, "maintain", node, "--yes", *SHORT_WAIT_FLAGS)
+        assert rejected.code == EXIT_NO_GO, rejected
+        assert "--accept-outage" in rejected.out + rejected.err
+        result, stats = run_maintenance(empty_cluster, shape, folder, node, "--accept-outage")
+        assert result.code == 0, result
+        assert list_evicted_pods(result) == [*stats.evictions] == [heavy]
+        assert stats.whole_since is not None
 
 
-def test_data_that_ends_with_its_pod(theatre: Stage, folder: Path) -> None:
-    played = deployments(claims=False)
-    with playing(theatre, played, folder):
-        words = (pods(theatre, played)[0]["spec"]["nodeName"], "--acknowledge", "no-budget")
-        refused = theatre.zktui("-n", played.name, "maintain", *words, "--yes", *SHORT)
-        assert refused.code == NO_GO, refused
-        assert "--delete-emptydir-data" in refused.out + refused.err
-        ended, verdict = maintained(theatre, played, folder, *words, "--delete-emptydir-data")
-        assert ended.code == 0, ended
-        assert len(evicted(ended)) == len(verdict.evictions) == 1
-        assert_no_trouble_but_elections(verdict)
-        assert verdict.writes.kept, "the new member has everything from the others"
+def test_emptydir_member_requires_delete_emptydir_data(empty_cluster: ScenarioCluster, folder: Path) -> None:
+    shape = make_deployments_shape(claims=False)
+    with deploy_shape(empty_cluster, shape, folder):
+        args = (list_pods(empty_cluster, shape)[0]["spec"]["nodeName"], "--acknowledge", "no-budget")
+        rejected = empty_cluster.zktui("-n", shape.name, "maintain", *args, "--yes", *SHORT_WAIT_FLAGS)
+        assert rejected.code == EXIT_NO_GO, rejected
+        assert "--delete-emptydir-data" in rejected.out + rejected.err
+        result, stats = run_maintenance(empty_cluster, shape, folder, *args, "--delete-emptydir-data")
+        assert result.code == 0, result
+        assert len(list_evicted_pods(result)) == len(stats.evictions) == 1
+        assert_no_outage_except_elections(stats)
+        assert stats.writes.is_durable, "the new member has everything from the others"
 
 
 @pytest.mark.sample
-def test_checks_of_deployments(theatre: Stage, folder: Path) -> None:
-    """What is well passes, whoever makes the pods, and each line is one that the API server takes."""
-    played = deployments(claims=True)
-    with playing(theatre, played, folder):
+def test_checks_pass_on_deployments_and_offer_valid_patches(empty_cluster: ScenarioCluster, folder: Path) -> None:
+    shape = make_deployments_shape(claims=True)
+    with deploy_shape(empty_cluster, shape, folder):
         chapters = ("deploy", "identity", "discovery", "storage", "node-failure", "process")
-        eventually("a quorum of all", lambda: "3/3" in theatre.zktui("-n", played.name, "status").out)
-        ended = theatre.zktui("-n", played.name, "check", *chapters, "-o", "json")
-        (found,) = ended.json()["ensembles"]
-        bad = {each["code"] for each in found["checks"] if each["result"] in ("fail", "unknown")}
-        assert bad <= {"process.user"}, "the servers run as the image has it"
-        assert {each["code"] for each in found["skipped"]} == {"deploy.management", "identity.hostname"}
-        lines = [shlex.split(line) for each in found["checks"] for line in each["patch"]]
-        assert {tuple(words[3:6]) for words in lines} >= {("patch", "deployment", f"zoo{n}") for n in (1, 2, 3)}
-        for words in lines:
-            typed(theatre, *words[1:], "--dry-run=server")
+        wait_for("a quorum of all", lambda: "3/3" in empty_cluster.zktui("-n", shape.name, "status").out)
+        result = empty_cluster.zktui("-n", shape.name, "check", *chapters, "-o", "json")
+        (ensemble,) = result.json()["ensembles"]
+        failed = {check["code"] for check in ensemble["checks"] if check["result"] in ("fail", "unknown")}
+        assert failed <= {"process.user"}, "the servers run as the image has it"
+        assert {check["code"] for check in ensemble["skipped"]} == {"deploy.management", "identity.hostname"}
+        commands = [shlex.split(line) for check in ensemble["checks"] for line in check["patch"]]
+        assert {tuple(args[3:6]) for args in commands} >= {("patch", "deployment", f"zoo{n}") for n in (1, 2, 3)}
+        for args in commands:
+            run_kubectl(empty_cluster, *args[1:], "--dry-run=server")

@@ -11,128 +11,139 @@ from typing import Any
 import pytest
 
 from tests.scenarios import shapes
-from tests.scenarios.cluster import CLUSTER, Ended, Stage, eventually
-from tests.scenarios.extra_ensembles import NO_GO, playing, pods, typed
+from tests.scenarios.cluster import CLUSTER_KIND, CommandResult, ScenarioCluster, wait_for
+from tests.scenarios.extra_ensembles import EXIT_NO_GO, deploy_shape, list_pods, run_kubectl
 from tests.scenarios.shapes import Shape
 
 LABELS = {"app": "zk"}
-QUICK = ("--yes", "--dwell", "1s")
+QUICK_FLAGS = ("--yes", "--dwell", "1s")
 
 
-def create_ensemble(namespace: str, replicas: int = 3, strategy: str = "RollingUpdate") -> Shape:
+def make_shape(namespace: str, replicas: int = 3, strategy: str = "RollingUpdate") -> Shape:
     """Return an ensemble whose members may share a node. A single replica has no server lines and runs standalone."""
-    servers = {n + 1: f"zk-{n}.zk-hs.{namespace}.svc.cluster.local:{shapes.PEERS}" for n in range(replicas)}
-    config = shapes.zoo_cfg(servers if replicas > 1 else {}, clientPort="2181", syncLimit="2")
+    servers = {n + 1: f"zk-{n}.zk-hs.{namespace}.svc.cluster.local:{shapes.PEER_PORTS}" for n in range(replicas)}
+    config = shapes.make_zoo_cfg(servers if replicas > 1 else {}, clientPort="2181", syncLimit="2")
     config = config.replace("whitelist=srvr", "whitelist=srvr,conf")
     probe = {"tcpSocket": {"port": 2181}, "periodSeconds": 1}
-    server = shapes.container("zookeeper", "zookeeper:3.9", {"client": 2181}, readinessProbe=probe)
-    pod = shapes.template(LABELS, config, [server], {"app": "none"})
+    server = shapes.make_container("zookeeper", "zookeeper:3.9", {"client": 2181}, readinessProbe=probe)
+    pod = shapes.make_pod_template(LABELS, config, [server], {"app": "none"})
     pod["spec"]["terminationGracePeriodSeconds"] = 2
-    statefulset = shapes.stateful_set("zk", "zk-hs", replicas, pod)
+    statefulset = shapes.make_stateful_set("zk", "zk-hs", replicas, pod)
     statefulset["spec"]["updateStrategy"] = {"type": strategy}
-    objects = [shapes.service("zk-hs", LABELS), shapes.budget("zk", LABELS, maxUnavailable=replicas // 2), statefulset]
+    objects = [
+        shapes.make_service("zk-hs", LABELS),
+        shapes.make_pdb("zk", LABELS, maxUnavailable=replicas // 2),
+        statefulset,
+    ]
     return Shape(namespace, objects, "app=zk", ["zk-hs"], members=replicas)
 
 
-def run(stage: Stage, shape: Shape, *arguments: str) -> Ended:
-    return stage.zktui("-n", shape.name, *arguments)
+def run_zktui(cluster: ScenarioCluster, shape: Shape, *arguments: str) -> CommandResult:
+    return cluster.zktui("-n", shape.name, *arguments)
 
 
-def wait_for_serving(stage: Stage, shape: Shape, count: int) -> dict[str, Any]:
-    """Wait until `count` voters serve under a leader, and return the members by name."""
+def wait_for_serving(cluster: ScenarioCluster, shape: Shape, count: int) -> dict[str, Any]:
+    """Wait until `count` voters are serving under a leader, and return the Ready members by name."""
 
     def read_members() -> dict[str, Any] | None:
-        for ensemble in run(stage, shape, "status", "-o", "json").json()["ensembles"]:
+        for ensemble in run_zktui(cluster, shape, "status", "-o", "json").json()["ensembles"]:
             if (ensemble["quorum"]["health"], ensemble["quorum"]["serving"]) == ("quorum", count):
                 return {member["pod"]: member for member in ensemble["members"] if member["ready"]}
         return None
 
-    return eventually(
+    return wait_for(
         f"{count} serving voters", lambda: (members := read_members()) and len(members) >= count and members
     )
 
 
-def list_uids(stage: Stage, shape: Shape) -> dict[str, str]:
-    return {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in pods(stage, shape)}
+def list_uids(cluster: ScenarioCluster, shape: Shape) -> dict[str, str]:
+    return {pod["metadata"]["name"]: pod["metadata"]["uid"] for pod in list_pods(cluster, shape)}
 
 
 @contextmanager
-def deployed(stage: Stage, shape: Shape, folder: Path) -> Iterator[None]:
+def deploy_any_size(cluster: ScenarioCluster, shape: Shape, folder: Path) -> Iterator[None]:
     """Apply a shape with any number of members, and delete its StatefulSet afterwards."""
-    if CLUSTER != "embedded":
+    if CLUSTER_KIND != "embedded":
         pytest.skip("not on real nodes: it needs the demo's faults or its volume provisioner")
-    apply(stage, shape, folder)
+    apply_shape(cluster, shape, folder)
     try:
-        wait_for_serving(stage, shape, shape.members)
+        wait_for_serving(cluster, shape, shape.members)
         yield
     finally:
-        typed(stage, "-n", shape.name, "delete", "statefulset", "zk")
+        run_kubectl(cluster, "-n", shape.name, "delete", "statefulset", "zk")
 
 
-def apply(stage: Stage, shape: Shape, folder: Path) -> None:
+def apply_shape(cluster: ScenarioCluster, shape: Shape, folder: Path) -> None:
     path = folder / "manifest.json"
-    path.write_text(json.dumps(shape.manifest()))
-    typed(stage, "apply", "-f", str(path))
+    path.write_text(json.dumps(shape.to_manifest()))
+    run_kubectl(cluster, "apply", "-f", str(path))
 
 
-def test_undo_repairs_the_member_that_cannot_start_first(theatre: Stage, folder: Path) -> None:
-    shape = create_ensemble("stuck")
-    with playing(theatre, shape, folder):
-        before = wait_for_serving(theatre, shape, 3)
-        assert run(theatre, shape, "rollout", "pause").code == 0
-        apart = {"affinity": shapes.apart(LABELS), "nodeSelector": {"kubernetes.io/hostname": before["zk-2"]["node"]}}
-        patch = json.dumps({"spec": {"template": {"spec": apart}}})
-        typed(theatre, "-n", shape.name, "patch", "statefulset", "zk", "-p", patch)
-        stuck = run(theatre, shape, "rollout", "resume", *QUICK, "--timeout", "30s")
-        assert stuck.code == NO_GO, stuck
+def test_undo_replaces_unschedulable_member_first(empty_cluster: ScenarioCluster, folder: Path) -> None:
+    shape = make_shape("stuck")
+    with deploy_shape(empty_cluster, shape, folder):
+        before = wait_for_serving(empty_cluster, shape, 3)
+        assert run_zktui(empty_cluster, shape, "rollout", "pause").code == 0
+        unschedulable_spec = {
+            "affinity": shapes.make_anti_affinity(LABELS),
+            "nodeSelector": {"kubernetes.io/hostname": before["zk-2"]["node"]},
+        }
+        patch = json.dumps({"spec": {"template": {"spec": unschedulable_spec}}})
+        run_kubectl(empty_cluster, "-n", shape.name, "patch", "statefulset", "zk", "-p", patch)
+        stuck = run_zktui(empty_cluster, shape, "rollout", "resume", *QUICK_FLAGS, "--timeout", "30s")
+        assert stuck.code == EXIT_NO_GO, stuck
         assert "zk-1 is down: FailedScheduling" in stuck.out, stuck
 
-        undone = run(theatre, shape, "rollout", "undo", *QUICK, "--override", "zk", "-o", "json")
+        undone = run_zktui(empty_cluster, shape, "rollout", "undo", *QUICK_FLAGS, "--override", "zk", "-o", "json")
         assert undone.code == 0, undone
         assert undone.json()["replaced"] == ["zk-1", "zk-2"]
-        assert wait_for_serving(theatre, shape, 3)["zk-0"]["uid"] == before["zk-0"]["uid"]
-        assert not any("nodeSelector" in pod["spec"] for pod in pods(theatre, shape))
+        assert wait_for_serving(empty_cluster, shape, 3)["zk-0"]["uid"] == before["zk-0"]["uid"]
+        assert not any("nodeSelector" in pod["spec"] for pod in list_pods(empty_cluster, shape))
 
 
-def test_a_standalone_member_is_not_restarted_without_its_code(theatre: Stage, folder: Path) -> None:
-    shape = create_ensemble("grow", 1, "OnDelete")
-    with deployed(theatre, shape, folder):
-        apply(theatre, create_ensemble("grow", 3, "OnDelete"), folder)
-        assert wait_for_serving(theatre, shape, 2)["zk-0"]["role"] == "standalone"
-        eventually("all pods to be Ready", lambda: len(wait_for_serving(theatre, shape, 2)) == 3)
-        before = list_uids(theatre, shape)
+def test_restarting_standalone_member_requires_data_loss_acknowledgment(
+    empty_cluster: ScenarioCluster, folder: Path
+) -> None:
+    shape = make_shape("grow", 1, "OnDelete")
+    with deploy_any_size(empty_cluster, shape, folder):
+        apply_shape(empty_cluster, make_shape("grow", 3, "OnDelete"), folder)
+        assert wait_for_serving(empty_cluster, shape, 2)["zk-0"]["role"] == "standalone"
+        wait_for("all pods to be Ready", lambda: len(wait_for_serving(empty_cluster, shape, 2)) == 3)
+        before = list_uids(empty_cluster, shape)
         for command in (
             ("drill", "process", "zk-0", "--yes"),
-            ("rollout", "restart", *QUICK, "--override", "zk"),
-            ("set-resources", "--requests", "cpu=10m", *QUICK, "--override", "zk"),
+            ("rollout", "restart", *QUICK_FLAGS, "--override", "zk"),
+            ("set-resources", "--requests", "cpu=10m", *QUICK_FLAGS, "--override", "zk"),
         ):
-            refused = run(theatre, shape, *command)
-            assert refused.code == NO_GO, refused
-            assert "--acknowledge data-loss:grow/zk-0" in refused.err, refused
-        assert list_uids(theatre, shape) == before
-        assert not any(pod["status"]["containerStatuses"][0]["restartCount"] for pod in pods(theatre, shape))
+            rejected = run_zktui(empty_cluster, shape, *command)
+            assert rejected.code == EXIT_NO_GO, rejected
+            assert "--acknowledge data-loss:grow/zk-0" in rejected.err, rejected
+        assert list_uids(empty_cluster, shape) == before
+        assert not any(pod["status"]["containerStatuses"][0]["restartCount"] for pod in list_pods(empty_cluster, shape))
 
         accept = ("--override", "zk", "--acknowledge", "data-loss:grow/zk-0")
-        joined = run(theatre, shape, "rollout", "resume", *QUICK, *accept, "-o", "json")
+        joined = run_zktui(empty_cluster, shape, "rollout", "resume", *QUICK_FLAGS, *accept, "-o", "json")
         assert (joined.code, joined.json()["replaced"]) == (0, ["zk-0"]), joined
-        wait_for_serving(theatre, shape, 3)
+        wait_for_serving(empty_cluster, shape, 3)
 
 
-def test_five_voters_with_a_frozen_one_keep_their_spare(theatre: Stage, folder: Path) -> None:
-    """No healthy member goes while one is frozen, but the frozen one itself does: it makes no evidence stale."""
-    shape = create_ensemble("default", 5)
-    with deployed(theatre, shape, folder):
-        assert theatre.zktui("demo", "--break", "freeze-member=zk-0").code == 0
-        wait_for_serving(theatre, shape, 4)
-        before = list_uids(theatre, shape)
+def test_rollout_of_five_voters_replaces_frozen_member_first(empty_cluster: ScenarioCluster, folder: Path) -> None:
+    """No healthy member is replaced while one is frozen. The frozen member is, as it makes no observation stale."""
+    shape = make_shape("default", 5)
+    with deploy_any_size(empty_cluster, shape, folder):
+        assert empty_cluster.zktui("demo", "--break", "freeze-member=zk-0").code == 0
+        wait_for_serving(empty_cluster, shape, 4)
+        before = list_uids(empty_cluster, shape)
 
-        held = run(theatre, shape, "rollout", "restart", *QUICK, "--override", "zk", "--timeout", "5s")
-        assert held.code == NO_GO, held
-        assert "3 of 5 serve without zk-4, majority is 3 and 1 to spare" in held.out, held
-        assert list_uids(theatre, shape) == before
+        blocked = run_zktui(
+            empty_cluster, shape, "rollout", "restart", *QUICK_FLAGS, "--override", "zk", "--timeout", "5s"
+        )
+        assert blocked.code == EXIT_NO_GO, blocked
+        assert "3 of 5 serve without zk-4, majority is 3 and 1 to spare" in blocked.out, blocked
+        assert list_uids(empty_cluster, shape) == before
 
         on_delete = {"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}}}
-        typed(theatre, "patch", "statefulset", "zk", "-p", json.dumps(on_delete))
-        resumed = run(theatre, shape, "rollout", "resume", *QUICK, "--override", "zk", "-o", "json")
+        run_kubectl(empty_cluster, "patch", "statefulset", "zk", "-p", json.dumps(on_delete))
+        resumed = run_zktui(empty_cluster, shape, "rollout", "resume", *QUICK_FLAGS, "--override", "zk", "-o", "json")
         assert resumed.code == 0, resumed
         assert (resumed.json()["replaced"][0], resumed.json()["left"]) == ("zk-0", [])

@@ -1,4 +1,4 @@
-"""`zktui status` against what the cluster itself says."""
+"""Compare `zktui status` with the actual state of the cluster."""
 
 from __future__ import annotations
 
@@ -6,16 +6,16 @@ import json
 
 import pytest
 
-from tests.scenarios.cluster import Stage
-from tests.scenarios.waits import needs_kubectl
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.waits import require_kubectl
 
 
 @pytest.mark.smoke
 @pytest.mark.e2e_smoke
-def test_every_member_with_its_role(stage: Stage) -> None:
-    ended = stage.zktui("status", "-o", "json")
-    assert ended.code == 0
-    document = ended.json()
+def test_status_lists_every_member_with_role(cluster: ScenarioCluster) -> None:
+    result = cluster.zktui("status", "-o", "json")
+    assert result.code == 0
+    document = result.json()
     (ensemble,) = document["ensembles"]
     assert (ensemble["namespace"], ensemble["name"]) == ("default", "zk")
     roles = sorted(m["role"] for m in ensemble["members"])
@@ -35,27 +35,27 @@ def test_every_member_with_its_role(stage: Stage) -> None:
     assert document["stale"] == []
 
 
-def test_kubectl_says_the_same(stage: Stage) -> None:
-    needs_kubectl()
-    pods = {p["metadata"]["name"]: p for p in json.loads(stage.kubectl("get", "pods", "-o", "json").out)["items"]}
-    for member in stage.status()["members"]:
+def test_status_agrees_with_kubectl(cluster: ScenarioCluster) -> None:
+    require_kubectl()
+    pods = {p["metadata"]["name"]: p for p in json.loads(cluster.kubectl("get", "pods", "-o", "json").out)["items"]}
+    for member in cluster.read_ensemble()["members"]:
         pod = pods[member["pod"]]
         assert (pod["metadata"]["uid"], pod["spec"]["nodeName"]) == (member["uid"], member["node"])
-    budget = json.loads(stage.kubectl("get", "pdb", "zk-pdb", "-o", "json").out)["status"]
-    (ours,) = stage.status()["budgets"]
+    budget = json.loads(cluster.kubectl("get", "pdb", "zk-pdb", "-o", "json").out)["status"]
+    (reported,) = cluster.read_ensemble()["budgets"]
     for key in ("disruptionsAllowed", "currentHealthy", "desiredHealthy", "expectedPods"):
-        assert budget[key] == ours[key]
+        assert budget[key] == reported[key]
 
 
-def test_for_people(stage: Stage) -> None:
-    ended = stage.zktui("status")
-    assert ended.code == 0
-    assert "default/zk   quorum, 3/3 voters serve, can lose 1 more member" in ended.out
-    assert "zk-pdb allows 1 (3 healthy, 2 needed, 3 expected)" in ended.out
-    assert ended.err == ""
+def test_status_text_shows_quorum_and_pdb(cluster: ScenarioCluster) -> None:
+    result = cluster.zktui("status")
+    assert result.code == 0
+    assert "default/zk   quorum, 3/3 voters serve, can lose 1 more member" in result.out
+    assert "zk-pdb allows 1 (3 healthy, 2 needed, 3 expected)" in result.out
+    assert result.err == ""
 
 
-def test_flags_stand_before_or_after_the_command(stage: Stage) -> None:
-    before = stage.zktui("--all-namespaces", "status", "-o", "json").json()
-    after = stage.zktui("status", "--all-namespaces", "-o", "json").json()
+def test_global_flags_work_before_or_after_command(cluster: ScenarioCluster) -> None:
+    before = cluster.zktui("--all-namespaces", "status", "-o", "json").json()
+    after = cluster.zktui("status", "--all-namespaces", "-o", "json").json()
     assert [e["name"] for e in before["ensembles"]] == [e["name"] for e in after["ensembles"]] == ["zk"]

@@ -1,4 +1,4 @@
-"""An operator's program is killed with SIGKILL; another, at another machine, takes the run over on screen."""
+"""One user's zktui is killed with SIGKILL, and a user on another machine takes the run over in the TUI."""
 
 from __future__ import annotations
 
@@ -8,115 +8,127 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually, has
-from tests.scenarios.terminal import Terminal, to_node
-from tests.scenarios.test_resume import evictions, held, journal, newest, shorten, where
-from tests.scenarios.waits import by_name, nodes, serving, whole
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, has_tool, wait_for
+from tests.scenarios.terminal import Terminal, move_cursor_to_node
+from tests.scenarios.test_resume import (
+    find_holding_run,
+    find_newest_run,
+    list_evicted_uids,
+    read_journal,
+    run_where,
+    shorten_lease,
+)
+from tests.scenarios.waits import index_members, read_nodes, wait_for_healthy, wait_for_serving
 
-WRONG = "19700101-000000-0000"
+WRONG_RUN_ID = "19700101-000000-0000"
 
 
-def sits_down(stage: Stage, name: str, folder: Path) -> Terminal:
-    """An operator's own terminal: their name, and a machine that has no journal but theirs."""
-    environment = {**stage.environment(), "LOGNAME": name, "XDG_STATE_HOME": str(stage.folder / name / "state")}
+def start_tui_as(cluster: ScenarioCluster, user: str, folder: Path) -> Terminal:
+    """Start the TUI as this user, with a separate state folder that simulates another machine."""
+    environment = {**cluster.build_env(), "LOGNAME": user, "XDG_STATE_HOME": str(cluster.folder / user / "state")}
     return Terminal([sys.executable, "-m", "zktui"], environment, folder)
 
 
 def drain_by_keys(terminal: Terminal, node: str, note: str) -> None:
-    """From the main screen to a run of this node, with a note from its review on."""
-    terminal.wait("quorum 3/3", "zk-pdb allows 1", deadline=CLUSTER_DEADLINE)
+    """Start a run for this node from the main screen, adding a note in the review."""
+    terminal.wait_for_text("quorum 3/3", "zk-pdb allows 1", deadline=CLUSTER_DEADLINE)
     terminal.press("m")
-    terminal.wait("Which nodes?", node)
-    to_node(terminal, node)
+    terminal.wait_for_text("Which nodes?", node)
+    move_cursor_to_node(terminal, node)
     terminal.press("Space", "Enter")
-    terminal.wait("READY")
+    terminal.wait_for_text("READY")
     terminal.press("n")
-    terminal.wait("wherever this run is listed")
+    terminal.wait_for_text("wherever this run is listed")
     terminal.type(note)
     terminal.press("Enter")
-    terminal.wait(f"note  {note}")
+    terminal.wait_for_text(f"note  {note}")
     terminal.press("s")
-    terminal.wait(f"Drain {node}?", note)
+    terminal.wait_for_text(f"Drain {node}?", note)
     terminal.press("y")
 
 
-def evicted(stage: Stage, name: str, pod: str) -> str:
-    """Id of the operator's run, once its journal says that the evicted pod is deleted.
+def wait_for_pod_deletion(cluster: ScenarioCluster, user: str, pod: str) -> str:
+    """Wait until the user's journal records the evicted pod's deletion, and return the run's ID.
 
-    A run that is killed earlier may leave the eviction in doubt, which takes minutes to wait out; test_resume.py does.
+    A run that is killed earlier may leave the eviction in doubt, which takes minutes to wait out. test_resume.py covers
+    that case.
     """
 
-    def told() -> str:
-        run_id = newest(stage.folder / name)
-        lines = journal(stage.folder / name, run_id) if run_id else []
+    def find_run_with_deletion() -> str:
+        run_id = find_newest_run(cluster.folder / user)
+        lines = read_journal(cluster.folder / user, run_id) if run_id else []
         return run_id if any((line["kind"], line.get("pod")) == ("gone", pod) for line in lines) else ""
 
-    return eventually(f"the journal to tell of {pod}'s deletion", told, every=0.02)
+    return wait_for(f"the journal to tell of {pod}'s deletion", find_run_with_deletion, interval=0.02)
 
 
-def another_word(terminal: Terminal) -> None:
-    """Than the run's own is not taken; leaves the field empty."""
-    terminal.type(WRONG)
+def assert_wrong_run_id_is_rejected(terminal: Terminal) -> None:
+    """Assert that the prompt rejects another run ID, and then clear the field."""
+    terminal.type(WRONG_RUN_ID)
     terminal.press("Enter")
     terminal.type("x")
-    assert "Resume this run?" in terminal.wait(f"{WRONG}x"), "another word than the run's own was taken"
+    assert "Resume this run?" in terminal.wait_for_text(f"{WRONG_RUN_ID}x"), "another word than the run's own was taken"
     terminal.press("C-u")
-    # What is typed at once, as no person does, may come to the field before the key that empties it.
-    eventually("the field to be empty", lambda: WRONG not in terminal.screen())
+    # Text that is typed faster than any user could may reach the field before the key that clears it.
+    wait_for("the field to be empty", lambda: WRONG_RUN_ID not in terminal.read_screen())
 
 
-def test_taken_over_by_the_typed_word_and_ended_where_it_was_begun(stage: Stage, api: Api, folder: Path) -> None:
-    if not has("tmux"):
+def test_tui_takes_over_killed_run_and_later_aborts_it(
+    cluster: ScenarioCluster, api: RawApiClient, folder: Path
+) -> None:
+    if not has_tool("tmux"):
         pytest.skip("tmux is not on the PATH")
-    before = whole(stage)
+    before = wait_for_healthy(cluster)
     victim = next(member for member in before["members"] if member["role"] == "follower")
     node = victim["node"]
-    ann = sits_down(stage, "ann", folder)
-    bob = back = None
+    ann = start_tui_as(cluster, "ann", folder)
+    bob = bob_again = None
     try:
         drain_by_keys(ann, node, "new disk")
-        run_id = evicted(stage, "ann", victim["pod"])
+        run_id = wait_for_pod_deletion(cluster, "ann", victim["pod"])
         ann.kill()
-        shorten(api)
+        shorten_lease(api)
 
-        bob = sits_down(stage, "bob", folder)
-        bob.wait("HELD", "ann@", "Its lease expires in", run_id, "new disk", node)
-        bob.wait("UNATTENDED", "resume:", deadline=CLUSTER_DEADLINE)
+        bob = start_tui_as(cluster, "bob", folder)
+        bob.wait_for_text("HELD", "ann@", "Its lease expires in", run_id, "new disk", node)
+        bob.wait_for_text("UNATTENDED", "resume:", deadline=CLUSTER_DEADLINE)
         bob.press("r")
-        bob.wait("Resume this run?", "may still be working on it", f"type {run_id} to resume it")
-        another_word(bob)
+        bob.wait_for_text("Resume this run?", "may still be working on it", f"type {run_id} to resume it")
+        assert_wrong_run_id_is_rejected(bob)
         bob.type(run_id)
-        bob.wait("enter resume it")
+        bob.wait_for_text("enter resume it")
         bob.press("Enter")
-        bob.wait("YOURS", f"{node} is drained", "new disk", deadline=CLUSTER_DEADLINE)
-        moved = by_name(serving(stage))[victim["pod"]]["uid"]
-        sent = evictions(journal(stage.folder / "ann", run_id)) + evictions(journal(stage.folder / "bob", run_id, 2))
-        assert sent == [victim["uid"]]
-        eventually("the lease to say that the node is held", lambda: held(api) == run_id, DEADLINE)
+        bob.wait_for_text("YOURS", f"{node} is drained", "new disk", deadline=CLUSTER_DEADLINE)
+        new_uid = index_members(wait_for_serving(cluster))[victim["pod"]]["uid"]
+        evicted_uids = list_evicted_uids(read_journal(cluster.folder / "ann", run_id)) + list_evicted_uids(
+            read_journal(cluster.folder / "bob", run_id, 2)
+        )
+        assert evicted_uids == [victim["uid"]]
+        wait_for("the lease to say that the node is held", lambda: find_holding_run(api) == run_id, DEADLINE)
         bob.kill()
 
-        # At the same machine it is known to be dead: no word, and no waiting.
-        back = sits_down(stage, "bob", folder)
-        back.wait("UNATTENDED", "bob@", "from this machine", f"Hold {node}")
-        back.press("a")
-        back.wait("End this run?", f"{node} stays cordoned")
-        back.press("y")
-        back.wait("ABORTED", f"kubectl uncordon {node}")
-        assert nodes(stage)[node]["unschedulable"] is True, "nothing is uncordoned by itself"
-        back.press("Enter")
-        back.wait("Znodes", "quorum 3/3")
-        back.press("q")
-        assert back.exit_code() == 0
+        # On the same machine the process is known to be dead, so no run ID and no waiting are needed.
+        bob_again = start_tui_as(cluster, "bob", folder)
+        bob_again.wait_for_text("UNATTENDED", "bob@", "from this machine", f"Hold {node}")
+        bob_again.press("a")
+        bob_again.wait_for_text("End this run?", f"{node} stays cordoned")
+        bob_again.press("y")
+        bob_again.wait_for_text("ABORTED", f"kubectl uncordon {node}")
+        assert read_nodes(cluster)[node]["unschedulable"] is True, "nothing is uncordoned by itself"
+        bob_again.press("Enter")
+        bob_again.wait_for_text("Znodes", "quorum 3/3")
+        bob_again.press("q")
+        assert bob_again.wait_for_exit() == 0
     finally:
-        for terminal in (ann, bob, back):
+        for terminal in (ann, bob, bob_again):
             if terminal is not None:
                 terminal.close()
     api.patch(f"/api/v1/nodes/{node}", {"spec": {"unschedulable": None}})
-    after = by_name(whole(stage))
-    old = by_name(before)
-    assert after[victim["pod"]]["uid"] == moved != victim["uid"], "it was moved a second time"
+    after = index_members(wait_for_healthy(cluster))
+    old = index_members(before)
+    assert after[victim["pod"]]["uid"] == new_uid != victim["uid"], "it was moved a second time"
     assert {name: after[name]["uid"] for name in old.keys() - {victim["pod"]}} == {
         name: old[name]["uid"] for name in old.keys() - {victim["pod"]}
     }
-    assert where(stage, code=0, state=str(stage.folder / "bob" / "state"))["runs"] == []
+    assert run_where(cluster, code=0, state_dir=str(cluster.folder / "bob" / "state"))["runs"] == []

@@ -1,4 +1,4 @@
-"""A command that only reads waits for a busy API server, whichever of its requests is told to come back later."""
+"""A read-only command waits for a busy API server, whichever of its requests is throttled."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.scenarios.cluster import Stage
-from tests.scenarios.fault_proxy import THROTTLED, Between
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.fault_proxy import THROTTLED, FaultProxy
 
 pytestmark = pytest.mark.no_nodes
 
@@ -20,12 +20,16 @@ REQUESTS = {
 }
 
 
-@pytest.mark.parametrize("what", REQUESTS)
+@pytest.mark.parametrize("request_kind", REQUESTS)
 @pytest.mark.parametrize("command", COMMANDS)
-def test_a_429_ends_no_command(stage: Stage, folder: Path, command: str, what: str) -> None:
-    stage.ready()
-    with Between(stage.kubeconfig, folder / "between", [(each, THROTTLED) for each in REQUESTS[what]]) as between:
-        ended = stage.zktui(*command.split(), KUBECONFIG=str(between.kubeconfig))
-    assert between.came(r"\[throttled\]")
-    assert ended.code == 0, ended
-    assert "429" not in ended.err
+def test_read_only_command_survives_429(
+    cluster: ScenarioCluster, folder: Path, command: str, request_kind: str
+) -> None:
+    cluster.wait_for_quorum()
+    with FaultProxy(
+        cluster.kubeconfig, folder / "between", [(pattern, THROTTLED) for pattern in REQUESTS[request_kind]]
+    ) as proxy:
+        result = cluster.zktui(*command.split(), KUBECONFIG=str(proxy.kubeconfig))
+    assert proxy.find_requests(r"\[throttled\]")
+    assert result.code == 0, result
+    assert "429" not in result.err

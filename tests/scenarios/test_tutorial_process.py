@@ -1,4 +1,4 @@
-"""The tutorial's chapter on managing the process: resources, rolling updates, their history, and holding them."""
+"""The tutorial's chapter on managing the process: resources, rolling updates, their history, and pausing them."""
 
 from __future__ import annotations
 
@@ -12,224 +12,231 @@ from typing import Any
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Ended, Stage, eventually
-from tests.scenarios.test_rollout import order_of_births, settled
-from tests.scenarios.waits import STATEFUL_SET, by_name, kubectl, pod, whole
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import CommandResult, ScenarioCluster, wait_for
+from tests.scenarios.test_rollout import is_rollout_settled, list_members_by_age
+from tests.scenarios.waits import STATEFUL_SET_PATH, get_pod, index_members, kubectl, wait_for_healthy
 
-CPU = '.spec.containers[name="kubernetes-zookeeper"].resources.requests.cpu'
+CPU_FIELD = '.spec.containers[name="kubernetes-zookeeper"].resources.requests.cpu'
 
 
 @pytest.fixture
-def as_it_was(stage: Stage, api: Api) -> Generator[None]:
-    """Template, strategy and size of before are back in the end, also after a failure in the middle. The mark of a
-    restart stays: taking it back would replace every member once more."""
-    before = api.get(STATEFUL_SET)["spec"]
+def restored_stateful_set(cluster: ScenarioCluster, api: RawApiClient) -> Generator[None]:
+    """Restore the template, update strategy and replica count after the test, even if it fails midway.
+
+    The restart annotation remains, because removing it would replace every member again.
+    """
+    before = api.get(STATEFUL_SET_PATH)["spec"]
     yield
-    found = api.get(STATEFUL_SET)
-    keys = [key for key in ("updateStrategy", "replicas") if found["spec"][key] != before[key]]
-    keys += ["template"] * (_unmarked(found["spec"]["template"]) != _unmarked(before["template"]))
+    stateful_set = api.get(STATEFUL_SET_PATH)
+    keys = [key for key in ("updateStrategy", "replicas") if stateful_set["spec"][key] != before[key]]
+    keys += ["template"] * (
+        _without_restart_annotation(stateful_set["spec"]["template"]) != _without_restart_annotation(before["template"])
+    )
     operations: list[dict[str, Any]] = [{"op": "replace", "path": f"/spec/{k}", "value": before[k]} for k in keys]
-    if "zktui/partition" in found["metadata"].get("annotations", {}):
+    if "zktui/partition" in stateful_set["metadata"].get("annotations", {}):
         operations.append({"op": "remove", "path": "/metadata/annotations/zktui~1partition"})
     if operations:
-        api.patch(STATEFUL_SET, operations, "json")
-        eventually("the update back", lambda: settled(api))
-    whole(stage)
+        api.patch(STATEFUL_SET_PATH, operations, "json")
+        wait_for("the update back", lambda: is_rollout_settled(api))
+    wait_for_healthy(cluster)
 
 
-def _unmarked(template: Any) -> Any:
-    """Without when it was restarted."""
+def _without_restart_annotation(template: Any) -> Any:
     annotations: dict[str, str] = template["metadata"].get("annotations") or {}
-    kept = {key: value for key, value in annotations.items() if key != "kubectl.kubernetes.io/restartedAt"}
-    return {**template, "metadata": {**template["metadata"], "annotations": kept}}
+    remaining = {key: value for key, value in annotations.items() if key != "kubectl.kubernetes.io/restartedAt"}
+    return {**template, "metadata": {**template["metadata"], "annotations": remaining}}
 
 
-def rollout(stage: Stage, verb: str, *options: str, code: int = 0) -> Ended:
-    ended = stage.zktui("rollout", verb, "zk", *options)
-    assert ended.code == code, ended
-    return ended
+def run_rollout(cluster: ScenarioCluster, verb: str, *options: str, code: int = 0) -> CommandResult:
+    result = cluster.zktui("rollout", verb, "zk", *options)
+    assert result.code == code, result
+    return result
 
 
-def cpu(api: Api, name: str) -> str:
-    return pod(api, name)["spec"]["containers"][0]["resources"]["requests"]["cpu"]
+def get_cpu_request(api: RawApiClient, name: str) -> str:
+    return get_pod(api, name)["spec"]["containers"][0]["resources"]["requests"]["cpu"]
 
 
-def partition(api: Api) -> int:
-    rolling: dict[str, int] = api.get(STATEFUL_SET)["spec"]["updateStrategy"].get("rollingUpdate") or {}
+def get_partition(api: RawApiClient) -> int:
+    rolling: dict[str, int] = api.get(STATEFUL_SET_PATH)["spec"]["updateStrategy"].get("rollingUpdate") or {}
     return rolling.get("partition", 0)
 
 
-@pytest.mark.usefixtures("as_it_was")
-def test_resources_changed_then_held_by_the_partition_and_let_go(stage: Stage, api: Api) -> None:
-    """CPU is lowered, member by member; the way back is held before anybody goes, and then gone."""
-    before = whole(stage)
-    strategy = api.get(STATEFUL_SET)["spec"]["updateStrategy"]
-    numbers = [r["revision"] for r in rollout(stage, "history", "-o", "json").json()["revisions"]]
-    ended = stage.zktui("set-resources", "zk", "--requests", "cpu=300m", "--yes", "--dwell", "2s")
-    assert ended.code == 0, ended
-    assert "requests cpu: 500m -> 300m" in ended.out
-    assert "2 of 3 voters serve" in ended.out, "quorum stands beside it"
-    assert "3 members were replaced." in ended.out
-    between = whole(stage)
-    assert order_of_births(api, before) == ["zk-2", "zk-1", "zk-0"]
-    assert cpu(api, "zk-0") == "300m"
-    assert api.get(STATEFUL_SET)["spec"]["updateStrategy"] == strategy
+@pytest.mark.usefixtures("restored_stateful_set")
+def test_set_resources_rolls_out_and_pause_holds_next_update(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    """Lower the CPU request member by member. Then pause, revert the template, and resume."""
+    before = wait_for_healthy(cluster)
+    strategy = api.get(STATEFUL_SET_PATH)["spec"]["updateStrategy"]
+    numbers = [r["revision"] for r in run_rollout(cluster, "history", "-o", "json").json()["revisions"]]
+    result = cluster.zktui("set-resources", "zk", "--requests", "cpu=300m", "--yes", "--dwell", "2s")
+    assert result.code == 0, result
+    assert "requests cpu: 500m -> 300m" in result.out
+    assert "2 of 3 voters serve" in result.out, "quorum stands beside it"
+    assert "3 members were replaced." in result.out
+    updated = wait_for_healthy(cluster)
+    assert list_members_by_age(api, before) == ["zk-2", "zk-1", "zk-0"]
+    assert get_cpu_request(api, "zk-0") == "300m"
+    assert api.get(STATEFUL_SET_PATH)["spec"]["updateStrategy"] == strategy
 
-    told = rollout(stage, "history", "-o", "json").json()["revisions"]
-    # The oldest go beyond revisionHistoryLimit.
-    assert [r["revision"] for r in told][-2:] == [numbers[-1], numbers[-1] + 1]
-    assert told[-1]["changes"] == [{"path": CPU, "before": "500m", "after": "300m"}]
-    assert told[-1]["members"] == ["zk-0", "zk-1", "zk-2"]
-    assert f"{CPU}: 500m -> 300m" in rollout(stage, "history").out
-    assert "cpu: 300m" in rollout(stage, "history", "--revision", str(numbers[-1] + 1)).out
-    assert "The update is complete: 3 members" in rollout(stage, "status").out
-    same = stage.zktui("set-resources", "zk", "--requests", "cpu=0.3", "--yes")
-    assert (same.code, "nothing was changed" in same.out) == (0, True)
+    revisions = run_rollout(cluster, "history", "-o", "json").json()["revisions"]
+    # The oldest revisions are deleted beyond revisionHistoryLimit.
+    assert [r["revision"] for r in revisions][-2:] == [numbers[-1], numbers[-1] + 1]
+    assert revisions[-1]["changes"] == [{"path": CPU_FIELD, "before": "500m", "after": "300m"}]
+    assert revisions[-1]["members"] == ["zk-0", "zk-1", "zk-2"]
+    assert f"{CPU_FIELD}: 500m -> 300m" in run_rollout(cluster, "history").out
+    assert "cpu: 300m" in run_rollout(cluster, "history", "--revision", str(numbers[-1] + 1)).out
+    assert "The update is complete: 3 members" in run_rollout(cluster, "status").out
+    no_op = cluster.zktui("set-resources", "zk", "--requests", "cpu=0.3", "--yes")
+    assert (no_op.code, "nothing was changed" in no_op.out) == (0, True)
 
-    assert rollout(stage, "pause", "-o", "json").json()["partition"] == 3
-    assert partition(api) == 3
-    _held(stage, api)
-    assert {name: m["uid"] for name, m in by_name(whole(stage)).items()} == {
-        name: m["uid"] for name, m in by_name(between).items()
+    assert run_rollout(cluster, "pause", "-o", "json").json()["partition"] == 3
+    assert get_partition(api) == 3
+    _assert_pause_holds_update(cluster, api)
+    assert {name: m["uid"] for name, m in index_members(wait_for_healthy(cluster)).items()} == {
+        name: m["uid"] for name, m in index_members(updated).items()
     }
-    gone_on = rollout(stage, "resume", "--yes", "--dwell", "1s", "-o", "json").json()
-    assert (gone_on["status"], gone_on["replaced"], gone_on["left"]) == ("done", ["zk-2", "zk-1", "zk-0"], [])
-    assert gone_on["elections"] >= 1
-    assert order_of_births(api, between) == ["zk-2", "zk-1", "zk-0"]
-    assert (api.get(STATEFUL_SET)["spec"]["updateStrategy"], cpu(api, "zk-1")) == (strategy, "500m")
-    assert "No update is open" in rollout(stage, "resume", "--yes").out
+    resumed = run_rollout(cluster, "resume", "--yes", "--dwell", "1s", "-o", "json").json()
+    assert (resumed["status"], resumed["replaced"], resumed["left"]) == ("done", ["zk-2", "zk-1", "zk-0"], [])
+    assert resumed["elections"] >= 1
+    assert list_members_by_age(api, updated) == ["zk-2", "zk-1", "zk-0"]
+    assert (api.get(STATEFUL_SET_PATH)["spec"]["updateStrategy"], get_cpu_request(api, "zk-1")) == (strategy, "500m")
+    assert "No update is open" in run_rollout(cluster, "resume", "--yes").out
 
 
-def _held(stage: Stage, api: Api) -> None:
-    """A template of another's replaces nobody, and is told; nothing else begins meanwhile."""
+def _assert_pause_holds_update(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    """Assert that someone else's template change replaces no member, is reported, and blocks other changes."""
     requests = "/spec/template/spec/containers/0/resources/requests/cpu"
-    api.patch(STATEFUL_SET, [{"op": "replace", "path": requests, "value": "500m"}], "json")
-    eventually("another revision", lambda: not _finished(api))
-    status = rollout(stage, "status", "--watch=false", "-o", "json", code=3).json()
+    api.patch(STATEFUL_SET_PATH, [{"op": "replace", "path": requests, "value": "500m"}], "json")
+    wait_for("another revision", lambda: not _has_no_observed_update(api))
+    status = run_rollout(cluster, "status", "--watch=false", "-o", "json", code=3).json()
     assert (status["partition"], status["complete"]) == (3, False)
     assert [m["updated"] for m in status["members"]] == [False] * 3
-    held = stage.zktui("check", "process", "-o", "json").json()["ensembles"][0]["checks"]
-    assert next(c for c in held if c["code"] == "process.update")["result"] == "warn"
-    refused = stage.zktui("set-resources", "zk", "--requests", "cpu=400m", "--yes")
-    assert refused.code == 3, refused
-    assert "an update is not finished, held at partition 3" in refused.err
+    checks = cluster.zktui("check", "process", "-o", "json").json()["ensembles"][0]["checks"]
+    assert next(c for c in checks if c["code"] == "process.update")["result"] == "warn"
+    rejected = cluster.zktui("set-resources", "zk", "--requests", "cpu=400m", "--yes")
+    assert rejected.code == 3, rejected
+    assert "an update is not finished, held at partition 3" in rejected.err
 
 
-def _finished(api: Api) -> bool:
-    found = api.get(STATEFUL_SET)
-    seen = found["status"]["observedGeneration"] == found["metadata"]["generation"]
-    return not seen or found["status"]["updateRevision"] == found["status"]["currentRevision"]
+def _has_no_observed_update(api: RawApiClient) -> bool:
+    stateful_set = api.get(STATEFUL_SET_PATH)
+    observed = stateful_set["status"]["observedGeneration"] == stateful_set["metadata"]["generation"]
+    return not observed or stateful_set["status"]["updateRevision"] == stateful_set["status"]["currentRevision"]
 
 
-@pytest.mark.usefixtures("as_it_was")
+@pytest.mark.usefixtures("restored_stateful_set")
 @pytest.mark.e2e_smoke
-def test_interrupted_and_taken_up(stage: Stage, api: Api) -> None:
-    """Ctrl-C leaves the rest held; nobody else goes until it is resumed."""
-    before = by_name(whole(stage))
+def test_interrupted_rollout_stays_paused_until_resumed(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    """After Ctrl-C, the partition protects the remaining members until the rollout is resumed."""
+    before = index_members(wait_for_healthy(cluster))
     command = [sys.executable, "-m", "zktui", "rollout", "restart", "zk", "--yes", "--dwell", "1s"]
     with subprocess.Popen(
-        command, env=dict(stage.environment()), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True
-    ) as running:
-        eventually("the first member to go", lambda: partition(api) == 2)
-        running.send_signal(signal.SIGINT)
-        out, _ = running.communicate(timeout=CLUSTER_DEADLINE)
-    assert running.returncode == 130, out
+        command, env=dict(cluster.build_env()), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True
+    ) as process:
+        wait_for("the first member to go", lambda: get_partition(api) == 2)
+        process.send_signal(signal.SIGINT)
+        out, _ = process.communicate(timeout=CLUSTER_DEADLINE)
+    assert process.returncode == 130, out
     assert "stopped: stopped on request" in out
     assert "To continue: zktui rollout resume zk" in out
-    assert partition(api) == 2
-    held = by_name(whole(stage))
-    assert {name: held[name]["uid"] for name in ("zk-0", "zk-1")} == {n: before[n]["uid"] for n in ("zk-0", "zk-1")}
-    gone_on = rollout(stage, "resume", "--yes", "--dwell", "1s", "-o", "json").json()
-    assert (gone_on["status"], gone_on["replaced"], partition(api)) == ("done", ["zk-1", "zk-0"], 0)
+    assert get_partition(api) == 2
+    paused = index_members(wait_for_healthy(cluster))
+    assert {name: paused[name]["uid"] for name in ("zk-0", "zk-1")} == {n: before[n]["uid"] for n in ("zk-0", "zk-1")}
+    resumed = run_rollout(cluster, "resume", "--yes", "--dwell", "1s", "-o", "json").json()
+    assert (resumed["status"], resumed["replaced"], get_partition(api)) == ("done", ["zk-1", "zk-0"], 0)
 
 
-@pytest.mark.usefixtures("as_it_was")
+@pytest.mark.usefixtures("restored_stateful_set")
 @pytest.mark.sample
-def test_under_ondelete_the_leader_goes_last(stage: Stage, api: Api) -> None:
-    before = whole(stage)
-    leader = stage.member("leader")["pod"]
-    api.patch(STATEFUL_SET, {"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}}})
-    ended = rollout(stage, "restart", "--yes", "--dwell", "1s")
-    assert f"OnDelete: zktui evicts them, the leader last: {', '.join(_last(leader))}." in ended.out
-    assert order_of_births(api, before) == _last(leader)
-    assert "3 members were replaced." in ended.out
+def test_on_delete_rollout_replaces_leader_last(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    before = wait_for_healthy(cluster)
+    leader = cluster.find_member("leader")["pod"]
+    api.patch(STATEFUL_SET_PATH, {"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": None}}})
+    result = run_rollout(cluster, "restart", "--yes", "--dwell", "1s")
+    assert f"OnDelete: zktui evicts them, the leader last: {', '.join(_order_leader_last(leader))}." in result.out
+    assert list_members_by_age(api, before) == _order_leader_last(leader)
+    assert "3 members were replaced." in result.out
 
 
-def _last(leader: str) -> list[str]:
+def _order_leader_last(leader: str) -> list[str]:
     return [*(name for name in ("zk-2", "zk-1", "zk-0") if name != leader), leader]
 
 
-@pytest.mark.usefixtures("as_it_was")
-def test_nothing_begins_while_the_ensemble_is_not_whole(stage: Stage, api: Api) -> None:
-    before = by_name(whole(stage))
-    api.patch(STATEFUL_SET, {"spec": {"replicas": 2}})
-    api.gone("/api/v1/namespaces/default/pods/zk-2")
-    _named_and_not_there(stage)
-    revision = api.get(STATEFUL_SET)["status"]["updateRevision"]
+@pytest.mark.usefixtures("restored_stateful_set")
+def test_rollout_is_rejected_while_ensemble_is_degraded(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    before = index_members(wait_for_healthy(cluster))
+    api.patch(STATEFUL_SET_PATH, {"spec": {"replicas": 2}})
+    api.wait_for_deletion("/api/v1/namespaces/default/pods/zk-2")
+    _assert_checks_report_missing_voter(cluster)
+    revision = api.get(STATEFUL_SET_PATH)["status"]["updateRevision"]
     for arguments in (("set-resources", "zk", "--requests", "cpu=300m"), ("rollout", "restart", "zk")):
-        refused = stage.zktui(*arguments, "--yes")
-        assert refused.code == 3, refused
-        assert "2 of 3 voters serve" in refused.err
-        assert "If you accept that: --override zk" in refused.err
-        mistyped = stage.zktui(*arguments, "--yes", "--override", "zk-2")
+        rejected = cluster.zktui(*arguments, "--yes")
+        assert rejected.code == 3, rejected
+        assert "2 of 3 voters serve" in rejected.err
+        assert "If you accept that: --override zk" in rejected.err
+        mistyped = cluster.zktui(*arguments, "--yes", "--override", "zk-2")
         assert mistyped.code == 2, mistyped
-    assert api.get(STATEFUL_SET)["status"]["updateRevision"] == revision
-    now = by_name(stage.status())
-    assert {name: now[name]["uid"] for name in ("zk-0", "zk-1")} == {n: before[n]["uid"] for n in ("zk-0", "zk-1")}
+    assert api.get(STATEFUL_SET_PATH)["status"]["updateRevision"] == revision
+    current = index_members(cluster.read_ensemble())
+    assert {name: current[name]["uid"] for name in ("zk-0", "zk-1")} == {n: before[n]["uid"] for n in ("zk-0", "zk-1")}
 
 
-def _named_and_not_there(stage: Stage) -> None:
-    """Two of two pods are well, and one more would be the end of quorum: no chapter passes that over."""
-    ended = stage.zktui("check", "deploy", "discovery", "node-failure", "-o", "json")
-    assert ended.code == 1, ended
-    (ensemble,) = ended.json()["ensembles"]
-    found = {c["code"]: [(e["result"], e["message"]) for e in c["evidence"]] for c in ensemble["checks"]}
-    assert ("fail", "voter 3 (zk-2) has no pod: the quorum is counted with it all the same") in found["deploy.members"]
-    lines = ("fail", "3 server lines, one for zk-2, which is not there")
-    assert found["discovery.server-lines"] == [lines, lines]
-    assert {result for result, _ in found["nodes.single-node"]} == {"fail"}
-    assert found["nodes.single-node"][0][1].endswith(
+def _assert_checks_report_missing_voter(cluster: ScenarioCluster) -> None:
+    """Assert that each chapter fails for the missing voter. Both pods are healthy, but one more loss ends the
+    quorum.
+    """
+    result = cluster.zktui("check", "deploy", "discovery", "node-failure", "-o", "json")
+    assert result.code == 1, result
+    (ensemble,) = result.json()["ensembles"]
+    evidence = {c["code"]: [(e["result"], e["message"]) for e in c["evidence"]] for c in ensemble["checks"]}
+    assert ("fail", "voter 3 (zk-2) has no pod: the quorum is counted with it all the same") in evidence[
+        "deploy.members"
+    ]
+    expected = ("fail", "3 server lines, one for zk-2, which is not there")
+    assert evidence["discovery.server-lines"] == [expected, expected]
+    assert {result for result, _ in evidence["nodes.single-node"]} == {"fail"}
+    assert evidence["nodes.single-node"][0][1].endswith(
         "1 of 3 voters are left, since zk-2 does not serve now; 2 are needed"
     )
 
 
-@pytest.mark.usefixtures("as_it_was")
-def test_a_member_that_can_t_come_back_is_the_last_to_go(stage: Stage, api: Api) -> None:
-    """Nothing can schedule it: the update is held, and the two others go on. The undoing lets it back."""
-    before = by_name(whole(stage))
-    ended = stage.zktui("set-resources", "zk", "--requests", "cpu=900", "--yes", "--timeout", "20s", "-o", "json")
-    assert ended.code == 3, ended
-    document = ended.json()
+@pytest.mark.usefixtures("restored_stateful_set")
+def test_unschedulable_member_stops_rollout_until_undo(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    """The update stops at the member that cannot be scheduled, and the other two keep serving until the undo."""
+    before = index_members(wait_for_healthy(cluster))
+    result = cluster.zktui("set-resources", "zk", "--requests", "cpu=900", "--yes", "--timeout", "20s", "-o", "json")
+    assert result.code == 3, result
+    document = result.json()
     assert (document["status"], document["replaced"]) == ("blocked", [])
     assert document["left"] == ["zk-0", "zk-1"]
-    status = stage.status()
+    status = cluster.read_ensemble()
     assert status["quorum"]["serving"] == 2
-    now = by_name(status)
-    assert {name: now[name]["uid"] for name in ("zk-0", "zk-1")} == {n: before[n]["uid"] for n in ("zk-0", "zk-1")}
-    refused = rollout(stage, "undo", "--yes", code=3)
-    assert "--override zk" in refused.err
-    undone = rollout(stage, "undo", "--yes", "--override", "zk", "--dwell", "1s", "-o", "json").json()
+    current = index_members(status)
+    assert {name: current[name]["uid"] for name in ("zk-0", "zk-1")} == {n: before[n]["uid"] for n in ("zk-0", "zk-1")}
+    rejected = run_rollout(cluster, "undo", "--yes", code=3)
+    assert "--override zk" in rejected.err
+    undone = run_rollout(cluster, "undo", "--yes", "--override", "zk", "--dwell", "1s", "-o", "json").json()
     assert (undone["status"], undone["replaced"]) == ("done", ["zk-2"])
-    whole(stage)
+    wait_for_healthy(cluster)
 
 
-def test_what_can_t_be_is_refused_before_anything_changes(stage: Stage, api: Api) -> None:
-    whole(stage)
-    generation = api.get(STATEFUL_SET)["metadata"]["generation"]
-    small = stage.zktui("set-resources", "zk", "--requests", "memory=256Mi", "--limits", "memory=512Mi", "--yes")
-    assert small.code == 3, small
-    assert "the heap of 512 MiB does not fit the limit of 512Mi" in small.err
-    assert stage.zktui("set-resources", "zk", "--requests", "cpu=none", "--yes").code == 2
-    assert stage.zktui("rollout", "undo", "zk", "--to-revision", "999", "--yes").code == 3
-    looked = stage.zktui("--read-only", "rollout", "restart", "zk", "--yes")
-    assert (looked.code, "read-only" in looked.err) == (3, True)
-    assert stage.zktui("--read-only", "rollout", "history", "zk").code == 0
-    assert api.get(STATEFUL_SET)["metadata"]["generation"] == generation
+def test_invalid_changes_are_rejected_before_any_write(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    wait_for_healthy(cluster)
+    generation = api.get(STATEFUL_SET_PATH)["metadata"]["generation"]
+    too_small = cluster.zktui("set-resources", "zk", "--requests", "memory=256Mi", "--limits", "memory=512Mi", "--yes")
+    assert too_small.code == 3, too_small
+    assert "the heap of 512 MiB does not fit the limit of 512Mi" in too_small.err
+    assert cluster.zktui("set-resources", "zk", "--requests", "cpu=none", "--yes").code == 2
+    assert cluster.zktui("rollout", "undo", "zk", "--to-revision", "999", "--yes").code == 3
+    read_only = cluster.zktui("--read-only", "rollout", "restart", "zk", "--yes")
+    assert (read_only.code, "read-only" in read_only.err) == (3, True)
+    assert cluster.zktui("--read-only", "rollout", "history", "zk").code == 0
+    assert api.get(STATEFUL_SET_PATH)["metadata"]["generation"] == generation
 
 
-def test_kubectl_s_own_rollout_status_agrees(stage: Stage) -> None:
-    whole(stage)
-    assert "complete" in kubectl(stage, "rollout", "status", "statefulset", "zk", "--timeout=30s")
-    document = json.loads(rollout(stage, "status", "-o", "json").out)
-    assert (document["complete"], document["leader"] in by_name(whole(stage))) == (True, True)
+def test_rollout_status_agrees_with_kubectl(cluster: ScenarioCluster) -> None:
+    wait_for_healthy(cluster)
+    assert "complete" in kubectl(cluster, "rollout", "status", "statefulset", "zk", "--timeout=30s")
+    document = json.loads(run_rollout(cluster, "status", "-o", "json").out)
+    assert (document["complete"], document["leader"] in index_members(wait_for_healthy(cluster))) == (True, True)

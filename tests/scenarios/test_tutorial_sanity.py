@@ -1,70 +1,70 @@
-"""The tutorial's sanity test: written through one member, read through the others, and nothing of it left."""
+"""The tutorial's sanity test: write through one member, read through the others, and leave nothing behind."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from tests.scenarios.cluster import Stage
-from tests.scenarios.waits import by_name, kubectl, whole
-from tests.scenarios.znode_client import Znodes
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.waits import index_members, kubectl, wait_for_healthy
+from tests.scenarios.znode_client import ZnodeTestClient
 
-SANITY = ("sanity.sync", "sanity.write", "sanity.read", "sanity.cleared")
+SANITY_CODES = ("sanity.sync", "sanity.write", "sanity.read", "sanity.cleared")
 
 
-def played(stage: Stage, *arguments: str, code: int = 0) -> tuple[dict[str, Any], list[Any]]:
-    ended = stage.zktui("check", *arguments, "-o", "json")
-    assert ended.code == code, ended
-    (ensemble,) = ended.json()["ensembles"]
+def run_checks(cluster: ScenarioCluster, *arguments: str, code: int = 0) -> tuple[dict[str, Any], list[Any]]:
+    result = cluster.zktui("check", *arguments, "-o", "json")
+    assert result.code == code, result
+    (ensemble,) = result.json()["ensembles"]
     return {check["code"]: check for check in ensemble["checks"]}, ensemble["skipped"]
 
 
-def test_a_round_through_every_member(stage: Stage, znodes: Znodes) -> None:
-    members = by_name(whole(stage))
-    before = znodes.children(members["zk-0"], "/")
-    checks, skipped = played(stage, "sanity")
-    assert tuple(checks) == SANITY
+def test_sanity_check_writes_and_reads_through_every_member(cluster: ScenarioCluster, znodes: ZnodeTestClient) -> None:
+    members = index_members(wait_for_healthy(cluster))
+    before = znodes.list_children(members["zk-0"], "/")
+    checks, skipped = run_checks(cluster, "sanity")
+    assert tuple(checks) == SANITY_CODES
     assert skipped == []
     assert {check["result"] for check in checks.values()} <= {"pass", "warn"}, checks
     for code in ("sanity.sync", "sanity.write", "sanity.read"):
-        assert [seen["member"] for seen in checks[code]["evidence"]] == ["zk-0", "zk-1", "zk-2"]
-    for seen in checks["sanity.write"]["evidence"]:
-        assert f"-{seen['member']} in " in seen["message"]
-        assert "zxid" in seen["message"]
-    read = checks["sanity.read"]["evidence"][1]["message"]
-    assert "zk-0's at zxid" in read
-    assert "zk-2's at zxid" in read
-    assert "sync" in read
+        assert [evidence["member"] for evidence in checks[code]["evidence"]] == ["zk-0", "zk-1", "zk-2"]
+    for evidence in checks["sanity.write"]["evidence"]:
+        assert f"-{evidence['member']} in " in evidence["message"]
+        assert "zxid" in evidence["message"]
+    read_message = checks["sanity.read"]["evidence"][1]["message"]
+    assert "zk-0's at zxid" in read_message
+    assert "zk-2's at zxid" in read_message
+    assert "sync" in read_message
     assert checks["sanity.cleared"]["evidence"][0]["message"] == "3 znodes were made and deleted again"
     for member in members.values():
-        assert znodes.children(member, "/") == before
+        assert znodes.list_children(member, "/") == before
 
 
-def test_nothing_is_written_unless_it_is_asked_for(stage: Stage, znodes: Znodes) -> None:
-    member = by_name(whole(stage))["zk-0"]
-    before = znodes.children(member, "/")
+def test_check_writes_only_when_requested(cluster: ScenarioCluster, znodes: ZnodeTestClient) -> None:
+    member = index_members(wait_for_healthy(cluster))["zk-0"]
+    before = znodes.list_children(member, "/")
     for arguments in ((), ("sanity", "--read-only")):
-        checks, skipped = played(stage, *arguments)
+        checks, skipped = run_checks(cluster, *arguments)
         assert checks["sanity.sync"]["result"] == "pass"
         assert "sanity.write" not in checks
         assert [item["code"] for item in skipped] == ["sanity.write", "sanity.read"]
-    assert znodes.children(member, "/") == before
-    refused = stage.zktui("check", "--writes", "--read-only")
-    assert refused.code == 2
-    assert "because of --read-only" in refused.err
-    checks, skipped = played(stage, "identity", "--writes")
+    assert znodes.list_children(member, "/") == before
+    rejected = cluster.zktui("check", "--writes", "--read-only")
+    assert rejected.code == 2
+    assert "because of --read-only" in rejected.err
+    checks, skipped = run_checks(cluster, "identity", "--writes")
     assert skipped == []
-    assert {*SANITY, "identity.myid"} <= checks.keys()
+    assert {*SANITY_CODES, "identity.myid"} <= checks.keys()
     assert not {code for code in checks if code.startswith("storage")}
 
 
-def test_what_the_tutorial_types(stage: Stage, znodes: Znodes) -> None:
-    """`create /hello world` on one member, `get /hello` on another; then zktui's own round beside it."""
-    members = by_name(whole(stage))
+def test_sanity_check_leaves_tutorial_znode_intact(cluster: ScenarioCluster, znodes: ZnodeTestClient) -> None:
+    """Run `create /hello world` on one member and `get /hello` on another, and then zktui's own sanity check."""
+    members = index_members(wait_for_healthy(cluster))
     try:
-        assert "Created /hello" in kubectl(stage, "exec", "zk-0", "--", "zkCli.sh", "create", "/hello", "world")
-        assert "world" in kubectl(stage, "exec", "zk-1", "--", "zkCli.sh", "get", "/hello").splitlines()
-        checks, _ = played(stage, "sanity")
+        assert "Created /hello" in kubectl(cluster, "exec", "zk-0", "--", "zkCli.sh", "create", "/hello", "world")
+        assert "world" in kubectl(cluster, "exec", "zk-1", "--", "zkCli.sh", "get", "/hello").splitlines()
+        checks, _ = run_checks(cluster, "sanity")
         assert checks["sanity.read"]["result"] in ("pass", "warn")
         assert znodes.get(members["zk-2"], "/hello") == b"world"
     finally:
-        kubectl(stage, "exec", "zk-0", "--", "zkCli.sh", "delete", "/hello")
+        kubectl(cluster, "exec", "zk-0", "--", "zkCli.sh", "delete", "/hello")

@@ -1,4 +1,4 @@
-"""ZooKeeper servers that no StatefulSet makes, and that tell nobody who votes: never two of them away at once."""
+"""ZooKeeper servers that have no StatefulSet and do not reveal their voters are evicted only one at a time."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually
-from tests.scenarios.waits import STATEFUL_SET, is_ready, restore, whole
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.waits import STATEFUL_SET_PATH, is_ready, restore_cluster, wait_for_healthy
 
-SPACE = "podset"
-PODS = f"/api/v1/namespaces/{SPACE}/pods"
-NAMES = tuple(f"my-zk-{number}" for number in range(3))
+NAMESPACE = "podset"
+PODS_PATH = f"/api/v1/namespaces/{NAMESPACE}/pods"
+POD_NAMES = tuple(f"my-zk-{ordinal}" for ordinal in range(3))
 OWNER = {
     "apiVersion": "core.strimzi.io/v1beta2",
     "kind": "StrimziPodSet",
@@ -25,112 +25,116 @@ OWNER = {
     "uid": "0f1e2d3c-0000-4000-8000-000000000001",
     "controller": True,
 }
-CONFIG = "/opt/zookeeper/conf/zoo.cfg"
-CLOSED = ("enforce.auth.enabled=true", "enforce.auth.schemes=digest", "admin.enableServer=false")
-"""No session without a password, and no AdminServer."""
+ZOO_CFG_PATH = "/opt/zookeeper/conf/zoo.cfg"
+LOCKDOWN_SETTINGS = ("enforce.auth.enabled=true", "enforce.auth.schemes=digest", "admin.enableServer=false")
+"""Settings that require a password for sessions and disable the AdminServer."""
 
 
 @dataclass
-class PodSet:
-    """Makes each missing pod again, as its operator would, and counts who is Ready: their probe asks for serving."""
+class FakePodSetOperator:
+    """Recreates each missing pod as an operator would, and counts the Ready pods. Ready means serving here."""
 
-    api: Api
+    api: RawApiClient
     spec: Any
-    fewest: int = 3
+    min_ready: int = 3
     uids: list[str] = field(default_factory=list[str])
-    """Of every pod that there was, in the order in which they were seen."""
-    _over: threading.Event = field(default_factory=threading.Event)
+    """The UID of every pod so far, in the order first seen."""
+    _stopped: threading.Event = field(default_factory=threading.Event)
 
     def __post_init__(self) -> None:
-        self._thread = threading.Thread(target=self._work, name="podset")
+        self._thread = threading.Thread(target=self._reconcile, name="podset")
 
-    def create(self, name: str, node: str = "") -> None:
+    def create_pod(self, name: str, node: str = "") -> None:
         spec = {**copy.deepcopy(self.spec), "hostname": name, "subdomain": "nodes"}
         if node:
             spec["nodeName"] = node
-        about = {"name": name, "namespace": SPACE, "labels": {"set": "my-zk"}, "ownerReferences": [OWNER]}
-        self.api.create(PODS, {"apiVersion": "v1", "kind": "Pod", "metadata": about, "spec": spec})
+        metadata = {"name": name, "namespace": NAMESPACE, "labels": {"set": "my-zk"}, "ownerReferences": [OWNER]}
+        self.api.create(PODS_PATH, {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
 
-    def ready(self) -> bool:
-        return sum(self._serves(pod) for pod in self.pods()) == len(NAMES)
+    def is_all_ready(self) -> bool:
+        return sum(self._is_serving(pod) for pod in self.list_pods()) == len(POD_NAMES)
 
-    def pods(self) -> list[Any]:
-        return self.api.get(PODS)["items"]
+    def list_pods(self) -> list[Any]:
+        return self.api.get(PODS_PATH)["items"]
 
-    def _serves(self, pod: Any) -> bool:
+    def _is_serving(self, pod: Any) -> bool:
         return is_ready(pod) and "deletionTimestamp" not in pod["metadata"]
 
     def start(self) -> None:
         self._thread.start()
 
-    def _work(self) -> None:
-        while not self._over.wait(0.1):
-            there = self.pods()
-            self.uids += [uid for pod in there if (uid := pod["metadata"]["uid"]) not in self.uids]
-            self.fewest = min(self.fewest, sum(self._serves(pod) for pod in there))
-            for name in {*NAMES} - {pod["metadata"]["name"] for pod in there}:
-                self.create(name)
+    def _reconcile(self) -> None:
+        while not self._stopped.wait(0.1):
+            pods = self.list_pods()
+            self.uids += [uid for pod in pods if (uid := pod["metadata"]["uid"]) not in self.uids]
+            self.min_ready = min(self.min_ready, sum(self._is_serving(pod) for pod in pods))
+            for name in {*POD_NAMES} - {pod["metadata"]["name"] for pod in pods}:
+                self.create_pod(name)
 
     def stop(self) -> None:
-        self._over.set()
+        self._stopped.set()
         if self._thread.is_alive():
             self._thread.join(DEADLINE)
 
 
 @pytest.fixture
-def podset(stage: Stage, api: Api) -> Generator[PodSet]:
-    """Three servers like those of the stage's own ensemble, but close-mouthed: two on one node, one on another."""
-    whole(stage)
-    spec = api.get(STATEFUL_SET)["spec"]["template"]["spec"]
+def podset(cluster: ScenarioCluster, api: RawApiClient) -> Generator[FakePodSetOperator]:
+    """Three servers like the cluster's own ensemble, but locked down. Two run on one node, and one on another."""
+    wait_for_healthy(cluster)
+    spec = api.get(STATEFUL_SET_PATH)["spec"]["template"]["spec"]
     spec.pop("affinity", None)
     spec["terminationGracePeriodSeconds"] = 5
     (server,) = spec["containers"]
     server["resources"] = {}
     server["command"] = [word.replace("srvr,mntr,ruok,conf", "srvr,ruok") for word in server["command"]]
-    server["env"][0]["value"] += "".join(f" -Dzookeeper.{setting}" for setting in CLOSED)
+    server["env"][0]["value"] += "".join(f" -Dzookeeper.{setting}" for setting in LOCKDOWN_SETTINGS)
     spec["volumes"] = [*spec.get("volumes", ()), {"name": "datadir", "emptyDir": {}}]
     ports = [{"name": "election", "port": 3888}]
     service = {"clusterIP": "None", "publishNotReadyAddresses": True, "selector": {"set": "my-zk"}, "ports": ports}
-    api.create("/api/v1/namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": SPACE}})
-    made = PodSet(api, spec)
+    api.create("/api/v1/namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}})
+    operator = FakePodSetOperator(api, spec)
     try:
         for volume in spec["volumes"]:
             if "configMap" in volume:
                 name = volume["configMap"]["name"]
-                kept = api.get(f"/api/v1/namespaces/default/configmaps/{name}")
-                copied = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": kept["data"]}
-                api.create(f"/api/v1/namespaces/{SPACE}/configmaps", copied)
-        about = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "nodes"}, "spec": service}
-        api.create(f"/api/v1/namespaces/{SPACE}/services", about)
-        for name, node in zip(NAMES, ("node-4", "node-4", "node-1"), strict=True):
-            made.create(name, node)
-        eventually("three servers of the pod set", made.ready)
-        for name in NAMES:  # nor does the file that they were started with tell
-            assert api.exec(SPACE, name, "rm", CONFIG).code == 0
-        yield made
+                original = api.get(f"/api/v1/namespaces/default/configmaps/{name}")
+                copied = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": original["data"]}
+                api.create(f"/api/v1/namespaces/{NAMESPACE}/configmaps", copied)
+        service_manifest = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "nodes"}, "spec": service}
+        api.create(f"/api/v1/namespaces/{NAMESPACE}/services", service_manifest)
+        for name, node in zip(POD_NAMES, ("node-4", "node-4", "node-1"), strict=True):
+            operator.create_pod(name, node)
+        wait_for("three servers of the pod set", operator.is_all_ready)
+        for name in POD_NAMES:  # remove the last source of the voter list
+            assert api.exec(NAMESPACE, name, "rm", ZOO_CFG_PATH).code == 0
+        yield operator
     finally:
-        made.stop()
-        for name in NAMES:
-            api.delete(f"{PODS}/{name}", grace=0)
-        api.delete(f"/api/v1/namespaces/{SPACE}")
-        api.gone(f"/api/v1/namespaces/{SPACE}")
-        restore(stage)
+        operator.stop()
+        for name in POD_NAMES:
+            api.delete(f"{PODS_PATH}/{name}", grace=0)
+        api.delete(f"/api/v1/namespaces/{NAMESPACE}")
+        api.wait_for_deletion(f"/api/v1/namespaces/{NAMESPACE}")
+        restore_cluster(cluster)
 
 
-def test_they_go_by_their_names_alone_and_one_at_a_time(stage: Stage, podset: PodSet) -> None:
-    run = ("maintain", "node-4", "node-1", "--yes", "--dwell", "2s", "--delete-emptydir-data")
+def test_unknown_servers_need_acknowledgment_and_are_evicted_one_at_a_time(
+    cluster: ScenarioCluster, podset: FakePodSetOperator
+) -> None:
+    maintain = ("maintain", "node-4", "node-1", "--yes", "--dwell", "2s", "--delete-emptydir-data")
     podset.start()
 
-    refused = stage.zktui(*run, "--force")
-    assert refused.code == 3, refused
-    for name in NAMES:
-        assert f"--acknowledge unknown-zookeeper:{SPACE}/{name}" in refused.out
+    rejected = cluster.zktui(*maintain, "--force")
+    assert rejected.code == 3, rejected
+    for name in POD_NAMES:
+        assert f"--acknowledge unknown-zookeeper:{NAMESPACE}/{name}" in rejected.out
     assert len(podset.uids) == 3, "nothing was evicted"
 
-    words = [word for name in NAMES for word in ("--acknowledge", f"unknown-zookeeper:{SPACE}/{name}")]
-    ended = stage.zktui(*run, *words, "-o", "jsonl")
-    assert ended.code == 0, ended
-    evicted = [event["pod"].rpartition("/")[2] for event in ended.documents() if event["kind"] == "evict"]
-    assert {*NAMES} <= {*evicted}
-    assert podset.fewest == 2, "one was away at a time, and never two"
-    assert podset.ready(), "the last one was awaited"
+    acknowledgments = [
+        word for name in POD_NAMES for word in ("--acknowledge", f"unknown-zookeeper:{NAMESPACE}/{name}")
+    ]
+    result = cluster.zktui(*maintain, *acknowledgments, "-o", "jsonl")
+    assert result.code == 0, result
+    evicted = [event["pod"].rpartition("/")[2] for event in result.json_lines() if event["kind"] == "evict"]
+    assert {*POD_NAMES} <= {*evicted}
+    assert podset.min_ready == 2, "one was away at a time, and never two"
+    assert podset.is_all_ready(), "the last one was awaited"

@@ -2,61 +2,72 @@
 
 import json
 
-from tests.scenarios.cluster import eventually
-from tests.scenarios.extra_ensembles import NO_GO, SHORT, playing, pods, typed
-from tests.scenarios.shapes import budget, container, grown, single_server, stateful_set
+from tests.scenarios.cluster import wait_for
+from tests.scenarios.extra_ensembles import EXIT_NO_GO, SHORT_WAIT_FLAGS, deploy_shape, list_pods, run_kubectl
+from tests.scenarios.shapes import (
+    make_container,
+    make_pdb,
+    make_scaled_shape,
+    make_single_server_shape,
+    make_stateful_set,
+)
 
 
-def wait_for_plan(theatre, shape, node, *options):
+def wait_for_plan(cluster, shape, node, *options):
     """Return the plan once the ensemble has a quorum and its PDBs have caught up."""
 
-    def plan():
-        document = theatre.zktui("-n", shape.name, "maintain", node, "--plan", "-o", "json", *options).json()
+    def read_plan():
+        document = cluster.zktui("-n", shape.name, "maintain", node, "--plan", "-o", "json", *options).json()
         codes = {finding["code"] for finding in document["findings"]}
         return document if not codes & {"no-quorum", "quorum-unknown", "degraded", "gate-closed"} else None
 
-    return eventually("a healthy ensemble", plan)
+    return wait_for("a healthy ensemble", read_plan)
 
 
-def test_a_single_server_with_its_log_on_no_volume(theatre, folder):
-    shape = single_server(dataLogDir="/txn")
-    with playing(theatre, shape, folder):
-        (pod,) = pods(theatre, shape)
+def test_single_server_with_log_outside_volume_requires_acknowledgment(empty_cluster, folder):
+    shape = make_single_server_shape(dataLogDir="/txn")
+    with deploy_shape(empty_cluster, shape, folder):
+        (pod,) = list_pods(empty_cluster, shape)
         node, code = pod["spec"]["nodeName"], "data-loss:single/zookeeper-0"
-        assert wait_for_plan(theatre, shape, node, "--accept-outage")["unacknowledged"] == [code]
-        assert theatre.zktui("-n", shape.name, "znode", "create", "/kept", "data").code == 0
-        maintain = ("-n", shape.name, "maintain", node, "--yes", "--accept-outage", *SHORT)
-        refused = theatre.zktui(*maintain)
-        assert refused.code == NO_GO, refused
-        assert "/txn is on no volume" in refused.out
-        assert pods(theatre, shape)[0]["metadata"]["uid"] == pod["metadata"]["uid"]
-        accepted = theatre.zktui(*maintain, "--acknowledge", code)
+        assert wait_for_plan(empty_cluster, shape, node, "--accept-outage")["unacknowledged"] == [code]
+        assert empty_cluster.zktui("-n", shape.name, "znode", "create", "/kept", "data").code == 0
+        maintain = ("-n", shape.name, "maintain", node, "--yes", "--accept-outage", *SHORT_WAIT_FLAGS)
+        rejected = empty_cluster.zktui(*maintain)
+        assert rejected.code == EXIT_NO_GO, rejected
+        assert "/txn is on no volume" in rejected.out
+        assert list_pods(empty_cluster, shape)[0]["metadata"]["uid"] == pod["metadata"]["uid"]
+        accepted = empty_cluster.zktui(*maintain, "--acknowledge", code)
         assert accepted.code == 0, accepted
         assert "lost data, as acknowledged" in accepted.out
 
 
-def test_a_single_server_whose_data_follows_it(theatre, folder):
-    shape = single_server(dataLogDir="/data/txn")
-    with playing(theatre, shape, folder):
-        node = pods(theatre, shape)[0]["spec"]["nodeName"]
-        assert wait_for_plan(theatre, shape, node, "--accept-outage")["go"]
-        assert theatre.zktui("-n", shape.name, "znode", "create", "/kept", "data").code == 0
-        ended = theatre.zktui("-n", shape.name, "maintain", node, "--yes", "--accept-outage", *SHORT)
-        assert ended.code == 0, ended
-        assert "lost data" not in ended.out
-        assert "kept" in theatre.zktui("-n", shape.name, "znode", "ls", "/").out
+def test_single_server_with_data_on_pvc_keeps_data(empty_cluster, folder):
+    shape = make_single_server_shape(dataLogDir="/data/txn")
+    with deploy_shape(empty_cluster, shape, folder):
+        node = list_pods(empty_cluster, shape)[0]["spec"]["nodeName"]
+        assert wait_for_plan(empty_cluster, shape, node, "--accept-outage")["go"]
+        assert empty_cluster.zktui("-n", shape.name, "znode", "create", "/kept", "data").code == 0
+        result = empty_cluster.zktui("-n", shape.name, "maintain", node, "--yes", "--accept-outage", *SHORT_WAIT_FLAGS)
+        assert result.code == 0, result
+        assert "lost data" not in result.out
+        assert "kept" in empty_cluster.zktui("-n", shape.name, "znode", "ls", "/").out
 
 
-def test_two_brokers_that_are_pinned_to_the_node(theatre, folder):
-    shape, labels = grown(3, 3), {"app": "broker"}
-    spec = {"containers": [container("broker", "pause:e2e", {})], "nodeSelector": {"kubernetes.io/hostname": "node-1"}}
-    brokers = stateful_set("broker", "broker", 2, {"metadata": {"labels": labels}, "spec": spec})
+def test_pinned_pods_under_one_pdb_are_reported_as_deadlock(empty_cluster, folder):
+    shape, labels = make_scaled_shape(3, 3), {"app": "broker"}
+    spec = {
+        "containers": [make_container("broker", "pause:e2e", {})],
+        "nodeSelector": {"kubernetes.io/hostname": "node-1"},
+    }
+    brokers = make_stateful_set("broker", "broker", 2, {"metadata": {"labels": labels}, "spec": spec})
     brokers["spec"] |= {"template": {"metadata": {"labels": labels}, "spec": spec}, "volumeClaimTemplates": []}
     path = folder / "brokers.json"
-    items = [brokers, budget("broker", labels, maxUnavailable=1)]
+    items = [brokers, make_pdb("broker", labels, maxUnavailable=1)]
     path.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
-    with playing(theatre, shape, folder):
-        typed(theatre, "-n", shape.name, "apply", "-f", str(path))
-        typed(theatre, "-n", shape.name, "wait", "pdb/broker", "--for=jsonpath={.status.disruptionsAllowed}=1")
-        assert wait_for_plan(theatre, shape, "node-1")["unacknowledged"] == ["pdb-deadlock:grown/broker"]
-        assert theatre.zktui("-n", shape.name, "maintain", "node-1", "--yes").code == NO_GO
+    with deploy_shape(empty_cluster, shape, folder):
+        run_kubectl(empty_cluster, "-n", shape.name, "apply", "-f", str(path))
+        run_kubectl(
+            empty_cluster, "-n", shape.name, "wait", "pdb/broker", "--for=jsonpath={.status.disruptionsAllowed}=1"
+        )
+        assert wait_for_plan(empty_cluster, shape, "node-1")["unacknowledged"] == ["pdb-deadlock:grown/broker"]
+        assert empty_cluster.zktui("-n", shape.name, "maintain", "node-1", "--yes").code == EXIT_NO_GO

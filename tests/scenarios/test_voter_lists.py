@@ -1,80 +1,84 @@
-"""Ensembles whose members count differently, or more than there are: what may go is told by what each server counts."""
+"""Ensembles whose members have different voter lists, or list missing servers. Every list decides who can be
+removed.
+"""
 
 from __future__ import annotations
 
 from pathlib import Path
 from typing import Any
 
-from tests.scenarios.cluster import Stage, eventually
+from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.extra_ensembles import (
-    NO_GO,
+    EXIT_NO_GO,
     NODES,
-    SHORT,
-    assert_no_trouble_but_elections,
-    evicted,
-    maintained,
-    playing,
-    pods,
-    typed,
+    SHORT_WAIT_FLAGS,
+    assert_no_outage_except_elections,
+    deploy_shape,
+    list_evicted_pods,
+    list_pods,
+    run_kubectl,
+    run_maintenance,
 )
-from tests.scenarios.shapes import Shape, grown
+from tests.scenarios.shapes import Shape, make_scaled_shape
 
 
-def ensemble(stage: Stage, shape: Shape) -> Any:
-    (found,) = stage.zktui("-n", shape.name, "status", "-o", "json").json()["ensembles"]
-    return found
+def read_ensemble(cluster: ScenarioCluster, shape: Shape) -> Any:
+    (ensemble,) = cluster.zktui("-n", shape.name, "status", "-o", "json").json()["ensembles"]
+    return ensemble
 
 
-def told(stage: Stage, shape: Shape, serving: int, voters: int) -> Any:
-    """The ensemble once zktui says so."""
+def wait_for_voters(cluster: ScenarioCluster, shape: Shape, serving: int, voters: int) -> Any:
+    """Wait until zktui reports these numbers of serving and total voters, and return the ensemble."""
 
-    def look() -> Any:
-        found = ensemble(stage, shape)
-        quorum = found["quorum"]
-        return found if (quorum["serving"], quorum["voters"]) == (serving, voters) else None
+    def probe() -> Any:
+        ensemble = read_ensemble(cluster, shape)
+        quorum = ensemble["quorum"]
+        return ensemble if (quorum["serving"], quorum["voters"]) == (serving, voters) else None
 
-    return eventually(f"{serving} of {voters} voters to serve", look, every=1.0)
+    return wait_for(f"{serving} of {voters} voters to serve", probe, interval=1.0)
 
 
-def test_three_of_five_that_could_spare_none(theatre: Stage, folder: Path) -> None:
-    """Grown from three to five where there is room for three: their replicas are whole, and one less is an outage."""
-    with playing(theatre, grown(3, 3), folder) as play:
-        told(theatre, grown(3, 3), 3, 3)
-        typed(theatre, "-n", "grown", "delete", "statefulset", "zookeeper")
-        typed(theatre, "-n", "grown", "wait", "--for=delete", "pods", "--selector=app=zookeeper")
-        typed(theatre, "cordon", NODES[-1])
-        five = grown(5, 5)
-        play(five, 3)
-        told(theatre, five, 3, 5)
-        before = running(theatre, five)
+def test_no_eviction_while_only_three_of_five_voters_serve(empty_cluster: ScenarioCluster, folder: Path) -> None:
+    """The ensemble grows from three to five with nodes for only three. Losing one more member would be an outage."""
+    with deploy_shape(empty_cluster, make_scaled_shape(3, 3), folder) as apply_shape:
+        wait_for_voters(empty_cluster, make_scaled_shape(3, 3), 3, 3)
+        run_kubectl(empty_cluster, "-n", "grown", "delete", "statefulset", "zookeeper")
+        run_kubectl(empty_cluster, "-n", "grown", "wait", "--for=delete", "pods", "--selector=app=zookeeper")
+        run_kubectl(empty_cluster, "cordon", NODES[-1])
+        five = make_scaled_shape(5, 5)
+        apply_shape(five, 3)
+        wait_for_voters(empty_cluster, five, 3, 5)
+        before = list_running_pods(empty_cluster, five)
         for name, node in before.values():
-            plan = theatre.zktui("-n", "grown", "maintain", node, "--plan")
-            assert plan.code == NO_GO, plan
+            plan = empty_cluster.zktui("-n", "grown", "maintain", node, "--plan")
+            assert plan.code == EXIT_NO_GO, plan
             assert name in plan.out and "3 of 5 voters serve" in plan.out
-        ended = theatre.zktui("-n", "grown", "maintain", node, "--yes", "--timeout", "6", *SHORT, "-o", "jsonl")
-        assert ended.code != 0 and evicted(ended) == [], ended
-        assert running(theatre, five) == before
-        typed(theatre, "uncordon", NODES[-1])
+        result = empty_cluster.zktui(
+            "-n", "grown", "maintain", node, "--yes", "--timeout", "6", *SHORT_WAIT_FLAGS, "-o", "jsonl"
+        )
+        assert result.code != 0 and list_evicted_pods(result) == [], result
+        assert list_running_pods(empty_cluster, five) == before
+        run_kubectl(empty_cluster, "uncordon", NODES[-1])
 
 
-def running(stage: Stage, shape: Shape) -> dict[str, tuple[str, str]]:
-    """UID to name and node."""
+def list_running_pods(cluster: ScenarioCluster, shape: Shape) -> dict[str, tuple[str, str]]:
+    """Map the UID of each running pod to its name and node."""
     return {
         pod["metadata"]["uid"]: (pod["metadata"]["name"], pod["spec"]["nodeName"])
-        for pod in pods(stage, shape)
+        for pod in list_pods(cluster, shape)
         if pod["status"].get("phase") == "Running"
     }
 
 
-def test_old_members_that_do_not_count_the_new_one(theatre: Stage, folder: Path) -> None:
-    """Scaled without a restart of those that there were. They go on counting three voters, and the new one four."""
-    four = grown(4, 4)
-    with playing(theatre, grown(3, 3), folder) as play:
-        told(theatre, grown(3, 3), 3, 3)
-        play(four, 4)
-        told(theatre, four, 4, 4)
-        ended, verdict = maintained(theatre, four, folder, *NODES)
-    assert ended.code == 0, ended
-    assert len(evicted(ended)) == len(verdict.evictions) == 4
-    assert_no_trouble_but_elections(verdict)
-    assert verdict.writes.kept, verdict.writes
+def test_maintenance_keeps_quorum_when_old_members_lack_new_voter(empty_cluster: ScenarioCluster, folder: Path) -> None:
+    """After a scale-up without a restart, the old members still list three voters, and the new member lists four."""
+    four = make_scaled_shape(4, 4)
+    with deploy_shape(empty_cluster, make_scaled_shape(3, 3), folder) as apply_shape:
+        wait_for_voters(empty_cluster, make_scaled_shape(3, 3), 3, 3)
+        apply_shape(four, 4)
+        wait_for_voters(empty_cluster, four, 4, 4)
+        result, stats = run_maintenance(empty_cluster, four, folder, *NODES)
+    assert result.code == 0, result
+    assert len(list_evicted_pods(result)) == len(stats.evictions) == 4
+    assert_no_outage_except_elections(stats)
+    assert stats.writes.is_durable, stats.writes

@@ -1,4 +1,4 @@
-"""What stands where, and what has been read, at the moment at which each change reaches the API server."""
+"""What has been recorded and read by the time that each change reaches the API server."""
 
 from __future__ import annotations
 
@@ -13,127 +13,141 @@ from pathlib import Path
 from typing import Any
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually
-from tests.scenarios.fault_proxy import THROTTLED, Between
-from tests.scenarios.sleeper_pods import sleeping
-from tests.scenarios.test_lost_responses import CORDON, EVICT
-from tests.scenarios.test_lost_responses import LEASE as RENEWAL
-from tests.scenarios.test_resume import LEASE, journal, maintaining, newest
-from tests.scenarios.waits import PODS, nodes, whole
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.fault_proxy import THROTTLED, FaultProxy
+from tests.scenarios.sleeper_pods import make_sleeper_spec
+from tests.scenarios.test_lost_responses import CORDON_REQUEST, EVICT_REQUEST, LEASE_REQUEST
+from tests.scenarios.test_resume import LEASE_PATH, find_newest_run, read_journal, start_maintenance
+from tests.scenarios.waits import PODS_PATH, read_nodes, wait_for_healthy
 
-CHANGES = f"{CORDON}|{EVICT}|{RENEWAL}"
-READ = (r"^GET /api/v1/namespaces/default/pods\?", r"^GET /apis/policy/v1/.*/poddisruptionbudgets")
-"""What decides on an eviction, beside the members' own answers."""
+WRITE_REQUESTS = f"{CORDON_REQUEST}|{EVICT_REQUEST}|{LEASE_REQUEST}"
+REQUIRED_READS = (r"^GET /api/v1/namespaces/default/pods\?", r"^GET /apis/policy/v1/.*/poddisruptionbudgets")
+"""The reads that decide an eviction, besides the queries to the members."""
 
 
 @dataclass(frozen=True)
-class Change:
-    """One change as it arrived, and what the Lease and the journal said by then that is being done."""
+class ObservedChange:
+    """One change as it reached the proxy, with the intent that the Lease and the journal had recorded by then."""
 
     line: str
     body: Any
-    read: list[str]
-    """The requests since the change or the renewal before it."""
-    doing: list[str]
-    written: list[str]
+    reads: list[str]
+    """The requests since the previous change or Lease renewal."""
+    lease_intent: list[str]
+    journal_kinds: list[str]
 
 
-def test_each_change_is_written_down_and_read_for_before_it_is_made(stage: Stage, api: Api, folder: Path) -> None:
-    """The first eviction is refused on the way, so that there is one after a 429, too."""
-    before = whole(stage)
+def test_each_change_follows_recorded_intent_and_fresh_reads(
+    cluster: ScenarioCluster, api: RawApiClient, folder: Path
+) -> None:
+    """The proxy throttles the first eviction, so that the retry after a 429 is checked too."""
+    before = wait_for_healthy(cluster)
     victim = next(member for member in before["members"] if member["role"] == "follower")
-    changes: list[Change] = []
+    changes: list[ObservedChange] = []
 
-    def look(line: str, body: bytes) -> None:
-        if not re.search(f"{CORDON}|{EVICT}", line):
+    def record_change(line: str, body: bytes) -> None:
+        if not re.search(f"{CORDON_REQUEST}|{EVICT_REQUEST}", line):
             return
-        state = json.loads(api.get(LEASE)["metadata"]["annotations"]["zktui/state"])
-        kinds = [e["kind"] for e in journal(stage.folder, state["run"]) if e["kind"] in ("cordon", "evict", "uncordon")]
-        last = max((n for n, asked in enumerate(between.asked) if re.search(CHANGES, asked)), default=0)
-        # The question counts, not its connection: where dialling is slow, that was opened ahead.
-        read = [*between.asked[last:], *(f"srvr {way}" for at, way in between.questions if at > last)]
-        changes.append(Change(line, json.loads(body), read, state.get("doing", []), kinds[-1:]))
+        state = json.loads(api.get(LEASE_PATH)["metadata"]["annotations"]["zktui/state"])
+        kinds = [
+            e["kind"]
+            for e in read_journal(cluster.folder, state["run"])
+            if e["kind"] in ("cordon", "evict", "uncordon")
+        ]
+        last = max((n for n, request in enumerate(proxy.requests) if re.search(WRITE_REQUESTS, request)), default=0)
+        # Count the query and not its connection, which is opened in advance when dialing is slow.
+        reads = [
+            *proxy.requests[last:],
+            *(f"srvr {tunnel_request}" for at, tunnel_request in proxy.srvr_queries if at > last),
+        ]
+        changes.append(ObservedChange(line, json.loads(body), reads, state.get("doing", []), kinds[-1:]))
 
-    with Between(stage.kubeconfig, folder / "between", [(EVICT, THROTTLED)], before=look) as between:
-        ended = stage.zktui(
-            "maintain", victim["node"], "--yes", "--dwell", "2s", "-o", "jsonl", KUBECONFIG=str(between.kubeconfig)
+    with FaultProxy(
+        cluster.kubeconfig, folder / "between", [(EVICT_REQUEST, THROTTLED)], on_request=record_change
+    ) as proxy:
+        result = cluster.zktui(
+            "maintain", victim["node"], "--yes", "--dwell", "2s", "-o", "jsonl", KUBECONFIG=str(proxy.kubeconfig)
         )
 
-    assert ended.code == 0, ended
+    assert result.code == 0, result
     node, uid = victim["node"], victim["uid"]
-    wanted = [["cordon", node], ["evict", uid], ["evict", uid], ["uncordon", node]]
-    assert [change.doing for change in changes] == wanted, "in the Lease"
-    assert [change.written for change in changes] == [what[:1] for what in wanted], "in the journal"
+    expected = [["cordon", node], ["evict", uid], ["evict", uid], ["uncordon", node]]
+    assert [change.lease_intent for change in changes] == expected, "in the Lease"
+    assert [change.journal_kinds for change in changes] == [intent[:1] for intent in expected], "in the journal"
     for change in changes[1:3]:
         assert change.body["deleteOptions"]["preconditions"]["uid"] == uid
-        asked = (*READ, *(rf"^srvr GET .*/pods/{m['pod']}/portforward" for m in before["members"]))
-        for what in asked:
-            assert any(re.search(what, line) for line in change.read), f"{what} was not read: {change.read}"
-    whole(stage)
+        patterns = (*REQUIRED_READS, *(rf"^srvr GET .*/pods/{m['pod']}/portforward" for m in before["members"]))
+        for pattern in patterns:
+            assert any(re.search(pattern, line) for line in change.reads), f"{pattern} was not read: {change.reads}"
+    wait_for_healthy(cluster)
 
 
 @contextmanager
-def sleeper(api: Api, node: str, grace: int) -> Generator[tuple[str, str]]:
-    """A pod of nobody's on this node, Ready; its name and its path."""
+def run_sleeper_pod(api: RawApiClient, node: str, grace: int) -> Generator[tuple[str, str]]:
+    """Run a pod without an owner on this node during the block, and yield its name and path."""
     name = f"alone-{uuid.uuid4().hex[:6]}"
-    path = f"{PODS}/{name}"
-    spec = {**sleeping(grace=grace), "nodeName": node}
-    api.create(PODS, {"metadata": {"name": name}, "spec": spec})
+    path = f"{PODS_PATH}/{name}"
+    spec = {**make_sleeper_spec(grace=grace), "nodeName": node}
+    api.create(PODS_PATH, {"metadata": {"name": name}, "spec": spec})
     try:
-        eventually(f"{name} to run", lambda: api.get(path)["status"].get("phase") == "Running")
+        wait_for(f"{name} to run", lambda: api.get(path)["status"].get("phase") == "Running")
         yield name, path
     finally:
         api.delete(path, 0)
-        api.gone(path)
+        api.wait_for_deletion(path)
 
 
-def empty_node(stage: Stage) -> str:
-    used = {member["node"] for member in whole(stage)["members"]}
-    return next(name for name in sorted(nodes(stage)) if name not in used)
+def find_empty_node(cluster: ScenarioCluster) -> str:
+    used = {member["node"] for member in wait_for_healthy(cluster)["members"]}
+    return next(name for name in sorted(read_nodes(cluster)) if name not in used)
 
 
-def test_a_pod_that_is_gone_when_its_eviction_arrives_is_gone(stage: Stage, api: Api, folder: Path) -> None:
-    node = empty_node(stage)
-    with sleeper(api, node, 1) as (name, path):
+def test_eviction_404_counts_as_deleted(cluster: ScenarioCluster, api: RawApiClient, folder: Path) -> None:
+    node = find_empty_node(cluster)
+    with run_sleeper_pod(api, node, 1) as (name, path):
 
-        def first(line: str, _: bytes) -> None:
-            if re.search(EVICT, line):
+        def delete_before_eviction(line: str, _: bytes) -> None:
+            if re.search(EVICT_REQUEST, line):
                 api.delete(path, 0)
-                api.gone(path)
+                api.wait_for_deletion(path)
 
         drain = ("maintain", node, "--yes", "--force", "--delete-emptydir-data", "-o", "jsonl")
-        with Between(stage.kubeconfig, folder / "between", before=first) as between:
-            ended = stage.zktui(*drain, KUBECONFIG=str(between.kubeconfig))
-    assert ended.code == 0, ended
-    lines = ended.documents()
-    told = [line["text"] for line in lines if name in line.get("text", "")]
-    assert any("404" in text for text in told), told
-    assert f"{name} is gone" in told
-    assert len(between.came(EVICT)) == 1
+        with FaultProxy(cluster.kubeconfig, folder / "between", on_request=delete_before_eviction) as proxy:
+            result = cluster.zktui(*drain, KUBECONFIG=str(proxy.kubeconfig))
+    assert result.code == 0, result
+    lines = result.json_lines()
+    messages = [line["text"] for line in lines if name in line.get("text", "")]
+    assert any("404" in text for text in messages), messages
+    assert f"{name} is gone" in messages
+    assert len(proxy.find_requests(EVICT_REQUEST)) == 1
     assert (lines[-1]["status"], lines[-1]["cordoned"]) == ("done", [])
-    whole(stage)
+    wait_for_healthy(cluster)
 
 
-def test_a_node_that_somebody_uncordons_in_mid_drain_pauses_and_stays_theirs(stage: Stage, api: Api) -> None:
-    """While a pod takes its time to leave it: nothing more is changed, and the abort undoes nothing."""
-    node, last = empty_node(stage), newest(stage.folder)
+def test_foreign_uncordon_during_drain_pauses_run(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    """The node is uncordoned while a pod terminates. The run changes nothing more, and its abort undoes nothing."""
+    node, previous_run = find_empty_node(cluster), find_newest_run(cluster.folder)
 
-    def paused() -> list[str]:
-        lines = journal(stage.folder, newest(stage.folder)) if newest(stage.folder) != last else []
+    def list_pause_messages() -> list[str]:
+        lines = (
+            read_journal(cluster.folder, find_newest_run(cluster.folder))
+            if find_newest_run(cluster.folder) != previous_run
+            else []
+        )
         return [line["text"] for line in lines if line["kind"] == "pause"]
 
     with (
-        sleeper(api, node, 60) as (_, path),
-        maintaining(stage, node, "--force", "--delete-emptydir-data") as process,
+        run_sleeper_pod(api, node, 60) as (_, path),
+        start_maintenance(cluster, node, "--force", "--delete-emptydir-data") as process,
     ):
-        eventually("the pod to leave", lambda: "deletionTimestamp" in api.get(path)["metadata"])
+        wait_for("the pod to leave", lambda: "deletionTimestamp" in api.get(path)["metadata"])
         api.patch(f"/api/v1/nodes/{node}", {"spec": {"unschedulable": None}})
-        told = eventually("the run to pause", paused)
-        assert told == [f"someone uncordoned {node} while it was drained. Resume to cordon it again"]
+        messages = wait_for("the run to pause", list_pause_messages)
+        assert messages == [f"someone uncordoned {node} while it was drained. Resume to cordon it again"]
         process.send_signal(signal.SIGINT)
         assert process.wait(CLUSTER_DEADLINE) == 130
-    lines = journal(stage.folder, newest(stage.folder))
+    lines = read_journal(cluster.folder, find_newest_run(cluster.folder))
     assert [line["kind"] for line in lines if line["kind"] in ("cordon", "uncordon")] == ["cordon"]
     assert f"kubectl uncordon {node}" not in "\n".join(line["text"] for line in lines)
-    whole(stage)
+    wait_for_healthy(cluster)

@@ -1,4 +1,4 @@
-"""What most scenarios look at and wait for: the ensemble as zktui tells it, and whether all of it is well."""
+"""Reads, waits and cleanup that most scenarios share, mainly on the ensemble's health as zktui reports it."""
 
 from __future__ import annotations
 
@@ -10,102 +10,107 @@ from typing import Any
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.api import Api
-from tests.scenarios.cluster import Stage, eventually, kubectl_program
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION
 from zktui.maintenance.state.node_annotations import AUTOSCALER_ANNOTATIONS
 
 MANIFEST = Path(__file__).parents[2] / "manifests" / "zookeeper.yaml"
-PODS = "/api/v1/namespaces/default/pods"
-LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
-STATEFUL_SET = "/apis/apps/v1/namespaces/default/statefulsets/zk"
+PODS_PATH = "/api/v1/namespaces/default/pods"
+LEASES_PATH = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
+STATEFUL_SET_PATH = "/apis/apps/v1/namespaces/default/statefulsets/zk"
 
 
-def by_name(ensemble: Any) -> dict[str, Any]:
+def index_members(ensemble: Any) -> dict[str, Any]:
     return {member["pod"]: member for member in ensemble["members"]}
 
 
-def nodes(stage: Stage) -> dict[str, Any]:
-    return {node["name"]: node for node in stage.zktui("status", "-o", "json").json()["nodes"]}
+def read_nodes(cluster: ScenarioCluster) -> dict[str, Any]:
+    return {node["name"]: node for node in cluster.zktui("status", "-o", "json").json()["nodes"]}
 
 
-def serving(stage: Stage, deadline: float = CLUSTER_DEADLINE) -> Any:
-    """The ensemble once all three members serve and are Ready, whatever is cordoned."""
-    return _well(stage, deadline)["ensembles"][0]
+def wait_for_serving(cluster: ScenarioCluster, deadline: float = CLUSTER_DEADLINE) -> Any:
+    """Wait until all three members are serving and Ready, and return the ensemble. Cordons are ignored."""
+    return _wait_for_healthy_status(cluster, deadline)["ensembles"][0]
 
 
-def whole(stage: Stage) -> Any:
-    """The ensemble once all of it serves and no node is cordoned: what every scenario must leave behind."""
-    document = _well(stage)
+def wait_for_healthy(cluster: ScenarioCluster) -> Any:
+    """Wait until all members are serving, assert that no node is cordoned, and return the ensemble.
+
+    Every scenario must leave the cluster in this state.
+    """
+    document = _wait_for_healthy_status(cluster)
     assert not [node["name"] for node in document["nodes"] if node["unschedulable"]], "a cordon was left behind"
     return document["ensembles"][0]
 
 
-def restore(stage: Stage) -> None:
-    """What can be put back after a scenario that failed: nothing that was left, and three serving members.
+def restore_cluster(cluster: ScenarioCluster) -> None:
+    """Clear the leftovers of a failed scenario, and wait for three serving members.
 
-    Leaves it to the next scenario to say that this was not enough.
+    A timeout is ignored, so the next scenario reports a cluster that did not recover.
     """
-    put_back(stage)
+    clear_leftovers(cluster)
     with contextlib.suppress(AssertionError):
-        _well(stage)
+        _wait_for_healthy_status(cluster)
 
 
-def put_back(stage: Stage) -> list[str]:
-    """No cordon, no run under way, and no word of any. Names what should not have been left.
+def clear_leftovers(cluster: ScenarioCluster) -> list[str]:
+    """Remove cordons, run annotations, the Lease and journals, and describe each cordon or held Lease that was left.
 
-    A run whose lease is gone is unfinished as long as a journal says so: lease and journals go together.
+    A run without a Lease stays unfinished as long as its journal exists, so both are deleted together.
     """
-    api = Api(stage.kubeconfig)
-    left: list[str] = []
+    api = RawApiClient(cluster.kubeconfig)
+    leftovers: list[str] = []
     try:
         for node in api.get("/api/v1/nodes")["items"]:
-            name, notes = node["metadata"]["name"], node["metadata"].get("annotations", {})
-            ours = {
+            name, annotations = node["metadata"]["name"], node["metadata"].get("annotations", {})
+            removals = {
                 key: None
                 for key in (RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION, *AUTOSCALER_ANNOTATIONS)
-                if key in notes
+                if key in annotations
             }
             if node["spec"].get("unschedulable"):
-                left.append(f"{name} is cordoned")
-            elif not ours:
+                leftovers.append(f"{name} is cordoned")
+            elif not removals:
                 continue
-            api.patch(f"/api/v1/nodes/{name}", {"metadata": {"annotations": ours}, "spec": {"unschedulable": None}})
-        lease = api.send("GET", f"{LEASES}/{LEASE_NAME}")
+            api.patch(f"/api/v1/nodes/{name}", {"metadata": {"annotations": removals}, "spec": {"unschedulable": None}})
+        lease = api.send("GET", f"{LEASES_PATH}/{LEASE_NAME}")
         if lease.code == 200 and (holder := lease.body["spec"].get("holderIdentity")):
-            left.append(f"{holder} holds the lease")
-        api.delete(f"{LEASES}/{LEASE_NAME}")
+            leftovers.append(f"{holder} holds the lease")
+        api.delete(f"{LEASES_PATH}/{LEASE_NAME}")
     finally:
         api.close()
-    for state in (*stage.folder.glob("state"), *stage.folder.glob("*/state")):
-        shutil.rmtree(state)
-    return left
+    for state_dir in (*cluster.folder.glob("state"), *cluster.folder.glob("*/state")):
+        shutil.rmtree(state_dir)
+    return leftovers
 
 
-def _well(stage: Stage, deadline: float = CLUSTER_DEADLINE) -> Any:
-    """By the pods first: asking the API server costs little, while each look by zktui starts a program."""
-    api = Api(stage.kubeconfig)
+def _wait_for_healthy_status(cluster: ScenarioCluster, deadline: float = CLUSTER_DEADLINE) -> Any:
+    """Return the status document once all three members are serving and Ready.
+
+    The pods are polled first, because an API request is cheap and each `zktui status` starts a process.
+    """
+    api = RawApiClient(cluster.kubeconfig)
     try:
-        eventually("three Ready members", lambda: ready_pods(api) == 3, deadline)
+        wait_for("three Ready members", lambda: count_ready_pods(api) == 3, deadline)
     finally:
         api.close()
 
-    def look() -> Any | None:
-        ended = stage.zktui("status", "-o", "json")
-        if ended.code != 0:
+    def probe() -> Any | None:
+        result = cluster.zktui("status", "-o", "json")
+        if result.code != 0:
             return None
-        document = ended.json()
+        document = result.json()
         (ensemble,) = document["ensembles"]
-        fine = ensemble["quorum"]["serving"] == 3 and all(m["ready"] for m in ensemble["members"])
-        return document if fine and len(ensemble["members"]) == 3 else None
+        healthy = ensemble["quorum"]["serving"] == 3 and all(m["ready"] for m in ensemble["members"])
+        return document if healthy and len(ensemble["members"]) == 3 else None
 
-    return eventually("three serving members", look, deadline, 0.5)
+    return wait_for("three serving members", probe, deadline, 0.5)
 
 
-def ready_pods(api: Api) -> int:
-    """How many members' pods are Ready."""
-    reply = api.send("GET", f"{PODS}?labelSelector=app%3Dzk")
-    pods = reply.body["items"] if reply.code == 200 else ()
+def count_ready_pods(api: RawApiClient) -> int:
+    response = api.send("GET", f"{PODS_PATH}?labelSelector=app%3Dzk")
+    pods = response.body["items"] if response.code == 200 else ()
     return sum(
         (condition["type"], condition["status"]) == ("Ready", "True")
         for pod in pods
@@ -113,36 +118,36 @@ def ready_pods(api: Api) -> int:
     )
 
 
-def kubectl(stage: Stage, *arguments: str, code: int = 0) -> str:
-    """What kubectl printed, both streams, once it ended with `code`. Skips where there is none."""
-    needs_kubectl()
-    ended = stage.kubectl(*arguments)
-    assert ended.code == code, ended
-    return ended.out + ended.err
+def kubectl(cluster: ScenarioCluster, *arguments: str, code: int = 0) -> str:
+    """Run kubectl, assert that it exits with `code`, and return stdout and stderr. Skip if kubectl is missing."""
+    require_kubectl()
+    result = cluster.kubectl(*arguments)
+    assert result.code == code, result
+    return result.out + result.err
 
 
-def needs_kubectl() -> None:
-    if kubectl_program() is None:
+def require_kubectl() -> None:
+    if find_kubectl() is None:
         pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
 
 
-def pod(api: Api, name: str) -> Any:
-    """A member's pod; an empty object while it is absent."""
-    reply = api.send("GET", f"{PODS}/{name}")
-    return reply.body if reply.code == 200 else {"metadata": {}, "spec": {}, "status": {}}
+def get_pod(api: RawApiClient, name: str) -> Any:
+    """Return a member's pod, or an empty object while it is absent."""
+    response = api.send("GET", f"{PODS_PATH}/{name}")
+    return response.body if response.code == 200 else {"metadata": {}, "spec": {}, "status": {}}
 
 
 def is_ready(pod: Any) -> bool:
     return any(c["type"] == "Ready" and c["status"] == "True" for c in pod["status"].get("conditions", ()))
 
 
-def container(pod: Any) -> Any:
-    """The status of its one container; empty before there is one."""
+def get_container_status(pod: Any) -> Any:
+    """Return the status of the pod's only container, or an empty object before it has one."""
     statuses: list[Any] = pod["status"].get("containerStatuses") or [{}]
     return statuses[0]
 
 
-def events_of(api: Api, uid: str) -> list[tuple[str, str]]:
-    """(reason, message) of the events about one object in namespace default."""
+def list_events(api: RawApiClient, uid: str) -> list[tuple[str, str]]:
+    """Return the (reason, message) of each Event about one object in the default namespace."""
     items = api.get("/api/v1/namespaces/default/events")["items"]
     return [(item["reason"], item["message"]) for item in items if item["involvedObject"].get("uid") == uid]

@@ -1,4 +1,4 @@
-"""Znodes written and read through chosen members, by way of the API server's port-forward."""
+"""Read and write znodes through chosen members, over the API server's port-forward."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from zktui.clients.kube.connect import connect
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.core.kube.objects import PodKey
 
-PORT = 2181
+CLIENT_PORT = 2181
 
 
-class Znodes:
-    """What a client of the ensemble would do; not zktui's own browser, which only reads."""
+class ZnodeTestClient:
+    """An ordinary client of the ensemble, separate from zktui's znode browser."""
 
     def __init__(self, kubeconfig: Path) -> None:
         self._connection = connect(str(kubeconfig))
@@ -24,8 +24,8 @@ class Znodes:
         self._connection.close()
 
     def create(self, member: dict[str, Any], path: str, data: bytes) -> None:
-        """Write through one member; acknowledged by a majority when this returns."""
-        with self._session(member) as session:
+        """Create a znode through one member. A majority has acknowledged the write when this returns."""
+        with self._open_session(member) as session:
 
             def request(client: Any) -> Any:
                 return client.create_async(path, data)
@@ -33,22 +33,22 @@ class Znodes:
             session.call(request, 10.0)
 
     def get(self, member: dict[str, Any], path: str) -> bytes:
-        """Read through one member, after a sync with its leader."""
-        with self._session(member) as session:
+        """Read a znode through one member, after a sync with its leader."""
+        with self._open_session(member) as session:
             session.call(lambda client: client.sync_async(path), 10.0)
             return session.call(lambda client: client.get_async(path), 10.0)[0]
 
-    def children(self, member: dict[str, Any], path: str) -> list[str]:
-        """Names of a znode's children, by one member after a sync with its leader."""
-        with self._session(member) as session:
+    def list_children(self, member: dict[str, Any], path: str) -> list[str]:
+        """Return the sorted names of a znode's children through one member, after a sync with its leader."""
+        with self._open_session(member) as session:
             session.call(lambda client: client.sync_async(path), 10.0)
             names, _ = session.call(lambda client: client.get_children_async(path, include_data=True), 10.0)
             return sorted(names)
 
     @contextmanager
-    def _session(self, member: dict[str, Any]) -> Generator[ZooKeeperSession]:
+    def _open_session(self, member: dict[str, Any]) -> Generator[ZooKeeperSession]:
         pod = PodKey("default", str(member["pod"]), str(member["uid"]))
-        session = ZooKeeperSession(self._connection.dialer, pod, PORT)
+        session = ZooKeeperSession(self._connection.dialer, pod, CLIENT_PORT)
         session.open(15.0)
         try:
             yield session

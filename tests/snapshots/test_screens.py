@@ -1,6 +1,6 @@
-"""Whole screens, word for word, from frozen facts and a frozen clock. `pytest --snapshot-update` takes them anew.
+"""Text snapshots of whole screens, from fixed data and a frozen clock. Update them with `pytest --snapshot-update`.
 
-Text, not pictures: what a person reads is held, and a new Textual that draws it otherwise changes nothing here.
+The snapshots are text rather than images, so a Textual release that only draws differently does not change them.
 """
 
 from __future__ import annotations
@@ -12,11 +12,11 @@ import pytest
 from syrupy.assertion import SnapshotAssertion
 
 from tests.ui.checks import reports
-from tests.ui.checks.test_pane import at, looked, opened
-from tests.ui.fakes import World
-from tests.ui.maintenance import run_states as states
-from tests.ui.maintenance.test_wizard import FakeDesk
-from tests.ui.pilots import painted, screen_text
+from tests.ui.checks.test_pane import open_checks_pane, run_checks_in_pane, select_row
+from tests.ui.fakes import FakeWorld
+from tests.ui.maintenance import run_states
+from tests.ui.maintenance.test_wizard import FakeMaintenanceService
+from tests.ui.pilots import read_screen, wait_for_paint
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
@@ -29,53 +29,55 @@ LARGE = (160, 45)
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("leader", [1, None])
 async def test_main(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int, int], leader: int | None) -> None:
-    world = World()
-    world.ensemble(leader=leader)
+    world = FakeWorld()
+    world.set_ensemble(leader=leader)
     if leader is None:
         world.poll(ServerMode.LOOKING, ServerMode.UNREACHABLE, ServerMode.LOOKING)
-    app = ZktuiApp(world.session(tmp_path))
+    app = ZktuiApp(world.make_session(tmp_path))
     async with app.run_test(size=size) as pilot:
-        await painted(pilot)
-        assert screen_text(pilot) == snapshot
+        await wait_for_paint(pilot)
+        assert read_screen(pilot) == snapshot
 
 
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("state", ["gates", "blocked-landing", "hold", "done"])
 async def test_wizard(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int, int], state: str) -> None:
-    world = World()
-    world.ensemble()
-    desk = FakeDesk()
-    desk.engine = states.engine(states.STATES[state]())
-    app = ZktuiApp(world.session(tmp_path, desk=cast(MaintenanceService, desk)))
+    world = FakeWorld()
+    world.set_ensemble()
+    service = FakeMaintenanceService()
+    service.engine = run_states.make_engine(run_states.STATES[state]())
+    app = ZktuiApp(world.make_session(tmp_path, maintenance=cast(MaintenanceService, service)))
     async with app.run_test(size=size) as pilot:
-        app.push_screen(RunScreen(app.session, desk.engine))
+        app.push_screen(RunScreen(app.session, service.engine))
         while not isinstance(app.screen, RunScreen):
             await pilot.pause()
-        await painted(pilot)
-        assert screen_text(pilot) == snapshot
+        await wait_for_paint(pilot)
+        assert read_screen(pilot) == snapshot
 
 
 @pytest.mark.parametrize("size", [*SIZES, LARGE])
 @pytest.mark.parametrize("state", ["empty", "running", "chapter", "check", "nothing-told"])
 async def test_checks(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int, int], state: str) -> None:
-    world = World()
-    world.ensemble()
-    app = ZktuiApp(world.session(tmp_path))
+    world = FakeWorld()
+    world.set_ensemble()
+    app = ZktuiApp(world.make_session(tmp_path))
     async with app.run_test(size=size) as pilot:
         if state in ("empty", "running"):
-            await opened(pilot)
+            await open_checks_pane(pilot)
         else:
-            await looked(pilot, world, reports.NOTHING_TOLD if state == "nothing-told" else reports.TROUBLED)
+            await run_checks_in_pane(
+                pilot, world, reports.UNKNOWN_REPORT if state == "nothing-told" else reports.MIXED_REPORT
+            )
         if state == "running":
             world.inspector.gate.clear()
             await pilot.press("r")
         elif state == "chapter":
-            await at(pilot, "chapter 2")
+            await select_row(pilot, "chapter 2")
         elif state == "check":
-            await at(pilot, "discovery.publish-not-ready")
+            await select_row(pilot, "discovery.publish-not-ready")
         world.clock.advance(42)
         world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
-        await painted(pilot)
+        await wait_for_paint(pilot)
         app.painter.paint(world.store.rebuild_view())
         await pilot.pause()
-        assert screen_text(pilot) == snapshot
+        assert read_screen(pilot) == snapshot

@@ -1,3 +1,5 @@
-from tests.embedded.conftest import stage
+"""Makes the shared demo cluster fixture available to the tour tests."""
 
-__all__ = ["stage"]
+from tests.embedded.conftest import cluster
+
+__all__ = ["cluster"]

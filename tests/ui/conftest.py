@@ -1,3 +1,5 @@
+"""Fixtures for UI tests: virtual time, a fake ensemble and a session on it."""
+
 from __future__ import annotations
 
 import asyncio
@@ -6,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.ui.fakes import World
+from tests.ui.fakes import FakeWorld
 from tests.ui.virtual_time import VirtualTimeLoop
 from zktui.session import Session
 
@@ -17,20 +19,20 @@ def pytest_asyncio_loop_factories() -> dict[str, Callable[[], asyncio.AbstractEv
 
 @pytest.fixture(autouse=True)
 async def virtual_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Run the UI on the test's loop clock. A test that is not async starts its own, ordinary loop."""
+    """Run the UI on the clock of the test's loop. A synchronous test starts its own, ordinary loop."""
     loop = asyncio.get_running_loop()
     if isinstance(loop, VirtualTimeLoop):
-        loop.drive_ui(monkeypatch)
+        loop.patch_ui_clocks(monkeypatch)
 
 
 @pytest.fixture
-async def world() -> World:
-    """A healthy three-member ensemble on four nodes; zk-1 leads."""
-    made = World()
-    made.ensemble()
-    return made
+async def world() -> FakeWorld:
+    """A healthy three-member ensemble on four nodes, with zk-1 as the leader."""
+    fake_world = FakeWorld()
+    fake_world.set_ensemble()
+    return fake_world
 
 
 @pytest.fixture
-def session(world: World, tmp_path: Path) -> Session:
-    return world.session(tmp_path)
+def session(world: FakeWorld, tmp_path: Path) -> Session:
+    return world.make_session(tmp_path)

@@ -1,4 +1,4 @@
-"""Single requests and polls that answer from a World's store, as if the servers were asked now."""
+"""Fake Kubernetes and ZooKeeper clients that reply from the store of a `FakeWorld`, stamped with the current time."""
 
 from __future__ import annotations
 
@@ -24,21 +24,21 @@ from zktui.core.kube.objects import (
 from zktui.core.zookeeper.types import DataDirs, Ensemble, EnsembleConfig, MemberReport, MemberSessions
 
 if TYPE_CHECKING:
-    from tests.ui.fakes import World
+    from tests.ui.fakes import FakeWorld
 
 T = TypeVar("T")
 
 
 class FakeMembers:
-    """Answers what the store was last told, as if asked now."""
+    """A member client that replies with the store's latest reports, stamped with the current time."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: FakeWorld) -> None:
         self._world = world
 
     async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
         view = self._world.store.get_view().get_ensemble(ensemble.key)
-        known = next((m.report for m in view.members if m.pod.uid == pod.uid), None) if view else None
-        return replace(known, at=self._world.clock.now()) if known else MemberReport(pod.key, self._world.clock.now())
+        report = next((m.report for m in view.members if m.pod.uid == pod.uid), None) if view else None
+        return replace(report, at=self._world.clock.now()) if report else MemberReport(pod.key, self._world.clock.now())
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         view = self._world.store.get_view().get_ensemble(ensemble.key)
@@ -53,60 +53,62 @@ class FakeMembers:
         return DataDirs()
 
     async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
-        return self._world.clients.get(pod.name, {})
+        return self._world.client_addresses.get(pod.name, {})
 
     async def check_synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
         return Success(True, self._world.clock.now())
 
 
 class FakeCluster:
-    """Reads answer from the store; changes are carried out on it where a test of the interface needs them."""
+    """A Kubernetes client that reads from the store, and applies to it the changes that UI tests need."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: FakeWorld) -> None:
         self._world = world
 
     async def get_node(self, name: str) -> Reply[Node]:
-        return self._one(self._world.store.get_view().get_node(name), name)
+        return self._succeed_or_404(self._world.store.get_view().get_node(name), name)
 
     async def list_nodes(self) -> Reply[tuple[Node, ...]]:
-        return self._answer(self._world.store.get_view().nodes)
+        return self._succeed(self._world.store.get_view().nodes)
 
     async def get_pod(self, namespace: str, name: str) -> Reply[Pod]:
-        found = next((p for p in self._world.store.get_view().pods if (p.namespace, p.name) == (namespace, name)), None)
-        return self._one(found, name)
+        pod = next((p for p in self._world.store.get_view().pods if (p.namespace, p.name) == (namespace, name)), None)
+        return self._succeed_or_404(pod, name)
 
     async def list_pods(
         self, namespace: str, selector: str = "", *, allow_cached: bool = False
     ) -> Reply[tuple[Pod, ...]]:
-        return self._answer(tuple(p for p in self._world.store.get_view().pods if p.namespace == namespace))
+        return self._succeed(tuple(p for p in self._world.store.get_view().pods if p.namespace == namespace))
 
     async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
-        return self._answer(tuple(p for p in self._world.store.get_view().pods if p.node == node))
+        return self._succeed(tuple(p for p in self._world.store.get_view().pods if p.node == node))
 
     async def list_pods_by_ip(self, address: str) -> Reply[tuple[Pod, ...]]:
-        return self._answer(tuple(p for p in self._world.store.get_view().pods if p.ip == address))
+        return self._succeed(tuple(p for p in self._world.store.get_view().pods if p.ip == address))
 
     async def list_budgets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[DisruptionBudget, ...]]:
-        return self._answer(tuple(b for b in self._world.store.get_view().budgets if b.namespace == namespace))
+        return self._succeed(tuple(b for b in self._world.store.get_view().budgets if b.namespace == namespace))
 
     async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
-        sets = self._world.store.get_view().statefulsets
-        return self._one(next((s for s in sets if (s.namespace, s.name) == (namespace, name)), None), name)
+        statefulsets = self._world.store.get_view().statefulsets
+        return self._succeed_or_404(
+            next((s for s in statefulsets if (s.namespace, s.name) == (namespace, name)), None), name
+        )
 
     async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        return self._answer(self._world.store.get_view().statefulsets)
+        return self._succeed(self._world.store.get_view().statefulsets)
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
-        return self._answer(tuple(self._world.store.get_view().claims.values()))
+        return self._succeed(tuple(self._world.store.get_view().claims.values()))
 
     async def list_volumes(self) -> Reply[tuple[PersistentVolume, ...]]:
-        return self._answer(tuple(self._world.store.get_view().volumes.values()))
+        return self._succeed(tuple(self._world.store.get_view().volumes.values()))
 
     async def list_attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
-        return self._answer(())
+        return self._succeed(())
 
     async def owner_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
-        return self._answer(True)
+        return self._succeed(True)
 
     async def cordon(
         self, node: Node, unschedulable: bool, annotations: Mapping[str, str | None] | None = None
@@ -114,51 +116,51 @@ class FakeCluster:
         return await self.annotate_node(replace(node, unschedulable=unschedulable), annotations or {})
 
     async def annotate_node(self, node: Node, annotations: Mapping[str, str | None]) -> Reply[Node]:
-        kept = {**node.annotations, **{k: v for k, v in annotations.items() if v is not None}}
-        changed = replace(node, annotations={k: v for k, v in kept.items() if annotations.get(k, v) is not None})
+        merged = {**node.annotations, **{k: v for k, v in annotations.items() if v is not None}}
+        changed = replace(node, annotations={k: v for k, v in merged.items() if annotations.get(k, v) is not None})
         self._world.upsert(SourceKind.NODES, changed)
-        return self._answer(changed)
+        return self._succeed(changed)
 
     async def taint_node(
         self, node: Node, taint: Taint, *, present: bool = True, annotations: Mapping[str, str | None] | None = None
     ) -> Reply[Node]:
-        others = tuple(each for each in node.taints if each != taint)
+        others = tuple(existing for existing in node.taints if existing != taint)
         changed = replace(node, taints=(*others, taint) if present else others)
         self._world.upsert(SourceKind.NODES, changed)
-        return self._answer(changed)
+        return self._succeed(changed)
 
     async def create_budget(self, budget: DisruptionBudget) -> Reply[DisruptionBudget]:
         self._world.upsert(SourceKind.BUDGETS, budget)
-        return self._answer(budget)
+        return self._succeed(budget)
 
     async def delete_claim(self, claim: VolumeClaim) -> Reply[bool]:
         self._world.remove(SourceKind.CLAIMS, claim.uid)
-        return self._answer(True)
+        return self._succeed(True)
 
     async def delete_pod(self, pod: PodKey) -> Reply[bool]:
         self._world.remove(SourceKind.PODS, pod.uid)
-        return self._answer(True)
+        return self._succeed(True)
 
     async def evict(self, pod: PodKey, grace: int | None = None) -> Reply[EvictionReceipt]:
         self._world.remove(SourceKind.PODS, pod.uid)
-        return self._answer(EvictionReceipt())
+        return self._succeed(EvictionReceipt())
 
     async def get_lease(self, namespace: str, name: str) -> Reply[Lease]:
-        return self._one(None, name)
+        return self._succeed_or_404(None, name)
 
     async def create_lease(self, lease: Lease) -> Reply[Lease]:
-        return self._answer(lease)
+        return self._succeed(lease)
 
     async def update_lease(self, lease: Lease) -> Reply[Lease]:
-        return self._answer(lease)
+        return self._succeed(lease)
 
     async def check_access(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
-        return self._answer(True)
+        return self._succeed(True)
 
-    def _answer(self, value: T) -> Success[T]:
+    def _succeed(self, value: T) -> Success[T]:
         return Success(value, self._world.clock.now())
 
-    def _one(self, value: T | None, name: str) -> Success[T] | Rejection:
+    def _succeed_or_404(self, value: T | None, name: str) -> Success[T] | Rejection:
         if value is None:
             return Rejection(404, "NotFound", f"{name} not found", self._world.clock.now())
-        return self._answer(value)
+        return self._succeed(value)

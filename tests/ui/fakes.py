@@ -1,4 +1,4 @@
-"""A session without a cluster: a real Store fed by hand, a clock the test moves, and ports that answer from memory."""
+"""Fakes for a session without a cluster: a real `Store` that the test feeds, a manual clock and in-memory clients."""
 
 from __future__ import annotations
 
@@ -34,37 +34,37 @@ from zktui.session import Session
 from zktui.util.natsort import sort_naturally
 
 NOW = 10_000.0
-WALL = 1_790_000_000.0
-"""2026-09-21T14:13:20Z."""
+TIMESTAMP = 1_790_000_000.0
+"""The wall-clock time at `NOW`, 2026-09-21T14:13:20Z."""
 
 
 class FakeClock:
-    """Time that only the test moves. `sleep` waits until it has been moved far enough."""
+    """A clock that only the test advances. `sleep` blocks until the clock has advanced far enough."""
 
     def __init__(self) -> None:
         self.time = NOW
-        self._moved = asyncio.Event()
+        self._advanced = asyncio.Event()
 
     def now(self) -> float:
         return self.time
 
     def timestamp(self) -> float:
-        return WALL + self.time - NOW
+        return TIMESTAMP + self.time - NOW
 
     async def sleep(self, seconds: float) -> None:
-        end = self.time + seconds
-        while self.time < end:
-            await self._moved.wait()
+        deadline = self.time + seconds
+        while self.time < deadline:
+            await self._advanced.wait()
 
     def advance(self, seconds: float) -> None:
         self.time += seconds
-        self._moved.set()
-        self._moved = asyncio.Event()
+        self._advanced.set()
+        self._advanced = asyncio.Event()
 
 
 @dataclass
-class World:
-    """What the cluster holds. Every method that changes it applies one batch to the store."""
+class FakeWorld:
+    """The state of a fake cluster. Each method that changes it applies the change to the store."""
 
     clock: FakeClock = field(default_factory=FakeClock)
     name: str = "zk"
@@ -73,26 +73,27 @@ class World:
     def __post_init__(self) -> None:
         self.store = Store(self.clock)
         self.logs = FakeLogs()
-        self.trees = FakeTrees(self.clock)
+        self.znodes = FakeZnodes(self.clock)
         self.inspector = FakeInspector()
-        self.clients: dict[str, dict[str, str]] = {}
-        """By member, its clients' addresses by session."""
-        self.begun = 0
-        """How often a front end asked for the streams to begin."""
+        self.client_addresses: dict[str, dict[str, str]] = {}
+        """Client addresses, by member name and then by session ID."""
+        self.stream_starts = 0
+        """The number of times that a front end asked to start the streams."""
 
     @property
     def key(self) -> EnsembleKey:
         return EnsembleKey(self.namespace, self.name, f"sts-{self.name}")
 
-    def nodes(self, *names: str, **changes: object) -> None:
-        self._reset(SourceKind.NODES, [node(name, **changes) for name in names])
+    def set_nodes(self, *names: str, **changes: object) -> None:
+        self._reset(SourceKind.NODES, [make_node(name, **changes) for name in names])
 
-    def ensemble(self, members: int = 3, leader: int | None = 1, nodes: int = 4, *, budgets: bool = True) -> None:
-        """A healthy ensemble like the tutorial's: `members` voters on node-1…, one budget, `nodes` nodes.
+    def set_ensemble(self, members: int = 3, leader: int | None = 1, nodes: int = 4, *, budgets: bool = True) -> None:
+        """Set up a healthy ensemble like the one in the Kubernetes tutorial.
 
-        Without `budgets` their source has never spoken.
+        It has one PDB and `members` voters, which are spread over `nodes` nodes from node-1 on. If `budgets` is false,
+        the PDB source never reports.
         """
-        self.nodes(*(f"node-{n + 1}" for n in range(nodes)))
+        self.set_nodes(*(f"node-{n + 1}" for n in range(nodes)))
         labels = {"app": self.name}
         spec = PodSpec(containers=(Container("kubernetes-zookeeper", "registry.k8s.io/kubernetes-zookeeper:1.0"),))
         self._reset(
@@ -110,22 +111,22 @@ class World:
                 )
             ],
         )
-        self._reset(SourceKind.PODS, [self.pod(n, f"node-{n % nodes + 1}") for n in range(members)])
+        self._reset(SourceKind.PODS, [self.make_pod(n, f"node-{n % nodes + 1}") for n in range(members)])
         self._reset(SourceKind.OTHER_PODS, [])
         if budgets:
-            self.budget(
+            self.set_budget(
                 disruptions_allowed=1, current_healthy=members, desired_healthy=members - 1, expected_pods=members
             )
         self._reset(SourceKind.CLAIMS, [])
         self._reset(SourceKind.VOLUMES, [])
-        hosts = [Server(n + 1, f"{self.name}-{n}.zk-hs.{self.namespace}.svc") for n in range(members)]
-        config = EnsembleConfig(tuple(hosts), source="test", at=self.clock.now())
+        servers = [Server(n + 1, f"{self.name}-{n}.zk-hs.{self.namespace}.svc") for n in range(members)]
+        config = EnsembleConfig(tuple(servers), source="test", at=self.clock.now())
         self.store.apply((ConfigUpdate(self.key, config, "", self.clock.now()),))
         self.poll(*(ServerMode.LEADER if n == leader else ServerMode.FOLLOWER for n in range(members)))
 
-    def pod(self, number: int, node: str, uid: str = "", **changes: object) -> Pod:
-        name = f"{self.name}-{number}"
-        made = Pod(
+    def make_pod(self, ordinal: int, node: str, uid: str = "", **changes: object) -> Pod:
+        name = f"{self.name}-{ordinal}"
+        pod = Pod(
             self.namespace,
             name,
             uid or f"uid-{name}",
@@ -137,27 +138,27 @@ class World:
             created_at=self.clock.timestamp() - 7200,
             labels={"app": self.name},
             owner=OwnerReference("StatefulSet", self.name, self.key.uid),
-            ip=f"10.2.0.{number + 1}",
+            ip=f"10.2.0.{ordinal + 1}",
             spec=PodSpec(containers=(Container("kubernetes-zookeeper"),)),
         )
-        return replace(made, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
+        return replace(pod, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
 
     def upsert(self, kind: SourceKind, item: WatchedObject) -> None:
         self.store.apply((Upsert(kind, item, self.clock.now()),))
 
-    def unschedule(self) -> None:
-        """No pod is on any node."""
+    def unschedule_pods(self) -> None:
+        """Clear the node of every member's pod."""
         pods = [m.pod for view in self.store.get_view().ensembles for m in view.members]
         self._reset(SourceKind.PODS, [replace(pod, node="") for pod in pods])
 
     def remove(self, kind: SourceKind, uid: str) -> None:
         self.store.apply((Remove(kind, uid, self.clock.now()),))
 
-    def lost(self, kind: SourceKind, why: str, *, permanent: bool = False) -> None:
-        self.store.apply((SourceFailure(kind, why, self.clock.now(), permanent),))
+    def fail_source(self, kind: SourceKind, reason: str, *, permanent: bool = False) -> None:
+        self.store.apply((SourceFailure(kind, reason, self.clock.now(), permanent),))
 
-    def budget(self, **changes: object) -> None:
-        """Replace the ensemble's budget; fields by name."""
+    def set_budget(self, **changes: object) -> None:
+        """Replace the ensemble's PDB. `changes` override its fields by name."""
         fields: dict[str, object] = {
             "namespace": self.namespace,
             "name": f"{self.name}-pdb",
@@ -177,110 +178,115 @@ class World:
         )
 
     def poll(self, *modes: ServerMode, zxid: int = 0xC_0000_1F3A, errors: Mapping[int, str] | None = None) -> None:
-        """One round of answers, one mode for each pod by ordinal; `errors` by ordinal make a member silent."""
+        """Apply one round of poll results, with one mode for each pod by ordinal.
+
+        An entry in `errors`, also by ordinal, makes that member unreachable.
+        """
         reports: list[MemberReport] = []
         pods = sorted((m.pod for v in self.store.get_view().ensembles for m in v.members), key=lambda p: p.name)
-        for number, (pod, mode) in enumerate(zip(pods, modes, strict=False)):
-            error = (errors or {}).get(number, "")
-            up = mode.is_serving and not error
+        for ordinal, (pod, mode) in enumerate(zip(pods, modes, strict=False)):
+            error = (errors or {}).get(ordinal, "")
+            serving = mode.is_serving and not error
             reports.append(
                 MemberReport(
                     pod.key,
                     self.clock.now(),
                     ServerMode.UNREACHABLE if error else mode,
-                    Zxid(zxid - (2 if mode is ServerMode.FOLLOWER and number else 0)) if up else None,
+                    Zxid(zxid - (2 if mode is ServerMode.FOLLOWER and ordinal else 0)) if serving else None,
                     "3.9.4",
-                    connections=9 + 11 * number if up else None,
-                    latency=(0.0, 0.2, 4.0) if up else None,
-                    outstanding=0 if up else None,
-                    znodes=127 if up else None,
-                    source="srvr" if up else "",
+                    connections=9 + 11 * ordinal if serving else None,
+                    latency=(0.0, 0.2, 4.0) if serving else None,
+                    outstanding=0 if serving else None,
+                    znodes=127 if serving else None,
+                    source="srvr" if serving else "",
                     error=error,
                 )
             )
         self.store.apply((PollResult(self.key, tuple(reports), self.clock.now()),))
 
-    def session(self, state: Path, *, read_only: bool = False, desk: MaintenanceService | None = None) -> Session:
-        """A Session over this world. `state` is a folder for journals (tmp_path)."""
+    def make_session(
+        self, state_dir: Path, *, read_only: bool = False, maintenance: MaintenanceService | None = None
+    ) -> Session:
+        """Return a `Session` on this world that keeps its journals in `state_dir`."""
         cluster, members = FakeCluster(self), FakeMembers(self)
-        place = ClusterContext("prod-eu1", "prod-eu1", "https://127.0.0.1:6443", "ann", self.namespace)
-        made = desk or MaintenanceService(
+        context = ClusterContext("prod-eu1", "prod-eu1", "https://127.0.0.1:6443", "ann", self.namespace)
+        service = maintenance or MaintenanceService(
             cluster,
             members,
             self.clock,
             self.store.get_view,
-            state_folder=state,
+            state_folder=state_dir,
             holder="ann@desk",
             read_only=read_only,
         )
-        settings = Settings(read_only=read_only, state_dir=state)
+        settings = Settings(read_only=read_only, state_dir=state_dir)
         return Session(
             settings,
-            place,
+            context,
             self.clock,
             self.store,
             cluster,
             members,
             self.logs,
-            self.trees,
-            lambda: made,
+            self.znodes,
+            lambda: service,
             lambda: self.inspector,
-            start_streams=self._begun,
+            start_streams=self._count_stream_start,
         )
 
-    def _begun(self) -> None:
-        self.begun += 1
+    def _count_stream_start(self) -> None:
+        self.stream_starts += 1
 
     def _reset(self, kind: SourceKind, items: Sequence[WatchedObject]) -> None:
         self.store.apply((Reset(kind, tuple(items), self.clock.now()),))
 
 
-def node(name: str, **changes: object) -> Node:
-    made = Node(name, f"uid-{name}", ready=True, cpu=4000, memory=8 << 30, pod_limit=110, created_at=WALL - 86_400)
-    return replace(made, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
+def make_node(name: str, **changes: object) -> Node:
+    node = Node(name, f"uid-{name}", ready=True, cpu=4000, memory=8 << 30, pod_limit=110, created_at=TIMESTAMP - 86_400)
+    return replace(node, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
 
 
 class FakeInspector:
-    """Tells the report that the test gave it, and keeps what it was asked."""
+    """An inspector that returns the report set by the test and records the requested chapters."""
 
     def __init__(self) -> None:
         self.report: CheckReport | None = None
-        self.asked: list[tuple[Chapter, ...]] = []
+        self.requests: list[tuple[Chapter, ...]] = []
         self.gate = asyncio.Event()
-        """Answers wait while it is cleared."""
+        """`inspect` blocks while this event is clear."""
         self.gate.set()
 
     async def inspect(self, ensemble: Ensemble, chapters: Collection[Chapter] = ()) -> CheckReport:
-        self.asked.append(tuple(chapters))
+        self.requests.append(tuple(chapters))
         await self.gate.wait()
         return self.report or CheckReport(ensemble.namespace, ensemble.name)
 
 
 class FakeLogs:
-    """A LogSource that says what the test writes; streams are known by the pod's UID."""
+    """A `LogSource` that streams the lines written by the test. Streams are keyed by pod UID."""
 
     def __init__(self) -> None:
         self._queues: dict[str, asyncio.Queue[LogBatch]] = {}
-        self.past: dict[str, list[LogLine]] = {}
-        """By UID, what `read` gives, in batches of three lines."""
-        self.refused: dict[str, str] = {}
-        """By UID, why a log can't be read to its end."""
-        self.read_as: list[tuple[PodKey, LogRange]] = []
-        self.followed: list[tuple[PodKey, LogCursor | None]] = []
-        """Every follow that was begun, in order."""
+        self.history: dict[str, list[LogLine]] = {}
+        """The lines that `read` yields, by pod UID, in batches of three."""
+        self.read_errors: dict[str, str] = {}
+        """The reason why a log cannot be read to its end, by pod UID."""
+        self.read_calls: list[tuple[PodKey, LogRange]] = []
+        self.follow_calls: list[tuple[PodKey, LogCursor | None]] = []
+        """The pod and cursor of each call to `follow`, in order."""
 
     def write(self, pod: PodKey, *texts: str, stamp: str = "2026-09-21T14:13:20.000000000Z") -> None:
         lines = tuple(LogLine(pod.name, pod.uid, stamp, text) for text in texts)
-        self._queue(pod).put_nowait(LogBatch(lines, LogCursor(stamp, len(lines))))
+        self._get_queue(pod).put_nowait(LogBatch(lines, LogCursor(stamp, len(lines))))
 
-    def end(self, pod: PodKey, why: str) -> None:
-        self._queue(pod).put_nowait(LogBatch((), None, why))
+    def end_stream(self, pod: PodKey, reason: str) -> None:
+        self._get_queue(pod).put_nowait(LogBatch((), None, reason))
 
     async def follow(
         self, pod: PodKey, container: str, *, cursor: LogCursor | None = None, tail: int = 500
     ) -> AsyncIterator[LogBatch]:
-        self.followed.append((pod, cursor))
-        queue = self._queue(pod)
+        self.follow_calls.append((pod, cursor))
+        queue = self._get_queue(pod)
         while True:
             batch = await queue.get()
             yield batch
@@ -288,95 +294,105 @@ class FakeLogs:
                 return
 
     async def read(self, pod: PodKey, container: str, log_range: LogRange) -> AsyncIterator[LogBatch]:
-        self.read_as.append((pod, log_range))
-        lines = [line for line in self.past.get(pod.uid, ()) if line.stamp >= log_range.since]
+        self.read_calls.append((pod, log_range))
+        lines = [line for line in self.history.get(pod.uid, ()) if line.stamp >= log_range.since]
         lines = lines[max(0, len(lines) - log_range.tail) :] if log_range.tail is not None else lines
-        for at in range(0, len(lines), 3):
-            batch = tuple(lines[at : at + 3])
+        for start in range(0, len(lines), 3):
+            batch = tuple(lines[start : start + 3])
             await asyncio.sleep(0)
             yield LogBatch(batch, LogCursor(batch[-1].stamp, 1))
-        why = self.refused.get(pod.uid, "")
-        yield LogBatch((), None, why or "all of it was read", complete=not why, denied=why.startswith("not permitted"))
+        reason = self.read_errors.get(pod.uid, "")
+        yield LogBatch(
+            (), None, reason or "all of it was read", complete=not reason, denied=reason.startswith("not permitted")
+        )
 
-    def _queue(self, pod: PodKey) -> asyncio.Queue[LogBatch]:
+    def _get_queue(self, pod: PodKey) -> asyncio.Queue[LogBatch]:
         return self._queues.setdefault(pod.uid, asyncio.Queue())
 
 
-class FakeTrees:
-    """A tree of znodes in memory: `data` by path, parents made as needed; `errors` by path raise TreeError."""
+class FakeZnodes:
+    """An in-memory znode tree with `data` by path. Reading a path in `errors` raises that error."""
 
     def __init__(self, clock: FakeClock) -> None:
         self.data: dict[str, bytes | None] = {"/": b""}
         self.errors: dict[str, BrowserError] = {}
-        self.unlisted: dict[str, BrowserError] = {}
-        """Why the children of a znode can't be listed."""
-        self._held: dict[str, asyncio.Event] = {}
-        self.listed: list[str] = []
-        """Paths whose children were asked for, in order."""
+        self.list_errors: dict[str, BrowserError] = {}
+        """The error that listing a znode's children raises, by path."""
+        self._request_gates: dict[str, asyncio.Event] = {}
+        self.listed_paths: list[str] = []
+        """The paths whose children were requested, in order."""
         self.gate = asyncio.Event()
-        """Answers wait while it is cleared."""
+        """All requests block while this event is clear."""
         self.gate.set()
-        self.through = ""
+        self.member_name = ""
         self._clock = clock
 
     def put(self, path: str, data: bytes = b"") -> None:
+        """Set a znode's data, and create it and its parents if needed. Empty data never overwrites existing data."""
         while path != "/":
             if path not in self.data or data:
                 self.data[path] = data
             path, data = path.rpartition("/")[0] or "/", b""
 
-    def hold(self, kind: str) -> asyncio.Event:
-        """Answers of this kind (stat, get, children) wait until the event is set."""
-        return self._held.setdefault(kind, asyncio.Event())
+    def block_requests(self, kind: str) -> asyncio.Event:
+        """Block requests of this kind ("stat", "get" or "children") until the returned event is set."""
+        return self._request_gates.setdefault(kind, asyncio.Event())
 
-    async def turn(self, kind: str) -> None:
+    async def wait_for_gates(self, kind: str) -> None:
         await self.gate.wait()
-        if kind in self._held:
-            await self._held[kind].wait()
+        if kind in self._request_gates:
+            await self._request_gates[kind].wait()
 
-    def open(self, ensemble: Ensemble, pods: Sequence[Pod]) -> FakeTree:
-        self.through = pods[0].name if pods else ""
-        return FakeTree(self)
+    def open(self, ensemble: Ensemble, pods: Sequence[Pod]) -> FakeBrowserSession:
+        self.member_name = pods[0].name if pods else ""
+        return FakeBrowserSession(self)
 
-    def names(self, path: str) -> tuple[str, ...]:
+    def list_children(self, path: str) -> tuple[str, ...]:
         prefix = path.rstrip("/") + "/"
         return sort_naturally(
             p[len(prefix) :] for p in self.data if p != "/" and p.startswith(prefix) and "/" not in p[len(prefix) :]
         )
 
-    def stat_of(self, path: str) -> Stat:
+    def get_stat(self, path: str) -> Stat:
         if path in self.errors:
             raise self.errors[path]
         if path not in self.data:
             raise BrowserError(f"{path} does not exist", not_found=True)
-        at = int(WALL * 1000)
-        return Stat(1, 2, at, at, data_length=len(self.data[path] or b""), num_children=len(self.names(path)))
+        timestamp_ms = int(TIMESTAMP * 1000)
+        return Stat(
+            1,
+            2,
+            timestamp_ms,
+            timestamp_ms,
+            data_length=len(self.data[path] or b""),
+            num_children=len(self.list_children(path)),
+        )
 
 
-class FakeTree:
-    def __init__(self, trees: FakeTrees) -> None:
-        self._trees = trees
+class FakeBrowserSession:
+    def __init__(self, znodes: FakeZnodes) -> None:
+        self._znodes = znodes
         self.closed = False
 
     @property
     def member_name(self) -> str:
-        return self._trees.through
+        return self._znodes.member_name
 
     async def get_children(self, path: str) -> ZnodeChildren:
-        await self._trees.turn("children")
-        self._trees.listed.append(path)
-        if path in self._trees.unlisted:
-            raise self._trees.unlisted[path]
-        return ZnodeChildren(path, self._trees.names(path), self._trees.stat_of(path))
+        await self._znodes.wait_for_gates("children")
+        self._znodes.listed_paths.append(path)
+        if path in self._znodes.list_errors:
+            raise self._znodes.list_errors[path]
+        return ZnodeChildren(path, self._znodes.list_children(path), self._znodes.get_stat(path))
 
     async def stat(self, path: str) -> Znode:
-        await self._trees.turn("stat")
-        return Znode(path, b"", self._trees.stat_of(path))
+        await self._znodes.wait_for_gates("stat")
+        return Znode(path, b"", self._znodes.get_stat(path))
 
     async def get(self, path: str, limit: int = 1_048_576) -> Znode:
-        await self._trees.turn("get")
-        stat = self._trees.stat_of(path)
-        data = self._trees.data[path]
+        await self._znodes.wait_for_gates("get")
+        stat = self._znodes.get_stat(path)
+        data = self._znodes.data[path]
         truncated = data is not None and len(data) > limit
         return Znode(path, data[:limit] if data else data, stat, ("world:anyone:cdrwa",), truncated=truncated)
 

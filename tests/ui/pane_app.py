@@ -1,4 +1,4 @@
-"""What the tests of the log pane and of the znode browser share: an app with one pane, and waiting for a condition."""
+"""A single-pane app and helpers shared by the tests of the log pane and the znode browser."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.key_queue import OrderedKeysApp
 
 
-async def until(condition: Callable[[], object], what: str = "the condition") -> None:
-    """Returns as soon as the condition holds; fails after DEADLINE seconds."""
-    end = time.monotonic() + DEADLINE
+async def wait_until(condition: Callable[[], object], description: str = "the condition") -> None:
+    """Wait until `condition` is true, and fail after `DEADLINE` seconds."""
+    deadline = time.monotonic() + DEADLINE
     while not condition():
-        assert time.monotonic() < end, f"{what} did not come true in {DEADLINE} s"
+        assert time.monotonic() < deadline, f"{description} did not come true in {DEADLINE} s"
         await asyncio.sleep(0.005)
 
 
 class PaneApp(OrderedKeysApp):
-    """One widget over the keys' footer, in the program's own theme."""
+    """An app that shows one widget above the key bar, in zktui's default theme."""
 
     def __init__(self, pane: Widget) -> None:
         super().__init__()
@@ -46,22 +46,25 @@ class PaneApp(OrderedKeysApp):
         self.copied.append(text)
 
 
-async def type_in(pilot: Pilot[None], text: str) -> None:
-    names = {"/": "slash", "-": "minus", "!": "exclamation_mark", " ": "space", ".": "full_stop"}
-    await pilot.press(*(names.get(char, char) for char in text))
+async def type_text(pilot: Pilot[None], text: str) -> None:
+    key_names = {"/": "slash", "-": "minus", "!": "exclamation_mark", " ": "space", ".": "full_stop"}
+    await pilot.press(*(key_names.get(char, char) for char in text))
 
 
-def seen(widget: Widget) -> list[str]:
-    """What the widget paints, line by line, without the blanks at the end."""
+def read_lines(widget: Widget) -> list[str]:
+    """Return the lines that the widget renders, without trailing whitespace."""
     return [widget.render_line(y).text.rstrip() for y in range(widget.size.height)]
 
 
-def title(widget: Widget) -> str:
-    """The words in the widget's border. Its `border_title` gives markup, which can't be read back in every case."""
+def get_border_title(widget: Widget) -> str:
+    """Return the widget's border title as plain text.
+
+    The public `border_title` returns markup, which cannot always be parsed back.
+    """
     content = cast("Content | None", getattr(widget, "_border_title", None))
     return content.plain if content is not None else ""
 
 
-def line(number: int, pod: str = "zk-0", text: str = "", *, marker: bool = False) -> LogLine:
+def make_log_line(number: int, pod: str = "zk-0", text: str = "", *, marker: bool = False) -> LogLine:
     stamp = f"2026-09-21T14:{number // 60 % 60:02d}:{number % 60:02d}.000000000Z"
     return LogLine(pod, f"uid-{pod}", "" if marker else stamp, text or f"line {number}", marker)

@@ -1,4 +1,4 @@
-"""Waiting for the screen: until what the store holds has been painted, never for a while."""
+"""Helpers that read the screen of a running app and wait for a condition instead of a fixed time."""
 
 from __future__ import annotations
 
@@ -13,37 +13,40 @@ from tests.deadline import DEADLINE
 from zktui.tui.app import ZktuiApp
 from zktui.tui.screens.main import MainScreen
 
-LOOK = 0.05
-"""Seconds between two looks."""
+POLL_INTERVAL = 0.05
+"""Seconds between two checks of a condition."""
 
 
-def app_of(pilot: Pilot[None]) -> ZktuiApp:
+def get_app(pilot: Pilot[None]) -> ZktuiApp:
     return cast(ZktuiApp, pilot.app)
 
 
-def main_screen(pilot: Pilot[None]) -> MainScreen:
-    return next(screen for screen in app_of(pilot).screen_stack if isinstance(screen, MainScreen))
+def get_main_screen(pilot: Pilot[None]) -> MainScreen:
+    return next(screen for screen in get_app(pilot).screen_stack if isinstance(screen, MainScreen))
 
 
-async def painted(pilot: Pilot[None]) -> None:
-    """Return once the store's newest revision is on the screen."""
-    app = app_of(pilot)
+async def wait_for_paint(pilot: Pilot[None]) -> None:
+    """Wait until the store's latest revision is on the screen."""
+    app = get_app(pilot)
     async with asyncio.timeout(DEADLINE):
         await app.painter.wait_for_revision(app.session.store.revision)
     await pilot.pause()
 
 
-async def until(pilot: Pilot[None], holds: Callable[[], bool]) -> None:
-    """Let the app work until `holds`. Fails at the deadline."""
-    end = time.monotonic() + DEADLINE
-    while not holds():
-        assert time.monotonic() < end, f"the expected state was not reached; the screen shows:\n{screen_text(pilot)}"
-        # Without a delay, it waits up to a second for the app to be idle, which one that keeps painting never is.
-        await pilot.pause(LOOK)
+async def wait_until(pilot: Pilot[None], condition: Callable[[], bool]) -> None:
+    """Let the app run until `condition` is true, and fail after `DEADLINE` seconds."""
+    deadline = time.monotonic() + DEADLINE
+    while not condition():
+        assert time.monotonic() < deadline, (
+            f"the expected state was not reached; the screen shows:\n{read_screen(pilot)}"
+        )
+        # Without a delay, `pause` waits up to a second for the app to be idle. An app that keeps painting is never
+        # idle.
+        await pilot.pause(POLL_INTERVAL)
 
 
-def screen_text(pilot: Pilot[None]) -> str:
-    """What a reader sees, line by line, without styles."""
+def read_screen(pilot: Pilot[None]) -> str:
+    """Return the visible text of the screen, without styles."""
     size = pilot.app.size
-    lines = pilot.app.screen._compositor.render_strips(size)  # pyright: ignore[reportPrivateUsage]  # no public way
-    return "\n".join(strip.text.rstrip() for strip in lines)
+    strips = pilot.app.screen._compositor.render_strips(size)  # pyright: ignore[reportPrivateUsage]  # no public way
+    return "\n".join(strip.text.rstrip() for strip in strips)

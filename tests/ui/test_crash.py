@@ -1,4 +1,4 @@
-"""The interactive program ends with a line, not with a traceback, and leaves no run alone."""
+"""Tests that a crash of the interactive app prints one line instead of a traceback, and does not abandon a run."""
 
 from __future__ import annotations
 
@@ -10,17 +10,17 @@ from typing import Any, cast
 import pytest
 from textual.pilot import Pilot
 
-from tests.ui.fakes import World
-from tests.ui.maintenance import run_states as states
+from tests.ui.fakes import FakeWorld
+from tests.ui.maintenance import run_states
 from zktui.cli import bootstrap
 from zktui.cli.handlers import maintain
 from zktui.maintenance.engine.runner import Engine
 from zktui.session import Session
-from zktui.tui import app as ui
+from zktui.tui import app as tui_app
 from zktui.tui.app import ZktuiApp
 from zktui.util.concurrency import spawn_task
 
-Does = Callable[[ZktuiApp], object]
+AppAction = Callable[[ZktuiApp], object]
 WORDS = "nobody [expected] this"
 
 
@@ -28,7 +28,7 @@ async def fail() -> None:
     raise LookupError(WORDS)
 
 
-BREAKS: dict[str, Does] = {
+CRASH_TRIGGERS: dict[str, AppAction] = {
     "a worker": lambda app: app.run_worker(fail()),
     "a handler": lambda app: app.call_later(fail),
     "a timer": lambda app: app.set_timer(0.01, fail),
@@ -39,76 +39,76 @@ BREAKS: dict[str, Does] = {
 
 @pytest.fixture
 def session(tmp_path: Path) -> Session:
-    world = World()
-    world.ensemble()
-    return world.session(tmp_path)
+    world = FakeWorld()
+    world.set_ensemble()
+    return world.make_session(tmp_path)
 
 
-def interactive(session: Session, monkeypatch: pytest.MonkeyPatch, does: Does) -> int:
-    """`zktui` over this session, without a cluster and a terminal: once it is ready, `does` is done to it."""
+def run_headless(session: Session, monkeypatch: pytest.MonkeyPatch, action: AppAction) -> int:
+    """Run `zktui` on this session without a cluster or a terminal, and call `action` once the app is ready."""
 
-    class Headless(ZktuiApp):
+    class HeadlessApp(ZktuiApp):
         async def run_async(self, **_: Any) -> None:
             async def act(pilot: Pilot[object]) -> None:
                 await pilot.pause()
-                does(self)
+                action(self)
 
             await super().run_async(headless=True, size=(120, 36), auto_pilot=act)
 
-    def connected(*_: object) -> None: ...
+    def fake_connect(*_: object) -> None: ...
 
     @asynccontextmanager
-    async def opened(*_: object, **__: object) -> AsyncGenerator[Session]:
+    async def fake_open_session(*_: object, **__: object) -> AsyncGenerator[Session]:
         yield session
 
-    monkeypatch.setattr(bootstrap, "_connect", connected)
-    monkeypatch.setattr(bootstrap, "open_session", opened)
-    monkeypatch.setattr(ui, "ZktuiApp", Headless)
+    monkeypatch.setattr(bootstrap, "_connect", fake_connect)
+    monkeypatch.setattr(bootstrap, "open_session", fake_open_session)
+    monkeypatch.setattr(tui_app, "ZktuiApp", HeadlessApp)
     return bootstrap.run_interactive(session.settings)
 
 
-def test_left_by_a_key_there_is_nothing_to_say(
+def test_normal_quit_prints_nothing(
     session: Session, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    assert interactive(session, monkeypatch, lambda app: app.simulate_key("q")) == 0
+    assert run_headless(session, monkeypatch, lambda app: app.simulate_key("q")) == 0
     assert capfd.readouterr() == ("", "")
     assert not list(session.settings.state_dir.glob("fault-*"))
 
 
-@pytest.mark.parametrize("where", BREAKS)
-def test_a_fault_ends_it_with_one_line(
-    session: Session, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], where: str
+@pytest.mark.parametrize("trigger", CRASH_TRIGGERS)
+def test_crash_prints_one_line_and_writes_report(
+    session: Session, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str], trigger: str
 ) -> None:
-    assert interactive(session, monkeypatch, BREAKS[where]) == 1
+    assert run_headless(session, monkeypatch, CRASH_TRIGGERS[trigger]) == 1
     (file,) = session.settings.state_dir.glob("fault-*.txt")
-    said = f"zktui: a fault of zktui's own: LookupError: {WORDS}. Its details: {file}\n"
-    assert capfd.readouterr() == ("", said)
+    expected = f"zktui: a fault of zktui's own: LookupError: {WORDS}. Its details: {file}\n"
+    assert capfd.readouterr() == ("", expected)
     assert "raise LookupError(WORDS)" in file.read_text()
 
 
-def test_a_run_goes_on_in_the_terminal_after_a_fault(
+def test_run_continues_in_terminal_after_crash(
     session: Session, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    """Also when Textual itself breaks; the line stands before what the run says."""
-    engine = states.engine(states.waiting())
+    """This also holds when Textual itself fails. The crash message is printed before the run's output."""
+    engine = run_states.make_engine(run_states.make_waiting_run())
     session.maintenance.engine = cast(Engine, engine)
-    attended: list[tuple[object, str]] = []
+    attach_calls: list[tuple[object, str]] = []
 
-    async def attend(engine: Engine) -> int:
-        attended.append((engine, capfd.readouterr().err))
+    async def fake_attach(engine: Engine) -> int:
+        attach_calls.append((engine, capfd.readouterr().err))
         return 0
 
-    def broken(app: ZktuiApp) -> None:
+    def exit_with_failing_shutdown(app: ZktuiApp) -> None:
         async def shutdown() -> None:
-            await close()
+            await real_shutdown()
             raise LookupError(WORDS)
 
-        close = app._shutdown  # pyright: ignore[reportPrivateUsage]  # there is no other way to break it
+        real_shutdown = app._shutdown  # pyright: ignore[reportPrivateUsage]  # there is no other way to break it
         monkeypatch.setattr(app, "_shutdown", shutdown)
         app.exit()
 
-    monkeypatch.setattr(maintain, "attach_to_run", attend)
-    assert interactive(session, monkeypatch, broken) == 1
-    ((of, said),) = attended
-    assert of is engine
-    assert said.startswith(f"zktui: a fault of zktui's own: LookupError: {WORDS}")
+    monkeypatch.setattr(maintain, "attach_to_run", fake_attach)
+    assert run_headless(session, monkeypatch, exit_with_failing_shutdown) == 1
+    ((attached_engine, stderr),) = attach_calls
+    assert attached_engine is engine
+    assert stderr.startswith(f"zktui: a fault of zktui's own: LookupError: {WORDS}")

@@ -1,4 +1,4 @@
-"""The first screen loads what it shows: the rest comes when it is asked for."""
+"""Tests that the first screen loads only what it shows, and that closed screens release their memory."""
 
 from __future__ import annotations
 
@@ -11,12 +11,12 @@ from typing import Any
 
 from textual._styles_cache import StylesCache
 
-from tests.ui.fakes import World
-from tests.ui.pilots import painted
+from tests.ui.fakes import FakeWorld
+from tests.ui.pilots import wait_for_paint
 from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp
 
-LATER = (
+LAZY_MODULES = (
     "kubernetes",
     "kazoo",
     "aiohttp",
@@ -38,47 +38,47 @@ LATER = (
 )
 
 
-def test_the_first_screen_loads_what_it_shows() -> None:
+def test_first_screen_does_not_import_lazy_modules() -> None:
     modules = "zktui.cli.bootstrap, zktui.znodes.tree_client, zktui.clients.zookeeper.status.watcher, zktui.tui.app"
     code = f"import sys, {modules}; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()
     assert "zktui.tui.screens.main" in loaded
-    assert [name for name in loaded if f"{name}.".startswith(tuple(f"{each}." for each in LATER))] == []
+    assert [name for name in loaded if f"{name}.".startswith(tuple(f"{package}." for package in LAZY_MODULES))] == []
 
 
-def test_the_demo_control_client_does_not_load_the_server_libraries() -> None:
+def test_demo_control_client_does_not_import_server_libraries() -> None:
     code = "import sys, zktui.cli.demo_launcher, zktui.demo.fault_client; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()
     assert {"aiohttp", "cryptography", "jsonpatch"}.intersection(loaded) == set()
 
 
-async def test_the_first_screen_makes_nothing_that_acts_or_checks(tmp_path: Path) -> None:
-    """What drives runs is made to look for unfinished ones, once the members have answered."""
-    world = World()
-    world.ensemble()
+async def test_first_screen_creates_no_services(tmp_path: Path) -> None:
+    """The maintenance service is created to scan for unfinished runs, but only after the members have responded."""
+    world = FakeWorld()
+    world.set_ensemble()
     world.poll(ServerMode.UNKNOWN, ServerMode.UNKNOWN, ServerMode.UNKNOWN)
-    made: list[str] = []
+    created: list[str] = []
 
-    def making(name: str) -> Any:
-        return lambda: made.append(name)
+    def make_factory(name: str) -> Any:
+        return lambda: created.append(name)
 
-    nothing = {f"make_{name}": making(name) for name in ("desk", "inspector", "drills")}
-    looking = replace(world.session(tmp_path), **nothing)
-    async with ZktuiApp(looking).run_test(size=(160, 48)) as pilot:
-        await painted(pilot)
-    assert made == []
+    factories = {f"make_{name}": make_factory(name) for name in ("desk", "inspector", "drills")}
+    session = replace(world.make_session(tmp_path), **factories)
+    async with ZktuiApp(session).run_test(size=(160, 48)) as pilot:
+        await wait_for_paint(pilot)
+    assert created == []
 
 
-async def test_closed_screens_leave_no_painted_lines_behind(session):
-    async def held_after(times):
-        for _ in range(times):
+async def test_closed_screens_release_their_style_caches(session):
+    async def count_style_caches_after(cycles):
+        for _ in range(cycles):
             await pilot.press("question_mark")
             await pilot.press("escape")
         await pilot.pause()
         gc.collect()
-        return sum(type(each) is StylesCache for each in gc.get_objects())
+        return sum(type(obj) is StylesCache for obj in gc.get_objects())
 
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
-        await painted(pilot)
-        before = await held_after(2)
-        assert await held_after(8) < before + 8
+        await wait_for_paint(pilot)
+        before = await count_style_caches_after(2)
+        assert await count_style_caches_after(8) < before + 8

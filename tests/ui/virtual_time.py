@@ -5,7 +5,7 @@ is starved. On this loop, time passes only while nothing is ready to run. A paus
 has handled everything pending, and timers always fire in the same order.
 
 Idle time is skipped, unless a thread, child process or socket may deliver something: then it passes in real time. A
-pause does not wait for those, so a test must wait for their result with `until`.
+pause does not wait for those, so a test must wait for their result with `wait_until`.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ import textual.pilot
 from zktui.tui.widgets import table
 from zktui.tui.znodes import controller, search, tree, value, watch
 
-MODULES_THAT_READ_THE_CLOCK = (table, controller, search, tree, value, watch)
+CLOCK_READING_MODULES = (table, controller, search, tree, value, watch)
 
 MAX_BUSY_ITERATIONS, TICK = 100, 0.001
 """After this many iterations without a break, each counts as TICK seconds, so that spinning cannot stop the clock."""
@@ -71,17 +71,17 @@ class VirtualTimeLoop(asyncio.SelectorEventLoop):
         return self._clock.now
 
     async def wait_for_idle(self, min_sleep: float = 0, max_sleep: float = 1) -> None:
-        """Replace Textual's function of this name. An app that animates without a break is left after `max_sleep`."""
-        end = self.time() + max_sleep
-        while self.time() < end:
+        """Replace Textual's `wait_for_idle`. Give up after `max_sleep` seconds if the app animates continuously."""
+        deadline = self.time() + max_sleep
+        while self.time() < deadline:
             self._clock.last_idle_period = 0.0
             await asyncio.sleep(QUIET_PERIOD)
             if math.isclose(self._clock.last_idle_period, QUIET_PERIOD, abs_tol=1e-6):
                 return
 
-    def drive_ui(self, monkeypatch: pytest.MonkeyPatch) -> None:
+    def patch_ui_clocks(self, monkeypatch: pytest.MonkeyPatch) -> None:
         """Make Textual's timers, its pilot and zktui's widgets use this loop's clock."""
-        for module in MODULES_THAT_READ_THE_CLOCK:
+        for module in CLOCK_READING_MODULES:
             monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=self.time))
         monkeypatch.setattr(textual._time, "get_time", self.time)
         monkeypatch.setattr(textual.app, "wait_for_idle", self.wait_for_idle)

@@ -1,4 +1,6 @@
-"""Private parts of a library are used in one module only, and the library is capped at the tested minor version."""
+"""Tests that only one module uses a library's private API, and that the library is capped at the tested minor
+version.
+"""
 
 from __future__ import annotations
 
@@ -27,32 +29,34 @@ ADAPTERS = {
 LIBRARIES = (*ADAPTERS, "rich")
 NAMED_TUPLE_API = {"_replace", "_asdict", "_fields", "_make"}
 
-PRIVATE_NAME = r"_{1,2}[a-zA-Z]\w*\b(?<!__)"
-MEMBER = re.compile(rf"(?:\.|^ +(?:async )?def |^    (?=\w+ ?[:=]))({PRIVATE_NAME})", re.MULTILINE)
+PRIVATE_NAME_REGEX = r"_{1,2}[a-zA-Z]\w*\b(?<!__)"
+MEMBER_PATTERN = re.compile(rf"(?:\.|^ +(?:async )?def |^    (?=\w+ ?[:=]))({PRIVATE_NAME_REGEX})", re.MULTILINE)
 """Matches a private attribute access, method definition or class variable."""
-OWN_MEMBER = re.compile(rf"(?:\b(?:self|cls|super\(\))\.|^    (?:(?:async )?def )?)({PRIVATE_NAME})", re.MULTILINE)
+OWN_MEMBER_PATTERN = re.compile(
+    rf"(?:\b(?:self|cls|super\(\))\.|^    (?:(?:async )?def )?)({PRIVATE_NAME_REGEX})", re.MULTILINE
+)
 """Matches the same in the body of a top-level class, but only accesses on the class's own instance."""
 
 
 def is_private(name: str) -> bool:
-    return re.fullmatch(PRIVATE_NAME, name) is not None
+    return re.fullmatch(PRIVATE_NAME_REGEX, name) is not None
 
 
 @cache
-def library_members(library: str) -> frozenset[str]:
+def find_library_members(library: str) -> frozenset[str]:
     """Return the private members of all the library's classes."""
     directory = Path(inspect.getfile(importlib.import_module(library))).parent
     sources = (path.read_text("utf-8") for path in directory.rglob("*.py") if "tests" not in path.parts[-3:])
-    return frozenset(name for source in sources for name in MEMBER.findall(source)) - NAMED_TUPLE_API
+    return frozenset(name for source in sources for name in MEMBER_PATTERN.findall(source)) - NAMED_TUPLE_API
 
 
 @cache
-def class_members(cls: type) -> frozenset[str]:
+def find_class_members(cls: type) -> frozenset[str]:
     """Return the private members that the class defines, or uses on itself."""
     path = Path(inspect.getfile(cls))
     node = next(node for node in parse(path) if isinstance(node, ast.ClassDef) and node.name == cls.__name__)
     body = "\n".join(path.read_text("utf-8").splitlines()[node.lineno : node.end_lineno])
-    return frozenset(OWN_MEMBER.findall(body))
+    return frozenset(OWN_MEMBER_PATTERN.findall(body))
 
 
 @cache
@@ -62,11 +66,11 @@ def parse(path: Path) -> list[ast.AST]:
     return [node for node in ast.walk(ast.parse(path.read_text("utf-8"))) if isinstance(node, kinds)]
 
 
-def package_of(cls: type) -> str:
+def get_package(cls: type) -> str:
     return cls.__module__.partition(".")[0]
 
 
-def own_classes(module: ModuleType) -> list[type]:
+def list_own_classes(module: ModuleType) -> list[type]:
     return [cls for cls in vars(module).values() if inspect.isclass(cls) and cls.__module__ == module.__name__]
 
 
@@ -84,24 +88,28 @@ def find_accesses(module: ModuleType, library: str) -> Iterator[str]:
 
     Types are unknown here, so this goes by name. `find_inherited` covers `self` and `super()`.
     """
-    own_methods = {name for cls in own_classes(module) for name in vars(cls)}
+    own_methods = {name for cls in list_own_classes(module) for name in vars(cls)}
     for node in parse(Path(inspect.getfile(module))):
-        if isinstance(node, ast.Attribute) and node.attr in library_members(library) and node.attr not in own_methods:
+        if (
+            isinstance(node, ast.Attribute)
+            and node.attr in find_library_members(library)
+            and node.attr not in own_methods
+        ):
             owner = ast.unparse(node.value)
             is_standard_module = owner in sys.stdlib_module_names and inspect.ismodule(vars(module).get(owner))
             if owner not in ("self", "cls", "super()") and not is_standard_module:
                 yield f"{module.__name__}:{node.lineno} accesses {ast.unparse(node)}"
-        elif isinstance(node, ast.Constant) and node.value in library_members(library):
+        elif isinstance(node, ast.Constant) and node.value in find_library_members(library):
             yield f"{module.__name__}:{node.lineno} names {node.value}"
 
 
 def find_inherited(module: ModuleType, library: str) -> Iterator[str]:
     """Find overrides, uses and accidental reuse of a base class's private members, also in mixins."""
-    for cls in own_classes(module):
-        inherited = {name for base in cls.__mro__ if package_of(base) == library for name in class_members(base)}
+    for cls in list_own_classes(module):
+        inherited = {name for base in cls.__mro__ if get_package(base) == library for name in find_class_members(base)}
         for base in cls.__mro__:
-            if inherited and package_of(base) == "zktui" and base.__module__ != ADAPTERS.get(library):
-                for name in class_members(base) & inherited:
+            if inherited and get_package(base) == "zktui" and base.__module__ != ADAPTERS.get(library):
+                for name in find_class_members(base) & inherited:
                     yield f"{base.__module__}.{base.__name__} overrides or uses {name}"
 
 
@@ -125,7 +133,7 @@ def test_only_the_adapter_uses_private_apis(modules: list[ModuleType], library: 
 
 
 @pytest.mark.parametrize("library", ADAPTERS)
-def test_the_cap_admits_no_minor_version_newer_than_the_installed_one(library: str) -> None:
+def test_version_cap_excludes_newer_minor_versions(library: str) -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]
     requirements = map(Requirement, [*project["dependencies"], *project["optional-dependencies"]["web"]])
     requirement = next(requirement for requirement in requirements if requirement.name == library.replace("_", "-"))

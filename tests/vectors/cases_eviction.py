@@ -1,108 +1,112 @@
-"""``pods/eviction``: each reply that there is, and what a refused or granted one leaves behind."""
+"""Cases for ``pods/eviction``: every kind of reply, and the state after an accepted or rejected eviction."""
 
 from __future__ import annotations
 
 from typing import Any
 
-from tests.vectors.client import MERGE, Case, Object, Wire
+from tests.vectors.client import MERGE_PATCH, Case, Object, Recorder
 
-OTHER = "11111111-2222-4333-8444-555555555555"
+WRONG_UID = "11111111-2222-4333-8444-555555555555"
 
 
-def eviction(name: str, version: str = "policy/v1", **options: Any) -> Object:
+def make_eviction(name: str, version: str = "policy/v1", **options: Any) -> Object:
     body: Object = {"apiVersion": version, "kind": "Eviction", "metadata": {"name": name}}
     return {**body, "deleteOptions": options} if options else body
 
 
-async def evict(wire: Wire, said: str, pod: str = "zk-0", query: str = "", **options: Any) -> Object:
-    return await wire.ask(said, "POST", wire.core("pods", pod, f"eviction{query}"), eviction(pod, **options))
+async def evict(recorder: Recorder, label: str, pod: str = "zk-0", query: str = "", **options: Any) -> Object:
+    return await recorder.record(
+        label, "POST", recorder.core_path("pods", pod, f"eviction{query}"), make_eviction(pod, **options)
+    )
 
 
-async def allowed(wire: Wire) -> None:
-    pod = await wire.make_pod("zk-0")
-    await wire.make_budget()
-    await evict(wire, "with its uid", preconditions={"uid": pod["metadata"]["uid"]}, gracePeriodSeconds=7)
-    await wire.ask("the pod after it", "GET", wire.core("pods", "zk-0"))
-    await wire.ask("the budget after it", "GET", wire.budget())
-    await evict(wire, "again, while it terminates", gracePeriodSeconds=60)
-    await wire.ask("the pod after the second", "GET", wire.core("pods", "zk-0"))
-    await evict(wire, "again, with another uid", preconditions={"uid": OTHER})
+async def evict_allowed(recorder: Recorder) -> None:
+    pod = await recorder.create_pod("zk-0")
+    await recorder.create_budget()
+    await evict(recorder, "with its uid", preconditions={"uid": pod["metadata"]["uid"]}, gracePeriodSeconds=7)
+    await recorder.record("the pod after it", "GET", recorder.core_path("pods", "zk-0"))
+    await recorder.record("the budget after it", "GET", recorder.budget_path())
+    await evict(recorder, "again, while it terminates", gracePeriodSeconds=60)
+    await recorder.record("the pod after the second", "GET", recorder.core_path("pods", "zk-0"))
+    await evict(recorder, "again, with another uid", preconditions={"uid": WRONG_UID})
 
 
-async def closed(wire: Wire) -> None:
-    await wire.make_pod("zk-0")
-    await wire.make_budget(disruptionsAllowed=0, currentHealthy=2)
-    await evict(wire, "too few healthy")
-    await evict(wire, "with another uid", preconditions={"uid": OTHER})
-    await evict(wire, "dry run", dryRun=["All"])
-    await wire.ask("the budget after it", "GET", wire.budget())
+async def evict_blocked_by_budget(recorder: Recorder) -> None:
+    await recorder.create_pod("zk-0")
+    await recorder.create_budget(disruptionsAllowed=0, currentHealthy=2)
+    await evict(recorder, "too few healthy")
+    await evict(recorder, "with another uid", preconditions={"uid": WRONG_UID})
+    await evict(recorder, "dry run", dryRun=["All"])
+    await recorder.record("the budget after it", "GET", recorder.budget_path())
 
 
-async def closed_otherwise(wire: Wire) -> None:
-    """The condition DisruptionAllowed has the last word."""
-    await wire.make_pod("zk-0")
-    await wire.make_budget(disruptionsAllowed=0)
-    await evict(wire, "no condition")
+async def evict_blocked_with_condition(recorder: Recorder) -> None:
+    """The `DisruptionAllowed` condition determines the message of the rejection."""
+    await recorder.create_pod("zk-0")
+    await recorder.create_budget(disruptionsAllowed=0)
+    await evict(recorder, "no condition")
     for reason, message in (("SyncFailed", "found no controllers for pod"), ("InsufficientPods", "so few"), ("X", "")):
-        told = {"type": "DisruptionAllowed", "status": "False", "reason": reason, "message": message}
-        told["lastTransitionTime"] = "2026-01-01T00:00:00Z"
-        await wire.do("PATCH", f"{wire.budget()}/status", {"status": {"conditions": [told]}}, MERGE)
-        await evict(wire, f"{reason} {message}".strip())
+        condition = {"type": "DisruptionAllowed", "status": "False", "reason": reason, "message": message}
+        condition["lastTransitionTime"] = "2026-01-01T00:00:00Z"
+        await recorder.send(
+            "PATCH", f"{recorder.budget_path()}/status", {"status": {"conditions": [condition]}}, MERGE_PATCH
+        )
+        await evict(recorder, f"{reason} {message}".strip())
 
 
-async def behind(wire: Wire) -> None:
-    """The controller has not seen the budget's newest generation: the one refusal that says when to come back."""
-    await wire.make_pod("zk-0")
-    await wire.make_budget()
-    await wire.do("PATCH", wire.budget(), {"spec": {"maxUnavailable": 2}}, MERGE)
-    await evict(wire, "status is behind")
-    await evict(wire, "status is behind, dry run", dryRun=["All"])
+async def evict_with_stale_budget(recorder: Recorder) -> None:
+    """The controller has not observed the PDB's newest generation. Only this rejection says when to retry."""
+    await recorder.create_pod("zk-0")
+    await recorder.create_budget()
+    await recorder.send("PATCH", recorder.budget_path(), {"spec": {"maxUnavailable": 2}}, MERGE_PATCH)
+    await evict(recorder, "status is behind")
+    await evict(recorder, "status is behind, dry run", dryRun=["All"])
 
 
-async def absent(wire: Wire) -> None:
-    await evict(wire, "no such pod", "zk-9")
-    await wire.make_pod("zk-0")
-    await evict(wire, "no budget")
-    await wire.ask("the pod after it", "GET", wire.core("pods", "zk-0"))
+async def evict_without_pod_or_budget(recorder: Recorder) -> None:
+    await evict(recorder, "no such pod", "zk-9")
+    await recorder.create_pod("zk-0")
+    await evict(recorder, "no budget")
+    await recorder.record("the pod after it", "GET", recorder.core_path("pods", "zk-0"))
 
 
-async def another_uid(wire: Wire) -> None:
-    """A refused eviction that spends the budget all the same."""
-    pod = await wire.make_pod("zk-0")
-    await wire.make_budget()
-    await evict(wire, "another uid", preconditions={"uid": OTHER})
-    await wire.ask("the budget after it", "GET", wire.budget())
-    await wire.ask("the pod after it", "GET", wire.core("pods", "zk-0"))
-    await evict(wire, "another uid, again", preconditions={"uid": OTHER})
-    await evict(wire, "its own uid", preconditions={"uid": pod["metadata"]["uid"]})
+async def evict_with_wrong_uid(recorder: Recorder) -> None:
+    """A rejected eviction still consumes one of the PDB's allowed disruptions."""
+    pod = await recorder.create_pod("zk-0")
+    await recorder.create_budget()
+    await evict(recorder, "another uid", preconditions={"uid": WRONG_UID})
+    await recorder.record("the budget after it", "GET", recorder.budget_path())
+    await recorder.record("the pod after it", "GET", recorder.core_path("pods", "zk-0"))
+    await evict(recorder, "another uid, again", preconditions={"uid": WRONG_UID})
+    await evict(recorder, "its own uid", preconditions={"uid": pod["metadata"]["uid"]})
 
 
-async def another_version(wire: Wire) -> None:
-    await wire.make_pod("zk-0")
-    await wire.make_budget()
-    await evict(wire, "another resourceVersion", preconditions={"resourceVersion": "1"})
-    await wire.ask("the budget after it", "GET", wire.budget())
+async def evict_with_wrong_resource_version(recorder: Recorder) -> None:
+    await recorder.create_pod("zk-0")
+    await recorder.create_budget()
+    await evict(recorder, "another resourceVersion", preconditions={"resourceVersion": "1"})
+    await recorder.record("the budget after it", "GET", recorder.budget_path())
 
 
-async def two_budgets(wire: Wire) -> None:
-    await wire.make_pod("zk-0")
-    await wire.make_budget()
-    await wire.make_budget("second")
-    await evict(wire, "two budgets")
+async def evict_with_two_budgets(recorder: Recorder) -> None:
+    await recorder.create_pod("zk-0")
+    await recorder.create_budget()
+    await recorder.create_budget("second")
+    await evict(recorder, "two budgets")
 
 
-async def empty_selector(wire: Wire) -> None:
-    await wire.make_pod("zk-0")
-    await wire.make_budget(spec={"selector": {}}, disruptionsAllowed=0)
-    await evict(wire, "a closed budget that selects everything")
-    await wire.make_pod("zk-1")
-    await wire.do("PATCH", wire.budget(), {"spec": {"selector": None}}, MERGE)
-    await evict(wire, "a closed budget without a selector", "zk-1")
+async def evict_with_empty_selector(recorder: Recorder) -> None:
+    await recorder.create_pod("zk-0")
+    await recorder.create_budget(spec={"selector": {}}, disruptionsAllowed=0)
+    await evict(recorder, "a closed budget that selects everything")
+    await recorder.create_pod("zk-1")
+    await recorder.send("PATCH", recorder.budget_path(), {"spec": {"selector": None}}, MERGE_PATCH)
+    await evict(recorder, "a closed budget without a selector", "zk-1")
 
 
-async def unready(wire: Wire) -> None:
-    """An unready pod with a closed budget: healthy others decide, or the policy."""
-    tries = (
+async def evict_unready_pod(recorder: Recorder) -> None:
+    """If a PDB allows no disruptions, the healthy count or the policy decides whether an unready pod is evicted."""
+    variants = (
         ("others enough", None, 2, 2),
         ("others too few", None, 1, 2),
         ("none wanted", None, 0, 0),
@@ -110,81 +114,85 @@ async def unready(wire: Wire) -> None:
         ("IfHealthyBudget, others too few", "IfHealthyBudget", 1, 2),
         ("AlwaysAllow, others too few", "AlwaysAllow", 0, 2),
     )
-    for place, (said, policy, healthy, desired) in enumerate(tries):
-        name = f"zk-{place}"
-        await wire.make_pod(name, ready=False)
-        await wire.make_budget(
+    for ordinal, (label, policy, healthy, desired) in enumerate(variants):
+        name = f"zk-{ordinal}"
+        await recorder.create_pod(name, ready=False)
+        await recorder.create_budget(
             spec={"unhealthyPodEvictionPolicy": policy} if policy else None,
             disruptionsAllowed=0,
             currentHealthy=healthy,
             desiredHealthy=desired,
         )
-        await evict(wire, said, name)
-        await wire.ask(f"the budget after it: {said}", "GET", wire.budget())
-        await wire.do("DELETE", wire.budget())
+        await evict(recorder, label, name)
+        await recorder.record(f"the budget after it: {label}", "GET", recorder.budget_path())
+        await recorder.send("DELETE", recorder.budget_path())
 
 
-async def behind_and_unready(wire: Wire) -> None:
-    await wire.make_pod("zk-0", ready=False)
-    await wire.make_budget(disruptionsAllowed=0, currentHealthy=2, observedGeneration=0)
-    await evict(wire, "others enough, status is behind")
-    await wire.make_pod("zk-1", ready=False)
-    await wire.do("PATCH", wire.budget(), {"spec": {"unhealthyPodEvictionPolicy": "AlwaysAllow"}}, MERGE)
-    await evict(wire, "AlwaysAllow, status is behind", "zk-1")
+async def evict_unready_pod_with_stale_budget(recorder: Recorder) -> None:
+    await recorder.create_pod("zk-0", ready=False)
+    await recorder.create_budget(disruptionsAllowed=0, currentHealthy=2, observedGeneration=0)
+    await evict(recorder, "others enough, status is behind")
+    await recorder.create_pod("zk-1", ready=False)
+    await recorder.send(
+        "PATCH", recorder.budget_path(), {"spec": {"unhealthyPodEvictionPolicy": "AlwaysAllow"}}, MERGE_PATCH
+    )
+    await evict(recorder, "AlwaysAllow, status is behind", "zk-1")
 
 
-async def no_budget_needed(wire: Wire) -> None:
-    """Pods that have not started or are finished go with a closed budget."""
-    await wire.make_budget(disruptionsAllowed=0, currentHealthy=0)
-    for place, phase in enumerate(("Pending", "Failed", "Succeeded", "Unknown")):
-        await wire.make_pod(f"zk-{place}", phase=phase, ready=False)
-        await evict(wire, phase, f"zk-{place}")
+async def evict_pod_that_is_not_running(recorder: Recorder) -> None:
+    """Pods that have not started or have finished are evicted even if the PDB allows no disruptions."""
+    await recorder.create_budget(disruptionsAllowed=0, currentHealthy=0)
+    for ordinal, phase in enumerate(("Pending", "Failed", "Succeeded", "Unknown")):
+        await recorder.create_pod(f"zk-{ordinal}", phase=phase, ready=False)
+        await evict(recorder, phase, f"zk-{ordinal}")
 
 
-async def dry_run(wire: Wire) -> None:
-    await wire.make_pod("zk-0")
-    await wire.make_budget()
-    await evict(wire, "by its options", dryRun=["All"])
-    await evict(wire, "by the query", query="?dryRun=All")
-    await evict(wire, "by the query, another uid", query="?dryRun=All", preconditions={"uid": OTHER})
-    await evict(wire, "no such run", dryRun=["Some"])
-    await wire.ask("the budget after it", "GET", wire.budget())
-    await wire.ask("the pod after it", "GET", wire.core("pods", "zk-0"))
+async def evict_dry_run(recorder: Recorder) -> None:
+    await recorder.create_pod("zk-0")
+    await recorder.create_budget()
+    await evict(recorder, "by its options", dryRun=["All"])
+    await evict(recorder, "by the query", query="?dryRun=All")
+    await evict(recorder, "by the query, another uid", query="?dryRun=All", preconditions={"uid": WRONG_UID})
+    await evict(recorder, "no such run", dryRun=["Some"])
+    await recorder.record("the budget after it", "GET", recorder.budget_path())
+    await recorder.record("the pod after it", "GET", recorder.core_path("pods", "zk-0"))
 
 
-async def malformed(wire: Wire) -> None:
-    await wire.make_pod("zk-0")
-    path = wire.core("pods", "zk-0", "eviction")
-    await wire.ask("another name", "POST", path, eviction("zk-1"))
-    await wire.ask("no name", "POST", path, {"apiVersion": "policy/v1", "kind": "Eviction"})
-    await wire.ask("another kind", "POST", path, {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "zk-0"}})
-    await wire.ask("no JSON", "POST", path, "{", headers={"Content-Type": "application/json"})
-    await wire.ask("read", "GET", path)
-    await evict(wire, "grace below nothing", gracePeriodSeconds=-5, dryRun=["All"])
-    await evict(wire, "both propagation and orphans", propagationPolicy="Orphan", orphanDependents=True)
-    await wire.ask("the older version", "POST", path, eviction("zk-0", "policy/v1beta1"))
+async def evict_malformed(recorder: Recorder) -> None:
+    await recorder.create_pod("zk-0")
+    path = recorder.core_path("pods", "zk-0", "eviction")
+    await recorder.record("another name", "POST", path, make_eviction("zk-1"))
+    await recorder.record("no name", "POST", path, {"apiVersion": "policy/v1", "kind": "Eviction"})
+    await recorder.record(
+        "another kind", "POST", path, {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "zk-0"}}
+    )
+    await recorder.record("no JSON", "POST", path, "{", headers={"Content-Type": "application/json"})
+    await recorder.record("read", "GET", path)
+    await evict(recorder, "grace below nothing", gracePeriodSeconds=-5, dryRun=["All"])
+    await evict(recorder, "both propagation and orphans", propagationPolicy="Orphan", orphanDependents=True)
+    await recorder.record("the older version", "POST", path, make_eviction("zk-0", "policy/v1beta1"))
 
 
-async def not_permitted(wire: Wire) -> None:
-    await wire.make_pod("zk-0")
-    path = wire.core("pods", "zk-0", "eviction")
-    await wire.ask("no rights", "POST", path, eviction("zk-0"), denied=("create", "pods/eviction"))
+async def evict_forbidden(recorder: Recorder) -> None:
+    await recorder.create_pod("zk-0")
+    path = recorder.core_path("pods", "zk-0", "eviction")
+    await recorder.record("no rights", "POST", path, make_eviction("zk-0"), denied=("create", "pods/eviction"))
 
 
 CASES: dict[str, Case] = {
-    "eviction-allowed": allowed,
-    "eviction-closed": closed,
-    "eviction-closed-otherwise": closed_otherwise,
-    "eviction-behind": behind,
-    "eviction-absent": absent,
-    "eviction-another-uid": another_uid,
-    "eviction-another-version": another_version,
-    "eviction-two-budgets": two_budgets,
-    "eviction-empty-selector": empty_selector,
-    "eviction-unready": unready,
-    "eviction-behind-and-unready": behind_and_unready,
-    "eviction-no-budget-needed": no_budget_needed,
-    "eviction-dry-run": dry_run,
-    "eviction-malformed": malformed,
-    "eviction-not-permitted": not_permitted,
+    "eviction-allowed": evict_allowed,
+    "eviction-closed": evict_blocked_by_budget,
+    "eviction-closed-otherwise": evict_blocked_with_condition,
+    "eviction-behind": evict_with_stale_budget,
+    "eviction-absent": evict_without_pod_or_budget,
+    "eviction-another-uid": evict_with_wrong_uid,
+    "eviction-another-version": evict_with_wrong_resource_version,
+    "eviction-two-budgets": evict_with_two_budgets,
+    "eviction-empty-selector": evict_with_empty_selector,
+    "eviction-unready": evict_unready_pod,
+    "eviction-behind-and-unready": evict_unready_pod_with_stale_budget,
+    "eviction-no-budget-needed": evict_pod_that_is_not_running,
+    "eviction-dry-run": evict_dry_run,
+    "eviction-malformed": evict_malformed,
+    "eviction-not-permitted": evict_forbidden,
 }

@@ -1,4 +1,4 @@
-"""Reading: objects, lists in pages and of a moment, what is told when that moment is gone, and tables."""
+"""Cases for reads: single objects, paginated lists, lists at a resource version, expired versions, and tables."""
 
 from __future__ import annotations
 
@@ -7,142 +7,156 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from tests.deadline import DEADLINE
-from tests.vectors.client import MERGE, TABLE, Case, Object, Wire, pod_body
+from tests.vectors.client import ACCEPT_TABLE, MERGE_PATCH, Case, Object, Recorder, make_pod_body
 
-METADATA = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io,application/json"
-METADATA_LIST = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io,application/json"
-
-
-async def objects(wire: Wire) -> None:
-    await wire.make_pod("zk-0")
-    await wire.ask("a pod", "GET", wire.core("pods", "zk-0"))
-    await wire.ask("its status", "GET", wire.core("pods", "zk-0", "status"))
-    await wire.ask("no such pod", "GET", wire.core("pods", "zk-9"))
-    await wire.ask("no such budget", "GET", wire.budget())
-    await wire.ask("no such node", "GET", "/api/v1/nodes/nowhere")
-    await wire.ask("no such resource", "GET", wire.core("zookeepers"))
-    await wire.ask("no such group", "GET", wire.group("nowhere.example", "things"))
-    await wire.ask("no such version", "GET", "/apis/apps/v9/statefulsets")
-    await wire.ask("no such subresource", "GET", wire.core("pods", "zk-0", "nothing"))
-    await wire.ask("no such namespace", "GET", "/api/v1/namespaces/nowhere/pods")
-    await wire.ask("only the metadata", "GET", wire.core("pods", "zk-0"), headers={"Accept": METADATA})
-    await wire.ask("only the metadata of all", "GET", wire.core("pods"), headers={"Accept": METADATA_LIST})
-    await wire.ask("not as XML", "GET", wire.core("pods"), headers={"Accept": "text/xml"})
+ACCEPT_METADATA = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io,application/json"
+ACCEPT_METADATA_LIST = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io,application/json"
 
 
-async def pages(wire: Wire) -> None:
+async def read_objects(recorder: Recorder) -> None:
+    await recorder.create_pod("zk-0")
+    await recorder.record("a pod", "GET", recorder.core_path("pods", "zk-0"))
+    await recorder.record("its status", "GET", recorder.core_path("pods", "zk-0", "status"))
+    await recorder.record("no such pod", "GET", recorder.core_path("pods", "zk-9"))
+    await recorder.record("no such budget", "GET", recorder.budget_path())
+    await recorder.record("no such node", "GET", "/api/v1/nodes/nowhere")
+    await recorder.record("no such resource", "GET", recorder.core_path("zookeepers"))
+    await recorder.record("no such group", "GET", recorder.group_path("nowhere.example", "things"))
+    await recorder.record("no such version", "GET", "/apis/apps/v9/statefulsets")
+    await recorder.record("no such subresource", "GET", recorder.core_path("pods", "zk-0", "nothing"))
+    await recorder.record("no such namespace", "GET", "/api/v1/namespaces/nowhere/pods")
+    await recorder.record(
+        "only the metadata", "GET", recorder.core_path("pods", "zk-0"), headers={"Accept": ACCEPT_METADATA}
+    )
+    await recorder.record(
+        "only the metadata of all", "GET", recorder.core_path("pods"), headers={"Accept": ACCEPT_METADATA_LIST}
+    )
+    await recorder.record("not as XML", "GET", recorder.core_path("pods"), headers={"Accept": "text/xml"})
+
+
+async def read_pages(recorder: Recorder) -> None:
     for number in range(3):
-        await wire.make_pod(f"zk-{number}")
-    pods = wire.core("pods")
-    first = await wire.ask("the first two", "GET", f"{pods}?limit=2")
+        await recorder.create_pod(f"zk-{number}")
+    pods = recorder.core_path("pods")
+    first = await recorder.record("the first two", "GET", f"{pods}?limit=2")
     token = first["metadata"]["continue"]
-    await wire.ask("the rest", "GET", f"{pods}?limit=2&continue={token}")
-    await wire.ask("the first two of a selection", "GET", f"{pods}?limit=2&labelSelector=app%3Dzk")
-    await wire.ask("one of them as a table", "GET", f"{pods}?limit=1", headers={"Accept": TABLE})
-    await wire.ask("no token", "GET", f"{pods}?continue=nonsense")
-    await wire.ask("a token and a version", "GET", f"{pods}?continue={token}&resourceVersion=5")
+    await recorder.record("the rest", "GET", f"{pods}?limit=2&continue={token}")
+    await recorder.record("the first two of a selection", "GET", f"{pods}?limit=2&labelSelector=app%3Dzk")
+    await recorder.record("one of them as a table", "GET", f"{pods}?limit=1", headers={"Accept": ACCEPT_TABLE})
+    await recorder.record("no token", "GET", f"{pods}?continue=nonsense")
+    await recorder.record("a token and a version", "GET", f"{pods}?continue={token}&resourceVersion=5")
 
 
-async def selectors(wire: Wire) -> None:
-    await wire.make_pod("zk-0", node="node-7")
-    pods = wire.core("pods")
-    await wire.ask("of one node", "GET", f"{pods}?fieldSelector=spec.nodeName%3Dnode-7")
-    await wire.ask("of no node", "GET", f"{pods}?fieldSelector=spec.nodeName%3Dnode-8")
-    await wire.ask("a field that is none", "GET", f"{pods}?fieldSelector=spec.nonsense%3D1")
-    await wire.ask("a field selector that is none", "GET", f"{pods}?fieldSelector=nonsense")
-    await wire.ask("a label selector that is none", "GET", f"{pods}?labelSelector=%3D%3D%3D")
+async def read_with_selectors(recorder: Recorder) -> None:
+    await recorder.create_pod("zk-0", node="node-7")
+    pods = recorder.core_path("pods")
+    await recorder.record("of one node", "GET", f"{pods}?fieldSelector=spec.nodeName%3Dnode-7")
+    await recorder.record("of no node", "GET", f"{pods}?fieldSelector=spec.nodeName%3Dnode-8")
+    await recorder.record("a field that is none", "GET", f"{pods}?fieldSelector=spec.nonsense%3D1")
+    await recorder.record("a field selector that is none", "GET", f"{pods}?fieldSelector=nonsense")
+    await recorder.record("a label selector that is none", "GET", f"{pods}?labelSelector=%3D%3D%3D")
 
 
-async def versions(wire: Wire) -> None:
-    first = await wire.do("POST", wire.core("configmaps"), {"metadata": {"name": "one"}})
-    await wire.do("POST", wire.core("configmaps"), {"metadata": {"name": "two"}})
-    path, version = wire.core("configmaps"), first["metadata"]["resourceVersion"]
+async def read_at_resource_versions(recorder: Recorder) -> None:
+    first = await recorder.send("POST", recorder.core_path("configmaps"), {"metadata": {"name": "one"}})
+    await recorder.send("POST", recorder.core_path("configmaps"), {"metadata": {"name": "two"}})
+    path, version = recorder.core_path("configmaps"), first["metadata"]["resourceVersion"]
     exact = f"{path}?resourceVersionMatch=Exact&resourceVersion={version}"
-    await wire.ask("of that moment", "GET", exact)
-    await wire.ask("not older than that", "GET", f"{path}?resourceVersionMatch=NotOlderThan&resourceVersion={version}")
-    await wire.ask("a match without a version", "GET", f"{path}?resourceVersionMatch=Exact")
-    await wire.ask("no such match", "GET", f"{path}?resourceVersionMatch=Roughly&resourceVersion={version}")
-    await wire.ask("exactly any", "GET", f"{path}?resourceVersionMatch=Exact&resourceVersion=0")
-    await wire.ask("no version", "GET", f"{path}?resourceVersion=nonsense")
-    await wire.ask("a version to come", "GET", f"{path}?resourceVersion=999999999")
-    await wire.ask("exactly one to come", "GET", f"{path}?resourceVersionMatch=Exact&resourceVersion=999999999")
+    await recorder.record("of that moment", "GET", exact)
+    await recorder.record(
+        "not older than that", "GET", f"{path}?resourceVersionMatch=NotOlderThan&resourceVersion={version}"
+    )
+    await recorder.record("a match without a version", "GET", f"{path}?resourceVersionMatch=Exact")
+    await recorder.record("no such match", "GET", f"{path}?resourceVersionMatch=Roughly&resourceVersion={version}")
+    await recorder.record("exactly any", "GET", f"{path}?resourceVersionMatch=Exact&resourceVersion=0")
+    await recorder.record("no version", "GET", f"{path}?resourceVersion=nonsense")
+    await recorder.record("a version to come", "GET", f"{path}?resourceVersion=999999999")
+    await recorder.record("exactly one to come", "GET", f"{path}?resourceVersionMatch=Exact&resourceVersion=999999999")
 
 
-async def gone(wire: Wire) -> None:
-    """The three forms of 410: for an exact list, for a continue token, and inside a watch."""
-    maps = wire.core("configmaps")
+async def read_expired_versions(recorder: Recorder) -> None:
+    """Record the three forms of 410 Gone: for an exact list, for a continue token, and inside a watch."""
+    configmaps = recorder.core_path("configmaps")
     names = ("one", "two", "three")
-    made = [await wire.do("POST", maps, {"metadata": {"name": name}}) for name in names]
-    version = made[1]["metadata"]["resourceVersion"]
-    first = await wire.do("GET", f"{maps}?limit=1")
-    await wire.do("PATCH", f"{maps}/two", {"data": {"a": "1"}}, MERGE)
-    await wire.server.compact()
+    created = [await recorder.send("POST", configmaps, {"metadata": {"name": name}}) for name in names]
+    version = created[1]["metadata"]["resourceVersion"]
+    first = await recorder.send("GET", f"{configmaps}?limit=1")
+    await recorder.send("PATCH", f"{configmaps}/two", {"data": {"a": "1"}}, MERGE_PATCH)
+    await recorder.server.compact()
     token = first["metadata"]["continue"]
-    wire.normal.learn(first)
-    old = f"{maps}?limit=1&continue={token}"
-    exact = f"{maps}?resourceVersionMatch=Exact&resourceVersion={version}"
-    await _expired(wire, old)
-    await _expired(wire, exact)
-    refused = await wire.ask("an old continue token", "GET", old)
-    await wire.ask("with the fresh token", "GET", f"{maps}?limit=1&continue={refused['metadata']['continue']}")
-    await wire.ask("of a moment long ago", "GET", exact)
-    await wire.watch("a watch from long ago", f"{maps}?watch=true&resourceVersion=1", bool)
-    await wire.watch(
+    recorder.normalizer.collect_tokens(first)
+    expired_page = f"{configmaps}?limit=1&continue={token}"
+    exact = f"{configmaps}?resourceVersionMatch=Exact&resourceVersion={version}"
+    await _wait_for_expiry(recorder, expired_page)
+    await _wait_for_expiry(recorder, exact)
+    rejection = await recorder.record("an old continue token", "GET", expired_page)
+    await recorder.record(
+        "with the fresh token", "GET", f"{configmaps}?limit=1&continue={rejection['metadata']['continue']}"
+    )
+    await recorder.record("of a moment long ago", "GET", exact)
+    await recorder.record_watch("a watch from long ago", f"{configmaps}?watch=true&resourceVersion=1", bool)
+    await recorder.record_watch(
         "a watch from long ago, with bookmarks",
-        f"{maps}?watch=true&resourceVersion=1&allowWatchBookmarks=true",
+        f"{configmaps}?watch=true&resourceVersion=1&allowWatchBookmarks=true",
         bool,
     )
 
 
-async def _expired(wire: Wire, path: str) -> None:
-    """Wait until the server says so: it learns of a compaction in its own time, which on a busy machine is long."""
+async def _wait_for_expiry(recorder: Recorder, path: str) -> None:
+    """Wait until the path returns 410. The server learns of a compaction late, especially on a busy machine."""
     async with asyncio.timeout(4 * DEADLINE):
         while True:
-            async with wire.server.session.get(path) as reply:
+            async with recorder.server.session.get(path) as reply:
                 if reply.status == 410:
                     return
             await asyncio.sleep(0.1)
 
 
-async def tables(wire: Wire) -> None:
-    await wire.make_pod("zk-0", node="node-7")
-    await wire.make_pod("zk-1", ready=False)
-    await wire.do("POST", wire.core("pods"), pod_body("zk-2", None))
-    as_table = {"Accept": TABLE}
-    pods = wire.core("pods")
-    await wire.ask("pods", "GET", pods, headers=as_table)
-    await wire.ask("one pod", "GET", f"{pods}/zk-0", headers=as_table)
-    await wire.ask("pods without objects", "GET", f"{pods}?includeObject=None", headers=as_table)
-    await wire.ask("a pod, whole", "GET", f"{pods}/zk-2?includeObject=Object", headers=as_table)
-    await wire.ask("pods, included otherwise", "GET", f"{pods}?includeObject=Half", headers=as_table)
-    await wire.ask("no such pod", "GET", f"{pods}/zk-9", headers=as_table)
-    await wire.ask("no pods", "GET", f"{pods}?labelSelector=app%3Dnothing", headers=as_table)
-    await wire.make_budget()
-    share = {"minAvailable": "60%", "maxUnavailable": None}
-    await wire.make_budget("share", spec=share, disruptionsAllowed=0)
-    await wire.ask("budgets", "GET", wire.group("policy", "poddisruptionbudgets"), headers=as_table)
-    sets = wire.group("apps", "statefulsets")
-    await wire.do("POST", sets, stateful_set())
-    await wire.ask("stateful sets", "GET", sets, headers=as_table)
-    await wire.ask("one stateful set", "GET", f"{sets}/zk", headers=as_table)
-    await _nodes_as_table(wire)
+async def read_tables(recorder: Recorder) -> None:
+    await recorder.create_pod("zk-0", node="node-7")
+    await recorder.create_pod("zk-1", ready=False)
+    await recorder.send("POST", recorder.core_path("pods"), make_pod_body("zk-2", None))
+    as_table = {"Accept": ACCEPT_TABLE}
+    pods = recorder.core_path("pods")
+    await recorder.record("pods", "GET", pods, headers=as_table)
+    await recorder.record("one pod", "GET", f"{pods}/zk-0", headers=as_table)
+    await recorder.record("pods without objects", "GET", f"{pods}?includeObject=None", headers=as_table)
+    await recorder.record("a pod, whole", "GET", f"{pods}/zk-2?includeObject=Object", headers=as_table)
+    await recorder.record("pods, included otherwise", "GET", f"{pods}?includeObject=Half", headers=as_table)
+    await recorder.record("no such pod", "GET", f"{pods}/zk-9", headers=as_table)
+    await recorder.record("no pods", "GET", f"{pods}?labelSelector=app%3Dnothing", headers=as_table)
+    await recorder.create_budget()
+    percentage_spec = {"minAvailable": "60%", "maxUnavailable": None}
+    await recorder.create_budget("share", spec=percentage_spec, disruptionsAllowed=0)
+    await recorder.record("budgets", "GET", recorder.group_path("policy", "poddisruptionbudgets"), headers=as_table)
+    statefulsets = recorder.group_path("apps", "statefulsets")
+    await recorder.send("POST", statefulsets, make_statefulset_body())
+    await recorder.record("stateful sets", "GET", statefulsets, headers=as_table)
+    await recorder.record("one stateful set", "GET", f"{statefulsets}/zk", headers=as_table)
+    await _read_node_tables(recorder)
 
 
-def stateful_set(**spec: Any) -> Object:
+def make_statefulset_body(**spec: Any) -> Object:
     labels = {"app": "zk"}
     template = {"metadata": {"labels": labels}, "spec": {"containers": [{"name": "c", "image": "i:1"}]}}
-    whole = {"serviceName": "zk-hs", "replicas": 3, "selector": {"matchLabels": labels}, "template": template, **spec}
-    return {"metadata": {"name": "zk"}, "spec": whole}
+    full_spec = {
+        "serviceName": "zk-hs",
+        "replicas": 3,
+        "selector": {"matchLabels": labels},
+        "template": template,
+        **spec,
+    }
+    return {"metadata": {"name": "zk"}, "spec": full_spec}
 
 
-async def _nodes_as_table(wire: Wire) -> None:
-    await with_node(wire, "table-node", lambda: _ask_nodes(wire))
+async def _read_node_tables(recorder: Recorder) -> None:
+    await run_with_node(recorder, "table-node", lambda: _record_node_tables(recorder))
 
 
-async def _ask_nodes(wire: Wire) -> None:
-    one = "/api/v1/nodes?fieldSelector=metadata.name%3Dtable-node"
-    info = dict.fromkeys(NODE_INFO, "")
-    info |= {
+async def _record_node_tables(recorder: Recorder) -> None:
+    node_query = "/api/v1/nodes?fieldSelector=metadata.name%3Dtable-node"
+    node_info = dict.fromkeys(NODE_INFO_FIELDS, "")
+    node_info |= {
         "kubeletVersion": "v1.37.2",
         "osImage": "Debian",
         "kernelVersion": "6.1",
@@ -151,34 +165,34 @@ async def _ask_nodes(wire: Wire) -> None:
     status: Object = {
         "conditions": [{"type": "Ready", "status": "True"}],
         "addresses": [{"type": "InternalIP", "address": "10.0.0.1"}],
-        "nodeInfo": info,
+        "nodeInfo": node_info,
     }
-    await wire.ask("a node that never spoke", "GET", one, headers={"Accept": TABLE})
-    await wire.do("PATCH", "/api/v1/nodes/table-node/status", {"status": status}, MERGE)
-    await wire.do("PATCH", "/api/v1/nodes/table-node", {"spec": {"unschedulable": True}}, MERGE)
-    await wire.ask("a cordoned node", "GET", one, headers={"Accept": TABLE})
+    await recorder.record("a node that never spoke", "GET", node_query, headers={"Accept": ACCEPT_TABLE})
+    await recorder.send("PATCH", "/api/v1/nodes/table-node/status", {"status": status}, MERGE_PATCH)
+    await recorder.send("PATCH", "/api/v1/nodes/table-node", {"spec": {"unschedulable": True}}, MERGE_PATCH)
+    await recorder.record("a cordoned node", "GET", node_query, headers={"Accept": ACCEPT_TABLE})
 
 
-NODE_INFO = (
+NODE_INFO_FIELDS = (
     *("architecture", "bootID", "containerRuntimeVersion", "kernelVersion", "kubeProxyVersion", "kubeletVersion"),
     *("machineID", "operatingSystem", "osImage", "systemUUID"),
 )
 
 
-async def with_node(wire: Wire, name: str, then: Callable[[], Awaitable[None]]) -> None:
-    """Make a node without taints, do that, and remove the node: nodes have no namespace to be told apart by."""
+async def run_with_node(recorder: Recorder, name: str, action: Callable[[], Awaitable[None]]) -> None:
+    """Create an untainted node, run `action`, and delete the node. Nodes have no namespace that isolates the cases."""
     path = f"/api/v1/nodes/{name}"
-    await wire.do("POST", "/api/v1/nodes", {"metadata": {"name": name}})
-    await wire.do("PATCH", path, {"spec": {"taints": None}}, MERGE)
-    await then()
-    await wire.do("DELETE", path)
+    await recorder.send("POST", "/api/v1/nodes", {"metadata": {"name": name}})
+    await recorder.send("PATCH", path, {"spec": {"taints": None}}, MERGE_PATCH)
+    await action()
+    await recorder.send("DELETE", path)
 
 
 CASES: dict[str, Case] = {
-    "reading-objects": objects,
-    "reading-pages": pages,
-    "reading-selectors": selectors,
-    "reading-versions": versions,
-    "reading-gone": gone,
-    "reading-tables": tables,
+    "reading-objects": read_objects,
+    "reading-pages": read_pages,
+    "reading-selectors": read_with_selectors,
+    "reading-versions": read_at_resource_versions,
+    "reading-gone": read_expired_versions,
+    "reading-tables": read_tables,
 }

@@ -1,4 +1,4 @@
-"""One API server, asked over HTTP: a case's requests, and what came back, without what differs from run to run."""
+"""Sends a case's requests to one API server over HTTP, and records the normalized replies."""
 
 from __future__ import annotations
 
@@ -12,65 +12,67 @@ from typing import Any, Protocol, cast
 import aiohttp
 
 from tests.deadline import DEADLINE
-from tests.vectors.normalize import Normal
+from tests.vectors.normalize import Normalizer
 
 Object = dict[str, Any]
 Exchange = Object
-"""``name``, ``request`` (method, path, and where there are any: headers, body, denied), ``reply`` (status, headers,
-and one of body, text, events, messages)."""
+"""One recorded request and its reply.
 
-KEPT = ("Allow", "Content-Type", "Retry-After", "Warning", "WWW-Authenticate")
-"""Reply headers that a client may act on."""
+The keys are ``name``, ``request`` (method, path, and optionally headers, body and denied) and ``reply`` (status,
+headers, and one of body, text, events and messages).
+"""
 
-"""Seconds that one reply, or one event of a watch, may take."""
-
-MERGE = "application/merge-patch+json"
-TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
+RECORDED_HEADERS = ("Allow", "Content-Type", "Retry-After", "Warning", "WWW-Authenticate")
+"""The reply headers that a client may act on."""
 
 
-class Server(Protocol):
-    """A server under test, with what can't be said over its own API."""
+MERGE_PATCH = "application/merge-patch+json"
+ACCEPT_TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
+
+
+class ServerUnderTest(Protocol):
+    """An API server under test, with the controls that its own API does not offer."""
 
     @property
     def session(self) -> aiohttp.ClientSession:
-        """Requests of an administrator, by paths."""
+        """A session with an administrator's credentials, which takes paths as URLs."""
         ...
 
     @property
-    def nobody(self) -> aiohttp.ClientSession:
-        """Requests without credentials."""
+    def anonymous_session(self) -> aiohttp.ClientSession:
+        """A session without credentials."""
         ...
 
-    def denied(self, verb: str, resource: str) -> AbstractContextManager[dict[str, str]]:
-        """Headers that make a request one of user zktui-demo, who may do anything but that, inside the context."""
+    def deny(self, verb: str, resource: str) -> AbstractContextManager[dict[str, str]]:
+        """Yield the headers for the user zktui-demo, who may do anything but this inside the context."""
         ...
 
     async def compact(self) -> None:
-        """Make the storage forget every version but the present one."""
+        """Make the storage discard every resource version but the current one."""
         ...
 
-    async def kubelet_ready(self) -> None:
-        """Wait for a node named node-1 whose kubelet runs pods. Fails where the server has none."""
+    async def wait_for_kubelet(self) -> None:
+        """Wait for a node named node-1 whose kubelet runs pods. Fail if the server has no such node."""
         ...
 
 
-Case = Callable[["Wire"], Awaitable[None]]
+Case = Callable[["Recorder"], Awaitable[None]]
 
 
 @dataclass
-class Wire:
-    """A case's way to its server, and the record of what was said. Each case has a namespace of its own."""
+class Recorder:
+    """Sends the requests of one case and records the exchanges. Each case has its own namespace."""
 
-    server: Server
+    server: ServerUnderTest
     namespace: str
     exchanges: list[Exchange] = field(default_factory=list[Exchange])
-    normal: Normal = field(default_factory=Normal)
+    normalizer: Normalizer = field(default_factory=Normalizer)
 
-    # -- unrecorded: making the state that a case is about ----------------------------------------------
+    # --- unrecorded requests, which set up the state for a case ---
 
-    async def do(self, method: str, path: str, body: Any = None, kind: str = "application/json") -> Object:
-        """Send a request that has to succeed, and isn't part of the record. The decoded reply."""
-        headers = {"Content-Type": kind} if body is not None else {}
+    async def send(self, method: str, path: str, body: Any = None, content_type: str = "application/json") -> Object:
+        """Send an unrecorded request that must succeed, and return the decoded reply."""
+        headers = {"Content-Type": content_type} if body is not None else {}
         data = json.dumps(body) if body is not None else None
         async with self.server.session.request(method, path, data=data, headers=headers) as reply:
             text = await reply.text()
@@ -78,26 +80,28 @@ class Wire:
                 raise AssertionError(f"{method} {path}: {reply.status} {text}")
             return cast("Object", json.loads(text))
 
-    async def begin(self) -> None:
-        """Make the namespace, and the ServiceAccount without which it takes no pods, unless a controller was first."""
-        await self.do("POST", "/api/v1/namespaces", {"metadata": {"name": self.namespace}})
+    async def create_namespace(self) -> None:
+        """Create the namespace, and the ServiceAccount that its pods need unless a controller has created it."""
+        await self.send("POST", "/api/v1/namespaces", {"metadata": {"name": self.namespace}})
         account: Object = {"metadata": {"name": "default"}}
         path = f"/api/v1/namespaces/{self.namespace}/serviceaccounts"
         async with self.server.session.post(path, json=account) as reply:
             assert reply.status in (201, 409), await reply.text()
 
-    def core(self, *rest: str) -> str:
+    def core_path(self, *rest: str) -> str:
         return "/".join([f"/api/v1/namespaces/{self.namespace}", *rest])
 
-    def group(self, group: str, *rest: str) -> str:
-        return "/".join([f"/apis/{group}/v1/namespaces/{self.namespace}", *rest])
+    def group_path(self, group_path: str, *rest: str) -> str:
+        return "/".join([f"/apis/{group_path}/v1/namespaces/{self.namespace}", *rest])
 
-    def budget(self, name: str = "zk-pdb") -> str:
-        return self.group("policy", "poddisruptionbudgets", name)
+    def budget_path(self, name: str = "zk-pdb") -> str:
+        return self.group_path("policy", "poddisruptionbudgets", name)
 
-    async def make_pod(self, name: str, *, ready: bool = True, phase: str = "Running", node: str = "nowhere") -> Object:
-        """A pod of the ensemble whose status says so; nothing runs."""
-        pod = await self.do("POST", self.core("pods"), pod_body(name, node))
+    async def create_pod(
+        self, name: str, *, ready: bool = True, phase: str = "Running", node: str = "nowhere"
+    ) -> Object:
+        """Create a pod with the ensemble's labels and set its status. Nothing runs."""
+        pod = await self.send("POST", self.core_path("pods"), make_pod_body(name, node))
         conditions = [{"type": "Ready", "status": str(ready)}]
         status: Object = {"phase": phase, "conditions": conditions}
         if phase == "Running":
@@ -107,21 +111,23 @@ class Wire:
             ]
             status["podIP"] = "10.0.0.7"
             status["podIPs"] = [{"ip": "10.0.0.7"}]
-        await self.do("PATCH", self.core("pods", name, "status"), {"status": status}, MERGE)
+        await self.send("PATCH", self.core_path("pods", name, "status"), {"status": status}, MERGE_PATCH)
         return pod
 
-    async def make_budget(self, name: str = "zk-pdb", *, spec: Object | None = None, **status: Any) -> Object:
-        """A budget whose status is as the disruption controller left it: open for one of three unless told else."""
-        wanted = {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "zk"}}, **(spec or {})}
-        path = self.group("policy", "poddisruptionbudgets")
-        await self.do("POST", path, {"metadata": {"name": name}, "spec": wanted})
+    async def create_budget(self, name: str = "zk-pdb", *, spec: Object | None = None, **status: Any) -> Object:
+        """Create a PDB with a status as the disruption controller sets it. By default one of three pods may be
+        evicted.
+        """
+        full_spec = {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "zk"}}, **(spec or {})}
+        path = self.group_path("policy", "poddisruptionbudgets")
+        await self.send("POST", path, {"metadata": {"name": name}, "spec": full_spec})
         counts = {"currentHealthy": 3, "desiredHealthy": 2, "expectedPods": 3, "disruptionsAllowed": 1}
-        now = {"observedGeneration": 1, **counts, **status}
-        return await self.do("PATCH", f"{path}/{name}/status", {"status": now}, MERGE)
+        full_status = {"observedGeneration": 1, **counts, **status}
+        return await self.send("PATCH", f"{path}/{name}/status", {"status": full_status}, MERGE_PATCH)
 
-    # -- recorded ---------------------------------------------------------------------------------------
+    # --- recorded requests ---
 
-    async def ask(
+    async def record(
         self,
         name: str,
         method: str,
@@ -130,109 +136,111 @@ class Wire:
         *,
         headers: dict[str, str] | None = None,
         denied: tuple[str, str] | None = None,
-        nobody: bool = False,
+        anonymous: bool = False,
     ) -> Any:
-        """Send a request and record it with its reply; the reply's body as it came.
+        """Send a request, record the exchange, and return the reply's body without normalizing it.
 
-        ``body`` is sent as JSON, or as it is when it is text.
+        A ``body`` that is a string is sent unchanged, and any other as JSON.
         """
-        said = dict(headers or {})
-        request: Object = {"method": method, "path": path, **({"headers": said} if said else {})}
+        request_headers = dict(headers or {})
+        request: Object = {"method": method, "path": path, **({"headers": request_headers} if request_headers else {})}
         data: str | None = None
         if body is not None:
             data = body if isinstance(body, str) else json.dumps(body)
-            said.setdefault("Content-Type", "application/json")
+            request_headers.setdefault("Content-Type", "application/json")
             request["body"] = body
             if not isinstance(body, str):
-                request["headers"] = said
-        session = self.server.nobody if nobody else self.server.session
-        if nobody:
+                request["headers"] = request_headers
+        session = self.server.anonymous_session if anonymous else self.server.session
+        if anonymous:
             request["nobody"] = True
         if denied is None:
-            reply, came = await self._send(session, method, path, data, said)
+            reply, payload = await self._fetch(session, method, path, data, request_headers)
         else:
             request["denied"] = list(denied)
-            with self.server.denied(*denied) as more:
-                reply, came = await self._send(session, method, path, data, {**said, **more})
-        self._record(name, request, reply)
-        return came
+            with self.server.deny(*denied) as user_headers:
+                reply, payload = await self._fetch(session, method, path, data, {**request_headers, **user_headers})
+        self._store(name, request, reply)
+        return payload
 
-    async def _send(
+    async def _fetch(
         self, session: aiohttp.ClientSession, method: str, path: str, data: str | None, headers: dict[str, str]
     ) -> tuple[Object, Any]:
         async with asyncio.timeout(DEADLINE), session.request(method, path, data=data, headers=headers) as reply:
             text = await reply.text()
-            answer: Object = {"status": reply.status, "headers": kept(reply)}
+            recorded: Object = {"status": reply.status, "headers": select_headers(reply)}
             if reply.content_type == "application/json":
-                came = json.loads(text)
-                return {**answer, "body": came}, came
-            return {**answer, "text": text}, text
+                payload = json.loads(text)
+                return {**recorded, "body": payload}, payload
+            return {**recorded, "text": text}, text
 
-    async def watch(
+    async def record_watch(
         self,
         name: str,
         path: str,
         until: Callable[[list[Object]], bool],
         *,
         headers: dict[str, str] | None = None,
-        meanwhile: Callable[[], Awaitable[object]] | None = None,
+        while_open: Callable[[], Awaitable[object]] | None = None,
     ) -> list[Object]:
-        """Record a watch's events until ``until`` holds for them, or to its end. ``meanwhile`` runs once it is open."""
+        """Record a watch's events until ``until`` accepts them or the watch ends. ``while_open`` runs once it is
+        open.
+        """
         events: list[Object] = []
-        place = len(self.exchanges)
-        self.exchanges.append({})  # several watches may be open side by side
+        index = len(self.exchanges)
+        self.exchanges.append({})  # reserves a position, since several watches may be open at once
         async with self.server.session.get(path, headers=headers) as reply:
-            answer: Object = {"status": reply.status, "headers": kept(reply), "events": events}
-            if meanwhile is not None:
-                await meanwhile()
+            recorded: Object = {"status": reply.status, "headers": select_headers(reply), "events": events}
+            if while_open is not None:
+                await while_open()
             while not until(events) and (line := await asyncio.wait_for(reply.content.readline(), DEADLINE)):
                 events.append(cast("Object", json.loads(line)))
         request: Object = {"method": "GET", "path": path, **({"headers": headers} if headers else {})}
-        self._record(name, request, answer, place)
+        self._store(name, request, recorded, index)
         return events
 
-    async def channels(self, name: str, path: str, protocol: str, error: int) -> None:
-        """Open a WebSocket and record [channel, text] of its messages, until the channel ``error`` has said why.
+    async def record_channels(self, name: str, path: str, protocol: str, error_channel: int) -> None:
+        """Open a WebSocket and record its messages as [channel, text], until ``error_channel`` reports an error.
 
         A text that is JSON is recorded decoded.
         """
-        said: list[list[Any]] = []
+        messages: list[list[Any]] = []
         async with asyncio.timeout(DEADLINE), self.server.session.ws_connect(path, protocols=(protocol,)) as socket:
             async for message in socket:
                 data = cast("bytes", message.data)
                 if len(data) > 1:  # v5 opens each channel with an empty message
                     text = data[1:].decode("latin-1")
-                    said.append([data[0], json.loads(text) if text.startswith("{") else text])
-                if data[0] == error and len(data) > 3:  # longer than a port
+                    messages.append([data[0], json.loads(text) if text.startswith("{") else text])
+                if data[0] == error_channel and len(data) > 3:  # longer than the initial port number
                     break
         request: Object = {"method": "GET", "path": path, "headers": {"Sec-WebSocket-Protocol": protocol}}
-        self._record(name, request, {"status": 101, "headers": {}, "messages": said})
+        self._store(name, request, {"status": 101, "headers": {}, "messages": messages})
 
-    def _record(self, name: str, request: Object, reply: Object, place: int | None = None) -> None:
-        self.normal.learn(reply)
-        exchange: Exchange = self.normal.of({"name": name, "request": request, "reply": reply})
-        if place is None:
+    def _store(self, name: str, request: Object, reply: Object, index: int | None = None) -> None:
+        self.normalizer.collect_tokens(reply)
+        exchange: Exchange = self.normalizer.normalize({"name": name, "request": request, "reply": reply})
+        if index is None:
             self.exchanges.append(exchange)
         else:
-            self.exchanges[place] = exchange
+            self.exchanges[index] = exchange
 
 
-def kept(reply: aiohttp.ClientResponse) -> dict[str, Any]:
-    return {name: ", ".join(reply.headers.getall(name)) for name in KEPT if name in reply.headers}
+def select_headers(reply: aiohttp.ClientResponse) -> dict[str, Any]:
+    return {name: ", ".join(reply.headers.getall(name)) for name in RECORDED_HEADERS if name in reply.headers}
 
 
-def pod_body(name: str, node: str | None, **spec: Any) -> Object:
-    """A pod that selects nothing else: no token is mounted, so its spec is what was sent and the defaults."""
+def make_pod_body(name: str, node: str | None, **spec: Any) -> Object:
+    """Return a pod that mounts no token, so that its stored spec is only the sent fields and their defaults."""
     container: Object = {"name": "c", "image": "i:1"}
-    whole: Object = {"containers": [container], "automountServiceAccountToken": False, **spec}
+    full_spec: Object = {"containers": [container], "automountServiceAccountToken": False, **spec}
     if node:
-        whole["nodeName"] = node
-    return {"metadata": {"name": name, "labels": {"app": "zk"}}, "spec": whole}
+        full_spec["nodeName"] = node
+    return {"metadata": {"name": name, "labels": {"app": "zk"}}, "spec": full_spec}
 
 
-async def play(server: Server, name: str, case: Case) -> list[Exchange]:
-    """Run one case in a namespace of its name; what was recorded."""
-    wire = Wire(server, name)
-    await wire.begin()
-    await case(wire)
-    return wire.exchanges
+async def run_case(server: ServerUnderTest, name: str, case: Case) -> list[Exchange]:
+    """Run one case in a namespace of the same name, and return the recorded exchanges."""
+    recorder = Recorder(server, name)
+    await recorder.create_namespace()
+    await case(recorder)
+    return recorder.exchanges

@@ -1,4 +1,4 @@
-"""Where two recordings of one case differ: the real server's, and another's."""
+"""Compares a real server's recording of a case with another server's."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ ABSENT = "(absent)"
 
 
 class Difference(NamedTuple):
-    """``path`` is like ``body.details.causes[0].message``; a value is ``(absent)`` where there is none."""
+    """One value that differs. ``path`` is like ``body.details.causes[0].message``; a missing value is ``(absent)``."""
 
     case: str
     exchange: str
@@ -23,29 +23,29 @@ class Difference(NamedTuple):
         return f"{self.case} / {self.exchange} / {self.path}: real {self.real!r}, here {self.other!r}"
 
 
-def differences(real: list[Exchange], other: list[Exchange], case: str) -> list[Difference]:
-    """Every leaf that differs, and every key that only one has. Types differ too: 1, 1.0 and true are three things."""
+def find_differences(real: list[Exchange], other: list[Exchange], case: str) -> list[Difference]:
+    """Return every leaf that differs, and every key that only one side has. 1, 1.0 and true all differ."""
     names = [exchange["name"] for exchange in real]
-    found = {exchange["name"]: exchange for exchange in other}
-    if missing := [name for name in [*names, *found] if name not in found or name not in names]:
-        return [Difference(case, name, "", name in names, name in found) for name in missing]
+    other_by_name = {exchange["name"]: exchange for exchange in other}
+    if missing := [name for name in [*names, *other_by_name] if name not in other_by_name or name not in names]:
+        return [Difference(case, name, "", name in names, name in other_by_name) for name in missing]
     return [
         Difference(case, exchange["name"], path, left, right)
         for exchange in real
-        for path, left, right in _walk("", exchange["reply"], found[exchange["name"]]["reply"])
+        for path, left, right in _diff("", exchange["reply"], other_by_name[exchange["name"]]["reply"])
     ]
 
 
-def _walk(path: str, real: Any, other: Any) -> Iterator[tuple[str, Any, Any]]:
+def _diff(path: str, real: Any, other: Any) -> Iterator[tuple[str, Any, Any]]:
     if isinstance(real, dict) and isinstance(other, dict):
         left, right = cast("dict[str, Any]", real), cast("dict[str, Any]", other)
         for key in sorted({*left, *right}):
-            yield from _walk(f"{path}.{key}".lstrip("."), left.get(key, ABSENT), right.get(key, ABSENT))
+            yield from _diff(f"{path}.{key}".lstrip("."), left.get(key, ABSENT), right.get(key, ABSENT))
     elif isinstance(real, list) and isinstance(other, list):
-        ours, theirs = cast("list[Any]", real), cast("list[Any]", other)
-        if len(ours) != len(theirs):
-            yield f"{path}.length", len(ours), len(theirs)
-        for place, (left, right) in enumerate(zip(ours, theirs, strict=False)):
-            yield from _walk(f"{path}[{place}]", left, right)
+        real_items, other_items = cast("list[Any]", real), cast("list[Any]", other)
+        if len(real_items) != len(other_items):
+            yield f"{path}.length", len(real_items), len(other_items)
+        for index, (left, right) in enumerate(zip(real_items, other_items, strict=False)):
+            yield from _diff(f"{path}[{index}]", left, right)
     elif type(cast("object", real)) is not type(cast("object", other)) or real != other:
         yield path, real, other

@@ -1,4 +1,4 @@
-"""Reports of checks as an ensemble in some trouble would give them."""
+"""Sample check reports for an ensemble with several problems."""
 
 from __future__ import annotations
 
@@ -6,11 +6,11 @@ from collections.abc import Sequence
 
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckReport, CheckResult, SkippedCheck
 
-PATCH = """kubectl -n default patch service zk-hs -p '{"spec":{"publishNotReadyAddresses":true}}'"""
-ROGUE = "\x1b[2J[/red][@click=app.exit()]x[/]"
+PATCH_COMMAND = """kubectl -n default patch service zk-hs -p '{"spec":{"publishNotReadyAddresses":true}}'"""
+UNSAFE_TEXT = "\x1b[2J[/red][@click=app.exit()]x[/]"
 
 
-def check(
+def make_check(
     code: str,
     chapter: Chapter,
     title: str,
@@ -19,50 +19,56 @@ def check(
     *,
     advice: str = "",
     patch: Sequence[str] = (),
-    by_hand: str = "",
-    members: bool = True,
+    manual_command: str = "",
+    per_member: bool = True,
 ) -> Check:
-    names = [f"zk-{n}" if members else "" for n in range(len(results))]
+    names = [f"zk-{n}" if per_member else "" for n in range(len(results))]
     evidence = tuple(CheckEvidence(n, r, t) for n, r, t in zip(names, results, texts, strict=True))
-    return Check(code, chapter, title, evidence, advice, tuple(patch), by_hand)
+    return Check(code, chapter, title, evidence, advice, tuple(patch), manual_command)
 
 
-OK = [CheckResult.PASS] * 3
+ALL_PASS = [CheckResult.PASS] * 3
 IDENTITY = (
-    check(
+    make_check(
         "identity.hostname",
         Chapter.IDENTITY,
         "Host name is the pod's",
-        OK,
+        ALL_PASS,
         [f"its host name is zk-{n}" for n in range(3)],
-        by_hand="for i in 0 1 2; do kubectl exec zk-$i -- hostname; done",
+        manual_command="for i in 0 1 2; do kubectl exec zk-$i -- hostname; done",
     ),
-    check(
+    make_check(
         "identity.myid",
         Chapter.IDENTITY,
         "myid is what the ensemble expects",
         [CheckResult.PASS, CheckResult.FAIL, CheckResult.UNKNOWN],
-        ["myid 1, as the configuration says", f"myid holds {ROGUE}, which is no number", "not permitted: pods/exec"],
+        [
+            "myid 1, as the configuration says",
+            f"myid holds {UNSAFE_TEXT}, which is no number",
+            "not permitted: pods/exec",
+        ],
         advice="A server with another's myid, or one that no line of the configuration names, never joins the quorum.",
-        by_hand='for i in 0 1 2; do echo "myid zk-$i"; kubectl exec zk-$i -- cat /var/lib/zookeeper/data/myid; done',
+        manual_command='for i in 0 1 2; do echo "myid zk-$i"; kubectl exec zk-$i -- cat /var/lib/zookeeper/data/myid; done',
     ),
 )
 DISCOVERY = (
-    check(
+    make_check(
         "discovery.publish-not-ready",
         Chapter.DISCOVERY,
         "The service publishes addresses before readiness",
         [CheckResult.WARN],
         ["zk-hs: publishNotReadyAddresses is not set"],
-        members=False,
+        per_member=False,
         advice="A member that comes back is found by its peers only once it is Ready: it rejoins in 40 s instead of 5.",
-        patch=[PATCH],
-        by_hand="kubectl get svc zk-hs -o yaml",
+        patch=[PATCH_COMMAND],
+        manual_command="kubectl get svc zk-hs -o yaml",
     ),
 )
-STORAGE = (check("storage.claims", Chapter.STORAGE, "Each has a claim of its own", OK, ["10Gi, Bound, RWO"] * 3),)
-BLIND = (
-    check(
+STORAGE = (
+    make_check("storage.claims", Chapter.STORAGE, "Each has a claim of its own", ALL_PASS, ["10Gi, Bound, RWO"] * 3),
+)
+LOGGING_UNKNOWN = (
+    make_check(
         "logging.level",
         Chapter.LOGGING,
         "Root logger is at INFO or above",
@@ -70,12 +76,12 @@ BLIND = (
         ["not permitted: pods/exec is forbidden"] * 3,
     ),
 )
-ORDER = (
-    check(
+MAINTENANCE = (
+    make_check(
         "maintenance.order",
         Chapter.MAINTENANCE,
         "Each member's node can be drained",
-        OK,
+        ALL_PASS,
         ["1. node-1: lands on node-4", "3. node-2: lands on node-3", "2. node-3: lands on node-1"],
     ),
 )
@@ -84,6 +90,6 @@ SKIPPED = (
         "sanity.write", Chapter.SANITY, "A write through each member", "the round writes; zktui check sanity plays it"
     ),
 )
-TROUBLED = CheckReport("default", "zk", (*IDENTITY, *DISCOVERY, *STORAGE, *BLIND, *ORDER), SKIPPED)
-FINE = CheckReport("default", "zk", (IDENTITY[0], *STORAGE))
-NOTHING_TOLD = CheckReport("default", "zk", BLIND)
+MIXED_REPORT = CheckReport("default", "zk", (*IDENTITY, *DISCOVERY, *STORAGE, *LOGGING_UNKNOWN, *MAINTENANCE), SKIPPED)
+PASSING_REPORT = CheckReport("default", "zk", (IDENTITY[0], *STORAGE))
+UNKNOWN_REPORT = CheckReport("default", "zk", LOGGING_UNKNOWN)

@@ -1,4 +1,4 @@
-"""The wizard as tests drive it: by keys, waiting for what the screen says."""
+"""A driver that presses keys in the maintenance wizard and waits for the screen."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from textual.pilot import Pilot
 
-from tests.ui.pilots import until
+from tests.ui.pilots import wait_until
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance.panels.status_banner import StatusBanner
 from zktui.tui.widgets.footer import KeyBar
@@ -15,34 +15,34 @@ from zktui.tui.widgets.page import Page
 WIDE, SMALL = (120, 36), (80, 24)
 
 
-class Wizard:
-    """The app with the wizard on top, as a test drives it."""
+class WizardDriver:
+    """Drives an app whose top screen is the maintenance wizard."""
 
     def __init__(self, pilot: Pilot[None], app: ZktuiApp) -> None:
         self.pilot = pilot
         self.app = app
 
-    async def until(self, holds: Callable[[], bool]) -> None:
-        """Wait until the screen is so, and the rest of it has followed."""
-        await until(self.pilot, holds)
+    async def wait_until(self, condition: Callable[[], bool]) -> None:
+        """Wait until `condition` is true and the rest of the screen has caught up."""
+        await wait_until(self.pilot, condition)
         await self.pilot.pause()
 
     async def press(self, *keys: str) -> None:
         await self.pilot.press(*keys)
         await self.pilot.pause()
 
-    async def on(self, screen: type[object]) -> None:
-        await self.until(lambda: isinstance(self.app.screen, screen) and self.app.screen.is_mounted)
+    async def wait_for_screen(self, screen_type: type[object]) -> None:
+        await self.wait_until(lambda: isinstance(self.app.screen, screen_type) and self.app.screen.is_mounted)
         await self.pilot.pause()
 
     @property
-    def word(self) -> str:
+    def banner_label(self) -> str:
         return self.app.screen.query_one(StatusBanner).headline.label
 
-    def page(self, name: str) -> str:
+    def read_page(self, name: str) -> str:
         return self.app.screen.query_one(f"#{name}", Page).text
 
     @property
-    def keys(self) -> list[str]:
-        """Words of the footer's enabled keys."""
+    def enabled_hints(self) -> list[str]:
+        """The descriptions of the footer's enabled keys."""
         return [key.description for key in self.app.screen.query_one(KeyBar).hints if key.enabled]

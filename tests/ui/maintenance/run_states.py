@@ -1,4 +1,4 @@
-"""Frozen states of a run, one for each thing that the wizard can have to show, and an engine that stands still."""
+"""Fixed run states, one for each situation that the wizard can show, and a fake engine that serves them."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 
 from msgspec.structs import replace
 
-from tests.ui.fakes import NOW, WALL
+from tests.ui.fakes import NOW, TIMESTAMP
 from zktui.core.interfaces import ProbeSession, ProbeSummary
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
@@ -43,15 +43,15 @@ from zktui.maintenance.model.run import (
 )
 from zktui.maintenance.state.journal import MemoryJournal
 
-KEY = EnsembleKey("default", "zk", "sts-zk")
-ZK = [PodKey("default", f"zk-{n}", f"uid-zk-{n}") for n in range(3)]
-APP = [PodKey("shop", f"web-{n}", f"uid-web-{n}") for n in range(2)]
-BEGUN = NOW - 192.0
-"""The run began 3 min 12 s ago."""
+ENSEMBLE_KEY = EnsembleKey("default", "zk", "sts-zk")
+ZK_PODS = [PodKey("default", f"zk-{n}", f"uid-zk-{n}") for n in range(3)]
+APP_PODS = [PodKey("shop", f"web-{n}", f"uid-web-{n}") for n in range(2)]
+STARTED_AT = NOW - 192.0
+"""The run started 3 min 12 s before `NOW`."""
 
 
-class StillEngine:
-    """A run that a test moves by hand: `become` is a change, `commands` is what the screen sent."""
+class FakeEngine:
+    """An engine whose run the test replaces with `set_run`. `commands` records the commands that the screen sent."""
 
     def __init__(self, run: Run, timeline: tuple[BudgetSample, ...] = (), members: tuple[Member, ...] = ()) -> None:
         self.run = run
@@ -60,65 +60,67 @@ class StillEngine:
         self.journal = MemoryJournal()
         self.probe: ProbeSummary | None = None
         self.commands: list[RunCommand] = []
-        self._readers: set[asyncio.Event] = set()
+        self._subscribers: set[asyncio.Event] = set()
 
     def send_command(self, command: RunCommand) -> None:
         self.commands.append(command)
 
-    def become(self, run: Run) -> None:
+    def set_run(self, run: Run) -> None:
         self.run = run
-        for reader in self._readers:
-            reader.set()
+        for subscriber in self._subscribers:
+            subscriber.set()
 
     @asynccontextmanager
     async def subscribe(self) -> AsyncGenerator[asyncio.Event]:
         event = asyncio.Event()
-        self._readers.add(event)
+        self._subscribers.add(event)
         try:
             yield event
         finally:
-            self._readers.discard(event)
+            self._subscribers.discard(event)
 
 
-def member(number: int, mode: ServerMode = ServerMode.FOLLOWER, lands: tuple[str, ...] = ("node-4",)) -> PlannedMember:
-    known = (9 + 11 * number, 3 * number or None, number or None)
-    return PlannedMember(KEY, ZK[number], mode, True, Placement(lands), 1, (), *known)
+def make_member(
+    ordinal: int, mode: ServerMode = ServerMode.FOLLOWER, candidate_nodes: tuple[str, ...] = ("node-4",)
+) -> PlannedMember:
+    client_counts = (9 + 11 * ordinal, 3 * ordinal or None, ordinal or None)
+    return PlannedMember(ENSEMBLE_KEY, ZK_PODS[ordinal], mode, True, Placement(candidate_nodes), 1, (), *client_counts)
 
 
-def plan(options: Options | None = None, findings: tuple[Finding, ...] = ()) -> Plan:
-    """Four nodes: the empty one first, the leader's last."""
+def make_plan(options: Options | None = None, findings: tuple[Finding, ...] = ()) -> Plan:
+    """Return a plan for four nodes, with the empty node first and the leader's node last."""
     others = (
-        PodDrainVerdict(APP[0], DrainAction.EVICT),
-        PodDrainVerdict(APP[1], DrainAction.EVICT),
+        PodDrainVerdict(APP_PODS[0], DrainAction.EVICT),
+        PodDrainVerdict(APP_PODS[1], DrainAction.EVICT),
         PodDrainVerdict(PodKey("kube-system", "proxy-x1", "uid-proxy"), DrainAction.SKIP),
     )
     return Plan(
-        (KEY,),
+        (ENSEMBLE_KEY,),
         (
             NodePlan("node-4", "uid-node-4", False, (), ()),
-            NodePlan("node-3", "uid-node-3", False, (member(2),), others, cordon_ahead=("node-1",)),
-            NodePlan("node-1", "uid-node-1", False, (member(0, lands=("node-3",)),), ()),
-            NodePlan("node-2", "uid-node-2", False, (member(1, ServerMode.LEADER, ("node-1",)),), ()),
+            NodePlan("node-3", "uid-node-3", False, (make_member(2),), others, cordon_ahead=("node-1",)),
+            NodePlan("node-1", "uid-node-1", False, (make_member(0, candidate_nodes=("node-3",)),), ()),
+            NodePlan("node-2", "uid-node-2", False, (make_member(1, ServerMode.LEADER, ("node-1",)),), ()),
         ),
         options or Options(ignore_daemonsets=True),
         findings,
-        WALL - 200,
+        TIMESTAMP - 200,
         3,
         1,
         (
             "node-4 carries no member and takes the first that moves",
             "zk-1 leads, so node-2 goes last: one election instead of two",
         ),
-        steps(),
+        make_steps(),
         "This order takes 2 evictions and 1 election less than the order given.",
         4.0,
         6.0,
     )
 
 
-def steps() -> tuple[PlanStep, ...]:
-    """The run of `plan` on paper: node-1 is cordoned ahead, so that zk-2 does not land there."""
-    made = [
+def make_steps() -> tuple[PlanStep, ...]:
+    """Return the simulated steps of `make_plan`. node-1 is cordoned ahead, so that zk-2 is not scheduled there."""
+    steps = [
         PlanStep("node-4", PlanStepKind.CORDON),
         PlanStep("node-4", PlanStepKind.HOLD),
         PlanStep("node-4", PlanStepKind.UNCORDON),
@@ -127,19 +129,19 @@ def steps() -> tuple[PlanStep, ...]:
         PlanStep("node-3", PlanStepKind.EVICT, "web-0", "shop"),
         PlanStep("node-3", PlanStepKind.EVICT, "web-1", "shop", allowed_before=0, allowed_after=0, waits_for_pdb=True),
     ]
-    for node, number, lands in (("node-3", 2, "node-4"), ("node-1", 0, "node-3"), ("node-2", 1, "node-1")):
-        moves = PlanStep(node, PlanStepKind.EVICT, f"zk-{number}", "default", True, KEY, 1, 0, 2, 2)
-        made += [PlanStep(node, PlanStepKind.CORDON)] * (node == "node-2")
-        made += [
-            moves,
-            replace(moves, node=lands, kind=PlanStepKind.REJOIN, allowed_before=0, allowed_after=1, serving=3),
+    for node, ordinal, target_node in (("node-3", 2, "node-4"), ("node-1", 0, "node-3"), ("node-2", 1, "node-1")):
+        eviction = PlanStep(node, PlanStepKind.EVICT, f"zk-{ordinal}", "default", True, ENSEMBLE_KEY, 1, 0, 2, 2)
+        steps += [PlanStep(node, PlanStepKind.CORDON)] * (node == "node-2")
+        steps += [
+            eviction,
+            replace(eviction, node=target_node, kind=PlanStepKind.REJOIN, allowed_before=0, allowed_after=1, serving=3),
             PlanStep(node, PlanStepKind.HOLD),
             PlanStep(node, PlanStepKind.UNCORDON),
         ]
-    return tuple(made)
+    return tuple(steps)
 
 
-NO_BUDGET = Finding(
+NO_BUDGET_FINDING = Finding(
     FindingLevel.WARN,
     "No budget covers zk: the server says yes to every eviction",
     "kubectl create poddisruptionbudget zk --selector app=zk --max-unavailable 1",
@@ -149,33 +151,37 @@ NO_BUDGET = Finding(
 )
 
 
-def review(level: FindingLevel | None = None) -> Plan:
-    """A plan to review: clean, with warnings, to be acknowledged (INFO), or with something that stops it."""
+def make_review_plan(level: FindingLevel | None = None) -> Plan:
+    """Return a plan to review.
+
+    The plan has no findings by default, a warning for `WARN`, a warning that must be acknowledged for `INFO`, and a
+    blocking finding for `STOP`.
+    """
     if level is None:
-        return plan()
-    warn = Finding(
+        return make_plan()
+    warning = Finding(
         FindingLevel.WARN,
         "zk-hs lists Ready pods only: a member that comes back is resolved late.",
         "publishNotReadyAddresses: true on the Service zk-hs",
         "not-ready-addresses",
     )
     if level is FindingLevel.WARN:
-        return plan(findings=(warn,))
+        return make_plan(findings=(warning,))
     if level is FindingLevel.INFO:
-        return plan(findings=(NO_BUDGET,))
+        return make_plan(findings=(NO_BUDGET_FINDING,))
     stop = Finding(FindingLevel.STOP, "web-0 uses emptyDir volumes (cache).", "--delete-emptydir-data", "emptydir")
-    base = plan(findings=(warn,))
+    base = make_plan(findings=(warning,))
     nodes = list(base.nodes)
-    refused = PodDrainVerdict(APP[0], DrainAction.REFUSE, (stop,))
+    refused = PodDrainVerdict(APP_PODS[0], DrainAction.REFUSE, (stop,))
     nodes[1] = replace(nodes[1], others=(refused, *nodes[1].others[1:]))
-    nodes[3] = replace(nodes[3], members=(member(1, ServerMode.LEADER, ()),))
-    waits = Placement((), (("node-1", "anti-affinity: zk-0 is there"), ("node-4", "cordoned by this plan")))
-    nodes[3] = replace(nodes[3], members=(replace(nodes[3].members[0], placement=waits),))
+    nodes[3] = replace(nodes[3], members=(make_member(1, ServerMode.LEADER, ()),))
+    unschedulable = Placement((), (("node-1", "anti-affinity: zk-0 is there"), ("node-4", "cordoned by this plan")))
+    nodes[3] = replace(nodes[3], members=(replace(nodes[3].members[0], placement=unschedulable),))
     return replace(base, nodes=tuple(nodes))
 
 
-def gate(name: GateName, standing: GateStatus = GateStatus.OK, evidence: str = "", **more: object) -> Gate:
-    told = (
+def make_gate(name: GateName, status: GateStatus = GateStatus.OK, evidence: str = "", **changes: object) -> Gate:
+    evidence_text = (
         evidence
         or {
             GateName.BUDGET: "zk-pdb allows 1, status current",
@@ -186,17 +192,17 @@ def gate(name: GateName, standing: GateStatus = GateStatus.OK, evidence: str = "
             GateName.ALONE: "lease held, no other disruption on node-3",
         }[name]
     )
-    return Gate(name, standing, told, NOW - 0.4, **more)  # pyright: ignore[reportArgumentType]  # fields by name
+    return Gate(name, status, evidence_text, NOW - 0.4, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
 
 
-def gates(*changed: Gate) -> tuple[Gate, ...]:
-    """All six gates, open but for the changed ones."""
-    by_name = {each.name: each for each in changed}
-    return tuple(by_name.get(name) or gate(name) for name in GateName)
+def make_gates(*overrides: Gate) -> tuple[Gate, ...]:
+    """Return all six gates, open except for those in `overrides`."""
+    by_name = {gate.name: gate for gate in overrides}
+    return tuple(by_name.get(name) or make_gate(name) for name in GateName)
 
 
-TOOK = ((NodeStep.ACQUIRE, 0.1), (NodeStep.CORDON, 0.2))
-DONE_4 = NodeRun(
+DURATIONS = ((NodeStep.ACQUIRE, 0.1), (NodeStep.CORDON, 0.2))
+NODE_4_DONE = NodeRun(
     "node-4",
     "uid-node-4",
     NodeStep.VERIFIED,
@@ -204,44 +210,47 @@ DONE_4 = NodeRun(
 )
 
 
-def at_node_3(step: NodeStep, pods: tuple[PodRun, ...] | None = None, *, cordoned: bool = True, **more: object) -> Run:
-    """The run at its second node; `more` are fields of the Run."""
-    standing = pods if pods is not None else (*others_gone(), zk2(PodStep.GATE, gates=gates()))
-    took = {
+def make_run_at_node_3(
+    step: NodeStep, pods: tuple[PodRun, ...] | None = None, *, cordoned: bool = True, **changes: object
+) -> Run:
+    """Return the run at its second node. `changes` override fields of the `Run`."""
+    pod_runs = pods if pods is not None else (*make_drained_pods(), make_zk2_run(PodStep.GATE, gates=make_gates()))
+    durations = {
         NodeStep.ACQUIRE: (),
-        NodeStep.CORDON: TOOK[:1],
-        NodeStep.DRAIN: TOOK,
-        NodeStep.DRAINED: (*TOOK, (NodeStep.DRAIN, 9.3)),
-        NodeStep.HOLD: (*TOOK, (NodeStep.DRAIN, 9.3), (NodeStep.DRAINED, 12.4)),
-        NodeStep.UNCORDON: (*TOOK, (NodeStep.DRAIN, 9.3), (NodeStep.DRAINED, 12.4), (NodeStep.HOLD, 41.0)),
-        NodeStep.REJOIN: (*TOOK, (NodeStep.DRAIN, 9.3), (NodeStep.HOLD, 41.0), (NodeStep.UNCORDON, 0.2)),
-    }.get(step, TOOK)
-    node = NodeRun("node-3", "uid-node-3", step, standing, cordoned, NOW - 9.3, took)
-    rest = (NodeRun("node-1", "uid-node-1"), NodeRun("node-2", "uid-node-2"))
-    made = Run(
+        NodeStep.CORDON: DURATIONS[:1],
+        NodeStep.DRAIN: DURATIONS,
+        NodeStep.DRAINED: (*DURATIONS, (NodeStep.DRAIN, 9.3)),
+        NodeStep.HOLD: (*DURATIONS, (NodeStep.DRAIN, 9.3), (NodeStep.DRAINED, 12.4)),
+        NodeStep.UNCORDON: (*DURATIONS, (NodeStep.DRAIN, 9.3), (NodeStep.DRAINED, 12.4), (NodeStep.HOLD, 41.0)),
+        NodeStep.REJOIN: (*DURATIONS, (NodeStep.DRAIN, 9.3), (NodeStep.HOLD, 41.0), (NodeStep.UNCORDON, 0.2)),
+    }.get(step, DURATIONS)
+    node = NodeRun("node-3", "uid-node-3", step, pod_runs, cordoned, NOW - 9.3, durations)
+    pending_nodes = (NodeRun("node-1", "uid-node-1"), NodeRun("node-2", "uid-node-2"))
+    run = Run(
         "20260921-141008-k7",
-        plan(),
+        make_plan(),
         RunStatus.RUNNING,
-        (DONE_4, node, *rest),
+        (NODE_4_DONE, node, *pending_nodes),
         1,
-        BEGUN,
+        STARTED_AT,
         message=f"Working on node-3: {step.value}.",
     )
-    return replace(made, **more)  # pyright: ignore[reportArgumentType]  # fields by name
+    return replace(run, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
 
 
-def zk2(step: PodStep, **more: object) -> PodRun:
-    return PodRun(ZK[2], True, step, KEY, **more)  # pyright: ignore[reportArgumentType]  # fields by name
+def make_zk2_run(step: PodStep, **changes: object) -> PodRun:
+    return PodRun(ZK_PODS[2], True, step, ENSEMBLE_KEY, **changes)  # pyright: ignore[reportArgumentType]  # fields by name
 
 
-def others_gone() -> tuple[PodRun, ...]:
+def make_drained_pods() -> tuple[PodRun, ...]:
+    """Return the non-member pods of node-3: the deleted application pods and an ignored proxy."""
     proxy = PodKey("kube-system", "proxy-x1", "uid-proxy")
-    return (*(PodRun(pod, False, PodStep.DELETED) for pod in APP), PodRun(proxy, False, PodStep.IGNORED))
+    return (*(PodRun(pod, False, PodStep.DELETED) for pod in APP_PODS), PodRun(proxy, False, PodStep.IGNORED))
 
 
-def blocked(name: GateName) -> Run:
-    """The member at the gates, with one of them blocked, as the engine words it."""
-    words: dict[GateName, tuple[str, str, Action | None]] = {
+def make_blocked_run(name: GateName) -> Run:
+    """Return a run whose member is blocked by the named gate, with messages like the engine's."""
+    details: dict[GateName, tuple[str, str, Action | None]] = {
         GateName.BUDGET: (
             "zk-pdb allows 0: needs 2 healthy, has 2",
             "zk-0 becomes Ready, or the budget asks for less",
@@ -273,106 +282,139 @@ def blocked(name: GateName) -> Run:
             Action(ActionKind.ABORT, "", "stop this run"),
         ),
     }
-    evidence, unblock, action = words[name]
-    closed = gate(name, GateStatus.BLOCKED, evidence, remedy=unblock, action=action, closed_since=NOW - 47)
-    return at_the_gates(closed)
+    evidence, remedy, action = details[name]
+    closed_gate = make_gate(name, GateStatus.BLOCKED, evidence, remedy=remedy, action=action, closed_since=NOW - 47)
+    return make_run_at_gate(closed_gate)
 
 
-def at_the_gates(closed: Gate) -> Run:
-    """The member at the gates, with this one not open."""
-    return at_node_3(NodeStep.DRAIN, (*others_gone(), zk2(PodStep.GATE, gates=gates(closed))))
+def make_run_at_gate(closed_gate: Gate) -> Run:
+    """Return a run whose member is held by `closed_gate`."""
+    return make_run_at_node_3(
+        NodeStep.DRAIN, (*make_drained_pods(), make_zk2_run(PodStep.GATE, gates=make_gates(closed_gate)))
+    )
 
 
-def blocked_by_ourselves() -> Run:
-    """No node can take the member, for this run has cordoned one ahead."""
-    offer = Action(ActionKind.UNCORDON, "node-1", "uncordon node-1 so that zk-2 can land there")
-    closed = gate(GateName.PLACEMENT, GateStatus.BLOCKED, "no node can take zk-2", action=offer, closed_since=NOW - 5)
-    run = at_node_3(NodeStep.DRAIN, (*others_gone(), zk2(PodStep.GATE, gates=gates(closed))))
+def make_run_blocked_by_own_cordon() -> Run:
+    """Return a run whose member fits on no node, because the run has cordoned one ahead."""
+    action = Action(ActionKind.UNCORDON, "node-1", "uncordon node-1 so that zk-2 can land there")
+    closed_gate = make_gate(
+        GateName.PLACEMENT, GateStatus.BLOCKED, "no node can take zk-2", action=action, closed_since=NOW - 5
+    )
+    run = make_run_at_node_3(
+        NodeStep.DRAIN, (*make_drained_pods(), make_zk2_run(PodStep.GATE, gates=make_gates(closed_gate)))
+    )
     nodes = list(run.nodes)
     nodes[2] = replace(nodes[2], cordoned_by_us=True)
     return replace(run, nodes=tuple(nodes))
 
 
-def final() -> Run:
-    """Blocked by what no typed word opens."""
-    closed = gate(
+def make_run_blocked_without_override() -> Run:
+    """Return a run that is blocked by a gate that no confirmation can override."""
+    closed_gate = make_gate(
         GateName.RECOVERY, GateStatus.BLOCKED, "its data is in an emptyDir, and zk-0 does not serve", final=True
     )
-    return at_node_3(NodeStep.DRAIN, (*others_gone(), zk2(PodStep.GATE, gates=gates(closed))))
+    return make_run_at_node_3(
+        NodeStep.DRAIN, (*make_drained_pods(), make_zk2_run(PodStep.GATE, gates=make_gates(closed_gate)))
+    )
 
 
 OUT_OF_SERVICE = Action(ActionKind.OUT_OF_SERVICE, "node-3", "taint node-3 as out of service", POWERED_OFF_CONFIRMATION)
 
 
-def gone_for_good() -> Run:
-    """Blocked by a dead node: what zktui offers to do takes a typed word."""
-    why = "zk-2 terminates for 75 s on node-3, which is NotReady for 3 min"
-    unblock = "node-3 answers again, or is powered off"
-    closed = gate(
-        GateName.RECOVERY, GateStatus.BLOCKED, why, remedy=unblock, action=OUT_OF_SERVICE, closed_since=NOW - 15
+def make_dead_node_run() -> Run:
+    """Return a run that is blocked by a dead node. The offered remediation requires a confirmation."""
+    reason = "zk-2 terminates for 75 s on node-3, which is NotReady for 3 min"
+    remedy = "node-3 answers again, or is powered off"
+    closed_gate = make_gate(
+        GateName.RECOVERY, GateStatus.BLOCKED, reason, remedy=remedy, action=OUT_OF_SERVICE, closed_since=NOW - 15
     )
-    return away(PodStep.TERMINATING, gates=(closed,))
+    return make_member_down_run(PodStep.TERMINATING, gates=(closed_gate,))
 
 
-def stuck() -> Run:
-    """Evicted, and it does not terminate."""
-    why = "zk-2 terminates for 75 s, and had 30 s: is its node alive?"
-    closed = gate(GateName.RECOVERY, GateStatus.BLOCKED, why, remedy="kubectl describe pod zk-2", closed_since=NOW - 15)
-    return away(PodStep.TERMINATING, gates=(closed,))
+def make_stuck_run() -> Run:
+    """Return a run whose evicted member is stuck terminating."""
+    reason = "zk-2 terminates for 75 s, and had 30 s: is its node alive?"
+    closed_gate = make_gate(
+        GateName.RECOVERY, GateStatus.BLOCKED, reason, remedy="kubectl describe pod zk-2", closed_since=NOW - 15
+    )
+    return make_member_down_run(PodStep.TERMINATING, gates=(closed_gate,))
 
 
-def waiting() -> Run:
-    settled = gate(
+def make_waiting_run() -> Run:
+    settled = make_gate(
         GateName.SETTLED,
         GateStatus.WAITING,
         "zk-0 rejoined 4 s ago and must serve for 10 s",
         progress=(4.2, 10.0),
         closed_since=NOW - 4.2,
     )
-    return at_node_3(NodeStep.DRAIN, (*others_gone(), zk2(PodStep.GATE, gates=gates(settled))))
+    return make_run_at_node_3(
+        NodeStep.DRAIN, (*make_drained_pods(), make_zk2_run(PodStep.GATE, gates=make_gates(settled)))
+    )
 
 
-def away(step: PodStep, **more: object) -> Run:
+def make_member_down_run(step: PodStep, **changes: object) -> Run:
     fields: dict[str, object] = {"evicted_at": NOW - 8.0}
     if step in (PodStep.DELETED, PodStep.SCHEDULED, PodStep.UNSCHEDULABLE):
         fields["gone_at"] = NOW - 5.5
     if step is PodStep.SCHEDULED:
         fields |= {"successor": PodKey("default", "zk-2", "uid-new"), "successor_node": "node-4"}
-    return at_node_3(NodeStep.DRAIN, (*others_gone(), zk2(step, **(fields | more))), degraded_since=NOW - 7.0, spare=0)
-
-
-def back() -> PodRun:
-    new = PodKey("default", "zk-2", "uid-new")
-    times = {"evicted_at": NOW - 60.0, "deleted_at": NOW - 57.0, "rejoined_at": NOW - 45.0}
-    return zk2(PodStep.REJOINED, successor=new, successor_node="node-4", **times)
-
-
-def hold(*, waits: bool = False) -> Run:
-    pod = (
-        zk2(PodStep.UNSCHEDULABLE, evicted_at=NOW - 60.0, deleted_at=NOW - 57.0, note="nowhere to land")
-        if waits
-        else back()
+    return make_run_at_node_3(
+        NodeStep.DRAIN,
+        (*make_drained_pods(), make_zk2_run(step, **(fields | changes))),
+        degraded_since=NOW - 7.0,
+        spare=0,
     )
-    run = at_node_3(NodeStep.HOLD, (*others_gone(), pod))
+
+
+def make_rejoined_pod() -> PodRun:
+    successor = PodKey("default", "zk-2", "uid-new")
+    times = {"evicted_at": NOW - 60.0, "deleted_at": NOW - 57.0, "rejoined_at": NOW - 45.0}
+    return make_zk2_run(PodStep.REJOINED, successor=successor, successor_node="node-4", **times)
+
+
+def make_hold_run(*, unschedulable: bool = False) -> Run:
+    pod = (
+        make_zk2_run(PodStep.UNSCHEDULABLE, evicted_at=NOW - 60.0, deleted_at=NOW - 57.0, note="nowhere to land")
+        if unschedulable
+        else make_rejoined_pod()
+    )
+    run = make_run_at_node_3(NodeStep.HOLD, (*make_drained_pods(), pod))
     note = "cordoned and empty, it is a candidate for removal by an autoscaler"
     run = replace(run, note="swapping the disk, ann, back at 15:00")
-    if waits:
+    if unschedulable:
         run = replace(run, degraded_since=NOW - 59.0, spare=0)
     return replace(run, nodes=(run.nodes[0], replace(run.nodes[1], note=note), *run.nodes[2:]))
 
 
-def ended(status: RunStatus) -> Run:
+def make_ended_run(status: RunStatus) -> Run:
     if status is RunStatus.DONE:
-        verified = NodeRun("node-3", "uid-node-3", NodeStep.VERIFIED, (*others_gone(), back()), False, NOW, TOOK)
+        verified = NodeRun(
+            "node-3",
+            "uid-node-3",
+            NodeStep.VERIFIED,
+            (*make_drained_pods(), make_rejoined_pod()),
+            False,
+            NOW,
+            DURATIONS,
+        )
         pods = (
             PodRun(
-                ZK[1], True, PodStep.REJOINED, KEY, successor_node="node-1", evicted_at=NOW - 30, rejoined_at=NOW - 9
+                ZK_PODS[1],
+                True,
+                PodStep.REJOINED,
+                ENSEMBLE_KEY,
+                successor_node="node-1",
+                evicted_at=NOW - 30,
+                rejoined_at=NOW - 9,
             ),
         )
-        last = NodeRun("node-2", "uid-node-2", NodeStep.VERIFIED, pods, False, NOW, (*TOOK, (NodeStep.DRAIN, 31.0)))
-        first = NodeRun("node-1", "uid-node-1", NodeStep.VERIFIED, (), False, NOW, TOOK)
-        base = at_node_3(NodeStep.DRAIN)
-        nodes = (DONE_4, verified, first, last)
+        last = NodeRun(
+            "node-2", "uid-node-2", NodeStep.VERIFIED, pods, False, NOW, (*DURATIONS, (NodeStep.DRAIN, 31.0))
+        )
+        first = NodeRun("node-1", "uid-node-1", NodeStep.VERIFIED, (), False, NOW, DURATIONS)
+        base = make_run_at_node_3(NodeStep.DRAIN)
+        nodes = (NODE_4_DONE, verified, first, last)
         return replace(
             base,
             status=status,
@@ -382,63 +424,72 @@ def ended(status: RunStatus) -> Run:
             message="Done: every node of the plan. Nothing is left cordoned by this run.",
         )
     if status is RunStatus.ABORTED:
-        return at_node_3(
+        return make_run_at_node_3(
             NodeStep.STOPPED,
             status=status,
             ended_at=NOW,
             message="Aborted. Still cordoned: node-3. To undo it: kubectl uncordon node-3",
             reason="Aborted",
         )
-    pod = zk2(PodStep.SCHEDULED, evicted_at=NOW - 300, deleted_at=NOW - 290, note="looks for a leader since 4 min 20 s")
-    why = "zk-2 did not come back within 5 min"
-    return at_node_3(
-        NodeStep.STOPPED, (*others_gone(), pod), status=status, ended_at=NOW, message=f"{why}.", reason=why
+    pod = make_zk2_run(
+        PodStep.SCHEDULED, evicted_at=NOW - 300, deleted_at=NOW - 290, note="looks for a leader since 4 min 20 s"
+    )
+    reason = "zk-2 did not come back within 5 min"
+    return make_run_at_node_3(
+        NodeStep.STOPPED, (*make_drained_pods(), pod), status=status, ended_at=NOW, message=f"{reason}.", reason=reason
     )
 
 
 STATES: dict[str, Callable[[], Run]] = {
-    "claim": lambda: at_node_3(NodeStep.ACQUIRE, cordoned=False),
-    "cordon": lambda: at_node_3(NodeStep.CORDON, (), in_flight="PATCH node-3: unschedulable"),
-    "gates": lambda: at_node_3(NodeStep.DRAIN),
-    "waiting": waiting,
-    "evict": lambda: at_node_3(
-        NodeStep.DRAIN, (*others_gone(), zk2(PodStep.EVICT, attempts=1)), in_flight="POST eviction of zk-2 (uid-zk-2)"
+    "claim": lambda: make_run_at_node_3(NodeStep.ACQUIRE, cordoned=False),
+    "cordon": lambda: make_run_at_node_3(NodeStep.CORDON, (), in_flight="PATCH node-3: unschedulable"),
+    "gates": lambda: make_run_at_node_3(NodeStep.DRAIN),
+    "waiting": make_waiting_run,
+    "evict": lambda: make_run_at_node_3(
+        NodeStep.DRAIN,
+        (*make_drained_pods(), make_zk2_run(PodStep.EVICT, attempts=1)),
+        in_flight="POST eviction of zk-2 (uid-zk-2)",
     ),
-    "leaving": lambda: away(PodStep.TERMINATING),
-    "stuck": stuck,
-    "dead-node": gone_for_good,
-    "gone": lambda: away(PodStep.DELETED),
-    "placed": lambda: away(PodStep.SCHEDULED, note="Ready, looks for a leader"),
-    "drained": lambda: at_node_3(NodeStep.DRAINED, (*others_gone(), back())),
-    "hold": hold,
-    "hold-waits": lambda: hold(waits=True),
-    "uncordon": lambda: at_node_3(NodeStep.UNCORDON, (*others_gone(), back())),
-    "rejoin": lambda: at_node_3(NodeStep.REJOIN, away(PodStep.SCHEDULED).nodes[1].pods, cordoned=False),
-    **{f"blocked-{name.value}": (lambda name=name: blocked(name)) for name in GateName},
-    "blocked-final": final,
-    "blocked-ahead": blocked_by_ourselves,
-    "paused": lambda: replace(waiting(), status=RunStatus.PAUSED, message="Paused"),
-    "hold-paused": lambda: replace(hold(), status=RunStatus.PAUSED, message="Paused"),
+    "leaving": lambda: make_member_down_run(PodStep.TERMINATING),
+    "stuck": make_stuck_run,
+    "dead-node": make_dead_node_run,
+    "gone": lambda: make_member_down_run(PodStep.DELETED),
+    "placed": lambda: make_member_down_run(PodStep.SCHEDULED, note="Ready, looks for a leader"),
+    "drained": lambda: make_run_at_node_3(NodeStep.DRAINED, (*make_drained_pods(), make_rejoined_pod())),
+    "hold": make_hold_run,
+    "hold-waits": lambda: make_hold_run(unschedulable=True),
+    "uncordon": lambda: make_run_at_node_3(NodeStep.UNCORDON, (*make_drained_pods(), make_rejoined_pod())),
+    "rejoin": lambda: make_run_at_node_3(
+        NodeStep.REJOIN, make_member_down_run(PodStep.SCHEDULED).nodes[1].pods, cordoned=False
+    ),
+    **{f"blocked-{name.value}": (lambda name=name: make_blocked_run(name)) for name in GateName},
+    "blocked-final": make_run_blocked_without_override,
+    "blocked-ahead": make_run_blocked_by_own_cordon,
+    "paused": lambda: replace(make_waiting_run(), status=RunStatus.PAUSED, message="Paused"),
+    "hold-paused": lambda: replace(make_hold_run(), status=RunStatus.PAUSED, message="Paused"),
     "pausing": lambda: replace(STATES["evict"](), pausing=True),
     "aborting": lambda: replace(STATES["evict"](), aborting=True),
-    "done": lambda: ended(RunStatus.DONE),
-    "aborted": lambda: ended(RunStatus.ABORTED),
-    "failed": lambda: ended(RunStatus.FAILED),
+    "done": lambda: make_ended_run(RunStatus.DONE),
+    "aborted": lambda: make_ended_run(RunStatus.ABORTED),
+    "failed": lambda: make_ended_run(RunStatus.FAILED),
 }
 
 
-def timeline() -> tuple[BudgetSample, ...]:
-    """One dip for the first member's move, and one now."""
-    figures = ((0, 1, 3), (60, 0, 3), (62, 0, 2), (95, 1, 3), (184, 0, 2))
-    return tuple(BudgetSample(BEGUN + at, allowed, current, 2, 3, "default/zk-pdb") for at, allowed, current in figures)
+def make_budget_timeline() -> tuple[BudgetSample, ...]:
+    """Return PDB samples with one dip for the first member's move, and a second dip that is still in progress."""
+    samples = ((0, 1, 3), (60, 0, 3), (62, 0, 2), (95, 1, 3), (184, 0, 2))
+    return tuple(
+        BudgetSample(STARTED_AT + offset, allowed, current, 2, 3, "default/zk-pdb")
+        for offset, allowed, current in samples
+    )
 
 
-def engine(run: Run) -> StillEngine:
-    """The run with a budget's history and a journal in which somebody else's text tries to be markup."""
-    made = StillEngine(run, timeline())
-    sessions = tuple(ProbeSession("default", pod.name, pod.name, 1920, 0, 0.1, 0, writes=640) for pod in ZK)
-    made.probe = ProbeSummary(5760, 0, 0.1, {pod.name: 0.1 for pod in ZK}, sessions)
-    told = (
+def make_engine(run: Run) -> FakeEngine:
+    """Return an engine for the run, with a PDB history and a journal that includes untrusted text resembling markup."""
+    engine = FakeEngine(run, make_budget_timeline())
+    sessions = tuple(ProbeSession("default", pod.name, pod.name, 1920, 0, 0.1, 0, writes=640) for pod in ZK_PODS)
+    engine.probe = ProbeSummary(5760, 0, 0.1, {pod.name: 0.1 for pod in ZK_PODS}, sessions)
+    entries = (
         ("plan", "4 nodes: node-4, node-3, node-1, node-2"),
         ("cordon", "cordon node-3"),
         ("evict", "evict web-0 (uid-web-0)"),
@@ -449,20 +500,20 @@ def engine(run: Run) -> StillEngine:
         ),
         ("budget", "zk-pdb allows 0 (2 healthy, 2 needed)"),
     )
-    for number, (kind, text) in enumerate(told):
-        made.journal.append(JournalEvent(0, WALL - 180 + 20 * number, kind, text))
-    return made
+    for index, (kind, text) in enumerate(entries):
+        engine.journal.append(JournalEvent(0, TIMESTAMP - 180 + 20 * index, kind, text))
+    return engine
 
 
-def unfinished(**changes: object) -> UnfinishedRun:
-    """A run that was killed at its second node, on this machine: it may be taken up without a word."""
-    run = away(PodStep.UNSCHEDULABLE)
+def make_unfinished_run(**changes: object) -> UnfinishedRun:
+    """Return a run that was killed on this machine at its second node. It can be resumed without a confirmation."""
+    run = make_member_down_run(PodStep.UNSCHEDULABLE)
     base = UnfinishedRun(
         run.id,
         "default",
         "ann@desk/4242",
-        WALL - 7200,
-        WALL - 620,
+        TIMESTAMP - 7200,
+        TIMESTAMP - 620,
         RunStatus.RUNNING,
         "zk-2 has nowhere to land and waits for the uncordon",
         run.nodes,
@@ -484,14 +535,18 @@ def unfinished(**changes: object) -> UnfinishedRun:
 
 
 UNFINISHED: dict[str, Callable[[], UnfinishedRun]] = {
-    "mine": unfinished,
-    "held": lambda: unfinished(
-        holder="bob@bastion/77", renewed=WALL - 6, free=False, wait=9.0, has_local_journal=False, confirmation="w"
+    "mine": make_unfinished_run,
+    "held": lambda: make_unfinished_run(
+        holder="bob@bastion/77", renewed=TIMESTAMP - 6, free=False, wait=9.0, has_local_journal=False, confirmation="w"
     ),
-    "at-work": lambda: unfinished(renewed=WALL - 3, free=False, wait=None, confirmation="w"),
-    "expired": lambda: unfinished(holder="bob@bastion/77", confirmation="20260921-141008-k7", has_local_journal=False),
-    "released": lambda: unfinished(
+    "at-work": lambda: make_unfinished_run(renewed=TIMESTAMP - 3, free=False, wait=None, confirmation="w"),
+    "expired": lambda: make_unfinished_run(
+        holder="bob@bastion/77", confirmation="20260921-141008-k7", has_local_journal=False
+    ),
+    "released": lambda: make_unfinished_run(
         holder="", status=RunStatus.FAILED, members_down=(), message="zk-2 did not come back", note=""
     ),
-    "refused": lambda: unfinished(blocking_reason="its record was written by a newer zktui", nodes=(), next_step=""),
+    "refused": lambda: make_unfinished_run(
+        blocking_reason="its record was written by a newer zktui", nodes=(), next_step=""
+    ),
 }

@@ -1,4 +1,4 @@
-"""A run that is not over: found at start, shown, taken up or left."""
+"""Tests for unfinished runs: detection at startup, display, resume and abort."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ import pytest
 from msgspec.structs import replace
 from textual import events
 
-from tests.ui.fakes import NOW, WALL, World
-from tests.ui.maintenance import run_states as states
-from tests.ui.maintenance.driver import SMALL, WIDE, Wizard
-from tests.ui.maintenance.test_wizard import FakeDesk
-from tests.ui.pilots import main_screen, painted, screen_text, until
+from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld
+from tests.ui.maintenance import run_states
+from tests.ui.maintenance.driver import SMALL, WIDE, WizardDriver
+from tests.ui.maintenance.test_wizard import FakeMaintenanceService
+from tests.ui.pilots import get_main_screen, read_screen, wait_for_paint, wait_until
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.read_errors import ReadFailure
 from zktui.maintenance.model.run import UnfinishedRun
@@ -31,230 +31,232 @@ from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.page import PageRow
 
 
-class Found(Wizard):
-    desk: FakeDesk
-    world: World
+class UnfinishedRunDriver(WizardDriver):
+    service: FakeMaintenanceService
+    world: FakeWorld
 
 
 @asynccontextmanager
-async def started(
-    folder: Path, *left: UnfinishedRun, size: tuple[int, int] = WIDE, read_only: bool = False
-) -> AsyncGenerator[Found]:
-    """The program started while these runs are not over."""
-    world = World()
-    world.ensemble()
-    desk = FakeDesk(read_only=read_only)
-    desk.left = left
-    app = ZktuiApp(world.session(folder, desk=cast(MaintenanceService, desk)))
+async def start_app(
+    folder: Path, *runs: UnfinishedRun, size: tuple[int, int] = WIDE, read_only: bool = False
+) -> AsyncGenerator[UnfinishedRunDriver]:
+    """Start the app with the given unfinished runs."""
+    world = FakeWorld()
+    world.set_ensemble()
+    service = FakeMaintenanceService(read_only=read_only)
+    service.unfinished_runs = runs
+    app = ZktuiApp(world.make_session(folder, maintenance=cast(MaintenanceService, service)))
     async with app.run_test(size=size) as pilot:
-        await painted(pilot)
-        wizard = Found(pilot, app)
-        wizard.desk, wizard.world = desk, world
-        await wizard.until(lambda: desk.looks > 0)
-        if left:
-            await wizard.on(UnfinishedScreen)
+        await wait_for_paint(pilot)
+        wizard = UnfinishedRunDriver(pilot, app)
+        wizard.service, wizard.world = service, world
+        await wizard.wait_until(lambda: service.scan_count > 0)
+        if runs:
+            await wizard.wait_for_screen(UnfinishedScreen)
         yield wizard
 
 
-def said(rows: Sequence[PageRow]) -> str:
-    return "\n".join(each.head.plain + each.body.plain for each in rows)
+def join_rows(rows: Sequence[PageRow]) -> str:
+    return "\n".join(row.head.plain + row.body.plain for row in rows)
 
 
-async def test_at_start_it_is_shown_with_whose_it_is_and_where_it_stands(tmp_path: Path) -> None:
-    async with started(tmp_path, states.unfinished()) as wizard:
-        assert wizard.word == "UNATTENDED"
-        text = wizard.page("one")
-        for words in ("ann@desk/4242", "from this machine", "swapping the disk", "zk-2 waits", "2 h 00 min ago"):
-            assert words in text
+async def test_unfinished_run_is_shown_at_startup_with_holder_and_state(tmp_path: Path) -> None:
+    async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
+        assert wizard.banner_label == "UNATTENDED"
+        text = wizard.read_page("one")
+        for expected in ("ann@desk/4242", "from this machine", "swapping the disk", "zk-2 waits", "2 h 00 min ago"):
+            assert expected in text
         assert "kubectl uncordon node-3" in text
-        assert {"Resume", "Abort", "Leave it"} <= set(wizard.keys)
+        assert {"Resume", "Abort", "Leave it"} <= set(wizard.enabled_hints)
 
 
-async def test_at_start_it_is_shown_though_the_screen_comes_up_while_it_is_looked_for(tmp_path: Path) -> None:
-    """What is looked for then anew takes the place of the first look."""
+async def test_unfinished_run_is_shown_when_screen_resumes_during_scan(tmp_path: Path) -> None:
+    """The scan that starts when the screen resumes replaces the first scan."""
 
-    class Slow(FakeDesk):
+    class FakeSlowMaintenanceService(FakeMaintenanceService):
         async def list_unfinished(self) -> tuple[UnfinishedRun, ...]:
-            self.looks += 1
-            await self.answer.wait()
-            return self.left
+            self.scan_count += 1
+            await self.gate.wait()
+            return self.unfinished_runs
 
-    world, desk = World(), Slow()
-    world.ensemble()
-    desk.left = (states.unfinished(),)
-    desk.answer.clear()
-    app = ZktuiApp(world.session(tmp_path, desk=cast(MaintenanceService, desk)))
+    world, service = FakeWorld(), FakeSlowMaintenanceService()
+    world.set_ensemble()
+    service.unfinished_runs = (run_states.make_unfinished_run(),)
+    service.gate.clear()
+    app = ZktuiApp(world.make_session(tmp_path, maintenance=cast(MaintenanceService, service)))
     async with app.run_test(size=WIDE) as pilot:
-        await until(pilot, lambda: desk.looks > 0)
-        before = desk.looks
-        main_screen(pilot).post_message(events.ScreenResume())
-        await until(pilot, lambda: desk.looks > before)
-        desk.answer.set()
-        await until(pilot, lambda: isinstance(app.screen, UnfinishedScreen))
+        await wait_until(pilot, lambda: service.scan_count > 0)
+        before = service.scan_count
+        get_main_screen(pilot).post_message(events.ScreenResume())
+        await wait_until(pilot, lambda: service.scan_count > before)
+        service.gate.set()
+        await wait_until(pilot, lambda: isinstance(app.screen, UnfinishedScreen))
 
 
-async def test_what_can_t_be_read_is_not_called_over(tmp_path: Path) -> None:
-    async with started(tmp_path, states.unfinished()) as wizard:
-        wizard.desk.read_failures = (
+async def test_unreadable_lease_is_not_reported_as_finished(tmp_path: Path) -> None:
+    async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
+        wizard.service.read_failures = (
             ReadFailure("the lease default/zktui-maintenance", "leases is forbidden", denied=True),
         )
-        wizard.desk.left = ()
-        await wizard.until(lambda: wizard.word == "NOT KNOWN")
-        assert "leases is forbidden" in screen_text(wizard.pilot)
-        wizard.desk.read_failures = ()
-        await wizard.until(lambda: wizard.word == "ALL OVER")
+        wizard.service.unfinished_runs = ()
+        await wizard.wait_until(lambda: wizard.banner_label == "NOT KNOWN")
+        assert "leases is forbidden" in read_screen(wizard.pilot)
+        wizard.service.read_failures = ()
+        await wizard.wait_until(lambda: wizard.banner_label == "ALL OVER")
 
 
-async def test_without_one_nothing_is_shown(tmp_path: Path) -> None:
-    async with started(tmp_path) as wizard:
+async def test_nothing_is_shown_without_unfinished_run(tmp_path: Path) -> None:
+    async with start_app(tmp_path) as wizard:
         await wizard.press("u")
         assert isinstance(wizard.app.screen, MainScreen)
-        assert "unfinished" not in screen_text(wizard.pilot)
+        assert "unfinished" not in read_screen(wizard.pilot)
 
 
-async def test_what_is_open_already_is_not_covered(tmp_path: Path) -> None:
-    async with started(tmp_path) as wizard:
+async def test_unfinished_run_found_later_only_shows_in_banner(tmp_path: Path) -> None:
+    async with start_app(tmp_path) as wizard:
         await wizard.press("m")
-        await wizard.on(SelectNodesScreen)
-        wizard.desk.left = (states.unfinished(),)
+        await wizard.wait_for_screen(SelectNodesScreen)
+        wizard.service.unfinished_runs = (run_states.make_unfinished_run(),)
         await wizard.press("escape")
-        await wizard.on(MainScreen)
-        await wizard.until(lambda: "⚠ unfinished run u" in screen_text(wizard.pilot))
+        await wizard.wait_for_screen(MainScreen)
+        await wizard.wait_until(lambda: "⚠ unfinished run u" in read_screen(wizard.pilot))
         await wizard.press("u")
-        await wizard.on(UnfinishedScreen)
+        await wizard.wait_for_screen(UnfinishedScreen)
 
 
 @pytest.mark.parametrize("size", [WIDE, SMALL])
-async def test_left_it_stays_in_the_banner_and_can_be_shown_again(tmp_path: Path, size: tuple[int, int]) -> None:
-    async with started(tmp_path, states.unfinished(), size=size) as wizard:
+async def test_dismissed_run_stays_in_banner_and_can_be_reopened(tmp_path: Path, size: tuple[int, int]) -> None:
+    async with start_app(tmp_path, run_states.make_unfinished_run(), size=size) as wizard:
         await wizard.press("escape")
-        await wizard.on(MainScreen)
-        assert "⚠ unfinished run u" in screen_text(wizard.pilot).splitlines()[0]
-        assert wizard.desk.taken == []
+        await wizard.wait_for_screen(MainScreen)
+        assert "⚠ unfinished run u" in read_screen(wizard.pilot).splitlines()[0]
+        assert wizard.service.takeovers == []
         await wizard.press("u")
-        await wizard.on(UnfinishedScreen)
+        await wizard.wait_for_screen(UnfinishedScreen)
 
 
-async def test_ours_is_resumed_by_a_key(tmp_path: Path) -> None:
-    async with started(tmp_path, states.unfinished()) as wizard:
+async def test_own_run_is_resumed_with_single_key_confirmation(tmp_path: Path) -> None:
+    async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
         await wizard.press("r")
-        await wizard.on(ConfirmScreen)
+        await wizard.wait_for_screen(ConfirmScreen)
         await wizard.press("n")
-        await wizard.on(UnfinishedScreen)
-        assert wizard.desk.taken == []
+        await wizard.wait_for_screen(UnfinishedScreen)
+        assert wizard.service.takeovers == []
         await wizard.press("r")
-        await wizard.on(ConfirmScreen)
-        wizard.desk.left = ()
+        await wizard.wait_for_screen(ConfirmScreen)
+        wizard.service.unfinished_runs = ()
         await wizard.press("y")
-        await wizard.on(RunScreen)
-        assert wizard.desk.taken == [("resume", "20260921-141008-k7", "")]
+        await wizard.wait_for_screen(RunScreen)
+        assert wizard.service.takeovers == [("resume", "20260921-141008-k7", "")]
         await wizard.press("d")
-        await wizard.on(MainScreen)
-        await wizard.until(lambda: "unfinished" not in screen_text(wizard.pilot))
+        await wizard.wait_for_screen(MainScreen)
+        await wizard.wait_until(lambda: "unfinished" not in read_screen(wizard.pilot))
 
 
-async def test_anothers_takes_its_typed_word(tmp_path: Path) -> None:
-    one = states.UNFINISHED["expired"]()
-    async with started(tmp_path, one) as wizard:
+async def test_resuming_run_of_other_user_requires_typed_confirmation(tmp_path: Path) -> None:
+    run = run_states.UNFINISHED["expired"]()
+    async with start_app(tmp_path, run) as wizard:
         await wizard.press("r")
-        await wizard.on(ConfirmScreen)
+        await wizard.wait_for_screen(ConfirmScreen)
         await wizard.press("y", "enter")
         assert isinstance(wizard.app.screen, ConfirmScreen)
-        assert "bob@bastion/77 may still be working on it" in " ".join(screen_text(wizard.pilot).split())
-        await wizard.press("backspace", *("minus" if char == "-" else char for char in one.confirmation), "enter")
-        await wizard.on(RunScreen)
-        assert wizard.desk.taken == [("resume", one.run_id, one.confirmation)]
+        assert "bob@bastion/77 may still be working on it" in " ".join(read_screen(wizard.pilot).split())
+        await wizard.press("backspace", *("minus" if char == "-" else char for char in run.confirmation), "enter")
+        await wizard.wait_for_screen(RunScreen)
+        assert wizard.service.takeovers == [("resume", run.run_id, run.confirmation)]
 
 
-async def test_abort_ends_it_and_shows_what_stays_cordoned(tmp_path: Path) -> None:
-    async with started(tmp_path, states.unfinished()) as wizard:
+async def test_abort_ends_run_and_names_nodes_left_cordoned(tmp_path: Path) -> None:
+    async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
         await wizard.press("a")
-        await wizard.on(ConfirmScreen)
-        assert "node-3 stays cordoned" in screen_text(wizard.pilot)
+        await wizard.wait_for_screen(ConfirmScreen)
+        assert "node-3 stays cordoned" in read_screen(wizard.pilot)
         await wizard.press("y")
-        await wizard.on(RunScreen)
-        assert wizard.desk.taken == [("abandon", "20260921-141008-k7", "")]
-        await wizard.until(lambda: wizard.word == "ABORTED")
+        await wizard.wait_for_screen(RunScreen)
+        assert wizard.service.takeovers == [("abandon", "20260921-141008-k7", "")]
+        await wizard.wait_until(lambda: wizard.banner_label == "ABORTED")
 
 
 @pytest.mark.parametrize("state", ["held", "at-work"])
-async def test_what_somebody_holds_can_only_be_left(tmp_path: Path, state: str) -> None:
-    async with started(tmp_path, states.UNFINISHED[state]()) as wizard:
-        assert wizard.word == "HELD"
-        assert not {"Resume", "Abort"} & set(wizard.keys)
+async def test_held_run_cannot_be_resumed_or_aborted(tmp_path: Path, state: str) -> None:
+    async with start_app(tmp_path, run_states.UNFINISHED[state]()) as wizard:
+        assert wizard.banner_label == "HELD"
+        assert not {"Resume", "Abort"} & set(wizard.enabled_hints)
         await wizard.press("r", "a")
         assert isinstance(wizard.app.screen, UnfinishedScreen)
 
 
-async def test_once_it_is_free_it_can_be_taken(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_run_becomes_resumable_when_lease_expires(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(unfinished, "SCAN_INTERVAL", 0.01)
-    async with started(tmp_path, states.UNFINISHED["held"]()) as wizard:
-        assert wizard.word == "HELD"
-        wizard.desk.left = (states.UNFINISHED["expired"](),)
-        await wizard.until(lambda: "Resume" in wizard.keys)
-        assert wizard.word == "UNATTENDED"
-        wizard.desk.left = ()
-        await wizard.until(lambda: wizard.word == "ALL OVER")
-        assert not {"Resume", "Abort"} & set(wizard.keys)
+    async with start_app(tmp_path, run_states.UNFINISHED["held"]()) as wizard:
+        assert wizard.banner_label == "HELD"
+        wizard.service.unfinished_runs = (run_states.UNFINISHED["expired"](),)
+        await wizard.wait_until(lambda: "Resume" in wizard.enabled_hints)
+        assert wizard.banner_label == "UNATTENDED"
+        wizard.service.unfinished_runs = ()
+        await wizard.wait_until(lambda: wizard.banner_label == "ALL OVER")
+        assert not {"Resume", "Abort"} & set(wizard.enabled_hints)
 
 
-async def test_one_that_cannot_be_resumed_can_be_ended(tmp_path: Path) -> None:
-    async with started(tmp_path, states.UNFINISHED["refused"]()) as wizard:
-        assert wizard.word == "BY HAND"
-        assert "Resume" not in wizard.keys
-        assert "Abort" in wizard.keys
-        assert "written by a newer zktui" in wizard.page("one")
+async def test_run_that_cannot_be_resumed_can_be_aborted(tmp_path: Path) -> None:
+    async with start_app(tmp_path, run_states.UNFINISHED["refused"]()) as wizard:
+        assert wizard.banner_label == "BY HAND"
+        assert "Resume" not in wizard.enabled_hints
+        assert "Abort" in wizard.enabled_hints
+        assert "written by a newer zktui" in wizard.read_page("one")
 
 
-async def test_a_refusal_is_told_and_nothing_is_lost(tmp_path: Path) -> None:
-    async with started(tmp_path, states.unfinished()) as wizard:
-        wizard.desk.refused = RunStartError("Somebody took it a moment ago.", "Look again: zktui where")
+async def test_rejected_resume_shows_error_and_can_be_retried(tmp_path: Path) -> None:
+    async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
+        wizard.service.action_error = RunStartError("Somebody took it a moment ago.", "Look again: zktui where")
         await wizard.press("r")
-        await wizard.on(ConfirmScreen)
+        await wizard.wait_for_screen(ConfirmScreen)
         await wizard.press("y")
-        await wizard.on(UnfinishedScreen)
-        await wizard.until(lambda: wizard.word == "NOT DONE")
-        assert "Somebody took it a moment ago." in screen_text(wizard.pilot)
-        wizard.desk.refused = None
+        await wizard.wait_for_screen(UnfinishedScreen)
+        await wizard.wait_until(lambda: wizard.banner_label == "NOT DONE")
+        assert "Somebody took it a moment ago." in read_screen(wizard.pilot)
+        wizard.service.action_error = None
         await wizard.press("r")
-        await wizard.on(ConfirmScreen)
+        await wizard.wait_for_screen(ConfirmScreen)
         await wizard.press("y")
-        await wizard.on(RunScreen)
+        await wizard.wait_for_screen(RunScreen)
 
 
-async def test_of_several_the_one_under_the_cursor_is_taken(tmp_path: Path) -> None:
-    other = replace(states.unfinished(), run_id="20260921-120001-b2", namespace="prod", cordoned=("node-9",))
-    async with started(tmp_path, states.unfinished(), other) as wizard:
-        assert "2 unfinished runs" in screen_text(wizard.pilot)
+async def test_abort_applies_to_run_under_cursor(tmp_path: Path) -> None:
+    other = replace(
+        run_states.make_unfinished_run(), run_id="20260921-120001-b2", namespace="prod", cordoned=("node-9",)
+    )
+    async with start_app(tmp_path, run_states.make_unfinished_run(), other) as wizard:
+        assert "2 unfinished runs" in read_screen(wizard.pilot)
         await wizard.press("down")
-        assert "20260921-120001-b2" in wizard.page("one")
+        assert "20260921-120001-b2" in wizard.read_page("one")
         await wizard.press("a")
-        await wizard.on(ConfirmScreen)
-        assert "node-9 stays cordoned" in screen_text(wizard.pilot)
+        await wizard.wait_for_screen(ConfirmScreen)
+        assert "node-9 stays cordoned" in read_screen(wizard.pilot)
         await wizard.press("y")
-        await wizard.on(RunScreen)
-        assert wizard.desk.taken == [("abandon", "20260921-120001-b2", "")]
+        await wizard.wait_for_screen(RunScreen)
+        assert wizard.service.takeovers == [("abandon", "20260921-120001-b2", "")]
 
 
-async def test_read_only_shows_and_takes_nothing(tmp_path: Path) -> None:
-    async with started(tmp_path, states.unfinished(), read_only=True) as wizard:
-        assert not {"Resume", "Abort"} & set(wizard.keys)
+async def test_read_only_mode_disables_resume_and_abort(tmp_path: Path) -> None:
+    async with start_app(tmp_path, run_states.make_unfinished_run(), read_only=True) as wizard:
+        assert not {"Resume", "Abort"} & set(wizard.enabled_hints)
         await wizard.press("r", "a")
         assert isinstance(wizard.app.screen, UnfinishedScreen)
-        assert wizard.desk.taken == []
+        assert wizard.service.takeovers == []
 
 
-async def test_a_real_desk_finds_none_where_there_is_no_lease(tmp_path: Path) -> None:
-    world = World()
-    world.ensemble()
-    app = ZktuiApp(world.session(tmp_path))
+async def test_real_service_finds_no_run_without_lease(tmp_path: Path) -> None:
+    world = FakeWorld()
+    world.set_ensemble()
+    app = ZktuiApp(world.make_session(tmp_path))
     async with app.run_test(size=WIDE) as pilot:
-        await painted(pilot)
-        assert main_screen(pilot).is_current
+        await wait_for_paint(pilot)
+        assert get_main_screen(pilot).is_current
 
 
 @pytest.mark.parametrize(
-    ("state", "light", "word"),
+    ("state", "severity", "label"),
     [
         ("mine", Severity.WAITING, "UNATTENDED"),
         ("expired", Severity.WAITING, "UNATTENDED"),
@@ -264,22 +266,22 @@ async def test_a_real_desk_finds_none_where_there_is_no_lease(tmp_path: Path) ->
         ("refused", Severity.BLOCKED, "BY HAND"),
     ],
 )
-def test_one_word_for_every_standing(state: str, light: Severity, word: str) -> None:
-    one = states.UNFINISHED[state]()
-    told = unfinished.build_unfinished_headline(one, WALL)
-    assert (told.severity, told.label) == (light, word)
-    assert told.message
-    text = said(unfinished.build_rows(one, WALL))
-    assert ("resume: " in text) == (one.free and not one.blocking_reason)
-    assert ("abort: " in text) == one.free
+def test_unfinished_headline_label_and_severity_for_each_state(state: str, severity: Severity, label: str) -> None:
+    run = run_states.UNFINISHED[state]()
+    headline = unfinished.build_unfinished_headline(run, TIMESTAMP)
+    assert (headline.severity, headline.label) == (severity, label)
+    assert headline.message
+    text = join_rows(unfinished.build_rows(run, TIMESTAMP))
+    assert ("resume: " in text) == (run.free and not run.blocking_reason)
+    assert ("abort: " in text) == run.free
     assert "esc" in text
 
 
-def test_what_is_not_known_is_not_made_up() -> None:
-    bare = states.unfinished(
+def test_missing_run_details_are_not_invented() -> None:
+    bare = run_states.make_unfinished_run(
         started=0.0, renewed=0.0, nodes=(), members_down=(), cordoned=(), note="", manual_commands=()
     )
-    text = said(unfinished.build_rows(bare, WALL + NOW))
+    text = join_rows(unfinished.build_rows(bare, TIMESTAMP + NOW))
     assert "begun     not known" in text
     assert "renewed" not in text
     assert "cordoned  nothing" in text

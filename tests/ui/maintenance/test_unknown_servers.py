@@ -1,4 +1,4 @@
-"""By keys: ZooKeeper servers of no known ensemble are let go by their typed names alone."""
+"""Tests that ZooKeeper servers outside any known ensemble are evicted only after the user types their names."""
 
 from __future__ import annotations
 
@@ -7,21 +7,21 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from tests.ui.maintenance import run_states as states
-from tests.ui.maintenance.test_wizard import FakeDesk, opened
-from tests.ui.pilots import screen_text
+from tests.ui.maintenance import run_states
+from tests.ui.maintenance.test_wizard import FakeMaintenanceService, start_wizard
+from tests.ui.pilots import read_screen
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, Plan, PodDrainVerdict
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 
-SERVERS = tuple(PodKey("podset", f"my-zk-{number}", f"uid-my-zk-{number}") for number in range(2))
+UNKNOWN_SERVERS = tuple(PodKey("podset", f"my-zk-{number}", f"uid-my-zk-{number}") for number in range(2))
 
 
-class AskingDesk(FakeDesk):
-    """Two such servers on the first node, each judged by what was accepted."""
+class FakeServiceWithUnknownServers(FakeMaintenanceService):
+    """A service whose plans have two unknown servers on the first node. Each is refused until it is acknowledged."""
 
-    def _judged(self, pod: PodKey, options: Options) -> PodDrainVerdict:
+    def _make_verdict(self, pod: PodKey, options: Options) -> PodDrainVerdict:
         code = f"unknown-zookeeper:{pod.namespace}/{pod.name}"
         text = "looks like a ZooKeeper server; once evicted it never comes back"
         if code in options.acknowledged:
@@ -33,28 +33,30 @@ class AskingDesk(FakeDesk):
 
     async def review(self, nodes: Sequence[str], options: Options) -> Plan:
         await super().review(nodes, options)
-        first, *rest = states.review().nodes
-        first = replace(first, others=tuple(self._judged(pod, options) for pod in SERVERS))
-        self.plan = replace(states.review(), nodes=(first, *rest), options=options)
+        first, *rest = run_states.make_review_plan().nodes
+        first = replace(first, others=tuple(self._make_verdict(pod, options) for pod in UNKNOWN_SERVERS))
+        self.plan = replace(run_states.make_review_plan(), nodes=(first, *rest), options=options)
         return self.plan
 
 
-async def test_each_takes_its_own_name(tmp_path: Path) -> None:
-    async with opened(tmp_path, AskingDesk()) as wizard:
+async def test_each_unknown_server_requires_its_typed_name(tmp_path: Path) -> None:
+    async with start_wizard(tmp_path, FakeServiceWithUnknownServers()) as wizard:
         await wizard.press("enter")
-        await wizard.on(ReviewScreen)
-        for pod in SERVERS:
-            await wizard.until(lambda pod=pod: f"press k and type {pod.name} to evict it" in wizard.page("plan"))
-            assert wizard.word == "STOP"
-            assert "Start" not in wizard.keys
+        await wizard.wait_for_screen(ReviewScreen)
+        for pod in UNKNOWN_SERVERS:
+            await wizard.wait_until(
+                lambda pod=pod: f"press k and type {pod.name} to evict it" in wizard.read_page("plan")
+            )
+            assert wizard.banner_label == "STOP"
+            assert "Start" not in wizard.enabled_hints
             await wizard.press("k")
-            await wizard.on(ConfirmScreen)
-            assert "never comes back" in screen_text(wizard.pilot)
+            await wizard.wait_for_screen(ConfirmScreen)
+            assert "never comes back" in read_screen(wizard.pilot)
             await wizard.press("y", "enter")
             assert isinstance(wizard.app.screen, ConfirmScreen), "no single key lets it go"
             await wizard.press("backspace", *("minus" if key == "-" else key for key in pod.name), "enter")
-            await wizard.on(ReviewScreen)
-        await wizard.until(lambda: wizard.word == "READY")
-        assert "acknowledged by you" in wizard.page("plan")
-        assert "Acknowledge" not in wizard.keys
-        assert len(wizard.desk.reviews) == 3, "everything is read again after each"
+            await wizard.wait_for_screen(ReviewScreen)
+        await wizard.wait_until(lambda: wizard.banner_label == "READY")
+        assert "acknowledged by you" in wizard.read_page("plan")
+        assert "Acknowledge" not in wizard.enabled_hints
+        assert len(wizard.service.reviews) == 3, "everything is read again after each"

@@ -1,4 +1,4 @@
-"""Deploying from the command palette: the form, what would be made, what stands in the way, and the applying."""
+"""Tests for deploying from the command palette: the form, the preview, obstacles, and applying the objects."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from typing import Any, cast
 import pytest
 from msgspec.structs import replace
 
-from tests.ui.fakes import World
-from tests.ui.pilots import main_screen, painted, screen_text, until
-from tests.unit.core.builders import statefulset
-from tests.unit.operations.rollout import simulator as workload
+from tests.ui.fakes import FakeWorld
+from tests.ui.pilots import get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.unit.core.builders import make_statefulset
+from tests.unit.operations.rollout import simulator
 from zktui.core.interfaces import ApiResource, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.objects import Container, PodSpec, StatefulSet
 from zktui.core.kube.unstructured import Document, get_text
@@ -23,14 +23,14 @@ from zktui.tui.operations.deploy import DeployOperation
 from zktui.tui.operations.deploy_form import DeployFormScreen, parse_deploy_form
 from zktui.tui.operations.task_screen import OperationScreen
 
-WANTED = DeploySpec("default", "zk", 3)
+SPEC = DeploySpec("default", "zk", 3)
 
 
-class Api:
-    """Nothing is there; what is applied is kept, but for what is refused."""
+class FakeObjects:
+    """An object client with no existing objects that records applied names. It rejects the PDB with `pdb_rejection`."""
 
-    def __init__(self, refused: Rejection | None = None) -> None:
-        self.refused = refused
+    def __init__(self, pdb_rejection: Rejection | None = None) -> None:
+        self.pdb_rejection = pdb_rejection
         self.applied: list[str] = []
 
     async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
@@ -39,8 +39,8 @@ class Api:
     async def apply(
         self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
     ) -> Reply[Document]:
-        if self.refused is not None and resource.plural == "poddisruptionbudgets":
-            return self.refused
+        if self.pdb_rejection is not None and resource.plural == "poddisruptionbudgets":
+            return self.pdb_rejection
         if not dry_run:
             self.applied.append(get_text(document, "metadata", "name"))
         return Success(document, 0.0, 201)
@@ -48,56 +48,59 @@ class Api:
 
 @pytest.fixture
 def session(tmp_path: Path) -> Session:
-    return World().session(tmp_path)
+    return FakeWorld().make_session(tmp_path)
 
 
-def work(session: Session, wanted: DeploySpec = WANTED) -> DeployOperation:
+def make_operation(session: Session, spec: DeploySpec = SPEC) -> DeployOperation:
     assert session.workloads is not None
-    return DeployOperation(session.workloads, wanted)
+    return DeployOperation(session.workloads, spec)
 
 
-def over(session: Session, api: Api) -> Session:
-    """A session on a StatefulSet world in which that of this name comes up by itself."""
-    ports = workload.World().ports()
-    fields: dict[str, Any] = {"cluster": ports.cluster, "members": ports.members, "clock": ports.clock}
+def with_simulator(session: Session, api: FakeObjects) -> Session:
+    """Return a session on a simulated cluster in which the StatefulSet `zk` becomes ready by itself."""
+    clients = simulator.RolloutSimulator().make_clients()
+    fields: dict[str, Any] = {"cluster": clients.cluster, "members": clients.members, "clock": clients.clock}
     return dataclasses.replace(session, objects=cast(Any, api), **fields)
 
 
-async def test_what_would_be_made_and_then_made(session: Session) -> None:
-    api = Api()
-    deployment = work(over(session, api))
-    prepared = await deployment.prepare()
-    assert prepared.can_start
+async def test_preview_applies_nothing_and_execute_applies_all_objects(session: Session) -> None:
+    api = FakeObjects()
+    operation = make_operation(with_simulator(session, api))
+    preview = await operation.prepare()
+    assert preview.can_start
     assert api.applied == []
-    said: list[str] = []
-    ending = await deployment.execute("", lambda _, line: said.append(line))
-    assert ending.succeeded, ending
+    lines: list[str] = []
+    result = await operation.execute("", lambda _, line: lines.append(line))
+    assert result.succeeded, result
     assert api.applied == ["zk-hs", "zk-cs", "zk-pdb", "zk-scripts", "zk"]
-    assert said[0] == "service/zk-hs created"
-    assert ending.text.startswith("zk is in quorum: 3 members, leader zk-2")
+    assert lines[0] == "service/zk-hs created"
+    assert result.text.startswith("zk is in quorum: 3 members, leader zk-2")
 
 
-async def test_another_s_field_stands_in_the_way(session: Session) -> None:
+async def test_field_manager_conflict_blocks_deploy(session: Session) -> None:
     causes = (StatusCause("FieldManagerConflict", 'conflict with "somebody"', ".spec.maxUnavailable"),)
-    api = Api(Rejection(409, "Conflict", "Apply failed", 0.0, causes))
-    prepared = await work(over(session, api)).prepare()
-    assert not prepared.can_start
-    assert prepared.obstacles == (
+    api = FakeObjects(Rejection(409, "Conflict", "Apply failed", 0.0, causes))
+    preview = await make_operation(with_simulator(session, api)).prepare()
+    assert not preview.can_start
+    assert preview.obstacles == (
         'poddisruptionbudget.policy/zk-pdb: .spec.maxUnavailable is set otherwise by "somebody"',
     )
 
 
-async def test_another_size_and_read_only(session: Session, tmp_path: Path) -> None:
-    prepared = await work(over(session, Api()), replace(WANTED, members=5)).prepare()
-    assert not prepared.can_start
-    assert "has 3 members, not 5" in prepared.obstacles[0]
-    closed = World().session(tmp_path / "closed", read_only=True)
-    prepared = await work(over(closed, Api())).prepare()
-    assert (prepared.can_start, prepared.obstacles) == (False, (closed.settings.read_only_reason.removesuffix("."),))
+async def test_size_mismatch_and_read_only_mode_block_deploy(session: Session, tmp_path: Path) -> None:
+    preview = await make_operation(with_simulator(session, FakeObjects()), replace(SPEC, members=5)).prepare()
+    assert not preview.can_start
+    assert "has 3 members, not 5" in preview.obstacles[0]
+    read_only_session = FakeWorld().make_session(tmp_path / "closed", read_only=True)
+    preview = await make_operation(with_simulator(read_only_session, FakeObjects())).prepare()
+    assert (preview.can_start, preview.obstacles) == (
+        False,
+        (read_only_session.settings.read_only_reason.removesuffix("."),),
+    )
 
 
 @pytest.mark.parametrize(
-    ("field", "value", "words"),
+    ("field", "value", "expected"),
     [
         ("name", "Zoo!", "small letters"),
         ("members", "4", "is odd"),
@@ -108,36 +111,40 @@ async def test_another_size_and_read_only(session: Session, tmp_path: Path) -> N
         ("image", "zookeeper 3.9", "no image"),
     ],
 )
-def test_what_can_t_be_deployed(field: str, value: str, words: str) -> None:
-    given = {"name": "", "members": "", "size": "", "class": "", "image": ""}
-    assert parse_deploy_form("default", given) == DeploySpec("default", "zk", 3)
-    assert words in str(parse_deploy_form("default", {**given, field: value}))
+def test_deploy_form_rejects_invalid_values(field: str, value: str, expected: str) -> None:
+    defaults = {"name": "", "members": "", "size": "", "class": "", "image": ""}
+    assert parse_deploy_form("default", defaults) == DeploySpec("default", "zk", 3)
+    assert expected in str(parse_deploy_form("default", {**defaults, field: value}))
 
 
-async def test_a_statefulset_of_something_else_is_left_alone(session: Session) -> None:
-    class Databases:
+async def test_non_zookeeper_statefulset_blocks_deploy(session: Session) -> None:
+    class FakePostgresCluster:
         async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
             template = PodSpec(containers=(Container("db", "postgres:17"),))
             return Success(
-                statefulset(name, namespace=namespace, labels={}, template_labels={}, template=template), 0.0
+                make_statefulset(name, namespace=namespace, labels={}, template_labels={}, template=template), 0.0
             )
 
-    other = dataclasses.replace(over(session, Api()), cluster=cast(Any, Databases()))
-    prepared = await work(other).prepare()
-    assert (prepared.can_start, prepared.obstacles) == (
+    postgres_session = dataclasses.replace(
+        with_simulator(session, FakeObjects()), cluster=cast(Any, FakePostgresCluster())
+    )
+    preview = await make_operation(postgres_session).prepare()
+    assert (preview.can_start, preview.obstacles) == (
         False,
         ("StatefulSet zk exists and does not run ZooKeeper: choose another name",),
     )
 
 
-async def test_the_palette_opens_the_form_and_then_what_would_be_made(session: Session) -> None:
-    async with ZktuiApp(dataclasses.replace(session, objects=cast(Any, Api()))).run_test(size=(120, 36)) as pilot:
-        await painted(pilot)
-        commands = {c.title: c for c in main_screen(pilot).get_palette_commands()}
+async def test_palette_opens_deploy_form_then_preview(session: Session) -> None:
+    async with ZktuiApp(dataclasses.replace(session, objects=cast(Any, FakeObjects()))).run_test(
+        size=(120, 36)
+    ) as pilot:
+        await wait_for_paint(pilot)
+        commands = {c.title: c for c in get_main_screen(pilot).get_palette_commands()}
         commands["Deploy an ensemble"].callback()
-        await until(pilot, lambda: isinstance(pilot.app.screen, DeployFormScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, DeployFormScreen))
         await pilot.press("tab", "4", "enter")
-        await until(pilot, lambda: "✗ the number of members is odd" in screen_text(pilot))
+        await wait_until(pilot, lambda: "✗ the number of members is odd" in read_screen(pilot))
         await pilot.press("backspace", "3", "enter")
-        await until(pilot, lambda: isinstance(pilot.app.screen, OperationScreen))
-        await until(pilot, lambda: "+ statefulset.apps/zk" in screen_text(pilot))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, OperationScreen))
+        await wait_until(pilot, lambda: "+ statefulset.apps/zk" in read_screen(pilot))

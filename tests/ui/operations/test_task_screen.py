@@ -1,4 +1,4 @@
-"""Works from the screen: what would happen, the question, how it goes, and leaving in the midst of it."""
+"""Tests for the operation screen: preview, confirmation, progress, and leaving while an operation runs."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ import pytest
 from msgspec.structs import replace
 from textual.pilot import Pilot
 
-from tests.ui.fakes import WALL, World
-from tests.ui.pilots import app_of, main_screen, painted, screen_text, until
-from tests.unit.operations.rollout import simulator as workload
+from tests.ui.fakes import TIMESTAMP, FakeWorld
+from tests.ui.pilots import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.unit.operations.rollout import simulator
 from zktui.core.interfaces import Rejection
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.service import RolloutService
@@ -32,31 +32,31 @@ from zktui.util.crash_report import CrashReporter
 WIDE, NARROW = (120, 36), (80, 24)
 
 
-class Toil:
-    """A work that waits until the test lets it end, or until it is stopped."""
+class FakeOperation:
+    """An operation that blocks until the test sets `gate`, or until it is stopped."""
 
     title = "Restart of [/red]zk\x1b[2J"
     verb = "restart"
     can_stop = True
 
-    def __init__(self, *obstacles: str, may_begin: bool = True) -> None:
-        self.prepared = OperationPreview(
-            (build_row(" ", "zk-2 goes first"),), obstacles, "zk" if obstacles else "", may_begin
+    def __init__(self, *obstacles: str, can_start: bool = True) -> None:
+        self.preview = OperationPreview(
+            (build_row(" ", "zk-2 goes first"),), obstacles, "zk" if obstacles else "", can_start
         )
-        self.reads = 0
-        self.typed: list[str] = []
+        self.prepare_count = 0
+        self.confirmations: list[str] = []
         self.gate = asyncio.Event()
         self.stopped = False
-        self.tell: ProgressCallback = lambda wall, text: None
+        self.on_progress: ProgressCallback = lambda timestamp, text: None
 
     async def prepare(self) -> OperationPreview:
-        self.reads += 1
-        return self.prepared
+        self.prepare_count += 1
+        return self.preview
 
     async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
-        self.typed.append(confirmation)
-        self.tell = on_progress
-        on_progress(WALL, "zk-2 goes.")
+        self.confirmations.append(confirmation)
+        self.on_progress = on_progress
+        on_progress(TIMESTAMP, "zk-2 goes.")
         await self.gate.wait()
         return OperationResult(not self.stopped, "stopped on request." if self.stopped else "3 members were replaced.")
 
@@ -65,236 +65,242 @@ class Toil:
         self.gate.set()
 
 
-async def opened(pilot: Pilot[None], toil: Toil) -> OperationScreen:
-    await painted(pilot)
-    app = app_of(pilot)
-    screen = OperationScreen(app.session, app.painter, app.task_manager, toil)
+async def open_operation(pilot: Pilot[None], operation: FakeOperation) -> OperationScreen:
+    await wait_for_paint(pilot)
+    app = get_app(pilot)
+    screen = OperationScreen(app.session, app.painter, app.task_manager, operation)
     pilot.app.push_screen(screen)
-    await until(pilot, lambda: pilot.app.screen is screen and "zk-2" in screen_text(pilot))
+    await wait_until(pilot, lambda: pilot.app.screen is screen and "zk-2" in read_screen(pilot))
     return screen
 
 
-async def asked(pilot: Pilot[None]) -> None:
+async def open_confirmation(pilot: Pilot[None]) -> None:
     await pilot.press("s")
-    await until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
+    await wait_until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
 
 
 @pytest.mark.parametrize("size", [WIDE, NARROW])
-async def test_it_tells_what_would_happen_asks_and_tells_how_it_goes(session: Session, size: tuple[int, int]) -> None:
-    toil = Toil()
+async def test_operation_shows_preview_asks_and_reports_progress(session: Session, size: tuple[int, int]) -> None:
+    operation = FakeOperation()
     async with ZktuiApp(session).run_test(size=size) as pilot:
-        screen = await opened(pilot, toil)
-        assert "nothing blocks it now" in screen_text(pilot)
-        assert "✓ s starts it" in screen_text(pilot)
-        assert "● quorum 3/3" in screen_text(pilot).splitlines()[0]
-        assert toil.typed == []
-        await asked(pilot)
+        screen = await open_operation(pilot, operation)
+        assert "nothing blocks it now" in read_screen(pilot)
+        assert "✓ s starts it" in read_screen(pilot)
+        assert "● quorum 3/3" in read_screen(pilot).splitlines()[0]
+        assert operation.confirmations == []
+        await open_confirmation(pilot)
         await pilot.press("n")
-        await until(pilot, lambda: pilot.app.screen is screen)
-        assert toil.typed == []
-        await asked(pilot)
+        await wait_until(pilot, lambda: pilot.app.screen is screen)
+        assert operation.confirmations == []
+        await open_confirmation(pilot)
         await pilot.press("y")
-        await until(pilot, lambda: "zk-2 goes." in screen_text(pilot))
-        assert "▸ under way" in screen_text(pilot)
-        assert "␛[2J" in screen_text(pilot)
-        toil.tell(WALL + 1, "zk-2  Running, [b]Ready")
-        await until(pilot, lambda: "zk-2  Running, [b]Ready" in screen_text(pilot))
-        toil.gate.set()
-        await until(pilot, lambda: "✓ 3 members were replaced." in screen_text(pilot))
+        await wait_until(pilot, lambda: "zk-2 goes." in read_screen(pilot))
+        assert "▸ under way" in read_screen(pilot)
+        assert "␛[2J" in read_screen(pilot)
+        operation.on_progress(TIMESTAMP + 1, "zk-2  Running, [b]Ready")
+        await wait_until(pilot, lambda: "zk-2  Running, [b]Ready" in read_screen(pilot))
+        operation.gate.set()
+        await wait_until(pilot, lambda: "✓ 3 members were replaced." in read_screen(pilot))
         await pilot.press("r")
-        await until(pilot, lambda: toil.reads == 2)
+        await wait_until(pilot, lambda: operation.prepare_count == 2)
 
 
-async def test_an_obstacle_takes_the_typed_name(session: Session) -> None:
-    toil = Toil("2 of 3 voters serve")
+async def test_obstacle_requires_typed_confirmation(session: Session) -> None:
+    operation = FakeOperation("2 of 3 voters serve")
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        await opened(pilot, toil)
-        assert "! 2 of 3 voters serve" in screen_text(pilot)
-        await asked(pilot)
+        await open_operation(pilot, operation)
+        assert "! 2 of 3 voters serve" in read_screen(pilot)
+        await open_confirmation(pilot)
         await pilot.press("y", "enter")
         assert isinstance(pilot.app.screen, ConfirmScreen), "a key is not enough"
         await pilot.press("backspace", *"zk", "enter")
-        await until(pilot, lambda: toil.typed == ["zk"])
-        toil.gate.set()
+        await wait_until(pilot, lambda: operation.confirmations == ["zk"])
+        operation.gate.set()
 
 
-async def test_what_may_not_begin_has_no_start(session: Session) -> None:
-    toil = Toil("no update is open", may_begin=False)
+async def test_start_is_disabled_when_operation_cannot_start(session: Session) -> None:
+    operation = FakeOperation("no update is open", can_start=False)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        screen = await opened(pilot, toil)
+        screen = await open_operation(pilot, operation)
         await pilot.press("s")
         assert pilot.app.screen is screen
-        assert "✗ nothing to start" in screen_text(pilot)
+        assert "✗ nothing to start" in read_screen(pilot)
 
 
-async def test_it_goes_on_while_its_screen_is_closed_and_is_found_again(session: Session) -> None:
-    toil, other = Toil(), Toil()
+async def test_operation_continues_after_screen_closes_and_can_be_reopened(session: Session) -> None:
+    operation, other = FakeOperation(), FakeOperation()
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        await opened(pilot, toil)
-        await asked(pilot)
+        await open_operation(pilot, operation)
+        await open_confirmation(pilot)
         await pilot.press("y")
-        await until(pilot, lambda: toil.typed == [""])
+        await wait_until(pilot, lambda: operation.confirmations == [""])
         await pilot.press("escape")
-        await until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
-        assert any(c.title.startswith("Under way: ") for c in main_screen(pilot).get_palette_commands())
-        await opened(pilot, other)
-        assert "▸ under way" in screen_text(pilot), "the one that goes on is shown, not another"
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
+        assert any(c.title.startswith("Under way: ") for c in get_main_screen(pilot).get_palette_commands())
+        await open_operation(pilot, other)
+        assert "▸ under way" in read_screen(pilot), "the one that goes on is shown, not another"
         await pilot.press("s")
-        assert other.typed == []
+        assert other.confirmations == []
         await pilot.press("x")
-        await until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
         await pilot.press("y")
-        await until(pilot, lambda: "✗ stopped on request." in screen_text(pilot))
-        assert toil.stopped
+        await wait_until(pilot, lambda: "✗ stopped on request." in read_screen(pilot))
+        assert operation.stopped
 
 
-async def test_leaving_in_the_midst_of_it_awaits_what_is_in_flight(session: Session) -> None:
-    toil = Toil()
+async def test_quit_during_operation_asks_and_stops_it(session: Session) -> None:
+    operation = FakeOperation()
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        await opened(pilot, toil)
-        await asked(pilot)
+        await open_operation(pilot, operation)
+        await open_confirmation(pilot)
         await pilot.press("y")
-        await until(pilot, lambda: toil.typed == [""])
+        await wait_until(pilot, lambda: operation.confirmations == [""])
         await pilot.press("q")
-        await until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
         await pilot.press("n")
-        await until(pilot, lambda: not isinstance(pilot.app.screen, ConfirmScreen))
-        assert not toil.stopped
+        await wait_until(pilot, lambda: not isinstance(pilot.app.screen, ConfirmScreen))
+        assert not operation.stopped
         await pilot.press("q")
-        await until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
         await pilot.press("y")
-        await until(pilot, lambda: pilot.app.return_code == 0)
-    assert toil.stopped
+        await wait_until(pilot, lambda: pilot.app.return_code == 0)
+    assert operation.stopped
 
 
 # -- rolling updates
 
 
-def workloads(session: Session, world: workload.World) -> RolloutService:
-    ports = world.ports()
+def make_rollout_service(session: Session, world: simulator.RolloutSimulator) -> RolloutService:
+    clients = world.make_clients()
     fields: dict[str, Any] = {
-        "cluster": ports.cluster,
-        "members": ports.members,
-        "clock": ports.clock,
-        "objects": ports.objects,
+        "cluster": clients.cluster,
+        "members": clients.members,
+        "clock": clients.clock,
+        "objects": clients.objects,
     }
-    found = dataclasses.replace(session, **fields).workloads
-    assert found is not None
-    return found
+    service = dataclasses.replace(session, **fields).workloads
+    assert service is not None
+    return service
 
 
-def rollout(
-    session: Session, world: workload.World, verb: UpdateAction, wish: ResourceRequirements | None = None
+def make_update(
+    session: Session,
+    world: simulator.RolloutSimulator,
+    action: UpdateAction,
+    resources: ResourceRequirements | None = None,
 ) -> UpdateOperation:
-    return UpdateOperation(workloads(session, world), world.ensemble(), verb, wish)
+    return UpdateOperation(make_rollout_service(session, world), world.make_ensemble(), action, resources)
 
 
-def said(prepared: OperationPreview) -> str:
-    return "\n".join(each.head.plain + each.body.plain for each in prepared.rows)
+def join_rows(preview: OperationPreview) -> str:
+    return "\n".join(row.head.plain + row.body.plain for row in preview.rows)
 
 
-async def carried_out(work: UpdateOperation) -> tuple[OperationResult, list[str]]:
+async def execute_operation(operation: UpdateOperation) -> tuple[OperationResult, list[str]]:
     lines: list[str] = []
-    return await work.execute("", lambda wall, text: lines.append(text)), lines
+    return await operation.execute("", lambda timestamp, text: lines.append(text)), lines
 
 
-async def test_a_restart_from_question_to_end(session: Session) -> None:
-    world = workload.World()
-    work = rollout(session, world, UpdateAction.RESTART)
-    prepared = await work.prepare()
-    assert (prepared.obstacles, prepared.confirmation, prepared.can_start) == ((), "", True)
+async def test_restart_previews_then_replaces_all_members(session: Session) -> None:
+    world = simulator.RolloutSimulator()
+    operation = make_update(session, world, UpdateAction.RESTART)
+    preview = await operation.prepare()
+    assert (preview.obstacles, preview.confirmation, preview.can_start) == ((), "", True)
     assert world.patches == [], "nothing is changed before the question"
-    text = said(prepared)
-    for words in (
+    text = join_rows(preview)
+    for expected in (
         "3 of 3 on zk-old",
         "zk-2  Running, Ready, leader",
         "From the highest ordinal down: zk-2, zk-1, zk-0",
     ):
-        assert words in text
+        assert expected in text
     assert "zookeeper:3.8 -> zookeeper:3.9" in text
-    ending, lines = await carried_out(work)
-    assert ending.succeeded
-    assert ending.text.startswith("3 members were replaced.")
-    assert world.born == ["zk-2", "zk-1", "zk-0"]
+    result, lines = await execute_operation(operation)
+    assert result.succeeded
+    assert result.text.startswith("3 members were replaced.")
+    assert world.recreated == ["zk-2", "zk-1", "zk-0"]
     assert "zk-2 is being replaced." in lines
 
 
-async def test_a_member_that_is_away_stands_in_the_way(session: Session) -> None:
-    world = workload.World()
+async def test_member_down_is_obstacle_to_restart(session: Session) -> None:
+    world = simulator.RolloutSimulator()
     world.servers["zk-0"].broken = True
-    prepared = await rollout(session, world, UpdateAction.RESTART).prepare()
-    assert prepared.confirmation == "zk"
-    assert any("2 of 3 voters serve" in each for each in prepared.obstacles)
+    preview = await make_update(session, world, UpdateAction.RESTART).prepare()
+    assert preview.confirmation == "zk"
+    assert any("2 of 3 voters serve" in obstacle for obstacle in preview.obstacles)
 
 
-async def test_updates_and_their_history_are_only_told(session: Session) -> None:
-    world = workload.World()
-    prepared = await HistoryOperation(workloads(session, world), world.ensemble()).prepare()
-    assert (prepared.view_only, prepared.can_start, prepared.obstacles) == (True, False, ())
-    assert "3 of 3 on zk-old" in said(prepared)
-    assert "zookeeper:3.8 -> zookeeper:3.9" in said(prepared)
-    told = Toil(may_begin=False)
-    told.prepared = replace(told.prepared, view_only=True)
+async def test_update_history_is_view_only(session: Session) -> None:
+    world = simulator.RolloutSimulator()
+    preview = await HistoryOperation(make_rollout_service(session, world), world.make_ensemble()).prepare()
+    assert (preview.view_only, preview.can_start, preview.obstacles) == (True, False, ())
+    assert "3 of 3 on zk-old" in join_rows(preview)
+    assert "zookeeper:3.8 -> zookeeper:3.9" in join_rows(preview)
+    view_only = FakeOperation(can_start=False)
+    view_only.preview = replace(view_only.preview, view_only=True)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        screen = await opened(pilot, told)
-        assert "· read-only" in screen_text(pilot)
-        assert "stands in its way" not in screen_text(pilot)
+        screen = await open_operation(pilot, view_only)
+        assert "· read-only" in read_screen(pilot)
+        assert "stands in its way" not in read_screen(pilot)
         await pilot.press("s")
         assert pilot.app.screen is screen
 
 
-async def test_undo_tells_what_would_be_as_before(session: Session) -> None:
-    world = workload.World()
-    work = rollout(session, world, UpdateAction.UNDO)
-    text = said(await work.prepare())
+async def test_undo_previews_reverted_changes(session: Session) -> None:
+    world = simulator.RolloutSimulator()
+    operation = make_update(session, world, UpdateAction.UNDO)
+    text = join_rows(await operation.prepare())
     assert "Back to revision 1" in text
     assert "zookeeper:3.9 -> zookeeper:3.8" in text
-    ending, _ = await carried_out(work)
-    assert ending.succeeded
+    result, _ = await execute_operation(operation)
+    assert result.succeeded
 
 
-async def test_nothing_to_go_on_with_and_then_a_hold(session: Session) -> None:
-    world = workload.World()
-    prepared = await rollout(session, world, UpdateAction.RESUME).prepare()
-    assert (prepared.can_start, prepared.obstacles) == (False, ("No update is open",))
-    hold = rollout(session, world, UpdateAction.PAUSE)
-    assert (await hold.prepare()).can_start
-    ending, _ = await carried_out(hold)
-    assert ending.succeeded
+async def test_resume_needs_open_update_and_pause_sets_partition(session: Session) -> None:
+    world = simulator.RolloutSimulator()
+    preview = await make_update(session, world, UpdateAction.RESUME).prepare()
+    assert (preview.can_start, preview.obstacles) == (False, ("No update is open",))
+    pause = make_update(session, world, UpdateAction.PAUSE)
+    assert (await pause.prepare()).can_start
+    result, _ = await execute_operation(pause)
+    assert result.succeeded
     assert world.partition == 3
-    prepared = await rollout(session, world, UpdateAction.PAUSE).prepare()
-    assert prepared.obstacles == ("It is held already, at partition 3",)
+    preview = await make_update(session, world, UpdateAction.PAUSE).prepare()
+    assert preview.obstacles == ("It is held already, at partition 3",)
 
 
-async def test_a_hold_that_is_refused(session: Session) -> None:
-    world = workload.World()
-    hold = rollout(session, world, UpdateAction.PAUSE)
-    await hold.prepare()
-    world.on_patch.append(Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0))
-    ending, _ = await carried_out(hold)
-    assert not ending.succeeded
-    assert "statefulsets is forbidden" in ending.text
+async def test_rejected_pause_reports_error(session: Session) -> None:
+    world = simulator.RolloutSimulator()
+    pause = make_update(session, world, UpdateAction.PAUSE)
+    await pause.prepare()
+    world.patch_failures.append(Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0))
+    result, _ = await execute_operation(pause)
+    assert not result.succeeded
+    assert "statefulsets is forbidden" in result.text
 
 
-async def test_resources_that_no_container_can_have(session: Session) -> None:
-    wish = ResourceRequirements({"cpu": "300m"})
-    prepared = await rollout(session, workload.World(), UpdateAction.SET_RESOURCES, wish).prepare()
-    assert not prepared.can_start  # this world's document names no container
-    assert prepared.obstacles == ("There is no container zookeeper",)
+async def test_set_resources_is_blocked_without_matching_container(session: Session) -> None:
+    resources = ResourceRequirements({"cpu": "300m"})
+    preview = await make_update(session, simulator.RolloutSimulator(), UpdateAction.SET_RESOURCES, resources).prepare()
+    assert not preview.can_start  # the simulated StatefulSet's document has no container
+    assert preview.obstacles == ("There is no container zookeeper",)
 
 
-async def test_read_only_tells_and_does_nothing(world: World, tmp_path: Path) -> None:
-    closed = world.session(tmp_path, read_only=True)
-    prepared = await rollout(closed, workload.World(), UpdateAction.RESTART).prepare()
-    assert (prepared.can_start, prepared.obstacles) == (False, (closed.settings.read_only_reason.removesuffix("."),))
+async def test_read_only_mode_prevents_restart(world: FakeWorld, tmp_path: Path) -> None:
+    read_only_session = world.make_session(tmp_path, read_only=True)
+    preview = await make_update(read_only_session, simulator.RolloutSimulator(), UpdateAction.RESTART).prepare()
+    assert (preview.can_start, preview.obstacles) == (
+        False,
+        (read_only_session.settings.read_only_reason.removesuffix("."),),
+    )
 
 
-async def test_the_palette_opens_them_and_asks_for_amounts(session: Session) -> None:
-    table = workload.World()
-    session = dataclasses.replace(session, objects=table.ports().objects)
+async def test_palette_lists_updates_and_validates_resources_form(session: Session) -> None:
+    simulation = simulator.RolloutSimulator()
+    session = dataclasses.replace(session, objects=simulation.make_clients().objects)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        await painted(pilot)
-        commands = {c.title: c for c in main_screen(pilot).get_palette_commands()}
+        await wait_for_paint(pilot)
+        commands = {c.title: c for c in get_main_screen(pilot).get_palette_commands()}
         assert {
             "Updates and their history",
             "Restart every member",
@@ -302,29 +308,29 @@ async def test_the_palette_opens_them_and_asks_for_amounts(session: Session) -> 
             "Pause an update",
         } <= commands.keys()
         commands["Change CPU or memory"].callback()
-        await until(pilot, lambda: isinstance(pilot.app.screen, ResourcesFormScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, ResourcesFormScreen))
         await pilot.press("enter")
-        await until(pilot, lambda: "✗ nothing was asked for" in screen_text(pilot))
+        await wait_until(pilot, lambda: "✗ nothing was asked for" in read_screen(pilot))
         await pilot.press(*"cpu=many", "enter")
-        await until(pilot, lambda: "is not an amount" in screen_text(pilot))
+        await wait_until(pilot, lambda: "is not an amount" in read_screen(pilot))
         await pilot.press(*(["backspace"] * 4), *"300m", "enter")
-        await until(pilot, lambda: isinstance(pilot.app.screen, OperationScreen))
-        await until(pilot, lambda: "Change CPU or memory of zk" in screen_text(pilot))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, OperationScreen))
+        await wait_until(pilot, lambda: "Change CPU or memory of zk" in read_screen(pilot))
 
 
-async def test_one_that_fails_unexpectedly_is_over_and_says_what_is_not_known(session: Session) -> None:
-    faults = CrashReporter(session.settings.state_dir)
+async def test_unexpected_error_ends_operation_and_warns_of_unknown_outcome(session: Session) -> None:
+    crash_reporter = CrashReporter(session.settings.state_dir)
 
-    class Broken(Toil):
+    class FakeFailingOperation(FakeOperation):
         async def execute(self, confirmation: str, on_progress: ProgressCallback) -> OperationResult:
             raise LookupError("password='hunter2'")
 
-    async with ZktuiApp(session, faults.add).run_test(size=WIDE) as pilot:
-        await opened(pilot, Broken())
-        await asked(pilot)
+    async with ZktuiApp(session, crash_reporter.add).run_test(size=WIDE) as pilot:
+        await open_operation(pilot, FakeFailingOperation())
+        await open_confirmation(pilot)
         await pilot.press("y")
-        await until(pilot, lambda: "zktui failed while doing this (LookupError)" in screen_text(pilot))
-        assert app_of(pilot).task_manager.active_run is None
-        assert "may have been carried out" in " ".join(screen_text(pilot).split())
-        assert "hunter2" not in screen_text(pilot)
+        await wait_until(pilot, lambda: "zktui failed while doing this (LookupError)" in read_screen(pilot))
+        assert get_app(pilot).task_manager.active_run is None
+        assert "may have been carried out" in " ".join(read_screen(pilot).split())
+        assert "hunter2" not in read_screen(pilot)
     assert len(list(session.settings.state_dir.glob("fault-*.txt"))) == 1

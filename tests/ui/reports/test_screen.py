@@ -1,4 +1,4 @@
-"""Past runs on their screen."""
+"""Tests for the screen of past runs and their reports."""
 
 from __future__ import annotations
 
@@ -10,9 +10,9 @@ import pytest
 from msgspec.structs import replace
 from textual.pilot import Pilot
 
-from tests.ui.fakes import WALL, World
+from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.ui.maintenance.driver import SMALL, WIDE
-from tests.ui.pilots import painted, screen_text, until
+from tests.ui.pilots import read_screen, wait_for_paint, wait_until
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
@@ -30,7 +30,7 @@ from zktui.maintenance.report.outages import BELOW_MAJORITY, Election, Outage, Q
 from zktui.maintenance.state.journal import FileJournal
 from zktui.tui.app import ZktuiApp
 from zktui.tui.logs.view import LogView
-from zktui.tui.reports import screen as pastrun
+from zktui.tui.reports import screen as runs_screen
 from zktui.tui.reports.screen import RunsScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.widgets.page import Page, PageRow
@@ -38,7 +38,7 @@ from zktui.tui.widgets.table import Grid
 
 
 @pytest.fixture(autouse=True)
-def utc(monkeypatch: pytest.MonkeyPatch) -> Generator[None]:
+def utc_timezone(monkeypatch: pytest.MonkeyPatch) -> Generator[None]:
     monkeypatch.setenv("TZ", "UTC")
     time.tzset()
     yield
@@ -51,44 +51,46 @@ REPORT = RunReport(
     "ann@desk/42 (20260921-141320-a1)",
     "done",
     "Done: every node of the plan. Nothing is left cordoned by this run.",
-    WALL,
-    WALL + 153,
+    TIMESTAMP,
+    TIMESTAMP + 153,
     notes=("swapping disks, ann",),
     plan={"nodes": ["node-3", "node-2"], "evictions": 2, "elections": 1, "reasons": ["zk-1 leads, so it goes last"]},
     nodes=(
-        NodeTimeline("node-3", WALL + 1, WALL + 20, WALL + 21, WALL + 30, WALL + 31),
-        NodeTimeline("node-2", WALL + 40),
+        NodeTimeline("node-3", TIMESTAMP + 1, TIMESTAMP + 20, TIMESTAMP + 21, TIMESTAMP + 30, TIMESTAMP + 31),
+        NodeTimeline("node-2", TIMESTAMP + 40),
     ),
     moves=(
-        EvictionRecord("default", "zk-2", "node-3", True, "u2", WALL + 5, WALL + 8, "node-4", WALL + 24, ("201",)),
-        EvictionRecord("shop", "web-0", "node-3", False, "w0", WALL + 3, WALL + 4),
-        EvictionRecord("default", "zk-1", "node-2", True, "u1", WALL + 45, WALL + 48),
+        EvictionRecord(
+            "default", "zk-2", "node-3", True, "u2", TIMESTAMP + 5, TIMESTAMP + 8, "node-4", TIMESTAMP + 24, ("201",)
+        ),
+        EvictionRecord("shop", "web-0", "node-3", False, "w0", TIMESTAMP + 3, TIMESTAMP + 4),
+        EvictionRecord("default", "zk-1", "node-2", True, "u1", TIMESTAMP + 45, TIMESTAMP + 48),
     ),
-    replies=(JournalMessage(WALL + 5, "reply", "evict zk-2: granted [/red]\x1b[2J"),),
-    messages=(JournalMessage(WALL + 90, "pause", "the operator pauses the run"),),
-    budget_points=(BudgetPoint(WALL, "zk-pdb", 1, 3, 2, 3), BudgetPoint(WALL + 6, "zk-pdb", 0, 2, 2, 3)),
+    replies=(JournalMessage(TIMESTAMP + 5, "reply", "evict zk-2: granted [/red]\x1b[2J"),),
+    messages=(JournalMessage(TIMESTAMP + 90, "pause", "the operator pauses the run"),),
+    budget_points=(BudgetPoint(TIMESTAMP, "zk-pdb", 1, 3, 2, 3), BudgetPoint(TIMESTAMP + 6, "zk-pdb", 0, 2, 2, 3)),
     quorums=(
-        QuorumPeriod(WALL, "default/zk", "quorum", 3, 3, "zk-1", 12, (0.0, 0.1), None, 1),
-        QuorumPeriod(WALL + 46, "default/zk", "no quorum", 1, 3, "", None, (0.0, 0.1), None, 1),
-        QuorumPeriod(WALL + 47, "default/zk", "unknown", 0, 3, "", None, (0.0, 0.1), None, 1),
-        QuorumPeriod(WALL + 48, "default/zk", "quorum", 2, 3, "zk-2", 13, (0.0, 0.1), None, 1),
+        QuorumPeriod(TIMESTAMP, "default/zk", "quorum", 3, 3, "zk-1", 12, (0.0, 0.1), None, 1),
+        QuorumPeriod(TIMESTAMP + 46, "default/zk", "no quorum", 1, 3, "", None, (0.0, 0.1), None, 1),
+        QuorumPeriod(TIMESTAMP + 47, "default/zk", "unknown", 0, 3, "", None, (0.0, 0.1), None, 1),
+        QuorumPeriod(TIMESTAMP + 48, "default/zk", "quorum", 2, 3, "zk-2", 13, (0.0, 0.1), None, 1),
     ),
-    elections=(Election(WALL + 48, "default/zk", "zk-2", "zk-1", 13),),
-    outages=(Outage(WALL + 46, "default/zk", BELOW_MAJORITY, 0.4, 1.2),),
+    elections=(Election(TIMESTAMP + 48, "default/zk", "zk-2", "zk-1", 13),),
+    outages=(Outage(TIMESTAMP + 46, "default/zk", BELOW_MAJORITY, 0.4, 1.2),),
     probe=ProbeSummary(
         900,
         4,
         3.7,
         {"zk-1": 3.7},
         (ProbeSession("default", "zk-1", "zk-2", 900, 4, 3.7, 0, 300, 0),),
-        (ProbeGap(WALL + 46, 3.7, "zk-1", "zk-1", "zk-2", "connection lost"),),
+        (ProbeGap(TIMESTAMP + 46, 3.7, "zk-1", "zk-1", "zk-2", "connection lost"),),
     ),
     poll_count=306,
     max_poll_interval=0.8,
 )
-DONE = PastRun(REPORT.run_id, (Path("/state/runs/20260921-141320-a1.jsonl"),), "done", REPORT)
-LEFT = replace(
-    DONE,
+DONE_RUN = PastRun(REPORT.run_id, (Path("/state/runs/20260921-141320-a1.jsonl"),), "done", REPORT)
+UNATTENDED_RUN = replace(
+    DONE_RUN,
     id="20260920-080000-b2",
     status=STATUS_UNATTENDED,
     report=replace(
@@ -99,139 +101,146 @@ LEFT = replace(
         parts=2,
         outages=(),
         probe=None,
-        ended_at=WALL + 7,
+        ended_at=TIMESTAMP + 7,
     ),
 )
-TORN = PastRun(
+BROKEN_RUN = PastRun(
     "20260919-070000-c3", (Path("/state/runs/c3.jsonl"),), STATUS_BROKEN, None, "c3.jsonl is corrupted in line 1."
 )
 
 
-def said(rows: list[PageRow]) -> str:
-    return "\n".join(each.head.plain + each.body.plain for each in rows)
+def join_rows(rows: list[PageRow]) -> str:
+    return "\n".join(row.head.plain + row.body.plain for row in rows)
 
 
-async def opened(pilot: Pilot[None], screen: RunsScreen, *, rows: int) -> Grid:
-    await painted(pilot)
+async def open_runs_screen(pilot: Pilot[None], screen: RunsScreen, *, rows: int) -> Grid:
+    await wait_for_paint(pilot)
     pilot.app.push_screen(screen)
-    await until(pilot, lambda: pilot.app.screen is screen and screen.is_mounted)
+    await wait_until(pilot, lambda: pilot.app.screen is screen and screen.is_mounted)
     grid = screen.query_one(Grid)
-    await until(pilot, lambda: len(grid.rows) == rows and not grid.empty_message.startswith("Reading"))
+    await wait_until(pilot, lambda: len(grid.rows) == rows and not grid.empty_message.startswith("Reading"))
     return grid
 
 
-def reader(*runs: PastRun) -> Callable[[Path], tuple[PastRun, ...]]:
+def make_reader(*runs: PastRun) -> Callable[[Path], tuple[PastRun, ...]]:
     return lambda _: runs
 
 
 @pytest.mark.parametrize("size", [WIDE, SMALL])
-async def test_the_list_and_the_report_under_the_cursor(tmp_path: Path, size: tuple[int, int]) -> None:
-    world = World()
-    world.ensemble()
-    session = world.session(tmp_path)
+async def test_list_shows_runs_and_report_follows_cursor(tmp_path: Path, size: tuple[int, int]) -> None:
+    world = FakeWorld()
+    world.set_ensemble()
+    session = world.make_session(tmp_path)
     async with ZktuiApp(session).run_test(size=size) as pilot:
-        screen = RunsScreen(session, reader(DONE, LEFT, TORN))
-        await opened(pilot, screen, rows=3)
-        text = screen_text(pilot)
-        for words in ("2026-09-21 14:13", "✓ done", "node-3, node-2", "! unattended", "✖ broken", "Done: every node"):
-            assert words in text
+        screen = RunsScreen(session, make_reader(DONE_RUN, UNATTENDED_RUN, BROKEN_RUN))
+        await open_runs_screen(pilot, screen, rows=3)
+        text = read_screen(pilot)
+        for expected in (
+            "2026-09-21 14:13",
+            "✓ done",
+            "node-3, node-2",
+            "! unattended",
+            "✖ broken",
+            "Done: every node",
+        ):
+            assert expected in text
         await pilot.press("down")
-        await until(pilot, lambda: "ended before the run did" in screen.query_one(Page).text)
+        await wait_until(pilot, lambda: "ended before the run did" in screen.query_one(Page).text)
         assert "kubectl --context CONTEXT uncordon node-3" in screen.query_one(Page).text
         await pilot.press("down")
-        await until(pilot, lambda: "c3.jsonl is corrupted in line 1." in screen.query_one(Page).text)
+        await wait_until(pilot, lambda: "c3.jsonl is corrupted in line 1." in screen.query_one(Page).text)
         await pilot.press("escape")
-        await until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
 
 
-async def test_enter_gives_the_report_the_whole_screen_and_escape_takes_it_back(tmp_path: Path) -> None:
-    world = World()
-    world.ensemble()
-    session = world.session(tmp_path)
+async def test_enter_maximizes_report_and_escape_restores_list(tmp_path: Path) -> None:
+    world = FakeWorld()
+    world.set_ensemble()
+    session = world.make_session(tmp_path)
     async with ZktuiApp(session).run_test(size=SMALL) as pilot:
-        screen = RunsScreen(session, reader(DONE, LEFT))
-        grid = await opened(pilot, screen, rows=2)
+        screen = RunsScreen(session, make_reader(DONE_RUN, UNATTENDED_RUN))
+        grid = await open_runs_screen(pilot, screen, rows=2)
         await pilot.press("enter")
-        await until(pilot, lambda: not grid.region.area)
+        await wait_until(pilot, lambda: not grid.region.area)
         assert screen.query_one(Page).has_focus
         await pilot.press("end")
-        await until(pilot, lambda: "the operator pauses the run" in screen_text(pilot))
+        await wait_until(pilot, lambda: "the operator pauses the run" in read_screen(pilot))
         await pilot.press("escape")
-        await until(pilot, lambda: bool(grid.region.area))
+        await wait_until(pilot, lambda: bool(grid.region.area))
         assert grid.has_focus
         await pilot.press("slash", *"unattended", "enter")
-        await until(pilot, lambda: len(grid.rows) == 1)
+        await wait_until(pilot, lambda: len(grid.rows) == 1)
 
 
-async def test_runs_are_read_from_the_state_folder_and_read_again_when_asked(tmp_path: Path) -> None:
-    world = World()
-    world.ensemble()
-    session = world.session(tmp_path)
+async def test_runs_are_read_from_state_dir_and_reloaded_with_r(tmp_path: Path) -> None:
+    world = FakeWorld()
+    world.set_ensemble()
+    session = world.make_session(tmp_path)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        await painted(pilot)
+        await wait_for_paint(pilot)
         await pilot.press("r")
-        await until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
         grid = pilot.app.screen.query_one(Grid)
-        await until(pilot, lambda: grid.empty_message.startswith("No run yet."))
+        await wait_until(pilot, lambda: grid.empty_message.startswith("No run yet."))
         assert str(tmp_path / "runs") in grid.empty_message
         await pilot.press("enter")
         assert grid.region.area
         journal = FileJournal(tmp_path / "runs" / "20260921-141320-a1.jsonl")
         plan: dict[str, JsonValue] = {"run": "20260921-141320-a1", "who": "ann@desk", "nodes": ["node-3"]}
-        journal.append(JournalEvent(0, WALL, "plan", "node-3", data=plan))
-        journal.append(JournalEvent(0, WALL + 9, "done", "Done: every node of the plan", data={"cordoned": []}))
+        journal.append(JournalEvent(0, TIMESTAMP, "plan", "node-3", data=plan))
+        journal.append(JournalEvent(0, TIMESTAMP + 9, "done", "Done: every node of the plan", data={"cordoned": []}))
         journal.close()
         await pilot.press("r")
-        await until(pilot, lambda: len(grid.rows) == 1)
+        await wait_until(pilot, lambda: len(grid.rows) == 1)
         assert grid.rows[0].cells[1].text == "✓ done"
         assert "Done: every node of the plan" in pilot.app.screen.query_one(Page).text
 
 
-async def test_from_a_run_to_the_logs_of_its_time_and_back(tmp_path: Path) -> None:
-    world = World()
-    world.ensemble()
+async def test_l_opens_logs_of_run_and_enter_returns_to_run(tmp_path: Path) -> None:
+    world = FakeWorld()
+    world.set_ensemble()
     for n, name in enumerate(("zk-0", "zk-1", "zk-2")):
         lines = [
-            LogLine(name, f"uid-{name}", format_log_stamp(WALL + 10 * m + n), f"{name} says {m}") for m in range(3)
+            LogLine(name, f"uid-{name}", format_log_stamp(TIMESTAMP + 10 * m + n), f"{name} says {m}") for m in range(3)
         ]
-        world.logs.past[f"uid-{name}"] = lines
+        world.logs.history[f"uid-{name}"] = lines
     journal = FileJournal(tmp_path / "runs" / "20260921-141320-a1.jsonl")
     plan: dict[str, JsonValue] = {"run": "20260921-141320-a1", "who": "ann@desk", "nodes": ["node-3"]}
-    journal.append(JournalEvent(0, WALL, "plan", "node-3", data=plan))
-    journal.append(JournalEvent(0, WALL + 15, "evict", "evicting zk-2"))
-    journal.append(JournalEvent(0, WALL + 29, "done", "Done: every node of the plan", data={"cordoned": []}))
+    journal.append(JournalEvent(0, TIMESTAMP, "plan", "node-3", data=plan))
+    journal.append(JournalEvent(0, TIMESTAMP + 15, "evict", "evicting zk-2"))
+    journal.append(JournalEvent(0, TIMESTAMP + 29, "done", "Done: every node of the plan", data={"cordoned": []}))
     journal.close()
-    async with ZktuiApp(world.session(tmp_path)).run_test(size=WIDE) as pilot:
-        await painted(pilot)
+    async with ZktuiApp(world.make_session(tmp_path)).run_test(size=WIDE) as pilot:
+        await wait_for_paint(pilot)
         await pilot.press("5")
-        await until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
-        await until(pilot, lambda: len(pilot.app.screen.query_one(Grid).rows) == 1)
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
+        await wait_until(pilot, lambda: len(pilot.app.screen.query_one(Grid).rows) == 1)
         await pilot.press("l")
-        await until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
         view = pilot.app.screen.query_one(LogView)
-        await until(pilot, lambda: len(view) == 11)
+        await wait_until(pilot, lambda: len(view) == 11)
         texts = [view.get_line(row).text for row in range(11)]
         assert texts.index("maintenance: evicting zk-2") == texts.index("zk-2 says 1") + 1
         await pilot.press("ctrl+f", *"evicting", "enter", "enter")
-        await until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
-        await until(pilot, lambda: pilot.app.screen.query_one(Grid).cursor_uid == "20260921-141320-a1")
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
+        await wait_until(pilot, lambda: pilot.app.screen.query_one(Grid).cursor_uid == "20260921-141320-a1")
 
 
-async def test_in_the_znodes_r_reads_znodes_and_5_shows_the_runs(tmp_path: Path) -> None:
-    world = World()
-    world.ensemble()
-    async with ZktuiApp(world.session(tmp_path)).run_test(size=WIDE) as pilot:
-        await painted(pilot)
+async def test_r_stays_in_znode_pane_and_5_opens_runs(tmp_path: Path) -> None:
+    world = FakeWorld()
+    world.set_ensemble()
+    async with ZktuiApp(world.make_session(tmp_path)).run_test(size=WIDE) as pilot:
+        await wait_for_paint(pilot)
         await pilot.press("3", "r")
         await pilot.pause()
         assert isinstance(pilot.app.screen, MainScreen)
         await pilot.press("5")
-        await until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
 
 
-def test_a_report_tells_all_that_was_seen() -> None:
-    text = said(pastrun.build_report_rows(DONE))
-    for words in (
+def test_report_shows_all_recorded_facts() -> None:
+    text = join_rows(runs_screen.build_report_rows(DONE_RUN))
+    for expected in (
         "members moved                    2 (planned: 2)",
         "elections seen                   1 (planned: 1)",
         "members below majority           0.4 s at least, 1.2 s at most",
@@ -252,31 +261,31 @@ def test_a_report_tells_all_that_was_seen() -> None:
         "zk-1 leads, so it goes last",
         "/state/runs/20260921-141320-a1.md",
     ):
-        assert words in text
+        assert expected in text
     assert "kubectl" not in text
 
 
-def test_what_is_not_known_of_a_run_is_not_made_up() -> None:
-    text = said(pastrun.build_report_rows(LEFT))
+def test_report_does_not_invent_missing_facts() -> None:
+    text = join_rows(runs_screen.build_report_rows(UNATTENDED_RUN))
     assert "resumed: 2 programs worked at it" in text
     assert "Left cordoned by this run, as far as its journal goes:" in text
     assert "Not measured" in text
     assert "writes lost" not in text
-    bare = RunReport("", "", "failed", "no plan was written", WALL, WALL)
-    text = said(pastrun.build_report_rows(replace(DONE, report=bare)))
+    bare = RunReport("", "", "failed", "no plan was written", TIMESTAMP, TIMESTAMP)
+    text = join_rows(runs_screen.build_report_rows(replace(DONE_RUN, report=bare)))
     assert "by an unknown user" in text
     assert "members moved             0" in text
 
 
-def test_an_outage_that_was_not_over_says_so() -> None:
-    lasting = replace(REPORT, outages=(Outage(WALL, "default/zk", BELOW_MAJORITY, 4.0, None, has_ended=False),))
-    assert "4.0 s at least, not over when the journal ended" in said(
-        pastrun.build_report_rows(replace(DONE, report=lasting))
+def test_report_marks_outage_that_had_not_ended() -> None:
+    report = replace(REPORT, outages=(Outage(TIMESTAMP, "default/zk", BELOW_MAJORITY, 4.0, None, has_ended=False),))
+    assert "4.0 s at least, not over when the journal ended" in join_rows(
+        runs_screen.build_report_rows(replace(DONE_RUN, report=report))
     )
 
 
 @pytest.mark.parametrize("status", ["done", "failed", "aborted", STATUS_UNATTENDED, STATUS_RUNNING, STATUS_BROKEN])
-def test_every_status_has_a_sign_beside_its_colour(status: str) -> None:
-    shown = pastrun.build_run_row(replace(DONE, status=status)).cells[1].text
-    assert shown.endswith(status)
-    assert len(shown) == len(status) + 2
+def test_every_status_has_symbol_as_well_as_color(status: str) -> None:
+    label = runs_screen.build_run_row(replace(DONE_RUN, status=status)).cells[1].text
+    assert label.endswith(status)
+    assert len(label) == len(status) + 2

@@ -1,4 +1,4 @@
-"""Leaving the program, with and without a run under way; the banner that tells of a run."""
+"""Tests for quitting with and without an active run, and for the run's bell and banner indicator."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ import pytest
 from msgspec.structs import replace
 from textual.pilot import Pilot
 
-from tests.ui.fakes import World
-from tests.ui.maintenance import run_states as states
-from tests.ui.pilots import app_of, painted, screen_text, until
+from tests.ui.fakes import FakeWorld
+from tests.ui.maintenance import run_states
+from tests.ui.pilots import get_app, read_screen, wait_for_paint, wait_until
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import CommandKind, GateName, RunStatus
@@ -23,27 +23,27 @@ WIDE = (120, 36)
 
 
 @pytest.fixture
-def engine(session: Session) -> states.StillEngine:
-    made = states.engine(states.waiting())
-    session.maintenance.engine = cast(Engine, made)
-    return made
+def engine(session: Session) -> run_states.FakeEngine:
+    fake_engine = run_states.make_engine(run_states.make_waiting_run())
+    session.maintenance.engine = cast(Engine, fake_engine)
+    return fake_engine
 
 
-def leaves(pilot: Pilot[None], monkeypatch: pytest.MonkeyPatch) -> list[bool]:
-    left: list[bool] = []
-    monkeypatch.setattr(pilot.app, "exit", lambda: left.append(True))
-    return left
+def record_exits(pilot: Pilot[None], monkeypatch: pytest.MonkeyPatch) -> list[bool]:
+    exit_calls: list[bool] = []
+    monkeypatch.setattr(pilot.app, "exit", lambda: exit_calls.append(True))
+    return exit_calls
 
 
-async def test_q_leaves_at_once_when_nothing_goes_on(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_q_quits_immediately_when_idle(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        left = leaves(pilot, monkeypatch)
+        exit_calls = record_exits(pilot, monkeypatch)
         await pilot.press("q")
-        await until(pilot, lambda: left == [True])
+        await wait_until(pilot, lambda: exit_calls == [True])
 
 
 @pytest.mark.parametrize(
-    ("key", "commands", "exits", "unattended"),
+    ("key", "commands", "should_exit", "unattended"),
     [
         ("escape", [], False, False),
         ("l", [], True, False),
@@ -51,104 +51,109 @@ async def test_q_leaves_at_once_when_nothing_goes_on(session: Session, monkeypat
         ("a", [CommandKind.ABORT], True, False),
     ],
 )
-async def test_while_a_run_goes_on_leaving_is_asked_about(
+async def test_quit_during_run_asks_what_to_do(
     session: Session,
-    engine: states.StillEngine,
+    engine: run_states.FakeEngine,
     monkeypatch: pytest.MonkeyPatch,
     key: str,
     commands: list[CommandKind],
-    exits: bool,
+    should_exit: bool,
     unattended: bool,
 ) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        left = leaves(pilot, monkeypatch)
+        exit_calls = record_exits(pilot, monkeypatch)
         await pilot.press("q")
-        await until(pilot, lambda: isinstance(pilot.app.screen, LeaveScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, LeaveScreen))
         await pilot.pause()
-        assert "the run continues in this terminal" in screen_text(pilot)
-        assert f"Cordoned by it: {', '.join(engine.run.cordoned)}." in screen_text(pilot)
-        assert "zktui resume" in screen_text(pilot)
+        assert "the run continues in this terminal" in read_screen(pilot)
+        assert f"Cordoned by it: {', '.join(engine.run.cordoned)}." in read_screen(pilot)
+        assert "zktui resume" in read_screen(pilot)
         await pilot.press(key)
-        await until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
         assert [command.kind for command in engine.commands] == commands
-        assert bool(left) is exits
-        assert app_of(pilot).leave_unattended is unattended
+        assert bool(exit_calls) is should_exit
+        assert get_app(pilot).leave_unattended is unattended
 
 
 @pytest.mark.parametrize("size", [WIDE, (80, 24)])
-async def test_leaving_says_what_is_not_as_it_was(
-    session: Session, engine: states.StillEngine, size: tuple[int, int]
+async def test_quit_prompt_lists_cordoned_nodes_and_members_down(
+    session: Session, engine: run_states.FakeEngine, size: tuple[int, int]
 ) -> None:
-    engine.become(states.hold(waits=True))
+    engine.set_run(run_states.make_hold_run(unschedulable=True))
     async with ZktuiApp(session).run_test(size=size) as pilot:
         await pilot.press("q")
-        await until(pilot, lambda: isinstance(pilot.app.screen, LeaveScreen))
+        await wait_until(pilot, lambda: isinstance(pilot.app.screen, LeaveScreen))
         await pilot.pause()
-        text = screen_text(pilot)
-        for words in ("node 2 of 4, node-3, yours", "Cordoned by it: node-3.", "Not back yet: zk-2.", "zktui resume"):
-            assert words in text
+        text = read_screen(pilot)
+        for expected in (
+            "node 2 of 4, node-3, yours",
+            "Cordoned by it: node-3.",
+            "Not back yet: zk-2.",
+            "zktui resume",
+        ):
+            assert expected in text
 
 
-async def test_the_bell_rings_on_whatever_screen_is_open(
-    world: World, session: Session, engine: states.StillEngine, monkeypatch: pytest.MonkeyPatch
+async def test_bell_rings_outside_run_screen(
+    world: FakeWorld, session: Session, engine: run_states.FakeEngine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    engine.become(states.STATES["gates"]())
-    rung: list[bool] = []
+    engine.set_run(run_states.STATES["gates"]())
+    rings: list[bool] = []
 
     def ring(_: ZktuiApp) -> None:
-        rung.append(True)
+        rings.append(True)
 
     monkeypatch.setattr(ZktuiApp, "bell", ring)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        await painted(pilot)
+        await wait_for_paint(pilot)
         world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER, errors={0: "timed out"})
-        await painted(pilot)
-        assert rung == []
+        await wait_for_paint(pilot)
+        assert rings == []
         world.clock.advance(1.9)
         world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER, errors={0: "timed out"})
-        await painted(pilot)
-        assert rung == []
+        await wait_for_paint(pilot)
+        assert rings == []
         world.clock.advance(0.2)
         world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER, errors={0: "timed out"})
-        await painted(pilot)
-        assert rung == [True]
+        await wait_for_paint(pilot)
+        assert rings == [True]
 
 
 @pytest.mark.parametrize(
-    ("status", "blocked", "words"),
+    ("status", "blocked", "expected"),
     [
         (RunStatus.RUNNING, False, "▸ maintenance"),
         (RunStatus.PAUSED, False, "‖ maintenance"),
         (RunStatus.RUNNING, True, "✗ maintenance"),
     ],
 )
-async def test_the_banner_tells_of_a_run_and_its_key(
-    world: World, session: Session, engine: states.StillEngine, status: RunStatus, blocked: bool, words: str
+async def test_banner_shows_run_status_and_progress(
+    world: FakeWorld, session: Session, engine: run_states.FakeEngine, status: RunStatus, blocked: bool, expected: str
 ) -> None:
-    run = states.blocked(GateName.BUDGET) if blocked else engine.run
-    engine.become(replace(run, status=status))
+    run = run_states.make_blocked_run(GateName.BUDGET) if blocked else engine.run
+    engine.set_run(replace(run, status=status))
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        await painted(pilot)
-        banner = screen_text(pilot).splitlines()[0]
-        assert words in banner
+        await wait_for_paint(pilot)
+        banner = read_screen(pilot).splitlines()[0]
+        assert expected in banner
         assert f"{run.current + 1}/{len(run.nodes)}" in banner
 
 
-async def test_a_run_that_ended_is_not_in_the_banner_and_does_not_hold_one_back(
-    session: Session, engine: states.StillEngine, monkeypatch: pytest.MonkeyPatch
+async def test_ended_run_is_not_in_banner_and_does_not_block_quit(
+    session: Session, engine: run_states.FakeEngine, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    engine.become(states.ended(RunStatus.DONE))
+    engine.set_run(run_states.make_ended_run(RunStatus.DONE))
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        app_of(pilot).painter.paint(session.store.get_view())
+        get_app(pilot).painter.paint(session.store.get_view())
         await pilot.pause()
-        assert "maintenance" not in screen_text(pilot).splitlines()[0]
-        left = leaves(pilot, monkeypatch)
+        assert "maintenance" not in read_screen(pilot).splitlines()[0]
+        exit_calls = record_exits(pilot, monkeypatch)
         await pilot.press("q")
-        await until(pilot, lambda: left == [True])
+        await wait_until(pilot, lambda: exit_calls == [True])
 
 
-async def test_m_opens_the_wizard(session: Session) -> None:
+async def test_m_opens_wizard(session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        await painted(pilot)
+        await wait_for_paint(pilot)
         await pilot.press("m")
-        await until(pilot, lambda: "tui.maintenance" in type(pilot.app.screen).__module__)
+        await wait_until(pilot, lambda: "tui.maintenance" in type(pilot.app.screen).__module__)

@@ -1,9 +1,9 @@
-"""The menu that breaks things, which only a rehearsal has."""
+"""Tests for the fault injection menu, which exists only in the demo."""
 
 from __future__ import annotations
 
 from tests.ui.maintenance.driver import WIDE
-from tests.ui.pilots import painted, screen_text, until
+from tests.ui.pilots import read_screen, wait_for_paint, wait_until
 from zktui.core.interfaces import FaultChoice
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
@@ -11,60 +11,60 @@ from zktui.tui.screens.fault_injection import FaultMenuScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.util.errors import ZktuiError
 
-KILL = FaultChoice("kill-member", "leader", "Kill a member's process [/red]")
-WHOLE = FaultChoice("nothing", "", "Make everything whole again")
+KILL_LEADER = FaultChoice("kill-member", "leader", "Kill a member's process [/red]")
+CLEAR_FAULTS = FaultChoice("nothing", "", "Make everything whole again")
 
 
-class FakeBreaker:
+class FakeFaultInjector:
     def __init__(self) -> None:
-        self.done: list[FaultChoice] = []
-        self.refuses = ""
+        self.applied: list[FaultChoice] = []
+        self.error = ""
 
     async def list_choices(self) -> tuple[tuple[FaultChoice, ...], str]:
-        return (WHOLE, KILL), "frozen zk-1" if self.done else ""
+        return (CLEAR_FAULTS, KILL_LEADER), "frozen zk-1" if self.applied else ""
 
     async def apply(self, choice: FaultChoice) -> str:
-        if self.refuses:
-            raise ZktuiError(self.refuses)
-        self.done.append(choice)
+        if self.error:
+            raise ZktuiError(self.error)
+        self.applied.append(choice)
         return f"{choice.target} is killed"
 
 
-def told(app: ZktuiApp) -> list[str]:
-    return [note.message for note in app._notifications]  # pyright: ignore[reportPrivateUsage]  # no public way
+def list_notifications(app: ZktuiApp) -> list[str]:
+    return [notification.message for notification in app._notifications]  # pyright: ignore[reportPrivateUsage]  # no public way
 
 
-async def test_chosen_and_done(session: Session) -> None:
-    breaker = FakeBreaker()
-    app = ZktuiApp(session, fault_injector=breaker)
+async def test_selected_fault_is_applied_and_errors_are_shown(session: Session) -> None:
+    injector = FakeFaultInjector()
+    app = ZktuiApp(session, fault_injector=injector)
     async with app.run_test(size=WIDE) as pilot:
-        await painted(pilot)
+        await wait_for_paint(pilot)
         await pilot.press("b")
-        await until(pilot, lambda: "kill-member" in screen_text(pilot))
-        assert "[/red]" in screen_text(pilot)
+        await wait_until(pilot, lambda: "kill-member" in read_screen(pilot))
+        assert "[/red]" in read_screen(pilot)
         await pilot.press("down", "enter")
-        await until(pilot, lambda: breaker.done == [KILL])
-        await until(pilot, lambda: told(app) == ["leader is killed"])
-        await until(pilot, lambda: "broken now: frozen zk-1" in screen_text(pilot))
-        breaker.refuses = "no member leads now"
+        await wait_until(pilot, lambda: injector.applied == [KILL_LEADER])
+        await wait_until(pilot, lambda: list_notifications(app) == ["leader is killed"])
+        await wait_until(pilot, lambda: "broken now: frozen zk-1" in read_screen(pilot))
+        injector.error = "no member leads now"
         await pilot.press("enter")
-        await until(pilot, lambda: "no member leads now" in told(app))
+        await wait_until(pilot, lambda: "no member leads now" in list_notifications(app))
         assert isinstance(app.screen, FaultMenuScreen)
         await pilot.press("escape")
-        await until(pilot, lambda: isinstance(app.screen, MainScreen))
+        await wait_until(pilot, lambda: isinstance(app.screen, MainScreen))
 
 
-async def test_in_the_palette_too(session: Session) -> None:
-    app = ZktuiApp(session, fault_injector=FakeBreaker())
+async def test_fault_menu_is_in_palette(session: Session) -> None:
+    app = ZktuiApp(session, fault_injector=FakeFaultInjector())
     async with app.run_test(size=WIDE) as pilot:
-        await painted(pilot)
+        await wait_for_paint(pilot)
         assert "Break something" in {command.title for command in app.get_system_commands(app.screen)}
 
 
-async def test_no_other_cluster_has_it(session: Session) -> None:
+async def test_fault_menu_is_absent_outside_demo(session: Session) -> None:
     app = ZktuiApp(session)
     async with app.run_test(size=WIDE) as pilot:
-        await painted(pilot)
+        await wait_for_paint(pilot)
         assert "Break something" not in {command.title for command in app.get_system_commands(app.screen)}
         await pilot.press("b")
         await pilot.pause()

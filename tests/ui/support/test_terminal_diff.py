@@ -1,4 +1,4 @@
-"""Only what looks different is written to the terminal."""
+"""Tests for the filter that writes only changed segments to the terminal."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from textual._compositor import ChopsUpdate, LayoutUpdate
 from textual.geometry import Region
 from textual.strip import Strip
 
-from tests.ui.pane_app import until
+from tests.ui.pane_app import wait_until
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.support.terminal_diff import TerminalDiffFilter
@@ -19,12 +19,14 @@ from zktui.tui.support.textual_internals import filter_update
 RED, GREEN = Style(color="red"), Style(color="green")
 
 
-def line(*parts: tuple[str, Style]) -> Strip:
+def make_strip(*parts: tuple[str, Style]) -> Strip:
     return Strip([Segment(text, style) for text, style in parts])
 
 
-def partly(*strips: Strip, y: int = 0, spans: list[tuple[int, int]] | None = None) -> ChopsUpdate:
-    """These strips beside each other in line `y`, of which the given spans are dirty: all of them, if none is given."""
+def make_partial_update(*strips: Strip, y: int = 0, spans: list[tuple[int, int]] | None = None) -> ChopsUpdate:
+    """Return an update with the strips side by side on line `y`. Only `spans` are dirty, or by default the whole
+    line.
+    """
     chops: dict[int, Strip | None] = {}
     ends: list[int] = []
     x = 0
@@ -32,76 +34,84 @@ def partly(*strips: Strip, y: int = 0, spans: list[tuple[int, int]] | None = Non
         chops[x] = strip
         x += strip.cell_length
         ends.append(x)
-    nothing: list[dict[int, Strip | None]] = [{}] * y
-    return ChopsUpdate([*nothing, chops], [(y, *span) for span in spans or [(0, x)]], [*([[]] * y), ends])
+    empty_lines: list[dict[int, Strip | None]] = [{}] * y
+    return ChopsUpdate([*empty_lines, chops], [(y, *span) for span in spans or [(0, x)]], [*([[]] * y), ends])
 
 
-def written(terminal: TerminalDiffFilter, update: ChopsUpdate | LayoutUpdate) -> str:
+def render_update(terminal: TerminalDiffFilter, update: ChopsUpdate | LayoutUpdate) -> str:
     reduced = filter_update(update, terminal)
     return reduced.render_segments(Console(color_system="truecolor")) if reduced is not None else ""
 
 
-def test_what_stands_there_is_not_written_again() -> None:
+def test_unchanged_content_is_not_rewritten() -> None:
     terminal = TerminalDiffFilter()
-    assert "zk-0" in written(terminal, partly(line(("zk-0", RED))))
-    assert not written(terminal, partly(line(("zk-0", RED))))
-    assert "zk-0" in written(terminal, partly(line(("zk-0", GREEN)))), "another colour looks different"
-    assert "zk-0" in written(terminal, partly(line(("zk-0", GREEN)), y=1)), "nothing is known of that line"
+    assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", RED))))
+    assert not render_update(terminal, make_partial_update(make_strip(("zk-0", RED))))
+    assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", GREEN)))), (
+        "another colour looks different"
+    )
+    assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", GREEN)), y=1)), (
+        "nothing is known of that line"
+    )
 
 
-def test_only_the_segments_that_differ_are_written_where_they_stand() -> None:
+def test_only_changed_segments_are_written_at_their_position() -> None:
     terminal = TerminalDiffFilter()
-    written(terminal, partly(line(("zk-0 ", RED), ("58s", GREEN), (" ready", RED))))
-    told = written(terminal, partly(line(("zk-0 ", RED), ("59s", GREEN), (" ready", RED))))
-    assert "59s" in told
-    assert "zk-0" not in told
-    assert "ready" not in told
-    assert told.startswith("\x1b[1;6H")
-    longer = written(terminal, partly(line(("zk-0 ", RED), ("1m", GREEN), ("  ready", RED))))
-    assert "1m" in longer
-    assert "  ready" in longer, "it has moved"
+    render_update(terminal, make_partial_update(make_strip(("zk-0 ", RED), ("58s", GREEN), (" ready", RED))))
+    output = render_update(terminal, make_partial_update(make_strip(("zk-0 ", RED), ("59s", GREEN), (" ready", RED))))
+    assert "59s" in output
+    assert "zk-0" not in output
+    assert "ready" not in output
+    assert output.startswith("\x1b[1;6H")
+    shifted_output = render_update(
+        terminal, make_partial_update(make_strip(("zk-0 ", RED), ("1m", GREEN), ("  ready", RED)))
+    )
+    assert "1m" in shifted_output
+    assert "  ready" in shifted_output, "it has moved"
 
 
-def test_a_whole_screen_is_always_written_and_then_known() -> None:
+def test_full_update_is_always_written_and_remembered() -> None:
     terminal = TerminalDiffFilter()
-    left, right = line(("members", RED)), line(("nodes", GREEN))
-    whole = LayoutUpdate([[left, right]], Region(0, 0, 12, 1))
-    assert "members" in written(terminal, whole)
-    assert "members" in written(terminal, whole)
-    assert not written(terminal, partly(left, right))
+    left, right = make_strip(("members", RED)), make_strip(("nodes", GREEN))
+    full_update = LayoutUpdate([[left, right]], Region(0, 0, 12, 1))
+    assert "members" in render_update(terminal, full_update)
+    assert "members" in render_update(terminal, full_update)
+    assert not render_update(terminal, make_partial_update(left, right))
 
 
-def test_what_was_overwritten_in_part_is_written_again() -> None:
+def test_partly_overwritten_segment_is_rewritten() -> None:
     terminal = TerminalDiffFilter()
-    written(terminal, partly(line(("a long line", RED))))
-    assert "menu" in written(terminal, partly(line(("a l", RED)), line(("menu", GREEN)), spans=[(3, 7)]))
-    assert "a long line" in written(terminal, partly(line(("a long line", RED))))
+    render_update(terminal, make_partial_update(make_strip(("a long line", RED))))
+    assert "menu" in render_update(
+        terminal, make_partial_update(make_strip(("a l", RED)), make_strip(("menu", GREEN)), spans=[(3, 7)])
+    )
+    assert "a long line" in render_update(terminal, make_partial_update(make_strip(("a long line", RED))))
 
 
-def test_what_is_not_displayed_after_all_is_not_taken_for_written() -> None:
-    """Textual drops an update that comes while it batches several."""
+def test_update_that_is_never_rendered_is_not_remembered() -> None:
+    """Textual drops an update that arrives while it is batching updates."""
     terminal = TerminalDiffFilter()
-    filter_update(partly(line(("zk-0", RED))), terminal)
-    assert "zk-0" in written(terminal, partly(line(("zk-0", RED))))
+    filter_update(make_partial_update(make_strip(("zk-0", RED))), terminal)
+    assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", RED))))
 
 
-def test_everything_is_written_after_something_else_may_have_stood_there() -> None:
+def test_everything_is_rewritten_after_forget() -> None:
     terminal = TerminalDiffFilter()
-    written(terminal, partly(line(("zk-0", RED))))
+    render_update(terminal, make_partial_update(make_strip(("zk-0", RED))))
     terminal.forget()
-    assert "zk-0" in written(terminal, partly(line(("zk-0", RED))))
+    assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", RED))))
 
 
-@pytest.mark.parametrize("how", ["continued", "ctrl+l"])
-async def test_the_whole_screen_is_drawn_when_another_program_may_have_had_it(
-    session: Session, monkeypatch: pytest.MonkeyPatch, how: str
+@pytest.mark.parametrize("trigger", ["continued", "ctrl+l"])
+async def test_full_screen_is_redrawn_after_resume_or_ctrl_l(
+    session: Session, monkeypatch: pytest.MonkeyPatch, trigger: str
 ) -> None:
     async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
         await pilot.pause()
-        shown: list[object] = []
-        monkeypatch.setattr(pilot.app, "_display", lambda _, update: shown.append(update))  # pyright: ignore[reportUnknownLambdaType, reportUnknownArgumentType]
-        if how == "continued":
+        updates: list[object] = []
+        monkeypatch.setattr(pilot.app, "_display", lambda _, update: updates.append(update))  # pyright: ignore[reportUnknownLambdaType, reportUnknownArgumentType]
+        if trigger == "continued":
             pilot.app.app_resume_signal.publish(pilot.app)  # pyright: ignore[reportUnknownMemberType]
         else:
-            await pilot.press(how)
-        await until(lambda: any(isinstance(update, LayoutUpdate) for update in shown), "a whole screen")
+            await pilot.press(trigger)
+        await wait_until(lambda: any(isinstance(update, LayoutUpdate) for update in updates), "a whole screen")

@@ -1,3 +1,5 @@
+"""Tests for sanitizing, measuring and fitting text."""
+
 from __future__ import annotations
 
 import pytest
@@ -10,7 +12,7 @@ STYLES = {tone: Style() for tone in Tone}
 
 
 @pytest.mark.parametrize(
-    ("raw", "shown"),
+    ("raw", "expected"),
     [
         ("zk-0.zk-hs", "zk-0.zk-hs"),
         ("\x1b[31mred\x1b[0m", "␛[31mred␛[0m"),
@@ -24,38 +26,38 @@ STYLES = {tone: Style() for tone in Tone}
         ("\x7f\x00", "␡␀"),
     ],
 )
-def test_what_a_terminal_would_obey_or_hide_is_shown(raw: str, shown: str) -> None:
-    assert sanitize(raw) == shown
+def test_sanitize_makes_control_and_invisible_characters_visible(raw: str, expected: str) -> None:
+    assert sanitize(raw) == expected
 
 
 def test_tabs_are_expanded_only_when_asked() -> None:
     assert sanitize("a\tbé", tab_size=4) == "a   bé"
 
 
-def test_wide_characters_count_two() -> None:
+def test_wide_characters_take_two_cells() -> None:
     assert measure_width("日本") == 4
     assert fit_to_width("日本語", 5) == "日本…"
     assert fit_to_width("日本語", 4) == "日 …"
     assert [measure_width(fit_to_width("日本語", n)) for n in range(9)] == list(range(9))
 
 
-def test_fit_pads_on_the_side_that_aligns() -> None:
+def test_fit_to_width_pads_according_to_alignment() -> None:
     assert fit_to_width("7", 3, "right") == "  7"
     assert fit_to_width("7", 3) == "7  "
 
 
-def test_content_reads_no_markup() -> None:
-    made = to_content("[red]zk[/red] ", Span("[/x]", Tone.SAFE))
-    assert made.plain == "[red]zk[/red] [/x]"
-    assert [span.style for span in made.spans] == [Tone.SAFE.value]
+def test_to_content_does_not_parse_markup() -> None:
+    content = to_content("[red]zk[/red] ", Span("[/x]", Tone.SAFE))
+    assert content.plain == "[red]zk[/red] [/x]"
+    assert [span.style for span in content.spans] == [Tone.SAFE.value]
 
 
 @pytest.mark.parametrize("cells", range(1, 10))
 def test_segments_fill_their_cells_exactly(cells: int) -> None:
-    painted = to_segments([Span("abc"), Span("日本", Tone.SAFE)], cells, STYLES)
-    assert sum(segment.cell_length for segment in painted) == cells
+    segments = to_segments([Span("abc"), Span("日本", Tone.SAFE)], cells, STYLES)
+    assert sum(segment.cell_length for segment in segments) == cells
 
 
-def test_segments_cut_at_a_border_of_pieces_say_that_more_follows() -> None:
-    painted = to_segments([Span("abc"), Span("def", Tone.SAFE)], 3, STYLES)
-    assert "".join(segment.text for segment in painted) == "ab…"
+def test_segments_truncated_at_span_boundary_end_with_ellipsis() -> None:
+    segments = to_segments([Span("abc"), Span("def", Tone.SAFE)], 3, STYLES)
+    assert "".join(segment.text for segment in segments) == "ab…"

@@ -1,4 +1,4 @@
-"""An unexpected error in one pane is told in that pane and kept for a report; everything else goes on."""
+"""Tests that an unexpected error in a pane is shown there and saved as a crash report, while the rest keeps working."""
 
 from __future__ import annotations
 
@@ -14,9 +14,9 @@ from textual.pilot import Pilot
 from textual.screen import Screen
 from textual.widget import Widget
 
-from tests.ui.fakes import World, node
-from tests.ui.maintenance import run_states as states
-from tests.ui.pilots import app_of, main_screen, painted, screen_text, until
+from tests.ui.fakes import FakeWorld, make_node
+from tests.ui.maintenance import run_states
+from tests.ui.pilots import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from zktui import tui
 from zktui.core.cache.store import Store
 from zktui.core.deltas import SourceKind
@@ -39,82 +39,87 @@ from zktui.tui.reports.screen import RunsScreen
 from zktui.tui.support import repaint
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin, ErrorNotice
 from zktui.tui.widgets.table import Grid
-from zktui.tui.znodes import pane as znodes
+from zktui.tui.znodes import pane as znode_pane
 from zktui.tui.znodes.pane import ZnodePane
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.util.crash_report import CrashReporter
 
 SECRET = "hunter2"
-WORDS = f"[bold]password='{SECRET}'[/] \x1b[2J"
+ERROR_MESSAGE = f"[bold]password='{SECRET}'[/] \x1b[2J"
 SIZE = (150, 44)
 
 
 @dataclass
-class Ill:
-    """Something that fails while it is `on`."""
+class FailureSwitch:
+    """Makes patched methods raise while `enabled` is true, and counts the failed calls."""
 
-    on: bool = False
-    calls: int = 0
+    enabled: bool = False
+    failed_calls: int = 0
 
-    def make(self, monkeypatch: pytest.MonkeyPatch, owner: type[object], name: str) -> None:
-        real = getattr(owner, name)
+    def patch(self, monkeypatch: pytest.MonkeyPatch, owner: type[object], name: str) -> None:
+        original = getattr(owner, name)
 
-        def fails(*args: object, **options: object) -> object:
-            if self.on:
-                self.calls += 1
-                raise LookupError(WORDS)
-            return real(*args, **options)
+        def fails(*args: object, **kwargs: object) -> object:
+            if self.enabled:
+                self.failed_calls += 1
+                raise LookupError(ERROR_MESSAGE)
+            return original(*args, **kwargs)
 
-        async def fails_later(*args: object, **options: object) -> object:
-            return await cast("Any", fails(*args, **options))
+        async def fails_async(*args: object, **kwargs: object) -> object:
+            return await cast("Any", fails(*args, **kwargs))
 
-        monkeypatch.setattr(owner, name, fails_later if inspect.iscoroutinefunction(real) else fails)
+        monkeypatch.setattr(owner, name, fails_async if inspect.iscoroutinefunction(original) else fails)
 
 
 @pytest.fixture(autouse=True)
-def quick(monkeypatch: pytest.MonkeyPatch) -> None:
+def short_intervals(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(repaint, "PAINT_INTERVAL", 0.0)
-    # Not quicker: a pilot's key is pressed only once the app has been idle for a moment.
+    # The intervals must not be shorter: the pilot presses a key only after the app has been idle for a moment.
     monkeypatch.setattr(repaint, "REEVALUATE_INTERVAL", 0.1)
-    monkeypatch.setattr(znodes, "RECHECK_INTERVAL", 0.1)
+    monkeypatch.setattr(znode_pane, "RECHECK_INTERVAL", 0.1)
     monkeypatch.setattr(unfinished, "SCAN_INTERVAL", 0.1)
 
 
 @pytest.fixture
-def ill() -> Ill:
-    return Ill()
+def failure() -> FailureSwitch:
+    return FailureSwitch()
 
 
 @pytest.fixture
-def faults(session: Session) -> CrashReporter:
+def crash_reporter(session: Session) -> CrashReporter:
     return CrashReporter(session.settings.state_dir)
 
 
-def notes(pilot: Pilot[None], pane: type[Widget]) -> list[str]:
-    """What is told of faults in that pane, or on a screen itself."""
+def list_notices(pilot: Pilot[None], pane: type[Widget]) -> list[str]:
+    """Return the error notices in panes of this type, or on the current screen if it has that type."""
     screen = pilot.app.screen
-    around = [screen] if isinstance(screen, pane) else list(screen.query(pane))
-    return [str(child.render()) for one in around for child in one.children if isinstance(child, ErrorNotice)]
+    containers = [screen] if isinstance(screen, pane) else list(screen.query(pane))
+    return [
+        str(child.render())
+        for container in containers
+        for child in container.children
+        if isinstance(child, ErrorNotice)
+    ]
 
 
-def kept(session: Session) -> list[str]:
+def read_crash_reports(session: Session) -> list[str]:
     return [file.read_text() for file in session.settings.state_dir.glob("fault-*.txt")]
 
 
-def drawn_anew(pilot: Pilot[None]) -> bool:
-    """Lines are painted only when they change: have them all painted once more."""
+def force_repaint(pilot: Pilot[None]) -> bool:
+    """Repaint all lines, which are otherwise painted only when they change. Return True, for use in conditions."""
     for widget in pilot.app.screen.query("ZnodeTree, Grid"):
         widget.refresh()
     return True
 
 
-async def lives(world: World, pilot: Pilot[None], name: str) -> None:
-    """What comes from now on is painted."""
-    world.upsert(SourceKind.NODES, node(name))
-    await until(pilot, lambda: name in screen_text(pilot))
+async def assert_still_painting(world: FakeWorld, pilot: Pilot[None], name: str) -> None:
+    """Add a node and wait until it appears on the screen."""
+    world.upsert(SourceKind.NODES, make_node(name))
+    await wait_until(pilot, lambda: name in read_screen(pilot))
 
 
-PAINTED: dict[str, tuple[type[object], str, type[Widget]]] = {
+PAINT_FAILURES: dict[str, tuple[type[object], str, type[Widget]]] = {
     "members": (EnsemblePane, "show", EnsemblePane),
     "nodes": (NodesPane, "show", NodesPane),
     "logs": (LogPane, "show", LogPane),
@@ -128,126 +133,144 @@ PAINTED: dict[str, tuple[type[object], str, type[Widget]]] = {
 }
 
 
-@pytest.mark.parametrize("what", PAINTED)
-async def test_what_fails_while_it_is_painted_is_told_in_its_pane_until_it_works_again(
-    world: World, session: Session, faults: CrashReporter, ill: Ill, monkeypatch: pytest.MonkeyPatch, what: str
+@pytest.mark.parametrize("case", PAINT_FAILURES)
+async def test_paint_error_is_shown_in_its_pane_until_recovery(
+    world: FakeWorld,
+    session: Session,
+    crash_reporter: CrashReporter,
+    failure: FailureSwitch,
+    monkeypatch: pytest.MonkeyPatch,
+    case: str,
 ) -> None:
-    owner, name, pane = PAINTED[what]
-    ill.make(monkeypatch, owner, name)
-    async with ZktuiApp(session, faults.add).run_test(size=SIZE) as pilot:
-        await painted(pilot)
-        ill.on = True
-        world.upsert(SourceKind.NODES, node("node-1", unschedulable=True))
-        await until(pilot, lambda: drawn_anew(pilot) and bool(notes(pilot, pane)))
-        (said,) = notes(pilot, pane)
-        assert "may be old: zktui failed (LookupError)." in said
-        assert "fault-" in said
-        assert SECRET not in screen_text(pilot)
-        await until(pilot, lambda: drawn_anew(pilot) and ill.calls > 3)
-        assert app_of(pilot).return_code is None
-        ill.on = False
-        await until(pilot, lambda: drawn_anew(pilot) and not notes(pilot, pane))
-        await lives(world, pilot, "node-9")
-    assert kept(session), "it was written down"
-    assert len(kept(session)) <= 3, "and not each time that it failed"
-    for text in kept(session):
+    owner, name, pane = PAINT_FAILURES[case]
+    failure.patch(monkeypatch, owner, name)
+    async with ZktuiApp(session, crash_reporter.add).run_test(size=SIZE) as pilot:
+        await wait_for_paint(pilot)
+        failure.enabled = True
+        world.upsert(SourceKind.NODES, make_node("node-1", unschedulable=True))
+        await wait_until(pilot, lambda: force_repaint(pilot) and bool(list_notices(pilot, pane)))
+        (notice,) = list_notices(pilot, pane)
+        assert "may be old: zktui failed (LookupError)." in notice
+        assert "fault-" in notice
+        assert SECRET not in read_screen(pilot)
+        await wait_until(pilot, lambda: force_repaint(pilot) and failure.failed_calls > 3)
+        assert get_app(pilot).return_code is None
+        failure.enabled = False
+        await wait_until(pilot, lambda: force_repaint(pilot) and not list_notices(pilot, pane))
+        await assert_still_painting(world, pilot, "node-9")
+    assert read_crash_reports(session), "it was written down"
+    assert len(read_crash_reports(session)) <= 3, "and not each time that it failed"
+    for text in read_crash_reports(session):
         assert "in fails" in text
         assert SECRET not in text
 
 
-async def test_a_read_that_fails_is_told_where_its_answer_would_stand_and_r_reads_again(
-    world: World, session: Session, faults: CrashReporter
+async def test_read_error_is_shown_in_place_of_value_and_r_retries(
+    world: FakeWorld, session: Session, crash_reporter: CrashReporter
 ) -> None:
-    world.trees.put("/a", b"data")
-    world.trees.errors["/a"] = cast("Any", LookupError(WORDS))
-    async with ZktuiApp(session, faults.add).run_test(size=SIZE) as pilot:
-        await painted(pilot)
+    world.znodes.put("/a", b"data")
+    world.znodes.errors["/a"] = cast("Any", LookupError(ERROR_MESSAGE))
+    async with ZktuiApp(session, crash_reporter.add).run_test(size=SIZE) as pilot:
+        await wait_for_paint(pilot)
         await pilot.press("3", "down")
-        await until(pilot, lambda: bool(notes(pilot, ZnodePane)))
-        await until(pilot, lambda: "⚠ zktui failed to read it (LookupError)" in screen_text(pilot))
-        (said,) = notes(pilot, ZnodePane)
-        assert said.startswith("⚠ What is shown of znodes may be old: zktui failed (LookupError).")
-        assert "r reads again." in said
-        world.trees.errors.clear()
+        await wait_until(pilot, lambda: bool(list_notices(pilot, ZnodePane)))
+        await wait_until(pilot, lambda: "⚠ zktui failed to read it (LookupError)" in read_screen(pilot))
+        (notice,) = list_notices(pilot, ZnodePane)
+        assert notice.startswith("⚠ What is shown of znodes may be old: zktui failed (LookupError).")
+        assert "r reads again." in notice
+        world.znodes.errors.clear()
         await pilot.press("r")
-        await until(pilot, lambda: not notes(pilot, ZnodePane))
-        await until(pilot, lambda: "/a · text" in screen_text(pilot))
-        await lives(world, pilot, "node-9")
-    assert 1 <= len(kept(session)) <= 2, "its data and its stat are read, by lines of their own"
+        await wait_until(pilot, lambda: not list_notices(pilot, ZnodePane))
+        await wait_until(pilot, lambda: "/a · text" in read_screen(pilot))
+        await assert_still_painting(world, pilot, "node-9")
+    assert 1 <= len(read_crash_reports(session)) <= 2, "its data and its stat are read, by lines of their own"
 
 
-async def test_checks_that_fail_can_be_run_again(
-    world: World, session: Session, faults: CrashReporter, ill: Ill, monkeypatch: pytest.MonkeyPatch
+async def test_crashed_checks_can_be_run_again(
+    world: FakeWorld,
+    session: Session,
+    crash_reporter: CrashReporter,
+    failure: FailureSwitch,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    ill.make(monkeypatch, type(world.inspector), "inspect")
-    ill.on = True
-    async with ZktuiApp(session, faults.add).run_test(size=SIZE) as pilot:
-        await painted(pilot)
+    failure.patch(monkeypatch, type(world.inspector), "inspect")
+    failure.enabled = True
+    async with ZktuiApp(session, crash_reporter.add).run_test(size=SIZE) as pilot:
+        await wait_for_paint(pilot)
         await pilot.press("4", "r")
-        await until(pilot, lambda: bool(notes(pilot, ChecksPane)))
+        await wait_until(pilot, lambda: bool(list_notices(pilot, ChecksPane)))
         assert not pilot.app.screen.query_one(ChecksPane).is_checking
-        assert "r runs them again." in notes(pilot, ChecksPane)[0]
-        ill.on = False
+        assert "r runs them again." in list_notices(pilot, ChecksPane)[0]
+        failure.enabled = False
         await pilot.press("r")
-        await until(pilot, lambda: not notes(pilot, ChecksPane))
-    assert world.inspector.asked, "they were run"
+        await wait_until(pilot, lambda: not list_notices(pilot, ChecksPane))
+    assert world.inspector.requests, "they were run"
 
 
-async def test_the_log_of_one_member_fails_and_the_others_are_followed(
-    world: World, session: Session, faults: CrashReporter, monkeypatch: pytest.MonkeyPatch
+async def test_crashed_log_stream_does_not_affect_other_members(
+    world: FakeWorld, session: Session, crash_reporter: CrashReporter, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    zero, one, _ = (member.pod for member in world.store.get_view().ensembles[0].members)
-    real = world.logs.follow
+    failing_pod, healthy_pod, _ = (member.pod for member in world.store.get_view().ensembles[0].members)
+    original = world.logs.follow
 
-    def follow(pod: Any, *args: Any, **options: Any) -> Any:
-        if pod == zero.key:
-            raise LookupError(WORDS)
-        return real(pod, *args, **options)
+    def follow(pod: Any, *args: Any, **kwargs: Any) -> Any:
+        if pod == failing_pod.key:
+            raise LookupError(ERROR_MESSAGE)
+        return original(pod, *args, **kwargs)
 
     monkeypatch.setattr(world.logs, "follow", follow)
-    async with ZktuiApp(session, faults.add).run_test(size=SIZE) as pilot:
-        await painted(pilot)
-        world.logs.write(one.key, "still heard")
-        await until(pilot, lambda: "still heard" in screen_text(pilot))
+    async with ZktuiApp(session, crash_reporter.add).run_test(size=SIZE) as pilot:
+        await wait_for_paint(pilot)
+        world.logs.write(healthy_pod.key, "still heard")
+        await wait_until(pilot, lambda: "still heard" in read_screen(pilot))
         world.clock.advance(1)
-        await until(pilot, lambda: "zktui failed to read it (LookupError)" in screen_text(pilot))
-    assert len(kept(session)) == 1
+        await wait_until(pilot, lambda: "zktui failed to read it (LookupError)" in read_screen(pilot))
+    assert len(read_crash_reports(session)) == 1
 
 
-async def test_log_lines_that_cannot_be_taken_in_are_told_in_the_log_pane(
-    world: World, session: Session, faults: CrashReporter, ill: Ill, monkeypatch: pytest.MonkeyPatch
+async def test_error_appending_log_lines_is_shown_in_log_pane(
+    world: FakeWorld,
+    session: Session,
+    crash_reporter: CrashReporter,
+    failure: FailureSwitch,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    ill.make(monkeypatch, LogView, "extend")
-    ill.on = True
+    failure.patch(monkeypatch, LogView, "extend")
+    failure.enabled = True
     pod = world.store.get_view().ensembles[0].members[0].pod
-    async with ZktuiApp(session, faults.add).run_test(size=SIZE) as pilot:
-        await painted(pilot)
+    async with ZktuiApp(session, crash_reporter.add).run_test(size=SIZE) as pilot:
+        await wait_for_paint(pilot)
         world.logs.write(pod.key, "lost")
-        await until(pilot, lambda: bool(notes(pilot, LogPane)))
-        ill.on = False
+        await wait_until(pilot, lambda: bool(list_notices(pilot, LogPane)))
+        failure.enabled = False
         world.logs.write(pod.key, "taken in")
-        await until(pilot, lambda: not notes(pilot, LogPane) and "taken in" in screen_text(pilot))
+        await wait_until(pilot, lambda: not list_notices(pilot, LogPane) and "taken in" in read_screen(pilot))
 
 
 @pytest.mark.parametrize("name", ["action_move", "check_action"])
-async def test_a_key_that_fails_is_told_in_its_pane_and_the_pane_takes_the_next_one(
-    world: World, session: Session, faults: CrashReporter, ill: Ill, monkeypatch: pytest.MonkeyPatch, name: str
+async def test_key_handler_error_is_shown_and_next_key_works(
+    world: FakeWorld,
+    session: Session,
+    crash_reporter: CrashReporter,
+    failure: FailureSwitch,
+    monkeypatch: pytest.MonkeyPatch,
+    name: str,
 ) -> None:
-    ill.make(monkeypatch, ZnodeTree, name)
-    world.trees.put("/a", b"data")
-    async with ZktuiApp(session, faults.add).run_test(size=SIZE) as pilot:
-        await painted(pilot)
+    failure.patch(monkeypatch, ZnodeTree, name)
+    world.znodes.put("/a", b"data")
+    async with ZktuiApp(session, crash_reporter.add).run_test(size=SIZE) as pilot:
+        await wait_for_paint(pilot)
         await pilot.press("3")
-        ill.on = True
+        failure.enabled = True
         await pilot.press("down")
-        await until(pilot, lambda: bool(notes(pilot, ZnodePane)))
-        ill.on = False
+        await wait_until(pilot, lambda: bool(list_notices(pilot, ZnodePane)))
+        failure.enabled = False
         await pilot.press("down")
-        await until(pilot, lambda: not notes(pilot, ZnodePane))
+        await wait_until(pilot, lambda: not list_notices(pilot, ZnodePane))
         assert pilot.app.screen.query_one(ZnodeTree).cursor == "/a"
 
 
-WIZARD: dict[str, tuple[type[object], str, Callable[[Session, World], Screen[Any]]]] = {
+SCREEN_FAILURES: dict[str, tuple[type[object], str, Callable[[Session, FakeWorld], Screen[Any]]]] = {
     "the choice of nodes": (SelectNodesScreen, "_paint", lambda session, world: SelectNodesScreen(session, world.key)),
     "a run": (RunScreen, "_head", lambda session, _: RunScreen(session, cast(Any, session.maintenance.engine))),
     "unfinished runs": (MaintenanceService, "unfinished", lambda session, _: UnfinishedScreen(session, ())),
@@ -255,50 +278,55 @@ WIZARD: dict[str, tuple[type[object], str, Callable[[Session, World], Screen[Any
 }
 
 
-@pytest.mark.parametrize("what", WIZARD)
-async def test_a_screen_whose_reader_fails_says_so_and_reads_on(
-    world: World, session: Session, faults: CrashReporter, ill: Ill, monkeypatch: pytest.MonkeyPatch, what: str
+@pytest.mark.parametrize("case", SCREEN_FAILURES)
+async def test_screen_shows_update_error_and_recovers(
+    world: FakeWorld,
+    session: Session,
+    crash_reporter: CrashReporter,
+    failure: FailureSwitch,
+    monkeypatch: pytest.MonkeyPatch,
+    case: str,
 ) -> None:
-    owner, name, make = WIZARD[what]
+    owner, name, make_screen = SCREEN_FAILURES[case]
     monkeypatch.setattr(select_nodes, "PAINT_INTERVAL", 0.0)
     monkeypatch.setattr(run_screen, "MAX_PAINTS_PER_SECOND", float("inf"))
-    ill.make(monkeypatch, owner, name)
-    engine = states.engine(states.waiting())
+    failure.patch(monkeypatch, owner, name)
+    engine = run_states.make_engine(run_states.make_waiting_run())
     session.maintenance.engine = cast(Engine, engine)
-    async with ZktuiApp(session, faults.add).run_test(size=SIZE) as pilot:
-        await painted(pilot)
-        ill.on = True
-        screen = make(session, world)
+    async with ZktuiApp(session, crash_reporter.add).run_test(size=SIZE) as pilot:
+        await wait_for_paint(pilot)
+        failure.enabled = True
+        screen = make_screen(session, world)
         await pilot.app.push_screen(screen)
-        await until(pilot, lambda: bool(notes(pilot, type(screen))))
-        assert SECRET not in screen_text(pilot)
-        ill.on = False
-        world.upsert(SourceKind.NODES, node("node-9"))
-        engine.become(states.waiting())
-        if what == "past runs":
+        await wait_until(pilot, lambda: bool(list_notices(pilot, type(screen))))
+        assert SECRET not in read_screen(pilot)
+        failure.enabled = False
+        world.upsert(SourceKind.NODES, make_node("node-9"))
+        engine.set_run(run_states.make_waiting_run())
+        if case == "past runs":
             await pilot.press("r")
-        await until(pilot, lambda: not notes(pilot, type(screen)))
-        assert app_of(pilot).return_code is None
+        await wait_until(pilot, lambda: not list_notices(pilot, type(screen)))
+        assert get_app(pilot).return_code is None
         await pilot.press("escape")
-        await until(pilot, lambda: pilot.app.screen is main_screen(pilot))
+        await wait_until(pilot, lambda: pilot.app.screen is get_main_screen(pilot))
 
 
-async def test_without_anybody_to_write_it_down_an_error_ends_the_program(
-    session: Session, ill: Ill, monkeypatch: pytest.MonkeyPatch
+async def test_error_ends_app_without_crash_reporter(
+    session: Session, failure: FailureSwitch, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    ill.make(monkeypatch, ZnodeTree, "action_move")
-    ill.on = True
+    failure.patch(monkeypatch, ZnodeTree, "action_move")
+    failure.enabled = True
     with pytest.raises(LookupError):
         async with ZktuiApp(session).run_test(size=SIZE) as pilot:
             await pilot.press("3", "down")
 
 
-def test_every_screen_tells_of_its_faults() -> None:
-    found = 0
+def test_every_screen_has_error_boundary() -> None:
+    screen_count = 0
     for module in pkgutil.walk_packages(tui.__path__, f"{tui.__name__}."):
-        for _, each in inspect.getmembers(importlib.import_module(module.name), inspect.isclass):
-            if issubclass(each, Screen) and each.__module__ == module.name:
-                found += 1
-                assert issubclass(each, ErrorBoundaryMixin), each
-                assert each.ERROR_SUBJECT, each
-    assert found > 10
+        for _, cls in inspect.getmembers(importlib.import_module(module.name), inspect.isclass):
+            if issubclass(cls, Screen) and cls.__module__ == module.name:
+                screen_count += 1
+                assert issubclass(cls, ErrorBoundaryMixin), cls
+                assert cls.ERROR_SUBJECT, cls
+    assert screen_count > 10

@@ -1,3 +1,5 @@
+"""Tests for `Page`: wrapping, following the end, and updating rows."""
+
 from __future__ import annotations
 
 from textual.app import App, ComposeResult
@@ -16,71 +18,71 @@ class PageApp(App[None]):
         yield self.page
 
 
-def lines(page: Page) -> list[str]:
+def read_lines(page: Page) -> list[str]:
     return [page.render_line(y).text.rstrip() for y in range(page.size.height)]
 
 
 def test_body_wraps_beside_its_head() -> None:
-    shown = [line.plain for line in wrap_row(build_row(" ok  ", "one two three four"), 14)]
-    assert shown == [" ok  one two", "     three", "     four"]
+    wrapped = [line.plain for line in wrap_row(build_row(" ok  ", "one two three four"), 14)]
+    assert wrapped == [" ok  one two", "     three", "     four"]
 
 
-def test_a_head_wider_than_the_page_wraps_as_a_whole() -> None:
-    shown = [line.plain for line in wrap_row(build_row("a head of many words", "body"), 9)]
-    assert "".join(shown).replace(" ", "") == "aheadofmanywordsbody"
-    assert max(len(line) for line in shown) <= 9
+def test_head_wider_than_page_wraps_with_body() -> None:
+    wrapped = [line.plain for line in wrap_row(build_row("a head of many words", "body"), 9)]
+    assert "".join(wrapped).replace(" ", "") == "aheadofmanywordsbody"
+    assert max(len(line) for line in wrapped) <= 9
 
 
-def test_nothing_from_outside_is_markup_or_a_control_character() -> None:
-    shown = wrap_row(build_row([Span("[bold]", Tone.KEY)], "\x1b[31m[/x]\u202e"), 60)
-    assert [line.plain for line in shown] == ["[bold]␛[31m[/x]\\u202e"]
+def test_markup_and_control_characters_are_escaped() -> None:
+    wrapped = wrap_row(build_row([Span("[bold]", Tone.KEY)], "\x1b[31m[/x]\u202e"), 60)
+    assert [line.plain for line in wrapped] == ["[bold]␛[31m[/x]\\u202e"]
 
 
-async def test_follows_the_end_until_the_reader_leaves_it() -> None:
+async def test_page_follows_end_until_user_scrolls_away() -> None:
     app = PageApp(follow=True)
     async with app.run_test(size=(20, 5)) as pilot:
         app.page.extend(build_row(f"line {n}") for n in range(30))
         await pilot.pause()
-        assert lines(app.page)[-1] == "line 29"
+        assert read_lines(app.page)[-1] == "line 29"
         app.page.focus()
         await pilot.press("home")
         await pilot.pause()
         app.page.extend([build_row("line 30")])
         await pilot.pause()
-        assert lines(app.page)[0] == "line 0"
+        assert read_lines(app.page)[0] == "line 0"
         await pilot.press("end")
         await pilot.pause()
         app.page.extend([build_row("line 31")])
         await pilot.pause()
-        assert lines(app.page)[-1] == "line 31"
+        assert read_lines(app.page)[-1] == "line 31"
 
 
-async def test_stays_at_the_end_when_it_becomes_smaller() -> None:
+async def test_page_stays_at_end_when_shrunk() -> None:
     app = PageApp(follow=True)
     async with app.run_test(size=(20, 30)) as pilot:
         app.page.extend(build_row(f"line {n}") for n in range(20))
         await pilot.resize_terminal(20, 6)
         await pilot.pause()
-        assert lines(app.page)[-1] == "line 19"
+        assert read_lines(app.page)[-1] == "line 19"
 
 
-async def test_shows_only_what_changed_and_wraps_again_on_resize() -> None:
+async def test_show_replaces_rows_and_resize_rewraps() -> None:
     app = PageApp()
     async with app.run_test(size=(30, 6)) as pilot:
         app.page.show([build_row("a ", "one two three four"), build_row("b ", "x")])
         await pilot.pause()
-        assert lines(app.page)[:2] == ["a one two three four", "b x"]
+        assert read_lines(app.page)[:2] == ["a one two three four", "b x"]
         app.page.show([build_row("a ", "one two three four"), build_row("b ", "y"), build_row("c")])
-        assert lines(app.page)[:3] == ["a one two three four", "b y", "c"]
+        assert read_lines(app.page)[:3] == ["a one two three four", "b y", "c"]
         app.page.show([build_row("c")])
-        assert lines(app.page)[:2] == ["c", ""]
+        assert read_lines(app.page)[:2] == ["c", ""]
         app.page.show([build_row("a ", "one two three four")])
         await pilot.resize_terminal(12, 6)
         await pilot.pause()
-        assert lines(app.page)[:3] == ["a one two", "  three", "  four"]
+        assert read_lines(app.page)[:3] == ["a one two", "  three", "  four"]
 
 
-async def test_a_style_alone_is_a_change() -> None:
+async def test_style_change_alone_updates_line() -> None:
     app = PageApp()
     async with app.run_test(size=(30, 6)):
         app.page.show([build_row([Span("same", Tone.PLAIN)])])
@@ -89,9 +91,9 @@ async def test_a_style_alone_is_a_change() -> None:
         assert app.page.render_line(0) != plain
 
 
-async def test_a_focused_row_is_kept_in_view() -> None:
+async def test_focused_row_is_kept_in_view() -> None:
     app = PageApp()
     async with app.run_test(size=(20, 6)) as pilot:
         app.page.show([build_row(f"line {n}", focus=n == 40) for n in range(60)])
         await pilot.pause()
-        assert "line 40" in lines(app.page)
+        assert "line 40" in read_lines(app.page)

@@ -1,3 +1,5 @@
+"""Tests for the layout of the status line and for the key hints in the footer."""
+
 from __future__ import annotations
 
 import pytest
@@ -10,15 +12,17 @@ from zktui.tui.widgets.footer import build_key_hints, collapse_digit_ranges, for
 from zktui.tui.widgets.status_line import StatusLine, StatusPart, layout_line
 
 
-def part(text: str, priority: int = 0) -> StatusPart:
+def make_part(text: str, priority: int = 0) -> StatusPart:
     return StatusPart((Span(text, Tone.SAFE),), priority)
 
 
-LINE = StatusLine((part("here"), part("demo", 6)), (part("quorum"), part("leader", 1), part("epoch", 4)))
+LINE = StatusLine(
+    (make_part("here"), make_part("demo", 6)), (make_part("quorum"), make_part("leader", 1), make_part("epoch", 4))
+)
 
 
 @pytest.mark.parametrize(
-    ("room", "shown"),
+    ("width", "expected"),
     [
         (40, "here  demo" + " " * 9 + "quorum  leader  epoch"),
         (31, "here" + " " * 6 + "quorum  leader  epoch"),
@@ -27,54 +31,60 @@ LINE = StatusLine((part("here"), part("demo", 6)), (part("quorum"), part("leader
         (12, "here  quorum"),
     ],
 )
-def test_parts_give_way_by_priority_and_the_right_ones_end_at_the_edge(room: int, shown: str) -> None:
-    assert layout_line(LINE, room).plain == shown
-    assert len(layout_line(LINE, room).plain) == room
+def test_parts_are_dropped_by_priority_and_right_parts_align_to_edge(width: int, expected: str) -> None:
+    assert layout_line(LINE, width).plain == expected
+    assert len(layout_line(LINE, width).plain) == width
 
 
-def test_what_may_not_be_dropped_stays_even_when_it_does_not_fit() -> None:
+def test_required_parts_stay_even_if_they_do_not_fit() -> None:
     assert layout_line(LINE, 3).plain == "here  quorum"
 
 
-def test_the_longest_piece_gives_way_where_a_part_may_be_cut() -> None:
+def test_longest_span_of_truncatable_part_is_shortened() -> None:
     names = StatusPart((Span("zktui "), Span("a-very-long-context"), Span(" / zk")), truncatable=True)
-    assert layout_line(StatusLine((names,), (part("quorum 3/3"),)), 35).plain == "zktui a-very-long… / zk  quorum 3/3"
+    assert (
+        layout_line(StatusLine((names,), (make_part("quorum 3/3"),)), 35).plain == "zktui a-very-long… / zk  quorum 3/3"
+    )
 
 
-def test_text_from_outside_is_no_markup() -> None:
-    assert layout_line(StatusLine((part("[/x]\x1b"),)), 40).plain == "[/x]␛"
+def test_markup_and_control_characters_are_escaped() -> None:
+    assert layout_line(StatusLine((make_part("[/x]\x1b"),)), 40).plain == "[/x]␛"
 
 
-def active(
-    key: str, action: str, words: str, *, show: bool = True, group: Binding.Group | None = None
+def make_binding(
+    key: str, action: str, description: str, *, show: bool = True, group: Binding.Group | None = None
 ) -> ActiveBinding:
-    return ActiveBinding(DOMNode(), Binding(key, action, words, show=show, group=group), True)
+    return ActiveBinding(DOMNode(), Binding(key, action, description, show=show, group=group), True)
 
 
-def test_keys_of_one_action_are_one_entry_under_the_key_that_is_shown() -> None:
-    keys = build_key_hints([active("ctrl+q", "quit", "Quit", show=False), active("q", "quit", "Quit")])
+def test_keys_of_one_action_merge_under_shown_key() -> None:
+    keys = build_key_hints([make_binding("ctrl+q", "quit", "Quit", show=False), make_binding("q", "quit", "Quit")])
     assert [(key.keys, key.description, key.show) for key in keys] == [("q", "Quit", True)]
 
 
-def test_groups_become_one_entry_where_room_is_short() -> None:
+def test_merge_groups_collapses_group_into_one_hint() -> None:
     panes = Binding.Group("Panes")
     keys = build_key_hints(
-        [active("m", "maintain", "Maintain")]
-        + [active(key, f"focus_pane({key})", words, group=panes) for key, words in (("1", "Ensemble"), ("2", "Logs"))]
+        [make_binding("m", "maintain", "Maintain")]
+        + [
+            make_binding(key, f"focus_pane({key})", description, group=panes)
+            for key, description in (("1", "Ensemble"), ("2", "Logs"))
+        ]
     )
     assert [(key.keys, key.description) for key in merge_groups(keys)] == [("m", "Maintain"), ("1 2", "Panes")]
 
 
 @pytest.mark.parametrize(
-    ("key", "shown"), [("slash", "/"), ("ctrl+p", "^p"), ("question_mark", "?"), ("shift+tab", "shift+tab"), ("a", "a")]
+    ("key", "expected"),
+    [("slash", "/"), ("ctrl+p", "^p"), ("question_mark", "?"), ("shift+tab", "shift+tab"), ("a", "a")],
 )
-def test_keys_are_shown_as_they_are_typed(key: str, shown: str) -> None:
-    assert format_key(key) == shown
+def test_format_key_shows_key_as_typed(key: str, expected: str) -> None:
+    assert format_key(key) == expected
 
 
 @pytest.mark.parametrize(
-    ("keys", "short"),
+    ("keys", "expected"),
     [("1 2 3 4 n", "1-4 n"), ("1 2 n", "1 2 n"), ("n 1 2 3", "n 1-3"), ("1 2 4 5 6", "1 2 4-6"), ("x", "x")],
 )
-def test_digits_that_follow_each_other_are_told_by_their_ends(keys: str, short: str) -> None:
-    assert collapse_digit_ranges(keys) == short
+def test_consecutive_digits_collapse_into_range(keys: str, expected: str) -> None:
+    assert collapse_digit_ranges(keys) == expected

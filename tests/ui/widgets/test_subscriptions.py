@@ -1,4 +1,4 @@
-"""Whatever paints into a screen from outside ends before the screen's children go, whenever that is."""
+"""Tests that a screen's subscriptions end before its children are removed, whenever the screen closes."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from textual.pilot import Pilot
 from textual.screen import Screen
 
 from tests.deadline import DEADLINE
-from tests.ui.fakes import World, node
-from tests.ui.maintenance import run_states as states
-from tests.ui.pilots import app_of, painted, until
+from tests.ui.fakes import FakeWorld, make_node
+from tests.ui.maintenance import run_states
+from tests.ui.pilots import get_app, wait_for_paint, wait_until
 from zktui.core.deltas import SourceKind
-from zktui.logs import stream as logfeed
+from zktui.logs import stream
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import Options, Plan, RunStatus
 from zktui.session import Session
@@ -31,40 +31,40 @@ from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.support import repaint
-from zktui.tui.znodes import pane as znodes
+from zktui.tui.znodes import pane as znode_pane
 
 WIDE = (120, 36)
 
 
 @pytest.fixture(autouse=True)
-def at_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What comes is painted in the next turn of the event loop."""
+def immediate_paints(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Paint every update in the next iteration of the event loop."""
     monkeypatch.setattr(repaint, "PAINT_INTERVAL", 0.0)
     monkeypatch.setattr(select_nodes, "PAINT_INTERVAL", 0.0)
     monkeypatch.setattr(run_screen, "MAX_PAINTS_PER_SECOND", float("inf"))
-    monkeypatch.setattr(logfeed, "FLUSH_INTERVAL", 0.0)
-    monkeypatch.setattr(znodes, "SELECT_DEBOUNCE", 0.0)
+    monkeypatch.setattr(stream, "FLUSH_INTERVAL", 0.0)
+    monkeypatch.setattr(znode_pane, "SELECT_DEBOUNCE", 0.0)
 
 
 @pytest.fixture(autouse=True)
-async def unhandled() -> AsyncGenerator[list[object]]:
-    """What asyncio was told of: an error in a callback or a task that nobody awaits. There must be none."""
-    told: list[object] = []
-    asyncio.get_running_loop().set_exception_handler(lambda _, context: told.append(context))
-    yield told
-    assert told == []
+async def unhandled_errors() -> AsyncGenerator[list[object]]:
+    """Collect the errors of callbacks and unawaited tasks that asyncio reports, and assert that there are none."""
+    errors: list[object] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: errors.append(context))
+    yield errors
+    assert errors == []
 
 
 @asynccontextmanager
-async def at_every_turn(act: Callable[[], object]) -> AsyncGenerator[None]:
-    """Meanwhile do this at every turn of the event loop, so that no moment of a screen's end is left out."""
+async def call_every_iteration(act: Callable[[], object]) -> AsyncGenerator[None]:
+    """Call `act` in every iteration of the event loop, so that no moment of a screen's teardown is missed."""
 
-    async def go_on() -> None:
+    async def repeat() -> None:
         while True:
             act()
             await asyncio.sleep(0)
 
-    task = asyncio.create_task(go_on())
+    task = asyncio.create_task(repeat())
     try:
         yield
     finally:
@@ -73,55 +73,55 @@ async def at_every_turn(act: Callable[[], object]) -> AsyncGenerator[None]:
     assert task.cancelled(), "what was to be done at every turn failed"
 
 
-async def closed(pilot: Pilot[None], screen: Screen[Any], key: str, act: Callable[[], object]) -> None:
-    """Close the screen by a key, and return once it has gone; `run_test` raises what failed in the app."""
-    async with at_every_turn(act), asyncio.timeout(DEADLINE):
-        # A pilot waits for the app to be idle, which it is not.
+async def close_screen(pilot: Pilot[None], screen: Screen[Any], key: str, act: Callable[[], object]) -> None:
+    """Press `key` and wait until the screen is detached. `run_test` raises any error from the app."""
+    async with call_every_iteration(act), asyncio.timeout(DEADLINE):
+        # The pilot cannot be used here: it waits for the app to be idle, which never happens.
         await asyncio.sleep(0)
         pilot.app.simulate_key(key)
         while screen.is_attached and pilot.app.is_running:  # noqa: ASYNC110  # Textual has no event for it
             await asyncio.sleep(0)
-    assert app_of(pilot).return_code in (None, 0)
+    assert get_app(pilot).return_code in (None, 0)
 
 
-def facts(world: World) -> Callable[[], None]:
-    """Another fact each time."""
-    number = count()
-    return lambda: world.upsert(SourceKind.NODES, node("node-1", unschedulable=bool(next(number) % 2)))
+def make_node_toggler(world: FakeWorld) -> Callable[[], None]:
+    """Return a function that cordons and uncordons a node in alternation."""
+    counter = count()
+    return lambda: world.upsert(SourceKind.NODES, make_node("node-1", unschedulable=bool(next(counter) % 2)))
 
 
 @pytest.fixture
-def engine(session: Session) -> states.StillEngine:
-    made = states.engine(states.ended(RunStatus.DONE))
-    session.maintenance.engine = cast(Engine, made)
-    return made
+def engine(session: Session) -> run_states.FakeEngine:
+    fake_engine = run_states.make_engine(run_states.make_ended_run(RunStatus.DONE))
+    session.maintenance.engine = cast(Engine, fake_engine)
+    return fake_engine
 
 
-async def test_a_run_that_ended_is_closed_while_it_is_painted(session: Session, engine: states.StillEngine) -> None:
+async def test_run_screen_closes_cleanly_during_updates(session: Session, engine: run_states.FakeEngine) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = RunScreen(session, engine)
         await pilot.app.push_screen(screen)
-        await until(pilot, lambda: screen.painted_run is engine.run)
-        await closed(pilot, screen, "enter", lambda: engine.become(states.ended(RunStatus.DONE)))
+        await wait_until(pilot, lambda: screen.painted_run is engine.run)
+        await close_screen(pilot, screen, "enter", lambda: engine.set_run(run_states.make_ended_run(RunStatus.DONE)))
         assert isinstance(pilot.app.screen, MainScreen)
 
 
-async def test_the_choice_of_nodes_is_closed_while_facts_come(world: World, session: Session) -> None:
+async def test_node_selection_closes_cleanly_during_updates(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = SelectNodesScreen(session, world.key)
         await pilot.app.push_screen(screen)
-        await until(pilot, lambda: screen.painted_revision >= 0)
-        await closed(pilot, screen, "escape", facts(world))
+        await wait_until(pilot, lambda: screen.painted_revision >= 0)
+        await close_screen(pilot, screen, "escape", make_node_toggler(world))
 
 
-@pytest.mark.parametrize("turns", range(12))
-async def test_a_review_is_left_just_when_it_is_answered(
-    session: Session, monkeypatch: pytest.MonkeyPatch, turns: int
+@pytest.mark.parametrize("delay_iterations", range(12))
+async def test_review_screen_closes_cleanly_when_plan_arrives(
+    session: Session, monkeypatch: pytest.MonkeyPatch, delay_iterations: int
 ) -> None:
-    answer, plan = asyncio.Event(), states.review()
+    plan_ready, plan = asyncio.Event(), run_states.make_review_plan()
 
-    async def review(names: tuple[str, ...], options: Options) -> Plan:  # as Desk.review
-        await answer.wait()
+    async def review(names: tuple[str, ...], options: Options) -> Plan:  # as in MaintenanceService
+        await plan_ready.wait()
         return plan
 
     monkeypatch.setattr(session.maintenance, "review", review)
@@ -129,69 +129,69 @@ async def test_a_review_is_left_just_when_it_is_answered(
         screen = ReviewScreen(session, ["node-1"], ReviewDraft())
         await pilot.app.push_screen(screen)
         await pilot.pause()
-        left = count()
+        iterations_since_pop = count()
 
         def act() -> None:
-            # The screen takes some turns to end; in one of these cases the answer comes amidst of it.
-            if screen not in pilot.app.screen_stack and next(left) == turns:
-                answer.set()
+            # Teardown takes several iterations. In one of the cases, the plan arrives in the middle of it.
+            if screen not in pilot.app.screen_stack and next(iterations_since_pop) == delay_iterations:
+                plan_ready.set()
 
-        await closed(pilot, screen, "escape", act)
-        assert answer.is_set()
+        await close_screen(pilot, screen, "escape", act)
+        assert plan_ready.is_set()
 
 
-async def test_the_list_of_ensembles_is_closed_while_facts_come(world: World, session: Session) -> None:
+async def test_ensemble_list_closes_cleanly_during_updates(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        screen = EnsemblesScreen(app_of(pilot).painter, world.key)
+        screen = EnsemblesScreen(get_app(pilot).painter, world.key)
         await pilot.app.push_screen(screen)
-        await closed(pilot, screen, "escape", facts(world))
+        await close_screen(pilot, screen, "escape", make_node_toggler(world))
 
 
-async def test_logs_are_closed_while_lines_come(world: World, session: Session) -> None:
+async def test_logs_screen_closes_cleanly_while_lines_arrive(world: FakeWorld, session: Session) -> None:
     pods = [member.pod.key for member in world.store.get_view().ensembles[0].members]
-    number = count()
+    counter = count()
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         screen = LogsScreen(session, world.key)
         await pilot.app.push_screen(screen)
-        await closed(
+        await close_screen(
             pilot,
             screen,
             "escape",
-            lambda: world.logs.write(pods[next(number) % 3], "another line"),
+            lambda: world.logs.write(pods[next(counter) % 3], "another line"),
         )
 
 
-@pytest.mark.parametrize("over", ["nothing", "run", "choice"])
+@pytest.mark.parametrize("top_screen", ["nothing", "run", "choice"])
 @pytest.mark.slow
-async def test_the_program_is_left_while_everything_comes(world: World, tmp_path: Path, over: str) -> None:
-    """By the keys and in the order of the real program, which `run_test` does not keep."""
-    session = world.session(tmp_path)
-    engine = states.engine(states.ended(RunStatus.DONE))
+async def test_app_quits_cleanly_during_updates(world: FakeWorld, tmp_path: Path, top_screen: str) -> None:
+    """This uses real keys and the shutdown order of the real app, which `run_test` does not keep."""
+    session = world.make_session(tmp_path)
+    engine = run_states.make_engine(run_states.make_ended_run(RunStatus.DONE))
     session.maintenance.engine = cast(Engine, engine)
     pods = [member.pod.key for member in world.store.get_view().ensembles[0].members]
-    for number in range(30):
-        world.trees.put(f"/a{number}", b"data")
-    another, number = facts(world), count()
+    for counter in range(30):
+        world.znodes.put(f"/a{counter}", b"data")
+    toggle_node, counter = make_node_toggler(world), count()
     app = ZktuiApp(session)
 
     def act() -> None:
-        another()
-        engine.become(states.ended(RunStatus.DONE))
-        world.logs.write(pods[next(number) % 3], "another line")
+        toggle_node()
+        engine.set_run(run_states.make_ended_run(RunStatus.DONE))
+        world.logs.write(pods[next(counter) % 3], "another line")
         for screen in app.screen_stack if app.is_running else ():
-            for pane in screen.query(znodes.ZnodePane):
+            for pane in screen.query(znode_pane.ZnodePane):
                 pane.recheck()
 
-    async def leave(pilot: Pilot[object]) -> None:
-        await painted(cast("Pilot[None]", pilot))
-        if over == "run":
+    async def quit_app(pilot: Pilot[object]) -> None:
+        await wait_for_paint(cast("Pilot[None]", pilot))
+        if top_screen == "run":
             await app.push_screen(RunScreen(session, engine))
-        elif over == "choice":
+        elif top_screen == "choice":
             await app.push_screen(SelectNodesScreen(session, world.key))
         app.simulate_key("q")
 
     async with asyncio.timeout(DEADLINE):
-        # It is begun here, since it goes on until the last of the program has ended.
-        async with at_every_turn(act):
-            await app.run_async(headless=True, size=WIDE, auto_pilot=leave)
+        # The updates start out here, so that they continue until the app has completely shut down.
+        async with call_every_iteration(act):
+            await app.run_async(headless=True, size=WIDE, auto_pilot=quit_app)
     assert app.return_code == 0

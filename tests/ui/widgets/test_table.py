@@ -1,3 +1,5 @@
+"""Tests for the column layout and the `Grid` widget."""
+
 from __future__ import annotations
 
 import pytest
@@ -9,12 +11,12 @@ from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column, layout_columns
 from zktui.tui.widgets.table import Grid, TableCell, TableRow, build_cell
 
-NAMES = Column("NAME", 4, 10)
-COUNT = Column("COUNT", 5, align="right", drop_priority=2)
-STATE = Column("STATE", 8, drop_priority=1)
+NAME_COLUMN = Column("NAME", 4, 10)
+COUNT_COLUMN = Column("COUNT", 5, align="right", drop_priority=2)
+STATE_COLUMN = Column("STATE", 8, drop_priority=1)
 
 
-def rows(*names: str) -> list[TableRow]:
+def make_rows(*names: str) -> list[TableRow]:
     return [
         TableRow(f"uid-{n}", (build_cell(n), build_cell(str(len(n)), sort_value=len(n)), build_cell("ok", Tone.SAFE)))
         for n in names
@@ -41,7 +43,7 @@ class GridApp(App[None]):
         self.marked.append(event.uids)
 
 
-def lines(pilot: Pilot[None], grid: Grid) -> list[str]:
+def read_lines(pilot: Pilot[None], grid: Grid) -> list[str]:
     return [grid.render_line(y).text.rstrip() for y in range(grid.size.height)]
 
 
@@ -49,33 +51,35 @@ def lines(pilot: Pilot[None], grid: Grid) -> list[str]:
 
 
 @pytest.mark.parametrize(
-    ("room", "kept", "gap"),
+    ("width", "expected_indexes", "expected_gap"),
     [(21, [0, 1, 2], 2), (20, [0, 1, 2], 1), (19, [0, 1, 2], 1), (18, [0, 2], 2), (13, [0, 2], 1), (12, [0], 2)],
 )
-def test_columns_that_do_not_fit_go_by_priority(room: int, kept: list[int], gap: int) -> None:
-    placed, between = layout_columns((NAMES, COUNT, STATE), (4, 5, 5), room)
-    assert [p.index for p in placed] == kept
-    assert between == gap
-    assert sum(p.width for p in placed) + between * (len(placed) - 1) <= room
+def test_columns_that_do_not_fit_are_dropped_by_priority(
+    width: int, expected_indexes: list[int], expected_gap: int
+) -> None:
+    placed, gap = layout_columns((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN), (4, 5, 5), width)
+    assert [p.index for p in placed] == expected_indexes
+    assert gap == expected_gap
+    assert sum(p.width for p in placed) + gap * (len(placed) - 1) <= width
 
 
-def test_a_column_grows_with_what_it_shows_up_to_its_most() -> None:
-    placed, _ = layout_columns((NAMES, COUNT, STATE), (7, 9, 9), 80)
+def test_column_grows_with_content_up_to_max_width() -> None:
+    placed, _ = layout_columns((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN), (7, 9, 9), 80)
     assert [p.width for p in placed] == [7, 5, 8]
-    placed, _ = layout_columns((NAMES, COUNT, STATE), (70, 9, 9), 80)
+    placed, _ = layout_columns((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN), (70, 9, 9), 80)
     assert placed[0].width == 10
 
 
-def test_what_must_stay_is_cut_when_even_it_does_not_fit() -> None:
-    placed, _ = layout_columns((NAMES,), (10,), 6)
+def test_required_column_is_truncated_if_it_does_not_fit() -> None:
+    placed, _ = layout_columns((NAME_COLUMN,), (10,), 6)
     assert [p.width for p in placed] == [6]
 
 
 # -- the widget
 
 
-async def test_draws_heading_and_rows_with_figures_on_the_right() -> None:
-    grid = Grid((NAMES, COUNT))
+async def test_grid_draws_header_and_right_aligned_numbers() -> None:
+    grid = Grid((NAME_COLUMN, COUNT_COLUMN))
     async with GridApp(grid).run_test(size=(30, 6)) as pilot:
         grid.set_rows(
             [
@@ -84,26 +88,26 @@ async def test_draws_heading_and_rows_with_figures_on_the_right() -> None:
             ]
         )
         await pilot.pause()
-        assert lines(pilot, grid)[:3] == ["  NAME  COUNT", "▸ zk-0      7", "  zk-1  12345"]
+        assert read_lines(pilot, grid)[:3] == ["  NAME  COUNT", "▸ zk-0      7", "  zk-1  12345"]
 
 
-async def test_cells_from_outside_are_neither_markup_nor_escapes() -> None:
+async def test_markup_and_control_characters_in_cells_are_escaped() -> None:
     grid = Grid((Column("NAME", 4, 40),))
     async with GridApp(grid).run_test(size=(60, 4)) as pilot:
         grid.set_rows([TableRow("a", (TableCell((Span("[red]x[/nope]\x1b[2J", Tone.SAFE),)),))])
         await pilot.pause()
-        assert lines(pilot, grid)[1] == "▸ [red]x[/nope]␛[2J"
+        assert read_lines(pilot, grid)[1] == "▸ [red]x[/nope]␛[2J"
 
 
-async def test_the_cursor_stays_on_its_uid_when_rows_come_and_go() -> None:
-    grid = Grid((NAMES, COUNT, STATE))
+async def test_cursor_stays_on_its_uid_when_rows_change() -> None:
+    grid = Grid((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN))
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
-        grid.set_rows(rows("a", "b", "c"))
+        grid.set_rows(make_rows("a", "b", "c"))
         await pilot.press("down")
         assert grid.cursor_uid == "uid-b"
-        grid.set_rows(rows("x", "a", "b", "c"))
+        grid.set_rows(make_rows("x", "a", "b", "c"))
         assert grid.cursor_uid == "uid-b"
-        grid.set_rows(rows("x", "a", "c"))
+        grid.set_rows(make_rows("x", "a", "c"))
         assert grid.cursor_uid == "uid-c"
         grid.set_rows([])
         assert grid.cursor_uid == ""
@@ -111,36 +115,36 @@ async def test_the_cursor_stays_on_its_uid_when_rows_come_and_go() -> None:
         assert pilot.app.moved == ["uid-a", "uid-b", "uid-c", ""]  # type: ignore[attr-defined]
 
 
-async def test_figures_that_differ_only_where_nobody_sees_it_paint_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
-    grid = Grid((NAMES, COUNT))
+async def test_change_of_sort_value_alone_does_not_repaint(monkeypatch: pytest.MonkeyPatch) -> None:
+    grid = Grid((NAME_COLUMN, COUNT_COLUMN))
 
-    def ranked(first: float, second: float) -> list[TableRow]:
+    def make_ranked_rows(first: float, second: float) -> list[TableRow]:
         return [
             TableRow(n, (build_cell(n), build_cell("0.1", sort_value=rank)))
             for n, rank in (("a", first), ("b", second))
         ]
 
     async with GridApp(grid).run_test(size=(30, 6)) as pilot:
-        grid.set_rows(ranked(0.11, 0.12))
+        grid.set_rows(make_ranked_rows(0.11, 0.12))
         await pilot.pause()
         painted: list[object] = []
         monkeypatch.setattr(grid, "refresh", lambda *regions, **_: painted.append(regions))  # pyright: ignore[reportUnknownLambdaType, reportUnknownArgumentType]
-        grid.set_rows(ranked(0.12, 0.11))
+        grid.set_rows(make_ranked_rows(0.12, 0.11))
         assert not painted
         monkeypatch.undo()
         grid.sort(1)
         assert [row.uid for row in grid.rows] == ["b", "a"], "and it is sorted by what is known"
-        grid.set_rows(ranked(0.11, 0.12))
+        grid.set_rows(make_ranked_rows(0.11, 0.12))
         assert [row.uid for row in grid.rows] == ["a", "b"]
 
 
-async def test_of_a_thousand_changed_rows_only_those_on_screen_are_painted_again(
+async def test_only_visible_changed_rows_are_repainted(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     names = [f"node-{number:04}" for number in range(1000)]
-    grid = Grid((NAMES, COUNT, STATE))
+    grid = Grid((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN))
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
-        grid.set_rows(rows(*names))
+        grid.set_rows(make_rows(*names))
         await pilot.pause()
         painted: list[int] = []
         monkeypatch.setattr(grid, "refresh_line", painted.append)
@@ -151,24 +155,26 @@ async def test_of_a_thousand_changed_rows_only_those_on_screen_are_painted_again
         assert len(painted) <= 8
         await pilot.press("end")
         await pilot.pause()
-        assert lines(pilot, grid)[-1].split()[-3:] == ["node-0999", "7", "ok"], "what is scrolled to is as it is now"
+        assert read_lines(pilot, grid)[-1].split()[-3:] == ["node-0999", "7", "ok"], (
+            "what is scrolled to is as it is now"
+        )
 
 
-async def test_only_lines_that_changed_are_painted_again(monkeypatch: pytest.MonkeyPatch) -> None:
-    grid = Grid((NAMES, COUNT, STATE))
+async def test_only_changed_lines_are_repainted(monkeypatch: pytest.MonkeyPatch) -> None:
+    grid = Grid((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN))
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
-        first = rows("a", "b", "c", "d")
+        first = make_rows("a", "b", "c", "d")
         grid.set_rows(first)
         await pilot.pause()
-        lines(pilot, grid)
+        read_lines(pilot, grid)
         drawn: list[str] = []
         paint = grid._paint_row  # pyright: ignore[reportPrivateUsage]  # counts what is drawn
 
-        def counted(row: TableRow, cursor: bool = False) -> object:
+        def record_paint(row: TableRow, cursor: bool = False) -> object:
             drawn.append(row.uid)
             return paint(row, cursor)
 
-        monkeypatch.setattr(grid, "_paint_row", counted)
+        monkeypatch.setattr(grid, "_paint_row", record_paint)
         changed = [
             *first[:2],
             TableRow("uid-c", (build_cell("c"), build_cell("9", sort_value=9), build_cell("ok"))),
@@ -176,70 +182,70 @@ async def test_only_lines_that_changed_are_painted_again(monkeypatch: pytest.Mon
         ]
         grid.set_rows(changed)
         await pilot.pause()
-        lines(pilot, grid)
-        assert set(drawn) == {"uid-a", "uid-c"}  # the cursor's line, and the one that differs
+        read_lines(pilot, grid)
+        assert set(drawn) == {"uid-a", "uid-c"}  # the cursor row and the changed row
 
 
-async def test_of_many_rows_only_those_in_view_are_drawn(monkeypatch: pytest.MonkeyPatch) -> None:
-    grid = Grid((NAMES, COUNT, STATE))
+async def test_only_visible_rows_are_rendered(monkeypatch: pytest.MonkeyPatch) -> None:
+    grid = Grid((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN))
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
         drawn: set[str] = set()
         paint = grid._paint_row  # pyright: ignore[reportPrivateUsage]  # counts what is drawn
 
-        def counted(row: TableRow, cursor: bool = False) -> object:
+        def record_paint(row: TableRow, cursor: bool = False) -> object:
             drawn.add(row.uid)
             return paint(row, cursor)
 
-        monkeypatch.setattr(grid, "_paint_row", counted)
-        grid.set_rows(rows(*(f"n{n}" for n in range(5000))))
+        monkeypatch.setattr(grid, "_paint_row", record_paint)
+        grid.set_rows(make_rows(*(f"n{n}" for n in range(5000))))
         await pilot.press("end")
         await pilot.pause()
         assert grid.cursor_uid == "uid-n4999"
-        assert lines(pilot, grid)[-1].startswith("▸ n4999")
+        assert read_lines(pilot, grid)[-1].startswith("▸ n4999")
         assert len(drawn) < 30
 
 
-async def test_sorts_numbers_as_numbers_and_back_to_the_order_given() -> None:
-    grid = Grid((NAMES, COUNT, STATE))
+async def test_sort_is_numeric_and_can_restore_original_order() -> None:
+    grid = Grid((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN))
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
-        grid.set_rows(rows("ccc", "a" * 10, "bb"))
+        grid.set_rows(make_rows("ccc", "a" * 10, "bb"))
         grid.sort(1)
         assert [row.uid for row in grid.rows] == ["uid-bb", "uid-ccc", "uid-" + "a" * 10]
         await pilot.press("S")
         assert [row.uid for row in grid.rows] == ["uid-" + "a" * 10, "uid-ccc", "uid-bb"]
-        assert "COUN↓" in lines(pilot, grid)[0]
+        assert "COUN↓" in read_lines(pilot, grid)[0]
         grid.sort(None)
         assert [row.uid for row in grid.rows] == ["uid-ccc", "uid-" + "a" * 10, "uid-bb"]
 
 
-async def test_filter_shows_rows_that_hold_every_word_and_says_when_none_does() -> None:
-    grid = Grid((NAMES, COUNT, STATE), empty_message="No row yet.")
+async def test_filter_matches_all_words_and_reports_no_match() -> None:
+    grid = Grid((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN), empty_message="No row yet.")
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
-        assert "No row yet." in "\n".join(lines(pilot, grid))
-        grid.set_rows(rows("alpha", "beta", "alpine"))
+        assert "No row yet." in "\n".join(read_lines(pilot, grid))
+        grid.set_rows(make_rows("alpha", "beta", "alpine"))
         grid.filter("AL ok")
         assert [row.uid for row in grid.rows] == ["uid-alpha", "uid-alpine"]
         grid.filter("nothing")
         await pilot.pause()
-        assert "Nothing matches “nothing”." in "\n".join(lines(pilot, grid))
+        assert "Nothing matches “nothing”." in "\n".join(read_lines(pilot, grid))
 
 
-async def test_marks_are_kept_by_uid_and_leave_with_their_row() -> None:
-    grid = Grid((NAMES, COUNT, STATE), markable=True)
+async def test_marks_are_kept_by_uid_and_removed_with_their_row() -> None:
+    grid = Grid((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN), markable=True)
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
-        grid.set_rows(rows("a", "b"))
+        grid.set_rows(make_rows("a", "b"))
         await pilot.press("space", "down", "space")
         assert grid.marks == {"uid-a", "uid-b"}
-        grid.set_rows(rows("b", "c"))
+        grid.set_rows(make_rows("b", "c"))
         assert grid.marks == {"uid-b"}
         await pilot.pause()
-        assert [line[:3] for line in lines(pilot, grid)[1:3]] == ["▸✓b", "  c"]
+        assert [line[:3] for line in read_lines(pilot, grid)[1:3]] == ["▸✓b", "  c"]
 
 
-async def test_a_click_moves_the_cursor_and_a_click_on_a_heading_sorts() -> None:
-    grid = Grid((NAMES, COUNT, STATE))
+async def test_click_moves_cursor_and_header_click_sorts() -> None:
+    grid = Grid((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN))
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
-        grid.set_rows(rows("b", "a"))
+        grid.set_rows(make_rows("b", "a"))
         await pilot.pause()
         await pilot.click(Grid, offset=(3, 2))
         assert grid.cursor_uid == "uid-a"
@@ -247,17 +253,17 @@ async def test_a_click_moves_the_cursor_and_a_click_on_a_heading_sorts() -> None
         assert [row.uid for row in grid.rows] == ["uid-a", "uid-b"]
 
 
-async def test_the_first_paint_has_its_columns():
+async def test_columns_are_laid_out_before_first_paint():
     painted = []
 
-    class Recording(Grid):
+    class RecordingGrid(Grid):
         def paint_line(self, y):
             painted.append(super().paint_line(y))
             return painted[-1]
 
         def on_mount(self):
-            self.set_rows(rows("a-long-one"))
+            self.set_rows(make_rows("a-long-one"))
 
-    async with GridApp(Recording((NAMES, COUNT, STATE))).run_test() as pilot:
+    async with GridApp(RecordingGrid((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN))).run_test() as pilot:
         await pilot.pause()
     assert "a-long-one" in painted[1].text

@@ -1,4 +1,4 @@
-"""The znode browser's pane on a screen of its own, over znodes in memory."""
+"""A driver for the znode pane in a single-pane app, backed by in-memory znodes."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from textual.keys import _character_to_key  # Textual offers its names of keys n
 from textual.pilot import Pilot
 from textual.widgets._toast import Toast  # nor the notices
 
-from tests.ui.fakes import World
-from tests.ui.pane_app import PaneApp, seen, title, until
+from tests.ui.fakes import FakeWorld
+from tests.ui.pane_app import PaneApp, get_border_title, read_lines, wait_until
 from zktui.session import Session
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.znodes.pane import ZnodePane
@@ -19,10 +19,10 @@ from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.value import DataView
 
 
-class Desk:
-    """The pane on a screen, and the znodes behind it."""
+class ZnodePaneDriver:
+    """Drives a `ZnodePane` in a single-pane app, backed by a `FakeWorld`."""
 
-    def __init__(self, world: World, session: Session) -> None:
+    def __init__(self, world: FakeWorld, session: Session) -> None:
         self.world = world
         self.pane = ZnodePane(session)
         self.app = PaneApp(self.pane)
@@ -38,60 +38,61 @@ class Desk:
     def show(self) -> None:
         self.pane.show(self.world.store.get_view().ensembles[0])
 
-    def rows(self) -> list[str]:
-        """The tree as painted, indents kept."""
-        return [row[1:] for row in seen(self.tree) if row]
+    def read_rows(self) -> list[str]:
+        """Return the rendered rows of the tree, with their indentation."""
+        return [row[1:] for row in read_lines(self.tree) if row]
 
-    def screen_text(self) -> str:
-        """All that is on the screen."""
+    def read_screen(self) -> str:
+        """Return all the text on the screen."""
         strips = self.app.screen._compositor.render_strips(self.app.size)
         return "\n".join(strip.text for strip in strips)
 
-    def offered(self) -> list[str]:
-        """What the footer offers, in lower case."""
+    def list_footer_hints(self) -> list[str]:
+        """Return the descriptions of the footer's keys, in lower case."""
         return [key.description.lower() for key in self.app.query_one(KeyBar).hints]
 
-    def title(self, side: str) -> str:
-        return title(self.pane.query_one(f"#znode-{side}"))
+    def get_title(self, side: str) -> str:
+        return get_border_title(self.pane.query_one(f"#znode-{side}"))
 
-    async def settle(self, pilot: Pilot[None]) -> None:
-        """Wait until nothing is being read any more, nor about to be."""
+    async def wait_for_idle(self, pilot: Pilot[None]) -> None:
+        """Wait until no read is in progress or pending."""
         for _ in range(2):
             await pilot.pause()
-            await until(lambda: not self.pane.is_busy, "the end of all reading")
+            await wait_until(lambda: not self.pane.is_busy, "the end of all reading")
 
     async def press(self, pilot: Pilot[None], *keys: str) -> None:
         for key in keys:
             await pilot.press(key)
-            await self.settle(pilot)
+            await self.wait_for_idle(pilot)
 
 
 @asynccontextmanager
-async def desk(
-    world: World, session: Session, *paths: str, size: tuple[int, int] = (120, 20)
-) -> AsyncGenerator[tuple[Desk, Pilot[None]]]:
+async def open_znode_pane(
+    world: FakeWorld, session: Session, *paths: str, size: tuple[int, int] = (120, 20)
+) -> AsyncGenerator[tuple[ZnodePaneDriver, Pilot[None]]]:
+    """Create the znodes in `paths`, each given as "path" or "path=data", and open the pane on them."""
     for path in paths:
         name, _, data = path.partition("=")
-        world.trees.put(name, data.encode())
-    made = Desk(world, session)
-    async with made.app.run_test(size=size, notifications=True) as pilot:
-        made.show()
-        made.pane.focus()
-        await made.settle(pilot)
-        yield made, pilot
+        world.znodes.put(name, data.encode())
+    driver = ZnodePaneDriver(world, session)
+    async with driver.app.run_test(size=size, notifications=True) as pilot:
+        driver.show()
+        driver.pane.focus()
+        await driver.wait_for_idle(pilot)
+        yield driver, pilot
 
 
-async def told(pilot: Pilot[None]) -> list[str]:
-    """The notices on screen, as soon as there is one."""
-    await until(lambda: pilot.app.screen.query(Toast), "a notice")
+async def wait_for_toasts(pilot: Pilot[None]) -> list[str]:
+    """Wait until a toast is on the screen, and return the text of all toasts."""
+    await wait_until(lambda: pilot.app.screen.query(Toast), "a notice")
     return [str(toast.render()) for toast in pilot.app.screen.query(Toast)]
 
 
-def burst(pilot: Pilot[None], text: str) -> None:
-    """Type all of it before the program has seen the first key, as a terminal hands over what came in one piece.
+def send_burst(pilot: Pilot[None], text: str) -> None:
+    """Post all keys before the app handles the first, as a terminal does with input that arrives in one chunk.
 
-    A new line is Enter, a tab Tab, an escape Escape.
+    The newline, tab and escape characters stand for the Enter, Tab and Escape keys.
     """
-    names = {"\n": "enter", "\t": "tab", "\x1b": "escape"}
+    key_names = {"\n": "enter", "\t": "tab", "\x1b": "escape"}
     for char in text:
-        pilot.app.post_message(events.Key(names.get(char) or _character_to_key(char), char))
+        pilot.app.post_message(events.Key(key_names.get(char) or _character_to_key(char), char))

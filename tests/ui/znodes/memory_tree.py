@@ -1,4 +1,4 @@
-"""One tree of znodes in memory, both for the browser's reads and for what searches and changes."""
+"""One in-memory znode tree that serves both the browser's reads and the searches and edits."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 
-from tests.ui.fakes import FakeTrees, World
-from tests.unit.znodes.memory_client import Memory
+from tests.ui.fakes import FakeWorld, FakeZnodes
+from tests.unit.znodes.memory_client import FakeZnodeClient
 from zktui.core.interfaces import BrowserError
 from zktui.core.interfaces.znodes import ClientCredentials, WatchEventType, WatchListener, ZnodeClient, ZnodeOp
 from zktui.core.kube.objects import Pod
@@ -16,8 +16,11 @@ from zktui.session import Session
 from zktui.util.natsort import sort_naturally
 
 
-class Shared(Memory):
-    """Its links are one and the same: a closed one is opened again. It tells watches what `tell` says."""
+class FakeSharedClient(FakeZnodeClient):
+    """A client that is also its own connector: `open` reopens and returns the same object.
+
+    Watches fire only when the test calls `fire_watch`.
+    """
 
     def __init__(self) -> None:
         super().__init__()
@@ -29,24 +32,24 @@ class Shared(Memory):
         self.is_alive = True
         return self
 
-    def by_another(self, *changes: ZnodeOp) -> None:
-        """What another client does, over a session of its own."""
+    def commit_as_other_client(self, *changes: ZnodeOp) -> None:
+        """Apply the changes as another client would, over its own session."""
         self.is_alive = True
         self.commit(changes)
 
     def watch(self, path: str, listener: WatchListener) -> None:
         self.watches[path] = listener
 
-    def tell(self, what: WatchEventType, path: str) -> None:
-        for top, listener in self.watches.items():
-            if f"{path}/".startswith(f"{top}/"):
-                listener(what, path)
+    def fire_watch(self, event_type: WatchEventType, path: str) -> None:
+        for watched_path, listener in self.watches.items():
+            if f"{path}/".startswith(f"{watched_path}/"):
+                listener(event_type, path)
 
 
-class MemoryTrees(FakeTrees):
-    """What the browser reads of it; nothing is kept twice."""
+class FakeSharedZnodes(FakeZnodes):
+    """The browser's view of the shared tree. It keeps no copy of the data."""
 
-    def __init__(self, world: World, memory: Memory) -> None:
+    def __init__(self, world: FakeWorld, memory: FakeZnodeClient) -> None:
         self._memory = memory
         super().__init__(world.clock)
 
@@ -57,15 +60,17 @@ class MemoryTrees(FakeTrees):
     @data.setter
     def data(self, _: dict[str, bytes | None]) -> None: ...
 
-    def names(self, path: str) -> tuple[str, ...]:
-        return sort_naturally(self._memory.below.get(path, ()))
+    def list_children(self, path: str) -> tuple[str, ...]:
+        return sort_naturally(self._memory.children.get(path, ()))
 
-    def stat_of(self, path: str) -> Stat:
+    def get_stat(self, path: str) -> Stat:
         if path not in self._memory.nodes:
             raise BrowserError(f"{path} does not exist", not_found=True)
         return self._memory.nodes[path].stat
 
 
-def session_over(world: World, memory: Shared, state: Path, *, read_only: bool = False) -> Session:
-    world.trees = MemoryTrees(world, memory)
-    return replace(world.session(state, read_only=read_only), make_znode_connector=lambda: memory)
+def make_shared_session(
+    world: FakeWorld, memory: FakeSharedClient, state_dir: Path, *, read_only: bool = False
+) -> Session:
+    world.znodes = FakeSharedZnodes(world, memory)
+    return replace(world.make_session(state_dir, read_only=read_only), make_znode_connector=lambda: memory)

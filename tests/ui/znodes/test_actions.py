@@ -1,4 +1,4 @@
-"""Modes, ACLs, copies, exports, comparisons, pipes and logins, each by its keys."""
+"""Tests for the znode pane's keys: create modes, ACLs, copies, exports, comparisons, pipes and logins."""
 
 from __future__ import annotations
 
@@ -8,12 +8,12 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from tests.ui.pane_app import until
-from tests.ui.znodes.driver import burst, desk
-from tests.ui.znodes.memory_tree import Shared, session_over
-from tests.ui.znodes.test_search_and_edit import editing, shows
-from tests.unit.znodes.editing import apply
-from tests.unit.znodes.memory_client import Memory
+from tests.ui.pane_app import wait_until
+from tests.ui.znodes.driver import open_znode_pane, send_burst
+from tests.ui.znodes.memory_tree import FakeSharedClient, make_shared_session
+from tests.ui.znodes.test_search_and_edit import stub_editor, wait_for_texts
+from tests.unit.znodes.editing import apply_edit
+from tests.unit.znodes.memory_client import FakeZnodeClient
 from zktui.core.interfaces.znodes import AclEntry, ConnectionLostError, CreateMode, CreateOp, DeleteOp, Login, SetDataOp
 from zktui.tui.znodes import pipe
 from zktui.znodes.acl import OPEN_ACL, parse_acl
@@ -21,215 +21,229 @@ from zktui.znodes.edit.apply_diff import build_diff_edit, find_selection_error, 
 from zktui.znodes.transfer.export_format import read_subtree
 
 
-class Servers(Shared):
-    """Remembers how it was reached; zk-2 has data of its own."""
+class FakeEnsembleClient(FakeSharedClient):
+    """A client that records its logins. Member zk-2 is read-only and has older data of its own."""
 
     def __init__(self):
         super().__init__()
-        self.make(app__one=b"red", app__two=b"blue", app__two__deep=b"\xff\x00")
+        self.populate(app__one=b"red", app__two=b"blue", app__two__deep=b"\xff\x00")
         self.logins = []
-        self.behind = Shared().make(app__one=b"old")
-        self.behind.member_name, self.behind.is_read_only = "zk-2", True
+        self.stale_member = FakeSharedClient().populate(app__one=b"old")
+        self.stale_member.member_name, self.stale_member.is_read_only = "zk-2", True
 
     def open(self, ensemble, pods, credentials=None):
         self.logins.append(credentials.login)
         if credentials.login and credentials.login.password != "s3cret":
             raise ConnectionLostError("it refused the credentials")
-        return self.behind.open(ensemble, pods) if [p.name for p in pods] == ["zk-2"] else super().open(ensemble, pods)
+        return (
+            self.stale_member.open(ensemble, pods)
+            if [p.name for p in pods] == ["zk-2"]
+            else super().open(ensemble, pods)
+        )
 
 
 @pytest.fixture
 def memory():
-    return Servers()
+    return FakeEnsembleClient()
 
 
 @pytest.fixture
-def browse(world, memory, tmp_path):
-    """Gives `do(keys, *texts)`: types, and waits for the texts."""
+def browser_factory(world, memory, tmp_path):
+    """A context manager that opens the pane at a path.
+
+    It yields `type_keys(keys, *texts)`, which types the keys, waits for the texts and returns the screen's text. A
+    leading "^x" in `keys` stands for Ctrl+X.
+    """
 
     @asynccontextmanager
-    async def browsing(path, **how):
-        async with desk(world, session_over(world, memory, tmp_path, **how), size=(200, 30)) as (at, pilot):
+    async def open_browser(path, **kwargs):
+        async with open_znode_pane(world, make_shared_session(world, memory, tmp_path, **kwargs), size=(200, 30)) as (
+            driver,
+            pilot,
+        ):
 
-            async def do(keys, *texts):
+            async def type_keys(keys, *texts):
                 if keys.startswith("^"):
                     await pilot.press(f"ctrl+{keys[1]}")
                     keys = keys[2:]
-                burst(pilot, keys)
-                await shows(at, *texts)
-                await at.settle(pilot)
-                return at.screen_text()
+                send_burst(pilot, keys)
+                await wait_for_texts(driver, *texts)
+                await driver.wait_for_idle(pilot)
+                return driver.read_screen()
 
-            await do(f"g{path}\n", f"Znodes  {path}")
-            yield do
+            await type_keys(f"g{path}\n", f"Znodes  {path}")
+            yield type_keys
 
-    return browsing
+    return open_browser
 
 
-async def test_an_ephemeral_znode_keeps_its_session(browse, memory):
-    async with browse("/app") as do:
-        await do("C", "Create a znode")
-        await do("lock-\tme\tttl\n", "need a TTL in seconds")
-        await do("^uephemeral sequential\n", "Created /app/lock-0000000002")
+async def test_ephemeral_znode_keeps_session_open_until_exit(browser_factory, memory):
+    async with browser_factory("/app") as type_keys:
+        await type_keys("C", "Create a znode")
+        await type_keys("lock-\tme\tttl\n", "need a TTL in seconds")
+        await type_keys("^uephemeral sequential\n", "Created /app/lock-0000000002")
         assert memory.commits[0][0].mode is CreateMode.EPHEMERAL_SEQUENTIAL
         assert memory.nodes["/app/lock-0000000002"].data == b"me"
         assert memory.is_alive
     assert not memory.is_alive
 
 
-async def test_an_acl_for_a_subtree_and_its_undo(browse, memory):
-    before = memory.tree()
-    async with browse("/app/two") as do:
-        await do("A", "ACL of /app/two", "world:anyone:cdrwa")
-        await do("^uworld:anyone:ra\tyes\n", "Change the ACL of 2 znodes", "world:anyone:ra")
-        await do("/app/two\n", "Changed the ACL of 2 znodes")
+async def test_recursive_acl_change_can_be_undone(browser_factory, memory):
+    before = memory.dump()
+    async with browser_factory("/app/two") as type_keys:
+        await type_keys("A", "ACL of /app/two", "world:anyone:cdrwa")
+        await type_keys("^uworld:anyone:ra\tyes\n", "Change the ACL of 2 znodes", "world:anyone:ra")
+        await type_keys("/app/two\n", "Changed the ACL of 2 znodes")
         assert memory.nodes["/app/two/deep"].acl == (AclEntry(17, "world", "anyone"),)
-        await do("U", "Undo the last change?")
-        await do("y", "Undone")
-    assert memory.tree() == before
+        await type_keys("U", "Undo the last change?")
+        await type_keys("y", "Undone")
+    assert memory.dump() == before
 
 
-async def test_copy_and_move_never_go_over_what_exists(browse, memory):
-    async with browse("/app") as do:
-        await do("c2\n", "Copy /app?", "4 znodes")
-        await do("y", "Copied 4 znodes to /app2", "Znodes  /app2")
-        await do("M")
-        await do("^u/app\n", "/app already exists")
-        await do("M3\n", "Move /app2?")
-        await do("/app2\n", "Moved 4 znodes")
-    assert memory.below["/"] == {"app", "app23"}
+async def test_copy_and_move_never_overwrite_existing_znodes(browser_factory, memory):
+    async with browser_factory("/app") as type_keys:
+        await type_keys("c2\n", "Copy /app?", "4 znodes")
+        await type_keys("y", "Copied 4 znodes to /app2", "Znodes  /app2")
+        await type_keys("M")
+        await type_keys("^u/app\n", "/app already exists")
+        await type_keys("M3\n", "Move /app2?")
+        await type_keys("/app2\n", "Moved 4 znodes")
+    assert memory.children["/"] == {"app", "app23"}
     assert memory.nodes["/app23/two/deep"].data == b"\xff\x00"
 
 
-async def test_a_protected_znode_is_not_moved_with_its_parent(browse, memory):
+async def test_protected_znode_is_not_moved_with_its_parent(browser_factory, memory):
     memory.put("/app/brokers/ids", b"")
-    async with browse("/app") as do:
-        await do("M2\n", "/app/brokers/ids is protected")
+    async with browser_factory("/app") as type_keys:
+        await type_keys("M2\n", "/app/brokers/ids is protected")
     assert not memory.commits
 
 
-async def test_of_an_export_only_the_chosen_lines_come_back(browse, memory, tmp_path):
+async def test_import_restores_only_selected_differences(browser_factory, memory, tmp_path):
     file = tmp_path / "a.gz"
-    async with browse("/app") as do:
-        await do("X")
-        await do(f"^u{file}\n", "Exported 4 znodes")
-        memory.by_another(SetDataOp("/app/one", b"green", 0), SetDataOp("/app/two", b"black", 0))
-        await do(f"I{file}\n", "2 differ, 2 same", "conflict: data", "-green", "+red")
-        await do(" \n", "Overwrite 1 znode")
-        await do("/app\n", "Made 1 change")
+    async with browser_factory("/app") as type_keys:
+        await type_keys("X")
+        await type_keys(f"^u{file}\n", "Exported 4 znodes")
+        memory.commit_as_other_client(SetDataOp("/app/one", b"green", 0), SetDataOp("/app/two", b"black", 0))
+        await type_keys(f"I{file}\n", "2 differ, 2 same", "conflict: data", "-green", "+red")
+        await type_keys(" \n", "Overwrite 1 znode")
+        await type_keys("/app\n", "Made 1 change")
         assert [memory.nodes[path].data for path in ("/app/one", "/app/two")] == [b"red", b"black"]
         file.write_bytes(gzip.compress(gzip.decompress(file.read_bytes()))[:-30])
-        await do(f"I{file}\n", "The export is damaged")
+        await type_keys(f"I{file}\n", "The export is damaged")
 
 
-async def test_what_changed_since_the_comparison_is_not_overwritten(browse, memory):
-    async with browse("/app") as do:
-        await do("=zk-2:/app\n", "3 differ", "only here")
-        memory.by_another(SetDataOp("/app/one", b"newer", 0))
-        assert "Delete 2" not in await do("a\n", "Overwrite 1 znode")
-        await do("/app\n", "changed in the meantime")
+async def test_znode_changed_since_comparison_is_not_overwritten(browser_factory, memory):
+    async with browser_factory("/app") as type_keys:
+        await type_keys("=zk-2:/app\n", "3 differ", "only here")
+        memory.commit_as_other_client(SetDataOp("/app/one", b"newer", 0))
+        assert "Delete 2" not in await type_keys("a\n", "Overwrite 1 znode")
+        await type_keys("/app\n", "changed in the meantime")
     assert memory.nodes["/app/one"].data == b"newer"
 
 
-async def test_read_only_compares_and_applies_nothing(browse, memory):
-    async with browse("/app", read_only=True) as do:
-        await do("AIcM=default/zk:/app/two\n", "only there")
-        assert "apply" not in await do("a \n")
+async def test_read_only_mode_compares_but_applies_nothing(browser_factory, memory):
+    async with browser_factory("/app", read_only=True) as type_keys:
+        await type_keys("AIcM=default/zk:/app/two\n", "only there")
+        assert "apply" not in await type_keys("a \n")
     assert not memory.commits
 
 
-async def test_a_login_is_tried_first_and_never_shown(browse, memory):
-    async with browse("/app/one") as do:
-        await do("L", "Connect")
-        await do("\tdigest:ann\twrong\n", "refused the credentials", "digest:ann")
-        await do("\t\t")
-        assert "s3cret" not in await do("^us3cret")
-        await do("\n", "/app/one · by zk-0 as ann", "red")
+async def test_login_is_verified_first_and_password_is_never_shown(browser_factory, memory):
+    async with browser_factory("/app/one") as type_keys:
+        await type_keys("L", "Connect")
+        await type_keys("\tdigest:ann\twrong\n", "refused the credentials", "digest:ann")
+        await type_keys("\t\t")
+        assert "s3cret" not in await type_keys("^us3cret")
+        await type_keys("\n", "/app/one · by zk-0 as ann", "red")
     assert memory.logins[-1] == Login("digest", "ann", "s3cret")
 
 
-async def test_one_member_without_a_quorum_is_read_and_said_to_be(browse):
-    async with browse("/app/one") as do:
-        await do("L", "Connect")
-        await do("zk-2\n", "/app/one · by zk-2 (no quorum", "│ old")
+async def test_member_without_quorum_can_be_read_and_is_labeled(browser_factory):
+    async with browser_factory("/app/one") as type_keys:
+        await type_keys("L", "Connect")
+        await type_keys("zk-2\n", "/app/one · by zk-2 (no quorum", "│ old")
 
 
-async def test_bytes_are_edited_as_hex(browse, memory, monkeypatch):
-    editing(monkeypatch, lambda text: f"{text} 1", lambda text: f"{text}b")
-    async with browse("/app/two/deep") as do:
-        await do("E", "not pairs of hex digits")
-        await do("e", "+ff 00 1b")
-        await do("y", "Wrote")
+async def test_binary_value_is_edited_as_hex(browser_factory, memory, monkeypatch):
+    stub_editor(monkeypatch, lambda text: f"{text} 1", lambda text: f"{text}b")
+    async with browser_factory("/app/two/deep") as type_keys:
+        await type_keys("E", "not pairs of hex digits")
+        await type_keys("e", "+ff 00 1b")
+        await type_keys("y", "Wrote")
     assert memory.nodes["/app/two/deep"].data == b"\xff\x00\x1b"
 
 
-async def test_without_an_editor_it_is_edited_in_place(browse, memory, monkeypatch):
+async def test_built_in_editor_is_used_when_external_editor_is_missing(browser_factory, memory, monkeypatch):
     monkeypatch.setenv("VISUAL", "no-such-editor")
-    async with browse("/app/one") as do:
-        await do("E", "Edit one")
-        await do("ti", "tired")
-        await do("^s", "+tired")
-        await do("y", "Wrote")
-        await until(lambda: memory.nodes["/app/one"].data == b"tired")
+    async with browser_factory("/app/one") as type_keys:
+        await type_keys("E", "Edit one")
+        await type_keys("ti", "tired")
+        await type_keys("^s", "+tired")
+        await type_keys("y", "Wrote")
+        await wait_until(lambda: memory.nodes["/app/one"].data == b"tired")
 
 
-async def test_a_value_is_piped_as_input(browse):
-    async with browse("/app/one") as do:
-        await do("|tr a-z A-Z; exit 3\n", "RED", "exit code 3")
+async def test_value_is_piped_to_command_stdin(browser_factory):
+    async with browser_factory("/app/one") as type_keys:
+        await type_keys("|tr a-z A-Z; exit 3\n", "RED", "exit code 3")
 
 
-async def test_a_command_that_never_stops_printing_is_ended():
+async def test_pipe_stops_command_at_output_limit():
     assert await pipe.run_pipe("yes", b"x" * 1_000_000) == (b"y\n" * (pipe.MAX_OUTPUT_BYTES // 2), None)
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_all_differences_applied_make_both_the_same(seed, tmp_path):
-    dice = random.Random(seed)
-    here, there = Memory(), Memory()
-    for tree in (here, there):
-        for path in sorted({"/" + "/".join(dice.choices("abc", k=dice.randint(1, 3))) for _ in range(12)}):
-            tree.put(path, dice.choice([None, b"", b"\xff"]), acl=(AclEntry(dice.choice([1, 31]), "world", "anyone"),))
-    found = gather_differences("/", "", read_subtree(here), read_subtree(there))
-    assert not find_selection_error(found, {each.path for each in found.differences})
-    assert apply(here, tmp_path, build_diff_edit("/", found.differences)).error is None
-    assert here.tree() == there.tree()
+def test_applying_all_differences_makes_trees_equal(seed, tmp_path):
+    rng = random.Random(seed)
+    local, remote = FakeZnodeClient(), FakeZnodeClient()
+    for tree in (local, remote):
+        for path in sorted({"/" + "/".join(rng.choices("abc", k=rng.randint(1, 3))) for _ in range(12)}):
+            tree.put(path, rng.choice([None, b"", b"\xff"]), acl=(AclEntry(rng.choice([1, 31]), "world", "anyone"),))
+    diff = gather_differences("/", "", read_subtree(local), read_subtree(remote))
+    assert not find_selection_error(diff, {difference.path for difference in diff.differences})
+    assert apply_edit(local, tmp_path, build_diff_edit("/", diff.differences)).error is None
+    assert local.dump() == remote.dump()
 
 
-def test_lines_that_can_not_be_applied_alone():
-    here, there = Memory().make(gone__child=b"", shut__child=b""), Memory().make(new__child=b"")
-    there.put("/shut", None, acl=(AclEntry(0, "world", "anyone"),))
-    found = gather_differences("/", "", read_subtree(here), read_subtree(there))
-    assert "needs its parent" in find_selection_error(found, {"/new/child"})
-    assert "without /gone/child" in find_selection_error(found, {"/gone"})
-    assert "unread" in find_selection_error(found, {"/shut/child"})
+def test_inconsistent_selection_of_differences_is_rejected():
+    local, remote = (
+        FakeZnodeClient().populate(gone__child=b"", shut__child=b""),
+        FakeZnodeClient().populate(new__child=b""),
+    )
+    remote.put("/shut", None, acl=(AclEntry(0, "world", "anyone"),))
+    diff = gather_differences("/", "", read_subtree(local), read_subtree(remote))
+    assert "needs its parent" in find_selection_error(diff, {"/new/child"})
+    assert "without /gone/child" in find_selection_error(diff, {"/gone"})
+    assert "unread" in find_selection_error(diff, {"/shut/child"})
 
 
-async def test_a_znode_that_was_recreated_during_the_question_is_not_deleted(browse, memory):
-    async with browse("/app") as do:
-        await do("D", "Delete /app?")
+async def test_znode_recreated_during_confirmation_is_not_deleted(browser_factory, memory):
+    async with browser_factory("/app") as type_keys:
+        await type_keys("D", "Delete /app?")
         assert not memory.is_alive, "no session waits for the answer"
-        memory.by_another(DeleteOp("/app/one", 0), CreateOp("/app/one", b"theirs", OPEN_ACL))
-        await do("/app\n", "changed in the meantime")
+        memory.commit_as_other_client(DeleteOp("/app/one", 0), CreateOp("/app/one", b"theirs", OPEN_ACL))
+        await type_keys("/app\n", "changed in the meantime")
     assert memory.nodes["/app/one"].data == b"theirs"
 
 
-async def test_editing_a_protected_znode_needs_its_path(browse, memory, monkeypatch):
+async def test_editing_protected_znode_requires_its_typed_path(browser_factory, memory, monkeypatch):
     memory.put("/cluster/id", b"old")
-    editing(monkeypatch, lambda _: "new")
-    async with browse("/cluster/id") as do:
-        await do("E", "+new")
-        await do("y", "/cluster/id is protected")
+    stub_editor(monkeypatch, lambda _: "new")
+    async with browser_factory("/cluster/id") as type_keys:
+        await type_keys("E", "+new")
+        await type_keys("y", "/cluster/id is protected")
         assert not memory.commits
-        await do("/cluster/id\n", "Wrote /cluster/id")
+        await type_keys("/cluster/id\n", "Wrote /cluster/id")
     assert memory.nodes["/cluster/id"].data == b"new"
 
 
-async def test_a_masked_acl_is_neither_copied_nor_written_back(browse, memory):
+async def test_masked_acl_is_neither_copied_nor_written_back(browser_factory, memory):
     memory.nodes["/app/one"].acl = parse_acl(["digest:ann:x:cdrwa", "world:anyone:r"])
-    before = memory.tree()
-    async with browse("/app/one") as do:
-        await do("c2\n", "The ACL for /app/one2 is masked")
-        await do("A", "ACL of /app/one")
-        await do("w\n", "The ACL for /app/one is masked")
-        await do("D", "Undo cannot restore /app/one")
-    assert memory.tree() == before
+    before = memory.dump()
+    async with browser_factory("/app/one") as type_keys:
+        await type_keys("c2\n", "The ACL for /app/one2 is masked")
+        await type_keys("A", "ACL of /app/one")
+        await type_keys("w\n", "The ACL for /app/one is masked")
+        await type_keys("D", "Undo cannot restore /app/one")
+    assert memory.dump() == before

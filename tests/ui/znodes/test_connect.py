@@ -1,66 +1,71 @@
-"""The browser reaches a real server by keys: at an address with a chroot, over TLS, as a SASL user."""
+"""Tests that the browser connects to a real server at an address with a chroot, over TLS and as a SASL user."""
 
 from contextlib import closing, suppress
 from dataclasses import replace
 
 import pytest
 
-from tests.scenarios.cluster import eventually
-from tests.ui.znodes.driver import burst, desk
-from tests.ui.znodes.test_search_and_edit import shows
+from tests.scenarios.cluster import wait_for
+from tests.ui.znodes.driver import open_znode_pane, send_burst
+from tests.ui.znodes.test_search_and_edit import wait_for_texts
 from tests.unit.clients.zookeeper.conftest import distribution  # noqa: F401 - a fixture
-from tests.unit.clients.zookeeper.servers import LoopbackDialer, ZooKeepers
-from tests.unit.clients.zookeeper.test_znode_client_tls import Front, authority, mine  # noqa: F401 - fixtures
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer
+from tests.unit.clients.zookeeper.test_znode_client_tls import TlsProxy, authority, tls_files  # noqa: F401 - fixtures
 from zktui.clients.zookeeper.znode_connect import PodConnector, connect
 from zktui.core.interfaces.znodes import AclEntry, ClientCredentials, ConnectionLostError, CreateOp
 from zktui.znodes.acl import OPEN_ACL
 
-JAAS = 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="s3cret"; };'
-PROVIDER = "-Dzookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
+JAAS_CONFIG = 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_ann="s3cret"; };'
+SASL_PROVIDER_FLAG = "-Dzookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"
 
 
 @pytest.fixture(scope="module")
 def server(distribution, tmp_path_factory):  # noqa: F811
     folder = tmp_path_factory.mktemp("sasl")
-    (folder / "jaas").write_text(JAAS)
-    servers = ZooKeepers(
-        distribution, folder, 1, options=(f"-Djava.security.auth.login.config={folder}/jaas", PROVIDER)
+    (folder / "jaas").write_text(JAAS_CONFIG)
+    servers = LocalEnsemble(
+        distribution, folder, 1, jvm_options=(f"-Djava.security.auth.login.config={folder}/jaas", SASL_PROVIDER_FLAG)
     )
     address = servers.addresses["zk-0"]
 
-    def filled():
+    def create_znodes():
         with (
             suppress(ConnectionLostError),
-            closing(connect("{}:{}".format(*address), ClientCredentials(writable=True))) as link,
+            closing(connect("{}:{}".format(*address), ClientCredentials(writable=True))) as client,
         ):
-            return link.commit(
+            return client.commit(
                 [CreateOp("/app", None, OPEN_ACL), CreateOp("/app/hers", b"plum", (AclEntry(31, "sasl", "ann"),))]
             )
 
     try:
-        eventually("the server to serve", filled, every=0.2)
+        wait_for("the server to serve", create_znodes, interval=0.2)
         yield address
     finally:
         servers.stop()
 
 
 @pytest.mark.parametrize(
-    ("login", "connected", "read"),
+    ("login", "expected_after_login", "expected_after_read"),
     [("sasl:ann\ts3cret", "hers", "plum"), ("\t", "hers", "ACL"), ("sasl:ann\twrong", "refused sasl", "")],
     ids=["its owner", "nobody", "a wrong password"],
 )
 @pytest.mark.sample
-async def test_only_its_owner_reads_a_znode(world, session, server, authority, mine, tmp_path, login, connected, read):  # noqa: F811
+async def test_sasl_protected_znode_is_readable_only_by_owner(
+    world, session, server, authority, tls_files, tmp_path, login, expected_after_login, expected_after_read
+):  # noqa: F811
     session = replace(session, make_znode_connector=lambda: PodConnector(LoopbackDialer({}), LoopbackDialer({}), ""))
-    with closing(Front(server, tmp_path, authority)) as front:
-        async with desk(world, session, size=(200, 30)) as (at, pilot):
-            burst(pilot, "L")
-            await shows(at, "key password")
-            burst(pilot, f"\t{login}\t127.0.0.1:{front.port}/app\t\t{mine.ca}\t{mine.cert}\t{mine.key}\n")
-            await shows(at, connected)
-            if read:
-                await at.settle(pilot)
-                burst(pilot, "j")
-                await shows(at, "Znodes  /hers", read)
-            assert ("plum" in at.screen_text()) == (read == "plum")
-            assert "s3cret" not in at.screen_text()
+    with closing(TlsProxy(server, tmp_path, authority)) as tls_proxy:
+        async with open_znode_pane(world, session, size=(200, 30)) as (driver, pilot):
+            send_burst(pilot, "L")
+            await wait_for_texts(driver, "key password")
+            send_burst(
+                pilot,
+                f"\t{login}\t127.0.0.1:{tls_proxy.port}/app\t\t{tls_files.ca}\t{tls_files.cert}\t{tls_files.key}\n",
+            )
+            await wait_for_texts(driver, expected_after_login)
+            if expected_after_read:
+                await driver.wait_for_idle(pilot)
+                send_burst(pilot, "j")
+                await wait_for_texts(driver, "Znodes  /hers", expected_after_read)
+            assert ("plum" in driver.read_screen()) == (expected_after_read == "plum")
+            assert "s3cret" not in driver.read_screen()

@@ -1,4 +1,4 @@
-"""Whose a znode is, who waits for a lock, and what well-known programs keep."""
+"""Tests for the owners of ephemeral znodes, the waiters of locks, and the znodes of well-known applications."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ import json
 
 import pytest
 
-from tests.ui.fakes import World
-from tests.ui.znodes.driver import desk
+from tests.ui.fakes import FakeWorld
+from tests.ui.znodes.driver import open_znode_pane
 from zktui.clients.zookeeper.admin import adminserver, parsers
 from zktui.core.zookeeper.types import Stat
 from zktui.session import Session
@@ -15,7 +15,7 @@ from zktui.znodes.formats.known_apps import describe_known_znode, parse_sequence
 
 
 @pytest.mark.parametrize(
-    ("path", "value", "said"),
+    ("path", "value", "expected"),
     [
         ("/brokers/ids/1", {"endpoints": ["PLAINTEXT://k-1:9092"]}, "Kafka broker 1 at PLAINTEXT://k-1:9092"),
         ("/prod/brokers/ids/1", {"host": "k-1", "port": 9092}, "Kafka broker 1 at k-1:9092"),
@@ -45,44 +45,44 @@ from zktui.znodes.formats.known_apps import describe_known_znode, parse_sequence
         ("/brokers/topics/t", {"partitions": 7}, ""),
     ],
 )
-def test_znodes_of_well_known_programs_are_told(path: str, value: object, said: str) -> None:
-    assert describe_known_znode(path, json.dumps(value) if value is not None else "") == said
+def test_znodes_of_well_known_applications_are_described(path: str, value: object, expected: str) -> None:
+    assert describe_known_znode(path, json.dumps(value) if value is not None else "") == expected
 
 
-def test_sequential_znodes_wait_in_the_order_of_their_numbers_whatever_stands_before_them() -> None:
+def test_sequential_znodes_sort_by_sequence_number_regardless_of_prefix() -> None:
     names = ["_c_b-lock-0000000002", "_c_c-lock-0000000001", "x", "a-lock-1234567890", "z--000000007", "z--2147483648"]
     assert sort_by_sequence(names) == [names[1], names[0], names[3], names[5], names[4]]
     assert parse_sequence_number("lock-0000000123") == 123
     assert parse_sequence_number("z--000000007") == (1 << 32) - 7, "after 2147483647 it goes on below zero"
 
 
-def test_clients_are_read_from_cons_and_from_adminserver() -> None:
+def test_clients_are_parsed_from_cons_and_adminserver() -> None:
     cons = (
         " /10.2.0.7:51234[1](queued=0,recved=9,sent=9,sid=0x1000a3b4c5d0001,lop=PING,est=1,to=30000)\n"
         " /[fd00:0:0:0:0:0:0:7]:51[1](queued=0,sid=0x2,to=4000)\n /10.2.0.9:1[0](queued=0,recved=1,sent=0)\n"
     )
     assert parsers.parse_clients(cons) == {"0x1000a3b4c5d0001": "10.2.0.7:51234", "0x2": "[fd00:0:0:0:0:0:0:7]:51"}
-    told = {"connections": [{"remote_socket_address": "app.x/10.2.0.7:5", "session_id": -1}, {"session_id": 3}, 7]}
-    assert adminserver.parse_clients(json.dumps(told).encode()) == {"0xffffffffffffffff": "10.2.0.7:5"}
+    reply = {"connections": [{"remote_socket_address": "app.x/10.2.0.7:5", "session_id": -1}, {"session_id": 3}, 7]}
+    assert adminserver.parse_clients(json.dumps(reply).encode()) == {"0xffffffffffffffff": "10.2.0.7:5"}
     assert adminserver.parse_clients(b"[") == {}
 
 
-async def test_a_lock_names_its_holder_and_who_waits_in_turn(
-    world: World, session: Session, monkeypatch: pytest.MonkeyPatch
+async def test_lock_names_holder_and_waiters_in_order(
+    world: FakeWorld, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    real = world.trees.stat_of
+    original = world.znodes.get_stat
     sessions = {"a": 0xA, "b": 0xB, "c": 0xC}
 
-    def stat_of(path: str) -> Stat:
-        return real(path)._replace(ephemeral_owner=sessions.get(path.rpartition("/")[2][:1], 0))
+    def get_stat(path: str) -> Stat:
+        return original(path)._replace(ephemeral_owner=sessions.get(path.rpartition("/")[2][:1], 0))
 
-    monkeypatch.setattr(world.trees, "stat_of", stat_of)
-    world.clients = {"zk-0": {"0xa": "10.2.0.1:7", "0xb": "10.9.9.9:7"}}
+    monkeypatch.setattr(world.znodes, "get_stat", get_stat)
+    world.client_addresses = {"zk-0": {"0xa": "10.2.0.1:7", "0xb": "10.9.9.9:7"}}
     paths = ("/locks/a-lock-0000000003", "/locks/b-lock-0000000001=me", "/locks/c-lock-0000000002=[red]worker")
-    async with desk(world, session, *paths, size=(160, 20)) as (at, pilot):
-        await at.press(pilot, "down", "right")
-        assert "Lock held by 10.9.9.9:7; 2 wait: [red]worker, pod default/zk-0" in at.screen_text()
-        await at.press(pilot, "right")
-        assert at.tree.cursor == "/locks/a-lock-0000000003"
-        assert "Ephemeral: session 0xa of pod default/zk-0" in at.screen_text()
-        assert "2 before it: lock held by 10.9.9.9:7; 2 wait: " in at.screen_text()
+    async with open_znode_pane(world, session, *paths, size=(160, 20)) as (driver, pilot):
+        await driver.press(pilot, "down", "right")
+        assert "Lock held by 10.9.9.9:7; 2 wait: [red]worker, pod default/zk-0" in driver.read_screen()
+        await driver.press(pilot, "right")
+        assert driver.tree.cursor == "/locks/a-lock-0000000003"
+        assert "Ephemeral: session 0xa of pod default/zk-0" in driver.read_screen()
+        assert "2 before it: lock held by 10.9.9.9:7; 2 wait: " in driver.read_screen()

@@ -1,3 +1,5 @@
+"""Tests for the znode pane: navigation, value formats, filtering and refreshing."""
+
 from __future__ import annotations
 
 import json
@@ -7,32 +9,32 @@ import pytest
 from msgspec.structs import replace
 from textual.widgets import Input
 
-from tests.ui.fakes import FakeTree, World
-from tests.ui.pane_app import seen, type_in, until
-from tests.ui.znodes.driver import desk, told
+from tests.ui.fakes import FakeBrowserSession, FakeWorld
+from tests.ui.pane_app import read_lines, type_text, wait_until
+from tests.ui.znodes.driver import open_znode_pane, wait_for_toasts
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import BrowserError
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, ServerMode, Stat
 from zktui.session import Session
-from zktui.tui.znodes import controller as znodebrowser
+from zktui.tui.znodes import controller
 from zktui.znodes.tree_model import BranchState
 
-KAFKA = ("/brokers/ids/0={}", "/brokers/ids/1", "/brokers/topics/a", "/zookeeper")
+KAFKA_PATHS = ("/brokers/ids/0={}", "/brokers/ids/1", "/brokers/topics/a", "/zookeeper")
 
 
-async def test_the_first_level_is_read_by_itself_and_says_what_is_below(world: World, session: Session) -> None:
-    async with desk(world, session, *KAFKA) as (at, _):
-        assert at.rows() == ["▾ / (2)", "  ▸ brokers (2)", "    zookeeper"]
-        assert world.trees.listed == ["/"], "nothing deeper is listed before it is opened"
-        assert at.title("tree") == "Znodes  / · by zk-0"
+async def test_first_level_is_listed_automatically_with_child_counts(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, *KAFKA_PATHS) as (driver, _):
+        assert driver.read_rows() == ["▾ / (2)", "  ▸ brokers (2)", "    zookeeper"]
+        assert world.znodes.listed_paths == ["/"], "nothing deeper is listed before it is opened"
+        assert driver.get_title("tree") == "Znodes  / · by zk-0"
 
 
-async def test_right_opens_and_goes_in_and_left_closes_and_goes_out(world: World, session: Session) -> None:
-    async with desk(world, session, *KAFKA) as (at, pilot):
-        await at.press(pilot, "right", "right", "right", "right")
-        assert at.tree.cursor == "/brokers/ids"
-        assert at.rows() == [
+async def test_right_expands_and_descends_and_left_collapses_and_ascends(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, *KAFKA_PATHS) as (driver, pilot):
+        await driver.press(pilot, "right", "right", "right", "right")
+        assert driver.tree.cursor == "/brokers/ids"
+        assert driver.read_rows() == [
             "▾ / (2)",
             "  ▾ brokers (2)",
             "    ▾ ids (2)",
@@ -41,268 +43,266 @@ async def test_right_opens_and_goes_in_and_left_closes_and_goes_out(world: World
             "    ▸ topics (1)",
             "    zookeeper",
         ]
-        await at.press(pilot, "left", "left", "left")
-        assert at.tree.cursor == "/brokers"
-        assert len(at.rows()) == 3
+        await driver.press(pilot, "left", "left", "left")
+        assert driver.tree.cursor == "/brokers"
+        assert len(driver.read_rows()) == 3
 
 
-async def test_data_is_shown_as_json_text_or_hex_and_v_chooses(world: World, session: Session) -> None:
+async def test_v_cycles_through_json_text_and_hex(world: FakeWorld, session: Session) -> None:
     body = json.dumps({"host": "10.2.4.7", "port": 9092})
-    async with desk(world, session, f"/a={body}") as (at, pilot):
-        await at.press(pilot, "down")
-        assert at.title("data") == "/a · json · v0 · 34 B"
-        assert seen(at.data_view)[:4] == [" {", '   "host": "10.2.4.7",', '   "port": 9092', " }"]
-        await at.press(pilot, "v", "v")
-        assert at.title("data") == "/a · text · v0 · 34 B"
-        assert seen(at.data_view)[0] == f" {body}"
-        await at.press(pilot, "v")
-        assert seen(at.data_view)[0].startswith(" 000000  7b22686f")
+    async with open_znode_pane(world, session, f"/a={body}") as (driver, pilot):
+        await driver.press(pilot, "down")
+        assert driver.get_title("data") == "/a · json · v0 · 34 B"
+        assert read_lines(driver.data_view)[:4] == [" {", '   "host": "10.2.4.7",', '   "port": 9092', " }"]
+        await driver.press(pilot, "v", "v")
+        assert driver.get_title("data") == "/a · text · v0 · 34 B"
+        assert read_lines(driver.data_view)[0] == f" {body}"
+        await driver.press(pilot, "v")
+        assert read_lines(driver.data_view)[0].startswith(" 000000  7b22686f")
 
 
-async def test_null_is_told_apart_from_empty(world: World, session: Session) -> None:
-    world.trees.data |= {"/empty": b"", "/null": None}
-    async with desk(world, session) as (at, pilot):
-        await at.press(pilot, "down")
-        assert (at.title("data"), at.data_view.notice) == ("/empty · v0 · 0 B", "No data: 0 bytes.")
-        await at.press(pilot, "down")
-        assert (at.title("data"), at.data_view.notice) == ("/null · v0 · null", "No data (null).")
-        await at.press(pilot, "s")
-        assert any(row.split() == ["dataLength", "0", "B,", "no", "data", "(null)"] for row in seen(at.data_view))
+async def test_null_data_is_distinguished_from_empty(world: FakeWorld, session: Session) -> None:
+    world.znodes.data |= {"/empty": b"", "/null": None}
+    async with open_znode_pane(world, session) as (driver, pilot):
+        await driver.press(pilot, "down")
+        assert (driver.get_title("data"), driver.data_view.notice) == ("/empty · v0 · 0 B", "No data: 0 bytes.")
+        await driver.press(pilot, "down")
+        assert (driver.get_title("data"), driver.data_view.notice) == ("/null · v0 · null", "No data (null).")
+        await driver.press(pilot, "s")
+        assert any(
+            row.split() == ["dataLength", "0", "B,", "no", "data", "(null)"] for row in read_lines(driver.data_view)
+        )
 
 
-async def test_s_shows_the_stat_and_back(world: World, session: Session) -> None:
-    async with desk(world, session, "/a=data") as (at, pilot):
-        await at.press(pilot, "down", "s")
-        rows = seen(at.data_view)
+async def test_s_toggles_stat(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, "/a=data") as (driver, pilot):
+        await driver.press(pilot, "down", "s")
+        rows = read_lines(driver.data_view)
         assert any(row.split() == ["dataLength", "4", "B"] for row in rows)
         assert any(row.split() == ["acl", "world:anyone:cdrwa"] for row in rows)
-        assert at.title("data") == "/a · stat"
-        await at.press(pilot, "s")
-        assert seen(at.data_view)[0] == " data"
+        assert driver.get_title("data") == "/a · stat"
+        await driver.press(pilot, "s")
+        assert read_lines(driver.data_view)[0] == " data"
 
 
-async def test_a_long_list_is_counted_and_only_listed_when_asked(
-    world: World, session: Session, monkeypatch: pytest.MonkeyPatch
+async def test_long_child_list_is_counted_and_listed_only_on_request(
+    world: FakeWorld, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(znodebrowser, "MAX_AUTO_LIST", 5)
-    async with desk(world, session, *(f"/queue/item-{n}" for n in range(6))) as (at, pilot):
-        await at.press(pilot, "down", "right")
-        assert at.rows()[2] == "    6 children: ⏎ lists all, g goes to one"
-        assert world.trees.listed == ["/"]
-        await at.press(pilot, "down", "enter")
-        assert world.trees.listed == ["/", "/queue"]
-        assert at.rows()[2:4] == ["      item-0", "      item-1"]
-        assert at.tree.cursor == "/queue/item-0"
+    monkeypatch.setattr(controller, "MAX_AUTO_LIST", 5)
+    async with open_znode_pane(world, session, *(f"/queue/item-{n}" for n in range(6))) as (driver, pilot):
+        await driver.press(pilot, "down", "right")
+        assert driver.read_rows()[2] == "    6 children: ⏎ lists all, g goes to one"
+        assert world.znodes.listed_paths == ["/"]
+        await driver.press(pilot, "down", "enter")
+        assert world.znodes.listed_paths == ["/", "/queue"]
+        assert driver.read_rows()[2:4] == ["      item-0", "      item-1"]
+        assert driver.tree.cursor == "/queue/item-0"
 
 
-async def test_going_to_a_znode_under_a_long_list_lists_nothing(
-    world: World, session: Session, monkeypatch: pytest.MonkeyPatch
+async def test_go_to_does_not_list_long_parent(
+    world: FakeWorld, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(znodebrowser, "MAX_AUTO_LIST", 5)
+    monkeypatch.setattr(controller, "MAX_AUTO_LIST", 5)
     paths = [f"/queue/item-{n}" for n in range(6)]
-    async with desk(world, session, *paths, "/queue/item-3/below=x") as (at, pilot):
+    async with open_znode_pane(world, session, *paths, "/queue/item-3/below=x") as (driver, pilot):
         await pilot.press("g")
-        await type_in(pilot, "queue/item-3/below")
-        await at.press(pilot, "enter")
-        assert at.tree.cursor == "/queue/item-3/below"
-        assert world.trees.listed == ["/", "/queue/item-3"]
-        assert at.rows()[1:5] == [
+        await type_text(pilot, "queue/item-3/below")
+        await driver.press(pilot, "enter")
+        assert driver.tree.cursor == "/queue/item-3/below"
+        assert world.znodes.listed_paths == ["/", "/queue/item-3"]
+        assert driver.read_rows()[1:5] == [
             "  ▾ queue (6)",
             "    ▾ item-3 (1)",
             "        below  1 B",
             "    6 children: ⏎ lists all, g goes to one",
         ]
-        assert at.title("data") == "/queue/item-3/below · text · v0 · 1 B"
+        assert driver.get_title("data") == "/queue/item-3/below · text · v0 · 1 B"
 
 
-async def test_going_to_what_is_not_there_says_so_and_moves_nothing(world: World, session: Session) -> None:
-    async with desk(world, session, *KAFKA) as (at, pilot):
+async def test_go_to_missing_znode_shows_error_and_keeps_cursor(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, *KAFKA_PATHS) as (driver, pilot):
         await pilot.press("g")
-        await type_in(pilot, "brokers/nowhere/at/all")
-        await at.press(pilot, "enter")
-        assert at.tree.cursor == "/"
-        assert await told(pilot) == ["/brokers/nowhere does not exist"]
+        await type_text(pilot, "brokers/nowhere/at/all")
+        await driver.press(pilot, "enter")
+        assert driver.tree.cursor == "/"
+        assert await wait_for_toasts(pilot) == ["/brokers/nowhere does not exist"]
 
 
-async def test_siblings_are_filtered_while_typing(world: World, session: Session) -> None:
-    async with desk(world, session, "/alpha", "/beta", "/gamma-a", "/gamma-b") as (at, pilot):
-        await at.press(pilot, "down", "slash")
-        await type_in(pilot, "gam")
-        await at.settle(pilot)
-        assert at.rows() == ["▾ / (4)", "    gamma-a", "    gamma-b", "  2 of 4 match “gam”"]
-        await at.press(pilot, "enter")
-        assert at.app.focused is at.tree
-        await at.press(pilot, "escape")
-        assert len(at.rows()) == 5
+async def test_siblings_are_filtered_while_typing(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, "/alpha", "/beta", "/gamma-a", "/gamma-b") as (driver, pilot):
+        await driver.press(pilot, "down", "slash")
+        await type_text(pilot, "gam")
+        await driver.wait_for_idle(pilot)
+        assert driver.read_rows() == ["▾ / (4)", "    gamma-a", "    gamma-b", "  2 of 4 match “gam”"]
+        await driver.press(pilot, "enter")
+        assert driver.app.focused is driver.tree
+        await driver.press(pilot, "escape")
+        assert len(driver.read_rows()) == 5
 
 
-async def test_an_error_stands_in_the_tree_and_r_reads_again(world: World, session: Session) -> None:
-    async with desk(world, session, *KAFKA) as (at, pilot):
-        world.trees.errors["/brokers"] = BrowserError("not permitted: /brokers")
-        await at.press(pilot, "down", "right")
-        assert at.rows()[2] == "    ⚠ not permitted: /brokers (r reads again)"
-        assert at.data_view.notice == "⚠ not permitted: /brokers"
-        world.trees.errors.clear()
-        await at.press(pilot, "r")
-        assert at.rows()[2] == "    ▸ ids (2)"
-        assert at.data_view.notice == "No data: 0 bytes."
+async def test_error_is_shown_in_tree_and_r_retries(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, *KAFKA_PATHS) as (driver, pilot):
+        world.znodes.errors["/brokers"] = BrowserError("not permitted: /brokers")
+        await driver.press(pilot, "down", "right")
+        assert driver.read_rows()[2] == "    ⚠ not permitted: /brokers (r reads again)"
+        assert driver.data_view.notice == "⚠ not permitted: /brokers"
+        world.znodes.errors.clear()
+        await driver.press(pilot, "r")
+        assert driver.read_rows()[2] == "    ▸ ids (2)"
+        assert driver.data_view.notice == "No data: 0 bytes."
 
 
-async def test_what_changed_is_read_anew_and_the_cursor_stays_on_its_znode(world: World, session: Session) -> None:
-    async with desk(world, session, "/b", "/c=old") as (at, pilot):
-        await at.press(pilot, "down", "down")
-        assert at.tree.cursor == "/c"
-        world.trees.put("/a")
-        world.trees.put("/c", b"newer")
-        await at.press(pilot, "r")
-        assert at.tree.cursor == "/c"
-        assert at.rows() == ["▾ / (3)", "    a", "    b", "    c  5 B"]
-        assert seen(at.data_view)[0][1:] == "newer"
+async def test_refresh_shows_changes_and_keeps_cursor_on_its_znode(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, "/b", "/c=old") as (driver, pilot):
+        await driver.press(pilot, "down", "down")
+        assert driver.tree.cursor == "/c"
+        world.znodes.put("/a")
+        world.znodes.put("/c", b"newer")
+        await driver.press(pilot, "r")
+        assert driver.tree.cursor == "/c"
+        assert driver.read_rows() == ["▾ / (3)", "    a", "    b", "    c  5 B"]
+        assert read_lines(driver.data_view)[0][1:] == "newer"
 
 
-async def test_children_that_came_show_up_by_themselves(world: World, session: Session) -> None:
-    async with desk(world, session, "/a") as (at, pilot):
-        world.trees.put("/new=1".partition("=")[0])
-        at.pane.recheck()
-        await at.settle(pilot)
-        assert at.rows() == ["▾ / (2)", "    a", "    new"]
+async def test_new_children_appear_on_recheck(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, "/a") as (driver, pilot):
+        world.znodes.put("/new=1".partition("=")[0])
+        driver.pane.recheck()
+        await driver.wait_for_idle(pilot)
+        assert driver.read_rows() == ["▾ / (2)", "    a", "    new"]
 
 
-async def test_data_that_changed_is_shown_by_itself(
-    world: World, session: Session, monkeypatch: pytest.MonkeyPatch
+async def test_changed_data_appears_on_recheck(
+    world: FakeWorld, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    real = world.trees.stat_of
+    original = world.znodes.get_stat
 
-    def stat_of(path: str) -> Stat:
-        return real(path)._replace(mzxid=len(world.trees.data[path] or b""))
+    def get_stat(path: str) -> Stat:
+        return original(path)._replace(mzxid=len(world.znodes.data[path] or b""))
 
-    monkeypatch.setattr(world.trees, "stat_of", stat_of)
-    async with desk(world, session, "/a=old") as (at, pilot):
-        await at.press(pilot, "down")
-        world.trees.put("/a", b"newer")
-        at.pane.recheck()
-        await at.settle(pilot)
-        assert seen(at.data_view)[0][1:] == "newer"
-
-
-async def test_the_footer_names_the_keys_that_work_here(world: World, session: Session) -> None:
-    async with desk(world, session, *KAFKA, size=(200, 20)) as (at, pilot):
-        last = ["refresh", "copy path", "copy value", "bookmark", "save value", "pipe value"]
-        assert at.offered() == ["open", "filter siblings", "go to", "view as", "stat", *last]
-        await at.press(pilot, "s", "slash")
-        assert at.offered() == ["done", "cancel"]
-        await at.press(pilot, "b", "enter")
-        assert at.offered() == ["open", "filter siblings", "no filter", "go to", "data", *last]
+    monkeypatch.setattr(world.znodes, "get_stat", get_stat)
+    async with open_znode_pane(world, session, "/a=old") as (driver, pilot):
+        await driver.press(pilot, "down")
+        world.znodes.put("/a", b"newer")
+        driver.pane.recheck()
+        await driver.wait_for_idle(pilot)
+        assert read_lines(driver.data_view)[0][1:] == "newer"
 
 
-async def test_a_session_is_opened_anew_when_its_pods_are_others(
-    world: World, session: Session, monkeypatch: pytest.MonkeyPatch
+async def test_footer_lists_available_keys(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, *KAFKA_PATHS, size=(200, 20)) as (driver, pilot):
+        common_hints = ["refresh", "copy path", "copy value", "bookmark", "save value", "pipe value"]
+        assert driver.list_footer_hints() == ["open", "filter siblings", "go to", "view as", "stat", *common_hints]
+        await driver.press(pilot, "s", "slash")
+        assert driver.list_footer_hints() == ["done", "cancel"]
+        await driver.press(pilot, "b", "enter")
+        assert driver.list_footer_hints() == ["open", "filter siblings", "no filter", "go to", "data", *common_hints]
+
+
+async def test_session_is_reopened_on_current_pods_only_after_failure(
+    world: FakeWorld, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    opened: list[set[str]] = []
-    real = world.trees.open
+    opened_uids: list[set[str]] = []
+    original = world.znodes.open
 
-    def recorded(ensemble: Ensemble, pods: Sequence[Pod]) -> FakeTree:
-        opened.append({pod.uid for pod in pods})
-        return real(ensemble, pods)
+    def record_open(ensemble: Ensemble, pods: Sequence[Pod]) -> FakeBrowserSession:
+        opened_uids.append({pod.uid for pod in pods})
+        return original(ensemble, pods)
 
-    monkeypatch.setattr(world.trees, "open", recorded)
-    async with desk(world, session, "/a=1") as (at, pilot):
-        assert opened == [{"uid-zk-0", "uid-zk-1", "uid-zk-2"}]
+    monkeypatch.setattr(world.znodes, "open", record_open)
+    async with open_znode_pane(world, session, "/a=1") as (driver, pilot):
+        assert opened_uids == [{"uid-zk-0", "uid-zk-1", "uid-zk-2"}]
         old = world.store.get_view().ensembles[0].members[0].pod
         world.remove(SourceKind.PODS, old.uid)
         world.upsert(SourceKind.PODS, replace(old, uid="uid-second"))
-        at.show()
-        await at.press(pilot, "down")
-        assert len(opened) == 1, "a session that works is kept"
-        world.trees.errors["/a"] = BrowserError("no member serves")
-        await at.press(pilot, "r")
-        assert opened[1:] == [{"uid-second", "uid-zk-1", "uid-zk-2"}]
-        assert at.data_view.notice == "⚠ no member serves"
+        driver.show()
+        await driver.press(pilot, "down")
+        assert len(opened_uids) == 1, "a session that works is kept"
+        world.znodes.errors["/a"] = BrowserError("no member serves")
+        await driver.press(pilot, "r")
+        assert opened_uids[1:] == [{"uid-second", "uid-zk-1", "uid-zk-2"}]
+        assert driver.data_view.notice == "⚠ no member serves"
 
 
-async def test_nothing_is_read_until_a_member_serves(world: World, session: Session) -> None:
+async def test_nothing_is_read_until_member_is_serving(world: FakeWorld, session: Session) -> None:
     world.poll(ServerMode.LOOKING, ServerMode.LOOKING, ServerMode.UNREACHABLE)
-    async with desk(world, session, "/a") as (at, pilot):
-        assert world.trees.listed == []
-        assert at.data_view.notice == "Waiting for a member that serves."
+    async with open_znode_pane(world, session, "/a") as (driver, pilot):
+        assert world.znodes.listed_paths == []
+        assert driver.data_view.notice == "Waiting for a member that serves."
         world.poll(ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
-        at.show()
-        await at.settle(pilot)
-        assert world.trees.listed == ["/"]
-        assert at.tree.model.root.state is BranchState.LISTED
+        driver.show()
+        await driver.wait_for_idle(pilot)
+        assert world.znodes.listed_paths == ["/"]
+        assert driver.tree.model.root.state is BranchState.LISTED
 
 
-async def test_names_and_data_from_outside_are_neither_markup_nor_escape_sequences(
-    world: World, session: Session
-) -> None:
-    world.trees.put("/[red]\x1b[31m\u202eexe", b"[bold]x[/] \x1b]0;title\x07")
-    async with desk(world, session) as (at, pilot):
-        await at.press(pilot, "down", "v", "v")
-        assert at.rows()[1].strip().startswith("[red]␛[31m\\u202eexe")
-        assert "[red]␛[31m\\u202eexe" in at.title("tree")
-        assert seen(at.data_view)[0] == " [bold]x[/] ␛]0;title␇"
+async def test_markup_and_control_characters_in_names_and_data_are_escaped(world: FakeWorld, session: Session) -> None:
+    world.znodes.put("/[red]\x1b[31m\u202eexe", b"[bold]x[/] \x1b]0;title\x07")
+    async with open_znode_pane(world, session) as (driver, pilot):
+        await driver.press(pilot, "down", "v", "v")
+        assert driver.read_rows()[1].strip().startswith("[red]␛[31m\\u202eexe")
+        assert "[red]␛[31m\\u202eexe" in driver.get_title("tree")
+        assert read_lines(driver.data_view)[0] == " [bold]x[/] ␛]0;title␇"
 
 
-async def test_y_copies_the_path(world: World, session: Session) -> None:
-    async with desk(world, session, *KAFKA) as (at, pilot):
-        await at.press(pilot, "down", "y")
-        assert at.app.copied == ["/brokers"]
+async def test_y_copies_path(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, *KAFKA_PATHS) as (driver, pilot):
+        await driver.press(pilot, "down", "y")
+        assert driver.app.copied == ["/brokers"]
 
 
-async def test_another_ensemble_begins_with_a_tree_of_its_own(world: World, session: Session) -> None:
-    async with desk(world, session, *KAFKA) as (at, pilot):
-        await at.press(pilot, "down", "right")
-        at.pane.show(None)
-        await at.settle(pilot)
-        assert at.data_view.notice == "There is no ensemble to browse."
-        assert at.tree.cursor == "/"
-        assert at.rows() == ["▾ /"]
-        at.show()
-        await at.settle(pilot)
-        assert at.rows() == ["▾ / (2)", "  ▸ brokers (2)", "    zookeeper"]
+async def test_switching_ensemble_resets_tree(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, *KAFKA_PATHS) as (driver, pilot):
+        await driver.press(pilot, "down", "right")
+        driver.pane.show(None)
+        await driver.wait_for_idle(pilot)
+        assert driver.data_view.notice == "There is no ensemble to browse."
+        assert driver.tree.cursor == "/"
+        assert driver.read_rows() == ["▾ /"]
+        driver.show()
+        await driver.wait_for_idle(pilot)
+        assert driver.read_rows() == ["▾ / (2)", "  ▸ brokers (2)", "    zookeeper"]
 
 
-async def test_a_leaf_is_not_opened_but_looked_at_again(world: World, session: Session) -> None:
-    async with desk(world, session, "/a") as (at, pilot):
-        await at.press(pilot, "down", "enter")
-        assert at.rows() == ["▾ / (1)", "    a"]
-        world.trees.put("/a/b")
-        await at.press(pilot, "enter")
-        assert at.rows() == ["▾ / (1)", "  ▸ a (1)"]
-        await at.press(pilot, "enter")
-        assert at.rows() == ["▾ / (1)", "  ▾ a (1)", "      b"]
+async def test_enter_on_leaf_rereads_it_instead_of_expanding(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, "/a") as (driver, pilot):
+        await driver.press(pilot, "down", "enter")
+        assert driver.read_rows() == ["▾ / (1)", "    a"]
+        world.znodes.put("/a/b")
+        await driver.press(pilot, "enter")
+        assert driver.read_rows() == ["▾ / (1)", "  ▸ a (1)"]
+        await driver.press(pilot, "enter")
+        assert driver.read_rows() == ["▾ / (1)", "  ▾ a (1)", "      b"]
 
 
-async def test_what_is_typed_at_once_after_a_key_that_asks_goes_into_the_question(
-    world: World, session: Session
-) -> None:
-    async with desk(world, session, "/a") as (at, pilot):
-        at.pane.action_go()
-        assert isinstance(at.app.focused, Input)
+async def test_prompt_takes_focus_immediately(world: FakeWorld, session: Session) -> None:
+    async with open_znode_pane(world, session, "/a") as (driver, pilot):
+        driver.pane.action_go()
+        assert isinstance(driver.app.focused, Input)
         await pilot.press("a", "enter")
-        await at.settle(pilot)
-        assert at.tree.cursor == "/a"
+        await driver.wait_for_idle(pilot)
+        assert driver.tree.cursor == "/a"
 
 
-async def test_a_hex_dump_takes_the_width_there_is(world: World, session: Session) -> None:
-    world.trees.put("/blob", bytes(range(32)))
-    async with desk(world, session, size=(130, 20)) as (at, pilot):
-        await at.press(pilot, "down")
-        assert len(at.data_view.rows) == 2
+async def test_hex_dump_adapts_to_width(world: FakeWorld, session: Session) -> None:
+    world.znodes.put("/blob", bytes(range(32)))
+    async with open_znode_pane(world, session, size=(130, 20)) as (driver, pilot):
+        await driver.press(pilot, "down")
+        assert len(driver.data_view.rows) == 2
         await pilot.resize_terminal(80, 20)
-        await until(lambda: len(at.data_view.rows) == 4, "a narrower dump")
+        await wait_until(lambda: len(driver.data_view.rows) == 4, "a narrower dump")
 
 
-async def test_looking_again_at_znodes_that_did_not_change_paints_nothing(
-    world: World, session: Session, monkeypatch: pytest.MonkeyPatch
+async def test_recheck_of_unchanged_znodes_does_not_repaint(
+    world: FakeWorld, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with desk(world, session, "/app=1", "/jobs") as (at, pilot):
+    async with open_znode_pane(world, session, "/app=1", "/jobs") as (driver, pilot):
         painted: list[object] = []
-        monkeypatch.setattr(at.tree, "refresh", lambda *regions, **_: painted.append(regions))  # pyright: ignore[reportUnknownLambdaType, reportUnknownArgumentType]
-        at.pane.recheck()
-        await at.settle(pilot)
+        monkeypatch.setattr(driver.tree, "refresh", lambda *regions, **_: painted.append(regions))  # pyright: ignore[reportUnknownLambdaType, reportUnknownArgumentType]
+        driver.pane.recheck()
+        await driver.wait_for_idle(pilot)
         assert not painted
-        world.trees.put("/jobs/one", b"")
-        at.pane.recheck()
-        await at.settle(pilot)
+        world.znodes.put("/jobs/one", b"")
+        driver.pane.recheck()
+        await driver.wait_for_idle(pilot)
         assert painted

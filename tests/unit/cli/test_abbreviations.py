@@ -1,4 +1,4 @@
-"""A flag is what was typed in full: `--f --acc` is not `--force --accept-outage`."""
+"""Flags must be typed in full: `--f --acc` does not mean `--force --accept-outage`."""
 
 from __future__ import annotations
 
@@ -8,36 +8,36 @@ from typing import cast
 
 import pytest
 
-from zktui.cli import parser as flags
+from zktui.cli import parser as cli_parser
 from zktui.cli.main import main
-from zktui.demo.__main__ import build_parser as demo_parser
+from zktui.demo.__main__ import build_parser as build_demo_parser
 
 
-def walk(parser: argparse.ArgumentParser) -> Iterator[argparse.ArgumentParser]:
-    """This parser and those of all its subcommands, however deep."""
+def walk_parsers(parser: argparse.ArgumentParser) -> Iterator[argparse.ArgumentParser]:
+    """Yield the parser and the parsers of all its subcommands, recursively."""
     yield parser
-    for action in parser._actions:  # pyright: ignore[reportPrivateUsage]  # argparse tells it in no other way
+    for action in parser._actions:  # pyright: ignore[reportPrivateUsage]  # argparse has no public API for this
         choices: object = action.choices
-        if isinstance(choices, dict):  # of subcommands; any other are a tuple
-            for below in cast("dict[str, argparse.ArgumentParser]", choices).values():
-                yield from walk(below)
+        if isinstance(choices, dict):  # subcommand choices are a dict; others are a tuple
+            for subparser in cast("dict[str, argparse.ArgumentParser]", choices).values():
+                yield from walk_parsers(subparser)
 
 
-PARSERS = {each.prog: each for each in walk(flags.build_parser())}
-ALL = [*PARSERS.values(), demo_parser()]
+PARSERS = {parser.prog: parser for parser in walk_parsers(cli_parser.build_parser())}
+ALL_PARSERS = [*PARSERS.values(), build_demo_parser()]
 
 
 def test_every_subcommand_is_walked() -> None:
     assert {"zktui", "zktui maintain", "zktui rollout undo", "zktui drill storage", "zktui demo"} <= PARSERS.keys()
 
 
-@pytest.mark.parametrize("parser", ALL, ids=lambda each: each.prog)
-def test_no_parser_takes_an_abbreviated_flag(parser: argparse.ArgumentParser) -> None:
+@pytest.mark.parametrize("parser", ALL_PARSERS, ids=lambda parser: parser.prog)
+def test_no_parser_accepts_abbreviated_flags(parser: argparse.ArgumentParser) -> None:
     assert parser.allow_abbrev is False
 
 
 @pytest.mark.parametrize(
-    ("typed", "wrong"),
+    ("argv", "rejected_flags"),
     [
         (["maintain", "node-1", "--f", "--acc"], "--f --acc"),
         (["maintain", "node-1", "--accept"], "--accept"),
@@ -46,18 +46,18 @@ def test_no_parser_takes_an_abbreviated_flag(parser: argparse.ArgumentParser) ->
         (["--read", "status"], "--read"),
     ],
 )
-def test_an_abbreviation_is_refused_in_one_line(
-    typed: list[str], wrong: str, capsys: pytest.CaptureFixture[str]
+def test_abbreviation_is_rejected_with_one_line_error(
+    argv: list[str], rejected_flags: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    with pytest.raises(SystemExit) as ended:
-        main(typed)
-    assert ended.value.code == 2
-    told = capsys.readouterr().err
-    assert told.count("\n") == 1 and f"unrecognized arguments: {wrong}" in told
+    with pytest.raises(SystemExit) as exc_info:
+        main(argv)
+    assert exc_info.value.code == 2
+    err = capsys.readouterr().err
+    assert err.count("\n") == 1 and f"unrecognized arguments: {rejected_flags}" in err
 
 
-def test_full_flags_and_short_ones_with_their_value_are_as_before() -> None:
-    given = flags.build_parser().parse_args(
+def test_full_flags_and_short_flags_with_attached_value_parse() -> None:
+    args = cli_parser.build_parser().parse_args(
         ["maintain", "node-1", "--force", "--accept-outage", "-lpool=zk", "--timeout=5m"]
     )
-    assert (given.force, given.accept_outage, given.selector, given.timeout) == (True, True, "pool=zk", 300.0)
+    assert (args.force, args.accept_outage, args.selector, args.timeout) == (True, True, "pool=zk", 300.0)

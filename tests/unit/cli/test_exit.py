@@ -1,9 +1,9 @@
-"""The program ends with its own exit code, whatever its threads are doing."""
+"""The program exits with the command's exit code, whatever its threads are doing."""
 
 import subprocess
 import sys
 
-BUSY = """
+BUSY_THREADS_SCRIPT = """
 import atexit, ssl, sys, threading, time
 from zktui import __main__
 from zktui.cli import main as cli
@@ -27,7 +27,9 @@ sys.exit(__main__.main())
 """
 
 
-def test_threads_within_openssl_do_not_crash_the_exit():
+def test_threads_inside_openssl_do_not_crash_exit():
     for _ in range(5):
-        ended = subprocess.run([sys.executable, "-c", BUSY], capture_output=True, text=True, check=False)
-        assert (ended.returncode, ended.stdout, ended.stderr) == (3, "tidied\n", "")
+        result = subprocess.run(
+            [sys.executable, "-c", BUSY_THREADS_SCRIPT], capture_output=True, text=True, check=False
+        )
+        assert (result.returncode, result.stdout, result.stderr) == (3, "tidied\n", "")

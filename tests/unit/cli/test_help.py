@@ -1,4 +1,4 @@
-"""The help of every command, and what is made of it: the manual page and the completion of shells."""
+"""The help of every command, and the manual page and shell completions that are generated from it."""
 
 from __future__ import annotations
 
@@ -19,23 +19,23 @@ from zktui.cli.arguments import Parser, get_subcommands
 from zktui.cli.commands.rbac import ROLES, read_manifest
 from zktui.cli.parser import build_parser
 
-CALLED = "import sys; sys.argv[0] = '{}'; from zktui.{} import {} as main; sys.exit(main())"
+LAUNCH_SCRIPT = "import sys; sys.argv[0] = '{}'; from zktui.{} import {} as main; sys.exit(main())"
 
 
-def every(target: Parser) -> Iterator[Parser]:
-    yield target
-    for each in get_subcommands(target).values():
-        yield from every(each)
+def walk_parsers(parser: Parser) -> Iterator[Parser]:
+    yield parser
+    for subparser in get_subcommands(parser).values():
+        yield from walk_parsers(subparser)
 
 
-PARSERS = {each.prog: each for each in every(build_parser())}
+PARSERS = {parser.prog: parser for parser in walk_parsers(build_parser())}
 
 
-def run(code: str, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
-    whole = {**os.environ, **environment}
+def run_python(code: str, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
+    env = {**os.environ, **environment}
     return subprocess.run(
         [sys.executable, "-c", code, *arguments],
-        env=whole,
+        env=env,
         capture_output=True,
         text=True,
         check=False,
@@ -44,49 +44,49 @@ def run(code: str, *arguments: str, **environment: str) -> subprocess.CompletedP
 
 
 @pytest.mark.parametrize("name", PARSERS)
-def test_every_command_has_a_description_examples_and_a_text_for_each_flag(name: str) -> None:
-    target = PARSERS[name]
-    assert (target.description or "").endswith((".", "zktui.1"))
-    assert target.examples
-    unexplained = [
+def test_every_command_has_description_examples_and_flag_help(name: str) -> None:
+    parser = PARSERS[name]
+    assert (parser.description or "").endswith((".", "zktui.1"))
+    assert parser.examples
+    without_help = [
         action.dest
-        for action in target._actions
+        for action in parser._actions
         if not action.help and not isinstance(action, argparse._SubParsersAction)
     ]
-    assert unexplained == []
-    assert f"examples:\n  {name}" in target.format_help()
+    assert without_help == []
+    assert f"examples:\n  {name}" in parser.format_help()
 
 
 @pytest.mark.parametrize("name", PARSERS)
-def test_every_example_is_a_command_line_that_is_understood(name: str) -> None:
+def test_every_example_parses(name: str) -> None:
     for example in PARSERS[name].examples:
-        words = shlex.split(example.partition(">")[0].partition("|")[0])
-        assert build_parser().parse_args([*name.split()[1:], *words])
+        argv = shlex.split(example.partition(">")[0].partition("|")[0])
+        assert build_parser().parse_args([*name.split()[1:], *argv])
 
 
-def test_help_speaks_of_the_name_that_it_was_called_by() -> None:
-    ended = run(CALLED.format("/usr/bin/kubectl-zktui", "__main__", "main"), "status", "--help")
-    assert ended.stdout.startswith("usage: kubectl zktui status ")
-    assert "\n  kubectl zktui status -n zk -o json\n" in ended.stdout
+def test_help_uses_invoked_program_name() -> None:
+    result = run_python(LAUNCH_SCRIPT.format("/usr/bin/kubectl-zktui", "__main__", "main"), "status", "--help")
+    assert result.stdout.startswith("usage: kubectl zktui status ")
+    assert "\n  kubectl zktui status -n zk -o json\n" in result.stdout
 
 
-def test_the_manual_page_has_every_command_and_man_shows_it_without_warnings(tmp_path: Path) -> None:
+def test_man_page_covers_every_command_and_renders_without_warnings(tmp_path: Path) -> None:
     page = tmp_path / "zktui.1"
-    page.write_text(run("from zktui.cli.man import page; print(page(), end='')").stdout)
+    page.write_text(run_python("from zktui.cli.man import page; print(page(), end='')").stdout)
     text = page.read_text()
     for name in list(PARSERS)[1:]:
         assert f".SS {name.removeprefix('zktui ')}\n".replace("-", r"\-") in text
-    if shutil.which("groff"):  # what man calls
-        shown = subprocess.run(
+    if shutil.which("groff"):  # the formatter that man uses
+        result = subprocess.run(
             ["groff", "-ww", "-z", "-man", "-Tutf8", page], capture_output=True, text=True, check=False
         )
-        assert (shown.returncode, shown.stderr) == (0, "")
+        assert (result.returncode, result.stderr) == (0, "")
 
 
-def test_the_roles_are_those_of_the_manifest() -> None:
+def test_role_names_match_manifest() -> None:
     documents = {name: yaml.safe_load(read_manifest(name))["metadata"]["name"] for name in ROLES}
     assert documents == ROLES
-    assert [each["metadata"]["name"] for each in yaml.safe_load_all(read_manifest())] == [*ROLES.values()]
+    assert [document["metadata"]["name"] for document in yaml.safe_load_all(read_manifest())] == [*ROLES.values()]
 
 
 KUBECONFIG = """
@@ -98,7 +98,7 @@ users: [{name: u, user: {token: t}}]
 contexts: [{name: here, context: {cluster: c, user: u, namespace: zk-here}}]
 """
 
-COMPLETED: Mapping[str, tuple[str, ...]] = {
+COMPLETIONS: Mapping[str, tuple[str, ...]] = {
     "sta": ("status",),
     "status --all-n": ("--all-namespaces",),
     "maintain --dry-run ": ("none", "server", "client"),
@@ -109,17 +109,17 @@ COMPLETED: Mapping[str, tuple[str, ...]] = {
 }
 
 
-@pytest.mark.parametrize("typed", COMPLETED)
-def test_kubectl_is_told_what_may_stand_there(typed: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("command_line", COMPLETIONS)
+def test_kubectl_plugin_completion_lists_candidates(command_line: str, tmp_path: Path) -> None:
     (tmp_path / "config").write_text(KUBECONFIG)
-    code = CALLED.format("kubectl_complete-zktui", "cli.completion", "for_kubectl")
-    ended = run(code, *typed.split(" "), KUBECONFIG=str(tmp_path / "config"))
-    *found, directive = ended.stdout.splitlines()
-    assert tuple(line.split("\t")[0] for line in found) == COMPLETED[typed], ended
+    code = LAUNCH_SCRIPT.format("kubectl_complete-zktui", "cli.completion", "for_kubectl")
+    result = run_python(code, *command_line.split(" "), KUBECONFIG=str(tmp_path / "config"))
+    *candidates, directive = result.stdout.splitlines()
+    assert tuple(line.split("\t")[0] for line in candidates) == COMPLETIONS[command_line], result
     assert directive == ":4"
 
 
-def test_bash_completes_a_command(tmp_path: Path) -> None:
+def test_bash_completes_command(tmp_path: Path) -> None:
     program = tmp_path / "zktui"
     program.write_text(f'#!/bin/sh\nexec "{sys.executable}" -m zktui "$@"\n')
     program.chmod(0o755)
@@ -130,23 +130,23 @@ _python_argcomplete zktui
 echo "${COMPREPLY[*]}"
 """
     path = f"{tmp_path}:{os.environ['PATH']}"
-    ended = subprocess.run(
+    result = subprocess.run(
         ["bash", "-c", script], env={**os.environ, "PATH": path}, capture_output=True, text=True, check=False
     )
-    assert ended.stdout.split() == ["status"], ended
+    assert result.stdout.split() == ["status"], result
 
 
 @pytest.mark.parametrize("shell", ["zsh", "fish"])
-def test_scripts_of_other_shells_are_understood_by_them(shell: str, tmp_path: Path) -> None:
+def test_zsh_and_fish_completion_scripts_have_valid_syntax(shell: str, tmp_path: Path) -> None:
     script = tmp_path / "script"
-    script.write_text(run("from zktui.__main__ import main; main()", "completion", shell).stdout)
+    script.write_text(run_python("from zktui.__main__ import main; main()", "completion", shell).stdout)
     assert "_ARGCOMPLETE" in script.read_text()
     if shutil.which(shell):
         assert subprocess.run([shell, "-n", script], check=False).returncode == 0
 
 
-def test_other_commands_load_neither_completion_nor_the_manual() -> None:
+def test_other_commands_do_not_import_completion_or_man_page() -> None:
     code = "import sys; from zktui.cli.main import main; main(['rbac']); print([*sys.modules])"
-    loaded = run(code).stdout
+    loaded = run_python(code).stdout
     assert "argcomplete" not in loaded
     assert "zktui.cli.man" not in loaded

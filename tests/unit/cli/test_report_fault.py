@@ -1,4 +1,4 @@
-"""A bug report says where zktui failed, and nothing of the user's."""
+"""A bug report shows where zktui failed, and contains no user data."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from zktui.cli import main
 from zktui.util.crash_report import CrashReporter
 
 
-def test_it_has_types_and_places_and_no_message(tmp_path, monkeypatch, capsys):
+def test_report_has_exception_types_and_locations_but_no_messages(tmp_path, monkeypatch, capsys):
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
     try:
         try:
@@ -17,8 +17,14 @@ def test_it_has_types_and_places_and_no_message(tmp_path, monkeypatch, capsys):
     except ValueError as error:
         CrashReporter(tmp_path / "zktui").add(error)
     assert main.main(["report-fault"]) == 0
-    said = capsys.readouterr().out
-    for wanted in (f"zktui {__version__}\nPython 3.", "textual 8", "\nKeyError\n", "\nValueError\n", "  cli/test_rep"):
-        assert wanted in said
+    out = capsys.readouterr().out
+    for expected in (
+        f"zktui {__version__}\nPython 3.",
+        "textual 8",
+        "\nKeyError\n",
+        "\nValueError\n",
+        "  cli/test_rep",
+    ):
+        assert expected in out
     for private in ("hunter2", "example.com", str(tmp_path), __file__):
-        assert private not in said
+        assert private not in out

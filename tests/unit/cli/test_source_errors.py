@@ -1,4 +1,4 @@
-"""A source that fails unexpectedly: what it said is stale, the other sources go on, and it is opened anew."""
+"""When a source fails unexpectedly, its data becomes stale, the other sources continue, and it is reopened."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator
 from typing import Any
 
 from tests.deadline import DEADLINE
-from tests.ui.fakes import FakeClock, node
+from tests.ui.fakes import FakeClock, make_node
 from zktui.cli import bootstrap
 from zktui.core.cache.store import Store
 from zktui.core.cache.view import SourceState
@@ -15,38 +15,38 @@ from zktui.core.deltas import Batch, Reset, SourceKind
 from zktui.util.concurrency import HANDLED_KEY
 
 
-class Nodes:
-    """Fails after its first batch, and once it was opened again speaks on."""
+class FakeNodeSource:
+    """A source that fails after its first batch, and keeps running once it is reopened."""
 
     kinds = (SourceKind.NODES,)
 
     def __init__(self, clock: FakeClock) -> None:
-        self.opened = 0
+        self.open_count = 0
         self._clock = clock
 
     async def open(self) -> AsyncGenerator[Batch]:
-        self.opened += 1
-        yield (Reset(SourceKind.NODES, (node(f"node-{self.opened}"),), self._clock.now()),)
-        if self.opened == 1:
+        self.open_count += 1
+        yield (Reset(SourceKind.NODES, (make_node(f"node-{self.open_count}"),), self._clock.now()),)
+        if self.open_count == 1:
             raise LookupError("an object like no other")
         await asyncio.Event().wait()
 
 
-async def test_it_is_stale_until_it_was_opened_again() -> None:
-    told: list[dict[str, Any]] = []
-    asyncio.get_running_loop().set_exception_handler(lambda _, context: told.append(context))
+async def test_failed_source_is_stale_until_reopened() -> None:
+    error_contexts: list[dict[str, Any]] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: error_contexts.append(context))
     clock = FakeClock()
-    store, source = Store(clock), Nodes(clock)
-    feeds = bootstrap._SourceFeeds(store, clock, [source])  # pyright: ignore[reportPrivateUsage]  # the composition's own part
+    store, source = Store(clock), FakeNodeSource(clock)
+    feeds = bootstrap._SourceFeeds(store, clock, [source])  # pyright: ignore[reportPrivateUsage]
     feeds.start()
     try:
         view = await store.wait_for(lambda view: bool(view.list_stale_sources()), DEADLINE)
-        fresh = view.sources[SourceKind.NODES]
-        assert (fresh.state, fresh.error) == (SourceState.STALE, "zktui failed to read it (LookupError)")
-        assert [each.name for each in view.nodes] == ["node-1"], "what it said is kept"
+        freshness = view.sources[SourceKind.NODES]
+        assert (freshness.state, freshness.error) == (SourceState.STALE, "zktui failed to read it (LookupError)")
+        assert [cached_node.name for cached_node in view.nodes] == ["node-1"], "what it said is kept"
         clock.advance(bootstrap.REOPEN_DELAY)
         view = await store.wait_for(lambda view: not view.list_stale_sources(), DEADLINE)
-        assert [each.name for each in view.nodes] == ["node-2"]
+        assert [cached_node.name for cached_node in view.nodes] == ["node-2"]
     finally:
         await feeds.stop()
-    assert [context[HANDLED_KEY] for context in told] == [True]
+    assert [context[HANDLED_KEY] for context in error_contexts] == [True]

@@ -1,4 +1,4 @@
-"""An error in config.toml that may hide a guard makes the contexts that it may cover read-only."""
+"""Tests that an error in config.toml that may hide a guard makes the possibly affected contexts read-only."""
 
 from __future__ import annotations
 
@@ -13,8 +13,8 @@ from zktui.cli import main, registry
 from zktui.config.loader import MAX_CONFIG_BYTES, read_config
 from zktui.config.settings import READ_ONLY_REASON_VARIABLE, Settings, UserConfig
 
-GUARD = '[[context]]\nname = "prod-*"\nread_only = true\n'
-PROD = '[[context]]\nname = "prod-*"\n'
+GUARD_SECTION = '[[context]]\nname = "prod-*"\nread_only = true\n'
+PROD_SECTION = '[[context]]\nname = "prod-*"\n'
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def capture_settings(monkeypatch: pytest.MonkeyPatch, *flags: str) -> Settings:
     return received[0]
 
 
-def assert_refuses(config: UserConfig, context: str, *fragments: str) -> None:
+def assert_read_only(config: UserConfig, context: str, *fragments: str) -> None:
     reason = config.read_only_reason(context)
     assert config.resolve_context(context).read_only
     assert config.warnings
@@ -50,29 +50,29 @@ def assert_refuses(config: UserConfig, context: str, *fragments: str) -> None:
 @pytest.mark.parametrize(
     ("text", "line"),
     [
-        (PROD + "read-only = true", 3),
-        (PROD + "locked = true", 3),
-        (PROD + 'read_only = "yes"', 3),
-        (PROD + "read_only = 0", 3),
-        (PROD + "read_only = True", 3),
-        (PROD + "read_only: true", 3),
-        (PROD + "read_only", 3),
-        (PROD + "read_only = false\nread_only = true", 4),
-        (PROD + "confrim = true", 3),
-        (PROD + 'confirm = "always"', 3),
-        (PROD + 'banner = "crimson"', 3),
-        (PROD + 'banner = """red\nread_only = true', 3),
-        pytest.param(PROD + "read_only = " + "1" * 5000, 3, id="overlong integer"),
-        (GUARD.replace("[[context]]", "[context]"), 1),
-        (GUARD.replace("[[context]]", "[[contexts]]"), 1),
-        (GUARD.replace("[[context]]", "[[Context]]"), 1),
-        (GUARD.replace("[[context]]", "[[contxt]]"), 1),
-        (GUARD.replace("[[context]]", "[[context]"), 1),
+        (PROD_SECTION + "read-only = true", 3),
+        (PROD_SECTION + "locked = true", 3),
+        (PROD_SECTION + 'read_only = "yes"', 3),
+        (PROD_SECTION + "read_only = 0", 3),
+        (PROD_SECTION + "read_only = True", 3),
+        (PROD_SECTION + "read_only: true", 3),
+        (PROD_SECTION + "read_only", 3),
+        (PROD_SECTION + "read_only = false\nread_only = true", 4),
+        (PROD_SECTION + "confrim = true", 3),
+        (PROD_SECTION + 'confirm = "always"', 3),
+        (PROD_SECTION + 'banner = "crimson"', 3),
+        (PROD_SECTION + 'banner = """red\nread_only = true', 3),
+        pytest.param(PROD_SECTION + "read_only = " + "1" * 5000, 3, id="overlong integer"),
+        (GUARD_SECTION.replace("[[context]]", "[context]"), 1),
+        (GUARD_SECTION.replace("[[context]]", "[[contexts]]"), 1),
+        (GUARD_SECTION.replace("[[context]]", "[[Context]]"), 1),
+        (GUARD_SECTION.replace("[[context]]", "[[contxt]]"), 1),
+        (GUARD_SECTION.replace("[[context]]", "[[context]"), 1),
     ],
 )
-def test_a_broken_section_blocks_only_the_contexts_that_it_names(path: Path, text: str, line: int) -> None:
+def test_broken_section_blocks_only_contexts_that_it_names(path: Path, text: str, line: int) -> None:
     config = load(path, text)
-    assert_refuses(config, "prod-eu", f"config.toml line {line}: ")
+    assert_read_only(config, "prod-eu", f"config.toml line {line}: ")
     assert config.read_only_reason("staging") == config.global_error_reason() == ""
 
 
@@ -85,8 +85,8 @@ def test_a_broken_section_blocks_only_the_contexts_that_it_names(path: Path, tex
         ('[[context]]\nname = ["prod"]\nread_only = true', 2),
         ('[[context]]\nnmae = "prod"\nread_only = true', 2),
         ('[[context]]\nname = "dev"\nnames = "prod"\nread_only = true', 3),
-        ('[[context]]\nname = "dev"\n#' + GUARD, 4),
-        ('[[context]]\nname = "dev"\n\ufeff' + GUARD, 3),
+        ('[[context]]\nname = "dev"\n#' + GUARD_SECTION, 4),
+        ('[[context]]\nname = "dev"\n\ufeff' + GUARD_SECTION, 3),
         ("[context.prod]\nread_only = true", 1),
         ('context = "prod"', 1),
         ("\nread_only = true", 2),
@@ -94,38 +94,38 @@ def test_a_broken_section_blocks_only_the_contexts_that_it_names(path: Path, tex
         ("confirm = true", 1),
         ("[screen]\nread_only = true", 2),
         ("[screen]\nread_only = yes", 2),
-        ("[screen]\n#" + GUARD, 4),
+        ("[screen]\n#" + GUARD_SECTION, 4),
         ("[keys]\nreadonly = true", 2),
         ('[[workload]]\nname = "zk"\nread_only = true', 3),
         ('[[cluster]]\nname = "prod"\nread_only = true', 3),
         ("[defaults]\nsafety = { read_only = true }", 1),
         ("contexts:\n  - name: prod\n", 1),
         ("[[]]\nname = 'prod'", 1),
-        (("[screen]\n" + GUARD).replace("\n", "\r"), 1),
+        (("[screen]\n" + GUARD_SECTION).replace("\n", "\r"), 1),
     ],
 )
-def test_an_error_without_a_clear_scope_blocks_every_context(path: Path, text: str, line: int) -> None:
+def test_error_without_clear_scope_blocks_every_context(path: Path, text: str, line: int) -> None:
     config = load(path, text)
-    assert_refuses(config, "staging", f"config.toml line {line}: ")
+    assert_read_only(config, "staging", f"config.toml line {line}: ")
     assert config.global_error_reason()
 
 
 @pytest.mark.parametrize(
     ("content", "problem"),
     [
-        (b"\n# f\xfcr Kunden\n" + GUARD.encode(), "line 2 is not UTF-8 text; save the file as UTF-8"),
+        (b"\n# f\xfcr Kunden\n" + GUARD_SECTION.encode(), "line 2 is not UTF-8 text; save the file as UTF-8"),
         (b"\xef\xbb\xbf\n\n\xfc", "line 3 is not UTF-8"),
-        (GUARD.encode("utf-16"), "line 1 is not UTF-8"),
-        (GUARD.encode("utf-16-le"), "line 1 is not UTF-8"),
+        (GUARD_SECTION.encode("utf-16"), "line 1 is not UTF-8"),
+        (GUARD_SECTION.encode("utf-16-le"), "line 1 is not UTF-8"),
         pytest.param(b"#" * (MAX_CONFIG_BYTES + 1), "larger than 64 KiB", id="too large"),
     ],
 )
-def test_an_undecodable_file_blocks_every_context(path: Path, content: bytes, problem: str) -> None:
-    assert_refuses(load(path, content), "staging", problem)
+def test_undecodable_file_blocks_every_context(path: Path, content: bytes, problem: str) -> None:
+    assert_read_only(load(path, content), "staging", problem)
 
 
 @pytest.mark.parametrize("kind", ["directory", "dangling link", "dangling parent", "link loop", "permissions"])
-def test_an_unreadable_file_blocks_every_command(path: Path, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
+def test_unreadable_file_blocks_every_command(path: Path, monkeypatch: pytest.MonkeyPatch, kind: str) -> None:
     match kind:
         case "directory":
             path.mkdir()
@@ -139,7 +139,7 @@ def test_an_unreadable_file_blocks_every_command(path: Path, monkeypatch: pytest
         case _:  # File modes do not stop root, so the denial is simulated.
             for method in ("open", "stat"):
                 deny_access(monkeypatch, path, method)
-    assert_refuses(read_config(path), "staging", "cannot be read")
+    assert_read_only(read_config(path), "staging", "cannot be read")
     settings = capture_settings(monkeypatch)
     assert settings.read_only and "config.toml cannot be read" in settings.read_only_reason
 
@@ -156,7 +156,7 @@ def deny_access(monkeypatch: pytest.MonkeyPatch, path: Path, method: str) -> Non
 
 
 @pytest.mark.parametrize("directory", ["{}", "{}/missing", os.devnull])
-def test_a_missing_file_blocks_nothing(path: Path, monkeypatch: pytest.MonkeyPatch, directory: str) -> None:
+def test_missing_file_blocks_nothing(path: Path, monkeypatch: pytest.MonkeyPatch, directory: str) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", directory.format(path.parent.parent))
     settings = capture_settings(monkeypatch)
     assert (settings.read_only, settings.read_only_reason) == (False, "")
@@ -172,8 +172,8 @@ def test_a_missing_file_blocks_nothing(path: Path, monkeypatch: pytest.MonkeyPat
         '[[workloads]]\nname = "zk"\ncontext = "prod"',
     ],
 )
-def test_an_unrelated_error_only_warns(path: Path, text: str) -> None:
-    config = load(path, f"{text}\n{GUARD}")
+def test_unrelated_error_only_warns(path: Path, text: str) -> None:
+    config = load(path, f"{text}\n{GUARD_SECTION}")
     assert config.warnings and not config.guard_errors
     assert config.resolve_context("prod-eu").read_only and not config.resolve_context("staging").read_only
 
@@ -181,12 +181,12 @@ def test_an_unrelated_error_only_warns(path: Path, text: str) -> None:
 @pytest.mark.parametrize(
     ("content", "line"),
     [
-        (GUARD, 3),
-        ("\ufeff" + GUARD.replace("\n", "\r\n"), 3),
+        (GUARD_SECTION, 3),
+        ("\ufeff" + GUARD_SECTION.replace("\n", "\r\n"), 3),
         ('context = [{ name = "prod-*", read_only = true }]', 1),
     ],
 )
-def test_a_valid_section_is_named_as_the_reason(path: Path, content: str, line: int) -> None:
+def test_valid_section_is_named_as_reason(path: Path, content: str, line: int) -> None:
     config = load(path, content)
     assert config.warnings == ()
     assert f'line {line} sets read_only for the contexts that match "prod-*"' in config.read_only_reason("prod-eu")
@@ -194,32 +194,38 @@ def test_a_valid_section_is_named_as_the_reason(path: Path, content: str, line: 
 
 
 def test_damaging_one_character_of_a_header_or_key_never_removes_the_guard(path: Path) -> None:
-    value = range(GUARD.index("prod-*"), GUARD.index("*") + 1)  # A different name is a valid section.
+    name_range = range(
+        GUARD_SECTION.index("prod-*"), GUARD_SECTION.index("*") + 1
+    )  # A different name is a valid section.
     for before in ("", '[screen]\ntheme = "nord"\n', '[[context]]\nname = "dev"\n', '[[workload]]\nname = "zk"\n'):
-        for index in set(range(len(GUARD))) - set(value):
+        for index in set(range(len(GUARD_SECTION))) - set(name_range):
             for replacement in ("", "x", " ", "\n", '"', "[", "=", "."):
-                text = before + GUARD[:index] + replacement + GUARD[index + 1 :]
+                text = before + GUARD_SECTION[:index] + replacement + GUARD_SECTION[index + 1 :]
                 assert load(path, text).resolve_context("prod-eu").read_only, text
 
 
-def test_a_reason_repeats_no_secret_and_no_escape_sequence(path: Path) -> None:
-    config = load(path, PROD + '"\\u001b[2J" = 1\npassword = "hunter2"\ntoken = hunter2')
+def test_reason_contains_no_secret_or_escape_sequence(path: Path) -> None:
+    config = load(path, PROD_SECTION + '"\\u001b[2J" = 1\npassword = "hunter2"\ntoken = hunter2')
     reasons = "".join(error.reason for error in config.guard_errors)
     assert len(config.guard_errors) == 3 and "hunter2" not in reasons and "\x1b" not in reasons
 
 
 @pytest.mark.parametrize(
     ("text", "is_read_only"),
-    [('[[context]]\nname = "*"\nread_only = true', False), (PROD + "read-only = true", False), ("read_only = 1", True)],
+    [
+        ('[[context]]\nname = "*"\nread_only = true', False),
+        (PROD_SECTION + "read-only = true", False),
+        ("read_only = 1", True),
+    ],
 )
-def test_only_a_global_error_applies_without_a_context(
+def test_only_global_error_applies_without_context(
     path: Path, monkeypatch: pytest.MonkeyPatch, text: str, is_read_only: bool
 ) -> None:
     path.write_text(text)
     assert capture_settings(monkeypatch).read_only is is_read_only
 
 
-def test_the_reason_follows_the_read_only_setting(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_reason_follows_read_only_setting(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     flagged = capture_settings(monkeypatch, "--read-only")
     assert "--read-only" in flagged.read_only_reason
     assert flagged.restrict("Another reason.") == flagged

@@ -1,4 +1,4 @@
-"""The user's configuration file: what it says, and that a mistake in it is named and costs nothing else."""
+"""Tests for loading config.toml. An error is reported with its line, and the other sections still apply."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ import pytest
 from zktui.config.loader import MAX_CONFIG_BYTES, read_config
 from zktui.config.settings import UserConfig, get_config_path
 
-READ_ONLY = "Every context is read-only until this is fixed"
-GOOD = """
+READ_ONLY_MESSAGE = "Every context is read-only until this is fixed"
+VALID_CONFIG = """
 # Ours.
 [[workload]]
 name = "statefulset/zk"
@@ -29,16 +29,16 @@ client-port = 2282
 """
 
 
-def read(folder: Path, text: str | bytes) -> UserConfig:
+def load(folder: Path, text: str | bytes) -> UserConfig:
     file = folder / "config.toml"
     file.write_bytes(text if isinstance(text, bytes) else text.encode())
     return read_config(file)
 
 
-def test_it_says_what_workloads_are(tmp_path: Path) -> None:
-    found = read(tmp_path, GOOD)
-    assert found.warnings == ()
-    first, second = found.rules
+def test_workload_rules_are_parsed(tmp_path: Path) -> None:
+    config = load(tmp_path, VALID_CONFIG)
+    assert config.warnings == ()
+    first, second = config.rules
     assert (first.names, first.namespace, first.context) == (("statefulset/zk",), "prod", "eu-*")
     assert first.override.zookeeper is not None and first.override.zookeeper.value is False
     assert first.override.zookeeper.source == f"{tmp_path}/config.toml line 7: zookeeper = false"
@@ -48,7 +48,7 @@ def test_it_says_what_workloads_are(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("wrong", "line", "words"),
+    ("invalid", "line", "message"),
     [
         ("[[workload]]\nname = zk\nzookeeper = true", 2, "Invalid value (text needs quotes)"),
         ("[[workload\nname = 'zk'\nzookeeper = true", 1, "Expected ']]'"),
@@ -65,52 +65,55 @@ def test_it_says_what_workloads_are(tmp_path: Path) -> None:
         ("[workloads]\nname = 'zk'", 1, "there is no section or key workloads (did you mean workload?)"),
     ],
 )
-def test_a_mistake_is_named_and_the_rest_holds(tmp_path: Path, wrong: str, line: int, words: str) -> None:
-    good = read(tmp_path, GOOD)
-    found = read(tmp_path, f"{GOOD}{wrong}\n{GOOD}")
-    assert [r.names for r in found.rules if r.override.sources] == [r.names for r in (*good.rules, *good.rules)]
-    (warning,) = found.warnings
-    assert warning.startswith(f"{tmp_path}/config.toml line {GOOD.count(chr(10)) + line}: ")
-    assert words in warning
+def test_invalid_section_is_reported_and_others_apply(tmp_path: Path, invalid: str, line: int, message: str) -> None:
+    valid = load(tmp_path, VALID_CONFIG)
+    config = load(tmp_path, f"{VALID_CONFIG}{invalid}\n{VALID_CONFIG}")
+    assert [r.names for r in config.rules if r.override.sources] == [r.names for r in (*valid.rules, *valid.rules)]
+    (warning,) = config.warnings
+    assert warning.startswith(f"{tmp_path}/config.toml line {VALID_CONFIG.count(chr(10)) + line}: ")
+    assert message in warning
 
 
-def test_a_key_above_all_sections_is_named(tmp_path: Path) -> None:
-    found = read(tmp_path, f'\ntheme = "dark"\n{GOOD}')
-    assert len(found.rules) == 2
-    assert found.warnings[0].startswith(f"{tmp_path}/config.toml line 2: there is no section or key theme")
+def test_unknown_top_level_key_is_reported(tmp_path: Path) -> None:
+    config = load(tmp_path, f'\ntheme = "dark"\n{VALID_CONFIG}')
+    assert len(config.rules) == 2
+    assert config.warnings[0].startswith(f"{tmp_path}/config.toml line 2: there is no section or key theme")
 
 
-def test_a_text_may_hold_what_looks_like_a_section(tmp_path: Path) -> None:
-    found = read(tmp_path, "[[workload]]\nname = 'a'\nensemble = '''\n[[workload]]\nb'''\n")
-    assert found.warnings == ()
-    assert [rule.override.ensemble and rule.override.ensemble.value for rule in found.rules] == ["[[workload]]\nb"]
+def test_multiline_string_may_contain_section_header(tmp_path: Path) -> None:
+    config = load(tmp_path, "[[workload]]\nname = 'a'\nensemble = '''\n[[workload]]\nb'''\n")
+    assert config.warnings == ()
+    assert [rule.override.ensemble and rule.override.ensemble.value for rule in config.rules] == ["[[workload]]\nb"]
 
 
-def test_no_secret_and_no_escape_sequence_is_repeated(tmp_path: Path) -> None:
+def test_warnings_contain_no_secret_or_escape_sequence(tmp_path: Path) -> None:
     text = "[[workload]]\nname = 'a'\npassword = 'hunter2'\n[[workload]]\nname = 'a'\n"
-    found = read(tmp_path, text + "zookeeper = 'https://me:hunter2@host'\ntoken = hunter2\n[x]\n\"\\u001b[2J\" = 1\n")
-    told = "\n".join(found.warnings)
-    assert told and "hunter2" not in told and "\x1b" not in told
+    config = load(tmp_path, text + "zookeeper = 'https://me:hunter2@host'\ntoken = hunter2\n[x]\n\"\\u001b[2J\" = 1\n")
+    warnings = "\n".join(config.warnings)
+    assert warnings and "hunter2" not in warnings and "\x1b" not in warnings
 
 
 @pytest.mark.parametrize(
-    ("data", "why"),
+    ("data", "reason"),
     [(b"\xff\xfe", "line 1 is not UTF-8 text"), (b"#" * (MAX_CONFIG_BYTES + 1), "it is larger than 64 KiB")],
 )
-def test_a_file_that_is_none(tmp_path: Path, data: bytes, why: str) -> None:
-    assert read(tmp_path, data).warnings == (f"{tmp_path}/config.toml is not used: {why}. {READ_ONLY}",)
+def test_undecodable_or_oversized_file_is_not_used(tmp_path: Path, data: bytes, reason: str) -> None:
+    assert load(tmp_path, data).warnings == (f"{tmp_path}/config.toml is not used: {reason}. {READ_ONLY_MESSAGE}",)
 
 
-def test_a_folder_in_its_place_and_no_file_at_all(tmp_path: Path) -> None:
-    assert read_config(tmp_path).warnings == (f"{tmp_path} is not used: Is a directory. {READ_ONLY}",)
+def test_directory_warns_and_missing_file_gives_defaults(tmp_path: Path) -> None:
+    assert read_config(tmp_path).warnings == (f"{tmp_path} is not used: Is a directory. {READ_ONLY_MESSAGE}",)
     assert read_config(tmp_path / "none") == UserConfig()
 
 
-def test_windows_line_ends_and_a_byte_order_mark(tmp_path: Path) -> None:
-    assert read(tmp_path, b"\xef\xbb\xbf" + GOOD.replace("\n", "\r\n").encode()).rules == read(tmp_path, GOOD).rules
+def test_crlf_and_byte_order_mark_are_accepted(tmp_path: Path) -> None:
+    assert (
+        load(tmp_path, b"\xef\xbb\xbf" + VALID_CONFIG.replace("\n", "\r\n").encode()).rules
+        == load(tmp_path, VALID_CONFIG).rules
+    )
 
 
-def test_where_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_config_path_follows_absolute_xdg_config_home(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/me")
     assert get_config_path({}) == Path("/home/me/.config/zktui/config.toml")
     assert get_config_path({"XDG_CONFIG_HOME": "/etc/x"}) == Path("/etc/x/zktui/config.toml")
@@ -118,9 +121,9 @@ def test_where_it_is(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("seed", range(200))
-def test_whatever_stands_in_one_section_leaves_the_others_whole(tmp_path: Path, seed: int) -> None:
+def test_garbage_in_one_section_leaves_others_intact(tmp_path: Path, seed: int) -> None:
     rng = random.Random(seed)
-    pieces = [
+    fragments = [
         "name",
         "zookeeper",
         " = ",
@@ -140,10 +143,10 @@ def test_whatever_stands_in_one_section_leaves_the_others_whole(tmp_path: Path, 
         "]",
         "x",
     ]
-    noise = "".join(rng.choices(pieces, k=rng.randrange(12)))
+    noise = "".join(rng.choices(fragments, k=rng.randrange(12)))
     text = (
         f'[[workload]]\nname = "a"\nzookeeper = true\n[[workload]]\n{noise}\n[[workload]]\nname = "b"\nensemble = "c"\n'
     )
-    found = read(tmp_path, text)
-    assert [rule.names for rule in found.rules if rule.names in (("a",), ("b",))] == [("a",), ("b",)], text
-    assert len(found.rules) > 2 or found.warnings, text
+    config = load(tmp_path, text)
+    assert [rule.names for rule in config.rules if rule.names in (("a",), ("b",))] == [("a",), ("b",)], text
+    assert len(config.rules) > 2 or config.warnings, text

@@ -1,4 +1,4 @@
-"""Small builders of facts for the tests of the model."""
+"""Builders of domain objects, and a fake clock, for the tests of the core model."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ LABELS = {"app": "zk"}
 
 
 class FakeClock:
-    """A clock that the test moves."""
+    """A clock that advances only when the test sets `time` or calls `sleep`."""
 
     def __init__(self, now: float = 1000.0) -> None:
         self.time = now
@@ -25,7 +25,7 @@ class FakeClock:
         self.time += seconds
 
 
-def statefulset(name: str = "zk", image: str = "zookeeper:3.9", **changes: object) -> StatefulSet:
+def make_statefulset(name: str = "zk", image: str = "zookeeper:3.9", **changes: object) -> StatefulSet:
     fields: dict[str, object] = {
         "namespace": "default",
         "name": name,
@@ -38,7 +38,7 @@ def statefulset(name: str = "zk", image: str = "zookeeper:3.9", **changes: objec
     return StatefulSet(**(fields | changes))  # pyright: ignore[reportArgumentType]  # fields by name
 
 
-def pod(name: str = "zk-0", uid: str = "", owner: str = "sts-zk", **changes: object) -> Pod:
+def make_pod(name: str = "zk-0", uid: str = "", owner_uid: str = "sts-zk", **changes: object) -> Pod:
     fields: dict[str, object] = {
         "namespace": "default",
         "name": name,
@@ -47,12 +47,12 @@ def pod(name: str = "zk-0", uid: str = "", owner: str = "sts-zk", **changes: obj
         "phase": "Running",
         "ready": True,
         "labels": LABELS,
-        "owner": OwnerReference("StatefulSet", "zk", owner),
+        "owner": OwnerReference("StatefulSet", "zk", owner_uid),
     }
     return Pod(**(fields | changes))  # pyright: ignore[reportArgumentType]  # fields by name
 
 
-def budget(**changes: object) -> DisruptionBudget:
+def make_budget(**changes: object) -> DisruptionBudget:
     fields: dict[str, object] = {
         "namespace": "default",
         "name": "zk-pdb",
@@ -69,7 +69,7 @@ def budget(**changes: object) -> DisruptionBudget:
     return DisruptionBudget(**(fields | changes))  # pyright: ignore[reportArgumentType]  # fields by name
 
 
-def config(voters: int = 3, observers: int = 0) -> EnsembleConfig:
+def make_config(voters: int = 3, observers: int = 0) -> EnsembleConfig:
     servers = [Server(n + 1, f"zk-{n}.zk-hs.default.svc.cluster.local", ServerRole.PARTICIPANT) for n in range(voters)]
     servers += [
         Server(n + 1, f"zk-{n}.zk-hs.default.svc.cluster.local", ServerRole.OBSERVER)
@@ -78,16 +78,16 @@ def config(voters: int = 3, observers: int = 0) -> EnsembleConfig:
     return EnsembleConfig(tuple(servers), source="test")
 
 
-def report(key: PodKey, mode: ServerMode, zxid: int | None = 0x100000005, at: float = 1000.0) -> MemberReport:
+def make_report(key: PodKey, mode: ServerMode, zxid: int | None = 0x100000005, at: float = 1000.0) -> MemberReport:
     return MemberReport(key, at, mode, None if zxid is None else Zxid(zxid))
 
 
-def members(*modes: ServerMode, at: float = 1000.0, zxids: tuple[int | None, ...] = ()) -> tuple[Member, ...]:
-    """zk-0, zk-1, … with these modes, joined with a configuration in which all of them vote."""
-    running = config(len(modes))
-    found: list[Member] = []
-    for number, mode in enumerate(modes):
-        one = pod(f"zk-{number}")
-        zxid = zxids[number] if zxids else 0x100000005
-        found.append(Member(one, report(one.key, mode, zxid, at), running.find_server(one)))
-    return tuple(found)
+def make_members(*modes: ServerMode, at: float = 1000.0, zxids: tuple[int | None, ...] = ()) -> tuple[Member, ...]:
+    """Return members zk-0, zk-1, … in these modes, under a configuration in which all of them vote."""
+    config = make_config(len(modes))
+    members: list[Member] = []
+    for ordinal, mode in enumerate(modes):
+        pod = make_pod(f"zk-{ordinal}")
+        zxid = zxids[ordinal] if zxids else 0x100000005
+        members.append(Member(pod, make_report(pod.key, mode, zxid, at), config.find_server(pod)))
+    return tuple(members)

@@ -1,3 +1,5 @@
+"""Tests for the kubectl and zktui command lines that are suggested to the user."""
+
 from __future__ import annotations
 
 import pytest
@@ -8,14 +10,14 @@ from zktui.core.command_hints import ConnectionFlags
 PROD = ConnectionFlags("prod", "/home/ann/.kube/prod config", "zoo")
 
 
-def test_a_bare_line_where_it_leads_there() -> None:
+def test_command_has_no_connection_flags_by_default() -> None:
     assert command_hints.format_kubectl("uncordon", "node-2") == "kubectl uncordon node-2"
     assert command_hints.format_kubectl("get", "pods", namespace="zoo") == "kubectl -n zoo get pods"
     assert command_hints.format_zktui("resume", "20261218-ab12") == "zktui resume 20261218-ab12"
 
 
 @pytest.mark.parametrize(
-    ("reach", "kubectl", "zktui"),
+    ("flags", "kubectl", "zktui"),
     [
         (ConnectionFlags("prod"), "kubectl --context prod uncordon n", "zktui --context prod where"),
         (ConnectionFlags(kubeconfig="/a"), "kubectl --kubeconfig /a uncordon n", "zktui --kubeconfig /a where"),
@@ -31,21 +33,21 @@ def test_a_bare_line_where_it_leads_there() -> None:
         ),
     ],
 )
-def test_a_line_carries_what_it_takes_to_get_there(reach: ConnectionFlags, kubectl: str, zktui: str) -> None:
-    assert reach.format_kubectl("uncordon", "n") == kubectl
-    assert reach.format_zktui("where") == zktui
+def test_command_includes_connection_flags(flags: ConnectionFlags, kubectl: str, zktui: str) -> None:
+    assert flags.format_kubectl("uncordon", "n") == kubectl
+    assert flags.format_zktui("where") == zktui
 
 
-def test_zktui_is_told_a_namespace_that_it_would_not_look_into() -> None:
+def test_zktui_command_names_namespace_only_if_not_default() -> None:
     assert PROD.format_zktui("where", namespace="zoo").endswith("--context prod where")
     assert PROD.format_zktui("where", namespace="default").endswith("--context prod -n default where")
 
 
-def test_words_are_quoted_as_a_shell_needs_them() -> None:
+def test_arguments_are_shell_quoted() -> None:
     assert command_hints.format_kubectl("get", "pods", "-l", "app in (a,b)") == "kubectl get pods -l 'app in (a,b)'"
 
 
-def test_the_process_is_led_to_one_cluster_at_a_time() -> None:
+def test_use_cluster_nests_and_restores_connection_flags() -> None:
     with command_hints.use_cluster(PROD):
         with command_hints.use_cluster(ConnectionFlags("staging")):
             assert command_hints.format_kubectl("get", "nodes") == "kubectl --context staging get nodes"
@@ -53,12 +55,14 @@ def test_the_process_is_led_to_one_cluster_at_a_time() -> None:
     assert command_hints.get_connection_flags() == ConnectionFlags()
 
 
-def test_a_line_that_is_written_down_takes_nothing_from_the_shell(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_flags_for_any_shell_do_not_depend_on_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/ann")
-    usual, other = (
+    default_config, custom_config = (
         ConnectionFlags.for_any_shell("prod", "/home/ann/.kube/config"),
         ConnectionFlags.for_any_shell("prod", "/tmp/kc"),
     )
-    assert usual.format_kubectl("uncordon", "n") == "kubectl --context prod uncordon n"
-    assert other.format_zktui("where", namespace="zoo") == "zktui --kubeconfig /tmp/kc --context prod -n zoo where"
+    assert default_config.format_kubectl("uncordon", "n") == "kubectl --context prod uncordon n"
+    assert (
+        custom_config.format_zktui("where", namespace="zoo") == "zktui --kubeconfig /tmp/kc --context prod -n zoo where"
+    )
     assert ConnectionFlags.for_any_shell("in-cluster", "").format_kubectl("uncordon", "n") == "kubectl uncordon n"

@@ -1,4 +1,4 @@
-"""A store with the tutorial's objects, an API server on it over real HTTPS, and a kubelet that is a stand-in."""
+"""Fixtures: a store with the tutorial's objects, an API server over real HTTPS, and a fake pod runtime."""
 
 from __future__ import annotations
 
@@ -22,13 +22,13 @@ Object = dict[str, Any]
 PDB = "poddisruptionbudgets.policy"
 
 
-async def _chunks(*parts: bytes) -> AsyncIterator[bytes]:
+async def _iter_chunks(*parts: bytes) -> AsyncIterator[bytes]:
     for part in parts:
         yield part
 
 
-class FinishedProcess:
-    """A command that has said all it has to say."""
+class FakeProcess:
+    """An exec process with predetermined output and exit code."""
 
     def __init__(self, stdout: AsyncIterator[bytes], stderr: AsyncIterator[bytes], code: int) -> None:
         self._stdout, self._stderr, self._code = stdout, stderr, code
@@ -50,26 +50,29 @@ class FinishedProcess:
 
 
 class FakeRuntime:
-    """Logs of a hundred lines; ``echo``, ``false``, ``both`` and ``cat``; dials 127.0.0.1 for every pod."""
+    """A pod runtime with 100 log lines and the commands `echo`, `false`, `both` and `cat`.
+
+    It dials 127.0.0.1 for every pod.
+    """
 
     def __init__(self) -> None:
-        self.asked: list[PodLogOptions] = []
-        self.more: asyncio.Queue[bytes | None] = asyncio.Queue()
-        self.closed = asyncio.Event()
+        self.log_requests: list[PodLogOptions] = []
+        self.follow_chunks: asyncio.Queue[bytes | None] = asyncio.Queue()
+        self.log_closed = asyncio.Event()
 
     async def stream_logs(self, namespace: str, pod: str, options: PodLogOptions) -> AsyncIterator[bytes]:
-        self.asked.append(options)
+        self.log_requests.append(options)
         if options.previous:
-            words = f'previous terminated container "{options.container}" in pod "{pod}" not found'
-            raise new_bad_request(words)
+            message = f'previous terminated container "{options.container}" in pod "{pod}" not found'
+            raise new_bad_request(message)
         lines = [f"line {number}\n".encode() for number in range(100)]
         for line in lines if options.tail is None else lines[len(lines) - options.tail :]:
             yield line
         try:
-            while options.follow and (chunk := await self.more.get()) is not None:
+            while options.follow and (chunk := await self.follow_chunks.get()) is not None:
                 yield chunk
         finally:
-            self.closed.set()
+            self.log_closed.set()
 
     async def exec(
         self,
@@ -80,19 +83,19 @@ class FakeRuntime:
         stdin: AsyncIterator[bytes] | None = None,
     ) -> ExecProcess:
         if command[0] == "cat" and stdin is not None:
-            return FinishedProcess(stdin, _chunks(), 0)
+            return FakeProcess(stdin, _iter_chunks(), 0)
         if command[0] == "both":
-            return FinishedProcess(_chunks(b"out\n"), _chunks(b"err\n"), 3)
+            return FakeProcess(_iter_chunks(b"out\n"), _iter_chunks(b"err\n"), 3)
         if command[0] == "false":
-            return FinishedProcess(_chunks(), _chunks(), 1)
-        return FinishedProcess(_chunks(" ".join(command[1:]).encode() + b"\n"), _chunks(), 0)
+            return FakeProcess(_iter_chunks(), _iter_chunks(), 1)
+        return FakeProcess(_iter_chunks(" ".join(command[1:]).encode() + b"\n"), _iter_chunks(), 0)
 
     async def dial(self, namespace: str, pod: str, port: int) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         return await asyncio.open_connection("127.0.0.1", port)
 
 
-def member(name: str, node: str = "", *, ready: bool = True, phase: str = "Running") -> Object:
-    """A pod of the ensemble as its kubelet reports it."""
+def make_member_pod(name: str, node: str = "", *, ready: bool = True, phase: str = "Running") -> Object:
+    """Return a member's pod as its kubelet reports it."""
     running = {"running": {"startedAt": "2026-01-01T00:00:00Z"}}
     status = {"name": "zookeeper", "ready": ready, "restartCount": 0, "state": running, "image": "", "imageID": ""}
     return {
@@ -107,8 +110,8 @@ def member(name: str, node: str = "", *, ready: bool = True, phase: str = "Runni
     }
 
 
-def set_budget(store: ObjectStore, name: str = "zk-pdb", **status: Any) -> None:
-    """Write a budget's status as the disruption controller would."""
+def update_pdb_status(store: ObjectStore, name: str = "zk-pdb", **status: Any) -> None:
+    """Write a PDB's status as the disruption controller would."""
 
     def write(budget: Object) -> None:
         budget["status"].update(status)
@@ -118,17 +121,17 @@ def set_budget(store: ObjectStore, name: str = "zk-pdb", **status: Any) -> None:
 
 @pytest.fixture
 def make_member() -> Callable[..., Object]:
-    return member
+    return make_member_pod
 
 
 @pytest.fixture
-def budget_status() -> Callable[..., None]:
-    return set_budget
+def pdb_status_setter() -> Callable[..., None]:
+    return update_pdb_status
 
 
 @pytest.fixture
 def store() -> ObjectStore:
-    """Four nodes, three members on the first three, and their budget with one disruption allowed."""
+    """Provide a store with four nodes, members on the first three, and a PDB that allows one disruption."""
     store = ObjectStore()
     for name in ("default", "kube-system"):
         store.create("namespaces", {"metadata": {"name": name}})
@@ -136,10 +139,12 @@ def store() -> ObjectStore:
         ready = [{"type": "Ready", "status": "True"}]
         store.create("nodes", {"metadata": {"name": f"node-{number}"}, "spec": {}, "status": {"conditions": ready}})
     for number in range(3):
-        store.create("pods", member(f"zk-{number}", f"node-{number + 1}"))
+        store.create("pods", make_member_pod(f"zk-{number}", f"node-{number + 1}"))
     selector = {"matchLabels": {"app": "zk"}}
     store.create(PDB, {"metadata": {"name": "zk-pdb"}, "spec": {"maxUnavailable": 1, "selector": selector}})
-    set_budget(store, currentHealthy=3, desiredHealthy=2, expectedPods=3, disruptionsAllowed=1, observedGeneration=1)
+    update_pdb_status(
+        store, currentHealthy=3, desiredHealthy=2, expectedPods=3, disruptionsAllowed=1, observedGeneration=1
+    )
     return store
 
 
@@ -158,7 +163,7 @@ async def server(store: ObjectStore, runtime: FakeRuntime) -> AsyncIterator[ApiS
 
 @pytest.fixture
 async def http(server: ApiServer) -> AsyncIterator[aiohttp.ClientSession]:
-    """A session with the server's token and trust, relative to its address."""
+    """Provide a session that has the server's base URL and token, and trusts its certificate."""
     connector = aiohttp.TCPConnector(ssl=create_client_context(server.certificate))
     headers = {"Authorization": f"Bearer {server.token}"}
     async with aiohttp.ClientSession(server.url, connector=connector, headers=headers) as session:
@@ -173,14 +178,14 @@ def kubeconfig(server: ApiServer, tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def call(http: aiohttp.ClientSession) -> Callable[..., Awaitable[tuple[int, Object]]]:
-    """``await call(method, path, body=None, **headers)`` -> (HTTP code, decoded JSON)."""
+def api_call(http: aiohttp.ClientSession) -> Callable[..., Awaitable[tuple[int, Object]]]:
+    """Provide `await api_call(method, path, body=None, **headers)`, which returns the status code and decoded JSON."""
 
-    async def call(method: str, path: str, body: Any = None, **headers: str) -> tuple[int, Object]:
+    async def api_call(method: str, path: str, body: Any = None, **headers: str) -> tuple[int, Object]:
         async with http.request(method, path, json=body, headers=headers or None) as reply:
             return reply.status, await reply.json()
 
-    return call
+    return api_call
 
 
 def create_client_context(certificate: KeyPair) -> ssl.SSLContext:

@@ -1,4 +1,4 @@
-"""The throw-away certificate: what OpenSSL and Python's strictest checks say of it."""
+"""Tests that the demo's temporary certificates pass the strictest checks of OpenSSL and Python."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ from tests.unit.demo.conftest import create_client_context
 from zktui.demo.certificates import CertificateAuthority, KeyPair
 
 
-def test_every_certificate_is_another() -> None:
-    one, two = KeyPair.create_self_signed("127.0.0.1"), KeyPair.create_self_signed("127.0.0.1")
-    assert one.key != two.key
-    assert one.certificate != two.certificate
+def test_self_signed_certificates_are_unique() -> None:
+    first, second = KeyPair.create_self_signed("127.0.0.1"), KeyPair.create_self_signed("127.0.0.1")
+    assert first.key != second.key
+    assert first.certificate != second.certificate
 
 
-async def handshake(server: KeyPair, client: ssl.SSLContext, host: str) -> None:
+async def perform_handshake(server: KeyPair, client: ssl.SSLContext, host: str) -> None:
     listener = await asyncio.start_server(
         lambda _, writer: writer.close(), "127.0.0.1", 0, ssl=server.create_server_context()
     )
@@ -32,35 +32,35 @@ async def handshake(server: KeyPair, client: ssl.SSLContext, host: str) -> None:
 
 
 @pytest.mark.parametrize("host", ["127.0.0.1", "localhost"])
-async def test_a_strict_client_trusts_it(host: str) -> None:
-    made = KeyPair.create_self_signed("127.0.0.1")
-    context = create_client_context(made)
+async def test_strict_client_trusts_self_signed_certificate(host: str) -> None:
+    key_pair = KeyPair.create_self_signed("127.0.0.1")
+    context = create_client_context(key_pair)
     context.verify_flags |= ssl.VerifyFlags.VERIFY_X509_STRICT
-    await handshake(made, context, host)
+    await perform_handshake(key_pair, context, host)
 
 
-async def test_another_name_or_another_certificate_is_refused() -> None:
-    made, other = KeyPair.create_self_signed("127.0.0.1"), KeyPair.create_self_signed("127.0.0.1")
+async def test_wrong_host_name_or_certificate_is_rejected() -> None:
+    key_pair, other = KeyPair.create_self_signed("127.0.0.1"), KeyPair.create_self_signed("127.0.0.1")
     with pytest.raises(ssl.SSLCertVerificationError, match="not valid for"):
-        await handshake(made, create_client_context(made), "example.com")
+        await perform_handshake(key_pair, create_client_context(key_pair), "example.com")
     with pytest.raises(ssl.SSLCertVerificationError):
-        await handshake(made, create_client_context(other), "127.0.0.1")
+        await perform_handshake(key_pair, create_client_context(other), "127.0.0.1")
 
 
-async def test_clients_and_servers_of_one_authority_know_each_other() -> None:
+async def test_client_trusts_only_matching_certificates_of_its_authority() -> None:
     authority = CertificateAuthority()
     server = authority.issue(["127.0.0.1", "zk-0.zk"])
     client = ssl.create_default_context(cadata=authority.certificate)
     client.verify_flags |= ssl.VerifyFlags.VERIFY_X509_STRICT
     for host in ("127.0.0.1", "zk-0.zk"):
-        await handshake(server, client, host)
+        await perform_handshake(server, client, host)
     with pytest.raises(ssl.SSLCertVerificationError, match="not valid for"):
-        await handshake(server, client, "zk-1.zk")
+        await perform_handshake(server, client, "zk-1.zk")
     with pytest.raises(ssl.SSLCertVerificationError):
-        await handshake(CertificateAuthority().issue(["127.0.0.1"]), client, "127.0.0.1")
+        await perform_handshake(CertificateAuthority().issue(["127.0.0.1"]), client, "127.0.0.1")
 
 
-async def test_a_non_ascii_host_does_not_prevent_a_certificate_for_the_others() -> None:
+async def test_non_ascii_host_does_not_prevent_certificate_for_other_hosts() -> None:
     authority = CertificateAuthority()
     server = authority.issue(["zk-\u00e4.zk", "127.0.0.1"])
-    await handshake(server, ssl.create_default_context(cadata=authority.certificate), "127.0.0.1")
+    await perform_handshake(server, ssl.create_default_context(cadata=authority.certificate), "127.0.0.1")

@@ -1,4 +1,4 @@
-"""The cluster as a whole, without members and so without Java; with them it is tried in tests/scenarios."""
+"""Tests of the whole demo cluster without members, and therefore without Java. tests/scenarios covers members."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ import yaml
 from tests.deadline import DEADLINE
 from zktui.cli import bootstrap, main, parser
 from zktui.cli.demo_launcher import launch_demo
-from zktui.demo import __main__ as program
+from zktui.demo import __main__ as demo_main
 from zktui.demo.apiserver.eviction import evict
 from zktui.demo.apiserver.request_info import DeleteOptions
 from zktui.demo.cluster import DemoCluster, load_manifest
@@ -28,48 +28,48 @@ from zktui.demo.storage.resources import RESOURCES_BY_KIND
 from zktui.demo.storage.unstructured import is_ready
 from zktui.util import terminal
 
-CONTAINER = {"containers": [{"name": "c", "image": "busybox:1", "command": ["sleep", "600"]}]}
+SLEEP_POD_SPEC = {"containers": [{"name": "c", "image": "busybox:1", "command": ["sleep", "600"]}]}
 
 
 @pytest.fixture(autouse=True)
-def no_java(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    def find(_progress: zk_distribution.ProgressCallback) -> ZooKeeperDistribution:
+def stub_distribution(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
+    def find_distribution(_progress: zk_distribution.ProgressCallback) -> ZooKeeperDistribution:
         return ZooKeeperDistribution(Path("/bin/false"), "", "3.9.4")
 
-    monkeypatch.setattr(zk_distribution, "find_distribution", find)
+    monkeypatch.setattr(zk_distribution, "find_distribution", find_distribution)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
 
 
-async def test_a_cluster_serves_inside_its_context_and_nothing_is_left_after_it(tmp_path: Path):
-    told: list[str] = []
+async def test_cluster_serves_inside_context_and_cleans_up_on_exit(tmp_path: Path):
+    messages: list[str] = []
     kubeconfig = tmp_path / "new" / "kubeconfig"
-    cluster = DemoCluster(nodes=2, members=0, on_progress=told.append)
+    cluster = DemoCluster(nodes=2, members=0, on_progress=messages.append)
     async with cluster:
         nodes = cluster.store.list("nodes")[0]
         assert [node["metadata"]["name"] for node in nodes] == ["node-1", "node-2"]
         assert all(is_ready(node) for node in nodes)
         await cluster.wait_ready(1)
         cluster.write_kubeconfig(kubeconfig)
-        assert len(_clusters(tmp_path)) == 1
+        assert len(_list_state_dirs(tmp_path)) == 1
         written = yaml.safe_load(kubeconfig.read_text())
         assert kubeconfig.stat().st_mode & 0o777 == 0o600
     assert not kubeconfig.exists(), "it would lead nowhere"
     assert written["current-context"] == "zktui-demo"
     assert written["contexts"][0]["context"]["namespace"] == "default"
-    assert any(line.startswith("Kubernetes API on https://127.0.0.1:") for line in told)
-    assert _clusters(tmp_path) == []
+    assert any(line.startswith("Kubernetes API on https://127.0.0.1:") for line in messages)
+    assert _list_state_dirs(tmp_path) == []
     with pytest.raises(AssertionError, match="not running"):
         cluster.build_kubeconfig()
 
 
-async def test_another_clusters_kubeconfig_is_never_overwritten_nor_removed(tmp_path: Path):
-    mine, notes, old, empty = (tmp_path / name for name in ("config", "notes", "old", "empty"))
-    mine.write_text("current-context: prod\n")
+async def test_foreign_kubeconfig_is_never_overwritten_or_removed(tmp_path: Path):
+    foreign, notes, old, empty = (tmp_path / name for name in ("config", "notes", "old", "empty"))
+    foreign.write_text("current-context: prod\n")
     notes.write_bytes(b"\xff\xfe: not text")
     old.write_text("current-context: zktui-demo\n")
     empty.touch()
     async with DemoCluster(nodes=1, members=0) as cluster:
-        for path in (mine, notes):
+        for path in (foreign, notes):
             with pytest.raises(NotWritableError, match=f"{path}.*choose another with --write-kubeconfig"):
                 cluster.write_kubeconfig(path)
         for path in (old, empty):
@@ -77,64 +77,64 @@ async def test_another_clusters_kubeconfig_is_never_overwritten_nor_removed(tmp_
             assert "127.0.0.1" in path.read_text()
         empty.write_text("current-context: prod\n")
     assert not old.exists()
-    assert (mine.read_text(), empty.read_text()) == ("current-context: prod\n",) * 2
+    assert (foreign.read_text(), empty.read_text()) == ("current-context: prod\n",) * 2
     assert notes.exists()
     assert not (tmp_path / ".config.new").exists()
 
 
-async def test_two_clusters_live_side_by_side(tmp_path: Path):
-    async with DemoCluster(nodes=1, members=0) as one, DemoCluster(nodes=1, members=0) as other:
+async def test_two_clusters_run_side_by_side(tmp_path: Path):
+    async with DemoCluster(nodes=1, members=0) as first, DemoCluster(nodes=1, members=0) as second:
         addresses = [
-            entry.store.get("nodes", "", "node-1")["status"]["addresses"][0]["address"] for entry in (one, other)
+            cluster.store.get("nodes", "", "node-1")["status"]["addresses"][0]["address"] for cluster in (first, second)
         ]
         assert addresses[0] != addresses[1]
-        assert one.server.url != other.server.url
-    assert _clusters(tmp_path) == []
+        assert first.server.url != second.server.url
+    assert _list_state_dirs(tmp_path) == []
 
 
-async def test_a_failure_while_starting_leaves_nothing_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
-    def broken() -> None:
+async def test_failed_start_leaves_nothing_behind(tmp_path: Path, monkeypatch: pytest.MonkeyPatch):
+    def fail_to_load() -> None:
         raise RuntimeError("no manifest")
 
-    monkeypatch.setattr("zktui.demo.cluster.load_manifest", broken)
+    monkeypatch.setattr("zktui.demo.cluster.load_manifest", fail_to_load)
     with pytest.raises(RuntimeError, match="no manifest"):
         async with DemoCluster():
             pass
-    assert _clusters(tmp_path) == []
+    assert _list_state_dirs(tmp_path) == []
 
 
-async def test_pods_asleep_are_looked_at_drained_and_have_no_processes():
+async def test_fake_pods_are_ready_evictable_and_on_separate_nodes():
     async with DemoCluster(nodes=260, members=0, fake_pods=1000) as cluster:
         pods = cluster.store.list("pods", "sleeping")[0]
         assert len(pods) == 1000 and all(map(is_ready, pods))
-        on_nodes = Counter(pod["spec"]["nodeName"] for pod in pods)
-        assert on_nodes == {f"node-{number}": 100 for number in range(251, 261)}, "where no real pod would go"
+        pods_per_node = Counter(pod["spec"]["nodeName"] for pod in pods)
+        assert pods_per_node == {f"node-{number}": 100 for number in range(251, 261)}, "where no real pod would go"
         name, node = pods[0]["metadata"]["name"], pods[0]["spec"]["nodeName"]
         evict(cluster.store, "sleeping", name, DeleteOptions())
-        await until(lambda: cluster.store.find("pods", "sleeping", name) is None)
-        cluster.store.create("pods", {"metadata": {"name": "real"}, "spec": CONTAINER})
-        await until(lambda: cluster.store.get("pods", "default", "real")["spec"].get("nodeName"))
+        await wait_until(lambda: cluster.store.find("pods", "sleeping", name) is None)
+        cluster.store.create("pods", {"metadata": {"name": "real"}, "spec": SLEEP_POD_SPEC})
+        await wait_until(lambda: cluster.store.get("pods", "default", "real")["spec"].get("nodeName"))
         assert cluster.store.get("pods", "default", "real")["spec"]["nodeName"] != node
 
 
-async def until(met: Callable[[], object]) -> None:
+async def wait_until(predicate: Callable[[], object]) -> None:
     async with asyncio.timeout(DEADLINE):
-        while not met():  # noqa: ASYNC110 - a test looks from outside
+        while not predicate():  # noqa: ASYNC110 - the test can only poll
             await asyncio.sleep(0.01)
 
 
-def _clusters(folder: Path) -> list[Path]:
-    return list(folder.glob("zktui-demo-*"))
+def _list_state_dirs(directory: Path) -> list[Path]:
+    return list(directory.glob("zktui-demo-*"))
 
 
-def test_every_object_of_the_manifest_is_served():
+def test_every_manifest_kind_is_served():
     kinds = [entry["kind"] for entry in load_manifest()]
     assert kinds == ["Service", "Service", "PodDisruptionBudget", "ConfigMap", "StatefulSet"]
     assert all((entry["apiVersion"], entry["kind"]) in RESOURCES_BY_KIND for entry in load_manifest())
 
 
-@pytest.mark.parametrize(("number", "code"), [(signal.SIGTERM, 0), (signal.SIGINT, 130), (signal.SIGHUP, 130)])
-def test_the_program_ends_by_a_signal_with_its_exit_code(tmp_path: Path, number: signal.Signals, code: int):
+@pytest.mark.parametrize(("signum", "code"), [(signal.SIGTERM, 0), (signal.SIGINT, 130), (signal.SIGHUP, 130)])
+def test_signal_stops_demo_with_matching_exit_code(tmp_path: Path, signum: signal.Signals, code: int):
     kubeconfig = tmp_path / "kubeconfig"
     java = tmp_path / "bin" / "java"
     java.parent.mkdir()
@@ -148,81 +148,86 @@ def test_the_program_ends_by_a_signal_with_its_exit_code(tmp_path: Path, number:
         "TMPDIR": str(tmp_path),
     }
     command = [sys.executable, "-m", "zktui.demo", "--serve", "--members", "0", "--write-kubeconfig", str(kubeconfig)]
-    with subprocess.Popen(command, env=environ, stdout=subprocess.PIPE, text=True) as program:
-        assert program.stdout is not None
-        for line in program.stdout:
+    with subprocess.Popen(command, env=environ, stdout=subprocess.PIPE, text=True) as process:
+        assert process.stdout is not None
+        for line in process.stdout:
             if line.startswith("kubectl --kubeconfig"):
                 break
         assert kubeconfig.exists()
-        program.send_signal(number)
-        assert "nothing is left running" in program.stdout.read()
-        assert program.wait(DEADLINE) == code
+        process.send_signal(signum)
+        assert "nothing is left running" in process.stdout.read()
+        assert process.wait(DEADLINE) == code
     assert not kubeconfig.exists(), "it would lead nowhere"
-    assert _clusters(tmp_path) == []
+    assert _list_state_dirs(tmp_path) == []
 
 
-def test_the_interactive_demo_writes_a_kubeconfig_for_others_too(
+def test_interactive_demo_writes_requested_kubeconfig(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ):
-    asked: list[Sequence[str]] = []
+    calls: list[Sequence[str]] = []
 
-    def run(_settings: object, options: Sequence[str]) -> int:
-        asked.append(options)
+    def run_demo(_settings: object, options: Sequence[str]) -> int:
+        calls.append(options)
         return 0
 
     monkeypatch.setattr(terminal, "find_terminal_error", str)
-    monkeypatch.setattr(bootstrap, "run_demo", run)
+    monkeypatch.setattr(bootstrap, "run_demo", run_demo)
     kubeconfig = tmp_path / "for-kubectl"
     assert main.main(["demo", "--nodes", "1", "--members", "0", "--write-kubeconfig", str(kubeconfig)]) == 0
-    with launch_demo(asked[0]) as own:
-        assert yaml.safe_load(kubeconfig.read_text()) == yaml.safe_load(own.read_text())
+    with launch_demo(calls[0]) as own_kubeconfig:
+        assert yaml.safe_load(kubeconfig.read_text()) == yaml.safe_load(own_kubeconfig.read_text())
     assert not kubeconfig.exists()
-    told = capsys.readouterr().out
-    assert f"kubectl --kubeconfig {kubeconfig} get pods" in told
-    assert str(own) not in told
+    stdout = capsys.readouterr().out
+    assert f"kubectl --kubeconfig {kubeconfig} get pods" in stdout
+    assert str(own_kubeconfig) not in stdout
 
 
 @pytest.mark.parametrize(
-    ("options", "words"),
+    ("options", "message"),
     [
         (("--write-kubeconfig", "{file}/kubeconfig"), "the kubeconfig can't be written to {file}"),
         (("--keep", "{file}"), "the members' disks can't be made in {file}"),
     ],
 )
-def test_what_can_not_be_written_is_one_sentence_and_exit_code_2(
-    tmp_path: Path, options: tuple[str, str], words: str, capsys: pytest.CaptureFixture[str]
+def test_unwritable_path_prints_one_line_and_exits_2(
+    tmp_path: Path, options: tuple[str, str], message: str, capsys: pytest.CaptureFixture[str]
 ):
     file = tmp_path / "file"
     file.touch()
-    assert program.main(["--serve", "--members", "0", options[0], options[1].format(file=file)]) == 2
-    told = capsys.readouterr().err
-    assert told.startswith(f"zktui demo: {words.format(file=file)}")
-    assert options[0] in told
-    assert told.count("\n") == 1
-    assert _clusters(tmp_path) == []
+    assert demo_main.main(["--serve", "--members", "0", options[0], options[1].format(file=file)]) == 2
+    stderr = capsys.readouterr().err
+    assert stderr.startswith(f"zktui demo: {message.format(file=file)}")
+    assert options[0] in stderr
+    assert stderr.count("\n") == 1
+    assert _list_state_dirs(tmp_path) == []
 
 
-def test_options_that_make_no_sense_are_one_sentence(capsys: pytest.CaptureFixture[str]):
-    with pytest.raises(SystemExit) as ended:
-        program.main(["--nodes", "5001"])
-    assert ended.value.code == 2
-    told = "zktui demo: argument --nodes: 5001 is not between 1 and 5000. Try: zktui demo --help\n"
-    assert capsys.readouterr().err == told
+def test_invalid_option_prints_one_line_and_exits_2(capsys: pytest.CaptureFixture[str]):
+    with pytest.raises(SystemExit) as caught:
+        demo_main.main(["--nodes", "5001"])
+    assert caught.value.code == 2
+    expected = "zktui demo: argument --nodes: 5001 is not between 1 and 5000. Try: zktui demo --help\n"
+    assert capsys.readouterr().err == expected
 
 
-def test_what_the_cluster_s_own_program_takes_zktui_demo_takes_too(monkeypatch: pytest.MonkeyPatch):
-    theirs = {action.dest for action in program.build_parser()._actions} - {"help", "until_eof", "jsonl", "prepare"}
-    given = parser.build_parser().parse_args(["demo", "--contain", "emulation"])
-    assert theirs <= set(vars(given))
-    passed: list[str] = []
-    monkeypatch.setattr(bootstrap, "serve_demo", passed.extend)
+def test_zktui_demo_accepts_and_forwards_demo_module_options(monkeypatch: pytest.MonkeyPatch):
+    demo_options = {action.dest for action in demo_main.build_parser()._actions} - {
+        "help",
+        "until_eof",
+        "jsonl",
+        "prepare",
+    }
+    args = parser.build_parser().parse_args(["demo", "--contain", "emulation"])
+    assert demo_options <= set(vars(args))
+    forwarded: list[str] = []
+    monkeypatch.setattr(bootstrap, "serve_demo", forwarded.extend)
     main.main(["demo", "--serve", "--contain", "emulation"])
-    assert "--contain emulation" in " ".join(passed)
+    assert "--contain emulation" in " ".join(forwarded)
 
 
-def test_a_missing_java_is_one_sentence_and_exit_code_2(tmp_path: Path):
+def test_missing_java_exits_2_without_traceback(tmp_path: Path):
     environ = {**os.environ, "JAVA_HOME": str(tmp_path)}
-    ran = subprocess.run(
+    result = subprocess.run(
         [sys.executable, "-m", "zktui.demo", "--serve"],
         env=environ,
         capture_output=True,
@@ -230,6 +235,6 @@ def test_a_missing_java_is_one_sentence_and_exit_code_2(tmp_path: Path):
         timeout=DEADLINE,
         check=False,
     )
-    assert ran.returncode == 2
-    assert "Install a JDK 11 or later" in ran.stderr
-    assert "Traceback" not in ran.stderr
+    assert result.returncode == 2
+    assert "Install a JDK 11 or later" in result.stderr
+    assert "Traceback" not in result.stderr

@@ -1,4 +1,4 @@
-"""What can be broken in a rehearsal, part by part; tests/embedded/test_break.py breaks a whole cluster."""
+"""Tests of each demo fault in isolation. tests/embedded/test_break.py injects faults into a whole cluster."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ import yaml
 
 from tests.deadline import DEADLINE
 from zktui.cli.demo_launcher import DemoFaultInjector
-from zktui.demo import __main__ as program
+from zktui.demo import __main__ as demo_main
 from zktui.demo import fault_api, fault_client
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.controllers.node_lifecycle import OUT_OF_SERVICE_TAINT, NodeLifecycleController
@@ -33,15 +33,15 @@ from zktui.demo.storage.store import ObjectStore
 from zktui.demo.storage.unstructured import find_condition, get_list
 from zktui.util.errors import ZktuiError
 
-# -- a cut network -----------------------------------------------------------------------------------------
+# -- network partitions --
 
-PEER = """
+CLIENT_SCRIPT = """
 import socket, sys, time
 held = [socket.create_connection(("127.0.0.1", int(port))) for port in sys.argv[1:]]
 print("connected", flush=True)
 time.sleep(60)
 """
-JUDGE = """
+SERVER_SCRIPT = """
 import socket
 listening = socket.create_server(("127.0.0.1", 0))
 print(listening.getsockname()[1], flush=True)
@@ -53,45 +53,45 @@ print("cut" if connection.recv(1) == b"" else "data", flush=True)
 @pytest.mark.skipif(
     not network_partition.is_supported(), reason="only Linux 5.6 and later lets us have a child's sockets"
 )
-async def test_a_cut_process_loses_its_connections_to_others_and_keeps_those_to_us() -> None:
-    guard = ProcessSupervisor()
-    ours = socket.create_server(("127.0.0.1", 0))
+async def test_cut_connections_closes_all_except_those_to_this_process() -> None:
+    supervisor = ProcessSupervisor()
+    listener = socket.create_server(("127.0.0.1", 0))
     try:
-        other = await guard.spawn([sys.executable, "-c", JUDGE])
-        said = aiter(other.iter_lines())
-        port = (await anext(said)).decode()
-        peer = await guard.spawn([sys.executable, "-c", PEER, port, str(ours.getsockname()[1])])
-        assert await anext(aiter(peer.iter_lines())) == b"connected"
-        mine, _ = ours.accept()
-        assert network_partition.cut_connections(peer.pid) == 1
-        assert await asyncio.wait_for(anext(said), DEADLINE) == b"cut"
-        mine.setblocking(False)
+        server = await supervisor.spawn([sys.executable, "-c", SERVER_SCRIPT])
+        lines = aiter(server.iter_lines())
+        port = (await anext(lines)).decode()
+        client = await supervisor.spawn([sys.executable, "-c", CLIENT_SCRIPT, port, str(listener.getsockname()[1])])
+        assert await anext(aiter(client.iter_lines())) == b"connected"
+        own_connection, _ = listener.accept()
+        assert network_partition.cut_connections(client.pid) == 1
+        assert await asyncio.wait_for(anext(lines), DEADLINE) == b"cut"
+        own_connection.setblocking(False)
         with pytest.raises(BlockingIOError):
-            mine.recv(1)
-        assert network_partition.cut_connections(peer.pid) in (0, 1), (
+            own_connection.recv(1)
+        assert network_partition.cut_connections(client.pid) in (0, 1), (
             "what is shut already counts no more once it is gone"
         )
-        mine.close()
+        own_connection.close()
     finally:
-        ours.close()
-        await guard.close()
+        listener.close()
+        await supervisor.close()
 
 
-async def test_a_process_that_is_gone_can_t_be_cut() -> None:
-    guard = ProcessSupervisor()
-    child = await guard.spawn(["true"])
+async def test_cut_connections_raises_for_exited_process() -> None:
+    supervisor = ProcessSupervisor()
+    child = await supervisor.spawn(["true"])
     await child.wait()
     with pytest.raises(OSError):
         network_partition.cut_connections(child.pid)
-    await guard.close()
+    await supervisor.close()
 
 
-# -- lost nodes ----------------------------------------------------------------------------------------------
+# -- unreachable nodes --
 
 
-def renewed(store: ObjectStore, seconds_ago: float) -> None:
-    when = (datetime.now(UTC) - timedelta(seconds=seconds_ago)).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-    spec = {"holderIdentity": "node-1", "renewTime": when, "leaseDurationSeconds": 40}
+def renew_lease(store: ObjectStore, seconds_ago: float) -> None:
+    renew_time = (datetime.now(UTC) - timedelta(seconds=seconds_ago)).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+    spec = {"holderIdentity": "node-1", "renewTime": renew_time, "leaseDurationSeconds": 40}
     if store.find(LEASES, LEASE_NAMESPACE, "node-1") is None:
         metadata = {"name": "node-1", "namespace": LEASE_NAMESPACE}
         store.create(LEASES, {"metadata": metadata, "spec": spec})
@@ -100,73 +100,73 @@ def renewed(store: ObjectStore, seconds_ago: float) -> None:
 
 
 @pytest.fixture
-def watched(store: ObjectStore) -> NodeLifecycleController:
+def node_lifecycle(store: ObjectStore) -> NodeLifecycleController:
     store.create("namespaces", {"metadata": {"name": LEASE_NAMESPACE}})
     return NodeLifecycleController(store, EventRecorder(store))
 
 
-def taints(store: ObjectStore) -> set[tuple[str, str]]:
-    return {(one["key"], one["effect"]) for one in get_list(store.get("nodes", "", "node-1"), "spec", "taints")}
+def get_taints(store: ObjectStore) -> set[tuple[str, str]]:
+    return {(taint["key"], taint["effect"]) for taint in get_list(store.get("nodes", "", "node-1"), "spec", "taints")}
 
 
-def ready(store: ObjectStore, resource: str, namespace: str, name: str) -> str:
-    found = find_condition(store.get(resource, namespace, name), "Ready")
-    assert found is not None
-    return found["status"]
+def get_ready_status(store: ObjectStore, resource: str, namespace: str, name: str) -> str:
+    condition = find_condition(store.get(resource, namespace, name), "Ready")
+    assert condition is not None
+    return condition["status"]
 
 
-async def test_a_silent_node_is_unknown_and_its_pods_are_not_ready(
-    store: ObjectStore, watched: NodeLifecycleController
+async def test_node_with_stale_lease_is_unknown_and_its_pods_are_unready(
+    store: ObjectStore, node_lifecycle: NodeLifecycleController
 ) -> None:
-    renewed(store, 49)
-    watched.reconcile()
-    assert ready(store, "nodes", "", "node-1") == "True"
-    renewed(store, 51)
-    watched.reconcile()
-    watched.reconcile()
-    assert ready(store, "nodes", "", "node-1") == "Unknown"
-    assert taints(store) == {("node.kubernetes.io/unreachable", effect) for effect in ("NoSchedule", "NoExecute")}
-    assert ready(store, "pods", "default", "zk-0") == "False"
-    assert ready(store, "pods", "default", "zk-1") == "True"
+    renew_lease(store, 49)
+    node_lifecycle.reconcile()
+    assert get_ready_status(store, "nodes", "", "node-1") == "True"
+    renew_lease(store, 51)
+    node_lifecycle.reconcile()
+    node_lifecycle.reconcile()
+    assert get_ready_status(store, "nodes", "", "node-1") == "Unknown"
+    assert get_taints(store) == {("node.kubernetes.io/unreachable", effect) for effect in ("NoSchedule", "NoExecute")}
+    assert get_ready_status(store, "pods", "default", "zk-0") == "False"
+    assert get_ready_status(store, "pods", "default", "zk-1") == "True"
     assert "deletionTimestamp" not in store.get("pods", "default", "zk-0")["metadata"], "it may stay for five minutes"
-    renewed(store, 1)
-    watched.reconcile()
-    assert ready(store, "nodes", "", "node-1") == "True"
-    assert taints(store) == set()
+    renew_lease(store, 1)
+    node_lifecycle.reconcile()
+    assert get_ready_status(store, "nodes", "", "node-1") == "True"
+    assert get_taints(store) == set()
 
 
-async def test_after_five_minutes_its_pods_are_deleted_and_wait_for_their_kubelet(
-    store: ObjectStore, watched: NodeLifecycleController
+async def test_unreachable_node_pods_terminate_after_five_minutes(
+    store: ObjectStore, node_lifecycle: NodeLifecycleController
 ) -> None:
-    renewed(store, 400)
-    watched.reconcile()
-    old = (datetime.now(UTC) - timedelta(seconds=301)).strftime("%Y-%m-%dT%H:%M:%SZ")
+    renew_lease(store, 400)
+    node_lifecycle.reconcile()
+    time_added = (datetime.now(UTC) - timedelta(seconds=301)).strftime("%Y-%m-%dT%H:%M:%SZ")
 
-    def age(node: dict[str, Any]) -> None:
+    def backdate_taints(node: dict[str, Any]) -> None:
         for taint in node["spec"]["taints"]:
-            taint["timeAdded"] = old
+            taint["timeAdded"] = time_added
 
-    store.modify("nodes", "", "node-1", age)
-    watched.reconcile()
+    store.modify("nodes", "", "node-1", backdate_taints)
+    node_lifecycle.reconcile()
     assert "deletionTimestamp" in store.get("pods", "default", "zk-0")["metadata"]
-    told = [event["reason"] for event in store.list("events", "default")[0]]
-    assert told.count("TaintManagerEviction") == 1
-    # Whoever knows that the machine is off may say so.
+    reasons = [event["reason"] for event in store.list("events", "default")[0]]
+    assert reasons.count("TaintManagerEviction") == 1
+    # The out-of-service taint declares that the machine is off, so the pod is removed without its kubelet.
     store.modify(
         "nodes",
         "",
         "node-1",
         lambda node: node["spec"]["taints"].append({"key": OUT_OF_SERVICE_TAINT, "value": "x", "effect": "NoExecute"}),
     )
-    watched.reconcile()
+    node_lifecycle.reconcile()
     assert store.find("pods", "default", "zk-0") is None
 
 
 # -- the API server --------------------------------------------------------------------------------------------
 
 
-class NoKubelet:
-    """Runs nothing."""
+class FakeKubelet:
+    """A kubelet that runs no pods and only tracks stopped nodes."""
 
     def __init__(self) -> None:
         self.stopped_nodes: set[str] = set()
@@ -180,58 +180,62 @@ class NoKubelet:
 
 @pytest.fixture
 async def faults(store: ObjectStore, server: ApiServer) -> FaultManager:
-    made = FaultManager(store, NoKubelet(), server)  # pyright: ignore[reportArgumentType] - as much of one as it takes here
-    server.control_handler = fault_api.make_handler(made)
-    return made
+    manager = FaultManager(store, FakeKubelet(), server)  # pyright: ignore[reportArgumentType] - partial fake
+    server.control_handler = fault_api.make_handler(manager)
+    return manager
 
 
-async def test_an_api_server_that_fails_and_one_that_stalls(
-    faults: FaultManager, call: Callable[..., Any], http: aiohttp.ClientSession
+async def test_fail_api_and_stall_api_until_repaired(
+    faults: FaultManager, api_call: Callable[..., Any], http: aiohttp.ClientSession
 ) -> None:
     assert await faults.inject("fail-api", "60") == "the API server fails for 60 s"
-    code, status = await call("GET", "/api/v1/nodes")
+    code, status = await api_call("GET", "/api/v1/nodes")
     assert (code, status["reason"]) == (500, "InternalError")
     await faults.inject("stall-api", "60")
     with pytest.raises(TimeoutError):
         async with asyncio.timeout(0.3):
-            await call("GET", "/api/v1/nodes")
+            await api_call("GET", "/api/v1/nodes")
     async with http.post(CONTROL_PATH, json={"mend": True}) as reply:
         assert await reply.json() == {"done": "all is whole again"}
-    assert (await call("GET", "/api/v1/nodes"))[0] == 200
+    assert (await api_call("GET", "/api/v1/nodes"))[0] == 200
 
 
-async def test_an_api_server_that_restarts(faults: FaultManager, call: Callable[..., Any], store: ObjectStore) -> None:
+async def test_restart_api_drops_connections_and_watch_history(
+    faults: FaultManager, api_call: Callable[..., Any], store: ObjectStore
+) -> None:
     before = store.version
     store.modify("nodes", "", "node-1", lambda node: node["metadata"].update(labels={"a": "b"}))
     await faults.inject("restart-api", "0.2")
     await asyncio.sleep(0)
     with pytest.raises(aiohttp.ClientError):
         while True:
-            await call("GET", "/api/v1/nodes")
+            await api_call("GET", "/api/v1/nodes")
     async with asyncio.timeout(DEADLINE):
         while True:
             try:
-                code, _ = await call("GET", "/api/v1/nodes")
+                code, _ = await api_call("GET", "/api/v1/nodes")
             except aiohttp.ClientError:
                 await asyncio.sleep(0.05)
                 continue
             break
     assert code == 200
-    code, status = await call("GET", f"/api/v1/nodes?resourceVersion={before}&resourceVersionMatch=Exact")
+    code, status = await api_call("GET", f"/api/v1/nodes?resourceVersion={before}&resourceVersionMatch=Exact")
     assert (code, status["reason"]) == (410, "Expired")
     await faults.close()
 
 
-async def test_asked_over_http_and_refused(faults: FaultManager, http: aiohttp.ClientSession) -> None:
+async def test_control_endpoint_injects_faults_and_rejects_bad_requests(
+    faults: FaultManager, http: aiohttp.ClientSession
+) -> None:
     async with http.get(CONTROL_PATH) as reply:
-        told = await reply.json()
-    assert told["nodes"] == ["node-1", "node-2", "node-3", "node-4"]
-    assert {one["name"] for one in told["faults"]} >= {"stop-node", "cut-member", "kill-member", "restart-api"}
+        status = await reply.json()
+    assert status["nodes"] == ["node-1", "node-2", "node-3", "node-4"]
+    assert {fault["name"] for fault in status["faults"]} >= {"stop-node", "cut-member", "kill-member", "restart-api"}
     async with http.post(CONTROL_PATH, json={"break": "stop-node", "target": "node-1"}) as reply:
         assert "node-1 is stopped" in (await reply.json())["done"]
     async with http.get(CONTROL_PATH) as reply:
         assert (await reply.json())["broken"]["stopped"] == ["node-1"]
-    for body, words in (
+    for body, message in (
         ({"break": "stop-node", "target": "node-1"}, "stopped already"),
         ({"break": "start-node", "target": "node-2"}, "node-2 runs"),
         ({"break": "nonsense"}, "nonsense is no fault"),
@@ -240,19 +244,19 @@ async def test_asked_over_http_and_refused(faults: FaultManager, http: aiohttp.C
     ):
         async with http.post(CONTROL_PATH, json=body) as reply:
             assert reply.status == 400
-            assert words in (await reply.json())["message"]
+            assert message in (await reply.json())["message"]
     with pytest.raises(ApiError, match="not found"):
         await faults.inject("stop-node", "node-9")
     async with http.get(CONTROL_PATH, headers={"Authorization": "Bearer wrong"}) as reply:
         assert reply.status == 401
 
 
-async def test_asked_by_its_kubeconfig(
+async def test_fault_client_connects_through_kubeconfig(
     faults: FaultManager, kubeconfig: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     assert faults.build_status()["broken"]["api"] == ""
-    found = await asyncio.to_thread(fault_client.call_fault_api, kubeconfig)
-    assert found["nodes"][0] == "node-1"
+    status = await asyncio.to_thread(fault_client.call_fault_api, kubeconfig)
+    assert status["nodes"][0] == "node-1"
     with pytest.raises(fault_client.FaultApiError, match="nonsense is no fault"):
         await asyncio.to_thread(fault_client.call_fault_api, kubeconfig, {"break": "nonsense"})
     other = tmp_path / "other"
@@ -261,29 +265,29 @@ async def test_asked_by_its_kubeconfig(
         fault_client.call_fault_api(other)
     with pytest.raises(fault_client.FaultApiError, match="gone can't be read: No such file or directory; say with"):
         fault_client.call_fault_api(tmp_path / "gone")
-    ended = yaml.safe_load(await asyncio.to_thread(kubeconfig.read_text))
-    ended["clusters"][0]["cluster"]["server"] = "https://127.0.0.1:1"
-    other.write_text(json.dumps(ended))
+    unreachable = yaml.safe_load(await asyncio.to_thread(kubeconfig.read_text))
+    unreachable["clusters"][0]["cluster"]["server"] = "https://127.0.0.1:1"
+    other.write_text(json.dumps(unreachable))
     with pytest.raises(fault_client.FaultApiError, match="does not answer: Connection refused; it may have ended"):
         fault_client.call_fault_api(other)
     assert os.environ.get("KUBECONFIG") != str(other)
     monkeypatch.setenv("KUBECONFIG", f"{kubeconfig}{os.pathsep}{other}")
-    assert await asyncio.to_thread(program.main, ["--break", "list"]) == 0, "the first of several files"
+    assert await asyncio.to_thread(demo_main.main, ["--break", "list"]) == 0, "the first of several files"
 
 
-async def test_as_the_program_s_menu_has_it(faults: FaultManager, kubeconfig: Path) -> None:
-    demo = DemoFaultInjector(kubeconfig)
-    found, broken = await demo.list_choices()
-    assert broken == ""
-    assert {one.name for one in found} >= {"nothing", "stop-node", "kill-member", "restart-api"}
-    assert "start-node" not in {one.name for one in found}, "none is stopped"
-    stop = next(one for one in found if (one.name, one.target) == ("stop-node", "node-1"))
-    assert (await demo.apply(stop)).startswith("node-1 is stopped")
-    found, broken = await demo.list_choices()
-    assert broken == "stopped node-1"
-    assert [one.target for one in found if one.name == "start-node"] == ["node-1"]
+async def test_fault_injector_lists_and_applies_choices(faults: FaultManager, kubeconfig: Path) -> None:
+    injector = DemoFaultInjector(kubeconfig)
+    choices, active_faults = await injector.list_choices()
+    assert active_faults == ""
+    assert {choice.name for choice in choices} >= {"nothing", "stop-node", "kill-member", "restart-api"}
+    assert "start-node" not in {choice.name for choice in choices}, "none is stopped"
+    stop_node = next(choice for choice in choices if (choice.name, choice.target) == ("stop-node", "node-1"))
+    assert (await injector.apply(stop_node)).startswith("node-1 is stopped")
+    choices, active_faults = await injector.list_choices()
+    assert active_faults == "stopped node-1"
+    assert [choice.target for choice in choices if choice.name == "start-node"] == ["node-1"]
     with pytest.raises(ZktuiError, match="node-1 is stopped already"):
-        await demo.apply(stop)
-    whole = next(one for one in found if one.name == "nothing")
-    assert await demo.apply(whole) == "all is whole again"
+        await injector.apply(stop_node)
+    repair = next(choice for choice in choices if choice.name == "nothing")
+    assert await injector.apply(repair) == "all is whole again"
     assert faults.build_status()["broken"]["stopped"] == []

@@ -1,13 +1,15 @@
+"""Fixtures for the log tests."""
+
 from __future__ import annotations
 
 import pytest
 
-from tests.ui.fakes import World
+from tests.ui.fakes import FakeWorld
 
 
 @pytest.fixture
-async def world() -> World:
+async def world() -> FakeWorld:
     """A healthy three-member ensemble on four nodes."""
-    made = World()
-    made.ensemble()
-    return made
+    world = FakeWorld()
+    world.set_ensemble()
+    return world

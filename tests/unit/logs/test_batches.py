@@ -1,4 +1,4 @@
-"""Whole batches take short cuts. They have to end where the long way does."""
+"""Tests that the fast paths for whole batches give the same results as the line-by-line paths."""
 
 import random
 
@@ -10,11 +10,14 @@ from zktui.logs.filter import LogFilter
 from zktui.logs.merge import LineKeyer
 from zktui.logs.pattern import SearchQuery
 
-HEAD = "2026-01-01 00:00:00,000 - INFO  [main] - "
-TEXTS = [f"{HEAD}plain", f"{HEAD}needle", f"{HEAD}Processing ruok command from /a"] * 4 + ["\tat needle", "bare"]
+LINE_PREFIX = "2026-01-01 00:00:00,000 - INFO  [main] - "
+TEXTS = [f"{LINE_PREFIX}plain", f"{LINE_PREFIX}needle", f"{LINE_PREFIX}Processing ruok command from /a"] * 4 + [
+    "\tat needle",
+    "bare",
+]
 
 
-def batches(seed):
+def generate_batches(seed):
     rng, now = random.Random(seed), 1000
     for _ in range(60):
         batch = []
@@ -25,32 +28,32 @@ def batches(seed):
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_order(seed):
-    short, long = LineKeyer(), LineKeyer()
-    for batch in batches(seed):
-        assert short.assign_keys(batch) == [long.assign_key(line) for line in batch]
+def test_batch_keys_match_per_line_keys(seed):
+    batched, per_line = LineKeyer(), LineKeyer()
+    for batch in generate_batches(seed):
+        assert batched.assign_keys(batch) == [per_line.assign_key(line) for line in batch]
 
 
-@pytest.mark.parametrize("words", ["", "needle"])
+@pytest.mark.parametrize("query", ["", "needle"])
 @pytest.mark.parametrize("seed", range(10))
-def test_rows(seed, words, monkeypatch):
-    def rows():
-        made = buffer.LogBuffer(100)
-        made.set_filter(LogFilter(SearchQuery(words)))
+def test_batch_rows_match_per_line_rows(seed, query, monkeypatch):
+    def collect_rows():
+        log_buffer = buffer.LogBuffer(100)
+        log_buffer.set_filter(LogFilter(SearchQuery(query)))
         return [
-            (made.extend(batch), made.unfiltered_count, [*made.iter_lines(0, made.ring.total)])
-            for batch in batches(seed)
+            (log_buffer.extend(batch), log_buffer.unfiltered_count, [*log_buffer.iter_lines(0, log_buffer.ring.total)])
+            for batch in generate_batches(seed)
         ]
 
-    short = rows()
+    fast_path_rows = collect_rows()
     monkeypatch.setattr(buffer, "all_start_events", lambda _: False)
-    assert short == rows()
+    assert fast_path_rows == collect_rows()
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_first_lines_and_markers(seed):
+def test_ring_lists_first_lines_and_markers(seed):
     ring = LogRing(50)
-    for batch in batches(seed):
+    for batch in generate_batches(seed):
         ring.extend(batch)
         lines = [line for _, line in ring.iter_from(0)]
         assert sorted(ring.list_markers()) == sorted(line for line in lines if line.marker)

@@ -1,3 +1,5 @@
+"""Tests for `LogHistoryReader`, which merges the past logs of all members."""
+
 from __future__ import annotations
 
 import random
@@ -5,13 +7,13 @@ from itertools import pairwise
 
 import pytest
 
-from tests.ui.fakes import World
+from tests.ui.fakes import FakeWorld
 from zktui.core.interfaces import LogRange
 from zktui.core.log_buffer import LogLine
 from zktui.logs.history import LogHistoryReader
 
 
-def at(second: int, text: str, pod: str = "zk-0") -> LogLine:
+def make_line(second: int, text: str, pod: str = "zk-0") -> LogLine:
     stamp = f"2026-09-21T14:{second // 60:02d}:{second % 60:02d}Z"
     return LogLine(
         pod, f"uid-{pod}", stamp, f"2026-09-21 14:00:00,123 - INFO [x:Y@1] - {text}" if text[:1] != "\t" else text
@@ -19,40 +21,40 @@ def at(second: int, text: str, pod: str = "zk-0") -> LogLine:
 
 
 @pytest.mark.parametrize("seed", range(20))
-async def test_every_line_is_there_once_and_in_order_however_the_members_logs_are_cut(world: World, seed: int) -> None:
-    chance = random.Random(seed)
+async def test_merged_history_has_every_line_once_and_in_order(world: FakeWorld, seed: int) -> None:
+    rng = random.Random(seed)
     pods = [member.pod for member in world.store.get_view().ensembles[0].members]
     for pod in pods:
-        seconds = sorted(chance.choices(range(300), k=chance.choice((0, 1, 40))))
-        world.logs.past[pod.uid] = [
-            at(s, chance.choice((f"{n}", f"\tat {n}")), pod.name) for n, s in enumerate(seconds)
+        seconds = sorted(rng.choices(range(300), k=rng.choice((0, 1, 40))))
+        world.logs.history[pod.uid] = [
+            make_line(s, rng.choice((f"{n}", f"\tat {n}")), pod.name) for n, s in enumerate(seconds)
         ]
     marker = LogLine("", "", "2026-09-21T14:02:00.5Z", "evicted", marker=True)
     history = LogHistoryReader(world.logs)
-    found = [
+    merged = [
         line async for lines in history.read([(pod, "zk") for pod in pods], LogRange(), [marker]) for line in lines
     ]
-    written = [line for lines in world.logs.past.values() for line in lines]
-    assert len(found) == len(written) + 1
+    written = [line for lines in world.logs.history.values() for line in lines]
+    assert len(merged) == len(written) + 1
     for pod in pods:
-        assert [line for line in found if line.pod == pod.name] == world.logs.past[pod.uid], "its own order"
-    heads = [line.stamp for line in found if not line.text.startswith("\t")]
-    assert heads == sorted(heads, key=lambda stamp: stamp.removesuffix("Z"))
-    headed = set[str]()
-    for before, line in pairwise([marker, *found]):
+        assert [line for line in merged if line.pod == pod.name] == world.logs.history[pod.uid], "its own order"
+    head_stamps = [line.stamp for line in merged if not line.text.startswith("\t")]
+    assert head_stamps == sorted(head_stamps, key=lambda stamp: stamp.removesuffix("Z"))
+    pods_with_head = set[str]()
+    for previous, line in pairwise([marker, *merged]):
         if not line.text.startswith("\t"):
-            headed.add(line.pod)
-        elif line.pod in headed:
-            assert before.pod == line.pod, "nothing comes between a message and its stack trace"
-    assert set(history.cursors) == {pod.uid for pod in pods if world.logs.past[pod.uid]}
+            pods_with_head.add(line.pod)
+        elif line.pod in pods_with_head:
+            assert previous.pod == line.pod, "nothing comes between a message and its stack trace"
+    assert set(history.cursors) == {pod.uid for pod in pods if world.logs.history[pod.uid]}
     assert not history.errors
 
 
-async def test_a_log_that_can_not_be_read_is_told_of(world: World) -> None:
-    zero, one, _ = (member.pod for member in world.store.get_view().ensembles[0].members)
-    world.logs.past[zero.uid] = [at(1, "a")]
-    world.logs.refused[one.uid] = "not permitted: no"
+async def test_unreadable_log_is_reported(world: FakeWorld) -> None:
+    zk0, zk1, _ = (member.pod for member in world.store.get_view().ensembles[0].members)
+    world.logs.history[zk0.uid] = [make_line(1, "a")]
+    world.logs.read_errors[zk1.uid] = "not permitted: no"
     history = LogHistoryReader(world.logs)
-    found = [line async for lines in history.read([(zero, "zk"), (one, "zk")], LogRange()) for line in lines]
-    assert [line.text[-1] for line in found] == ["a"]
+    merged = [line async for lines in history.read([(zk0, "zk"), (zk1, "zk")], LogRange()) for line in lines]
+    assert [line.text[-1] for line in merged] == ["a"]
     assert history.errors == {"zk-1": "not permitted: no"}

@@ -1,3 +1,5 @@
+"""Tests for parsing the log formats of the common ZooKeeper images."""
+
 from __future__ import annotations
 
 import random
@@ -11,14 +13,14 @@ from zktui.logs.parser import LogLevel, ParsedLine, infer_level, parse_log_line,
 
 
 @pytest.mark.parametrize(
-    ("text", "event"),
+    ("text", "expected"),
     [
         (
             "2026-09-21 14:13:20,123 [myid:1] - INFO  [main:o.a.z.s.q.QuorumPeerConfig@177] - Reading configuration",
             ParsedLine(LogLevel.INFO, "Reading configuration", "main:o.a.z.s.q.QuorumPeerConfig@177"),
         ),
         (
-            # A thread's name holds brackets, and the message may look like the end of a source.
+            # A thread name contains brackets, and the message may look like the end of the source field.
             "2026-09-21 14:13:20,123 [myid:2] - WARN  [Peer[myid=2](plain=[::]:2181):o.a.z.s.q.Learner@5] - a] - b",
             ParsedLine(LogLevel.WARN, "a] - b", "Peer[myid=2](plain=[::]:2181):o.a.z.s.q.Learner@5"),
         ),
@@ -48,12 +50,12 @@ from zktui.logs.parser import LogLevel, ParsedLine, infer_level, parse_log_line,
             ),
         ),
         (
-            # Bitnami's scripts, with their colours.
+            # Bitnami's scripts, with their color codes.
             "\x1b[38;5;6mzookeeper \x1b[38;5;5m14:13:20.12 \x1b[0m\x1b[38;5;3mWARN \x1b[0m ==> Anyone may log in",
             ParsedLine(LogLevel.WARN, "Anyone may log in", "zookeeper"),
         ),
         (
-            # log4j 1 with its class in front: %d{ISO8601} %-5p [%t] %c{2}: %m%n
+            # log4j 1 with the class before the message: %d{ISO8601} %-5p [%t] %c{2}: %m%n
             "2026-09-21 14:13:20,123 ERROR [main] quorum.QuorumPeer: Unexpected exception",
             ParsedLine(LogLevel.ERROR, "Unexpected exception", "main:quorum.QuorumPeer"),
         ),
@@ -91,18 +93,18 @@ from zktui.logs.parser import LogLevel, ParsedLine, infer_level, parse_log_line,
         ("", ParsedLine(LogLevel.NONE, "")),
     ],
 )
-def test_a_line_is_read_for_what_it_says(text: str, event: ParsedLine) -> None:
-    assert parse_log_line(text) == event
+def test_parse_log_line_extracts_level_message_and_source(text: str, expected: ParsedLine) -> None:
+    assert parse_log_line(text) == expected
 
 
-OURS, THEIRS = 0x20000A1B2C0001, 0x300000000010002
+OWN_SESSION, OTHER_SESSION = 0x20000A1B2C0001, 0x300000000010002
 
 
 @pytest.mark.parametrize(
-    ("message", "poll"),
+    ("message", "expected"),
     [
         ("Processing srvr command from /127.0.0.1:51788", True),
-        # ZooKeeper 3.4: three lines for each question.
+        # ZooKeeper 3.4 logs three lines for each query.
         ("Accepted socket connection from /127.0.0.1:51788", True),
         ("Closed socket connection for client /127.0.0.1:51788 (no session established for client)", True),
         (
@@ -110,21 +112,21 @@ OURS, THEIRS = 0x20000A1B2C0001, 0x300000000010002
             "address = /127.0.0.1:51788, session = 0x0",
             True,
         ),
-        (f"Committing global session {OURS:#x}", True),
-        (f"Established session {OURS:#x} with negotiated timeout 15000 for client /127.0.0.1:5", True),
-        (f"Closed socket connection for client /127.0.0.1:5 which had sessionid {OURS:#x}", True),
-        (f"Processed session termination for sessionid: {OURS:#x}", True),
-        (f"Committing global session {THEIRS:#x}", False),
-        (f"Closed socket connection for client /10.0.0.7:5 which had sessionid {THEIRS:#x}", False),
+        (f"Committing global session {OWN_SESSION:#x}", True),
+        (f"Established session {OWN_SESSION:#x} with negotiated timeout 15000 for client /127.0.0.1:5", True),
+        (f"Closed socket connection for client /127.0.0.1:5 which had sessionid {OWN_SESSION:#x}", True),
+        (f"Processed session termination for sessionid: {OWN_SESSION:#x}", True),
+        (f"Committing global session {OTHER_SESSION:#x}", False),
+        (f"Closed socket connection for client /10.0.0.7:5 which had sessionid {OTHER_SESSION:#x}", False),
         ("Exception causing close of session 0x0: ZooKeeperServer not running", False),
-        (f"Notification: n.zxid:{OURS:#x}, no session", False),
+        (f"Notification: n.zxid:{OWN_SESSION:#x}, no session", False),
         ("Processing stopped", False),
     ],
 )
-def test_what_questions_and_our_own_sessions_leave_in_a_log(message: str, poll: bool) -> None:
-    own_sessions.register_session(OURS)
+def test_is_poll_recognizes_queries_and_own_sessions(message: str, expected: bool) -> None:
+    own_sessions.register_session(OWN_SESSION)
     line = f"2026-09-21 14:13:20,123 [myid:1] - INFO  [NIOWorkerThread-1:o.a.z.s.NIOServerCnxn@532] - {message}"
-    assert is_poll(line) is poll
+    assert is_poll(line) is expected
 
 
 @pytest.mark.parametrize(
@@ -138,11 +140,11 @@ def test_what_questions_and_our_own_sessions_leave_in_a_log(message: str, poll: 
         ("Using config: /conf/zoo.cfg", LogLevel.NONE),
     ],
 )
-def test_what_is_written_past_the_logger_still_counts_as_an_error(text: str, level: LogLevel) -> None:
+def test_jvm_errors_that_bypass_logger_are_inferred_as_errors(text: str, level: LogLevel) -> None:
     assert infer_level(text) is level
 
 
-FORMS = {
+LINE_FORMATS = {
     "log4j": "2026-09-21 14:13:20,{n:03d} [myid:1] - {level:<5} [main:Main@{n}] - {words}",
     "confluent": "[2026-09-21 14:13:20,{n:03d}] {level} {words} (org.apache.zookeeper.Main)",
     "strimzi": "2026-09-21 14:13:20,{n:03d} {level} {words} (org.apache.zookeeper.Main) [main]",
@@ -152,32 +154,32 @@ FORMS = {
 WORDS = ("fsync", "took", "[x]", "(y)", "a.b", "-", "INFO", "ERROR", "==>", "0x1f", "终わり", "é", "at", "{", "]")
 
 
-@pytest.mark.parametrize("form", FORMS)
-def test_every_form_gives_back_the_level_and_the_words_that_were_written(form: str) -> None:
-    chance = random.Random(form)
+@pytest.mark.parametrize("format_name", LINE_FORMATS)
+def test_level_and_message_round_trip_in_every_format(format_name: str) -> None:
+    rng = random.Random(format_name)
     for n in range(100):
-        level = chance.choice([*LogLevel][1:])
-        words = " ".join(chance.choices(WORDS, k=chance.randrange(1, 9)))
-        text = FORMS[form].format(n=n, level=level, words=words)
-        event = parse_log_line(text)
-        assert (event.level, event.message) == (level, words), text
+        level = rng.choice([*LogLevel][1:])
+        message = " ".join(rng.choices(WORDS, k=rng.randrange(1, 9)))
+        text = LINE_FORMATS[format_name].format(n=n, level=level, words=message)
+        parsed = parse_log_line(text)
+        assert (parsed.level, parsed.message) == (level, message), text
         assert starts_event(text)
 
 
-PIECES = (
+BACKTRACKING_FRAGMENTS = (
     *("2026-09-21 14:13:20,123 ", "[", "] ", " ", "INFO", " - ", "(", ")", ") [", "a.", "\x1b[", "m", "==>", "{", '"'),
     *("Unable to read additional data from client, ", "ession 0x", "Exception", "\t", "Processing ", " command from /"),
 )
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_no_line_keeps_the_program_busy(seed: int) -> None:
-    """A megabyte of whatever makes expressions go back: time that grew with its square would be minutes."""
-    chance = random.Random(seed)
+def test_parsing_takes_linear_time(seed: int) -> None:
+    """Parse a megabyte of text that makes regular expressions backtrack. Quadratic time would take minutes."""
+    rng = random.Random(seed)
     for _ in range(8):
-        start = "".join(chance.choices(PIECES, k=chance.randrange(4)))
-        unit = "".join(chance.choices(PIECES, k=chance.randrange(1, 4)))
-        text = start + unit * (1_000_000 // len(unit))
-        began = time.thread_time()
+        prefix = "".join(rng.choices(BACKTRACKING_FRAGMENTS, k=rng.randrange(4)))
+        unit = "".join(rng.choices(BACKTRACKING_FRAGMENTS, k=rng.randrange(1, 4)))
+        text = prefix + unit * (1_000_000 // len(unit))
+        started = time.thread_time()
         parse_log_line(text), starts_event(text), infer_level(text), is_poll(text)
-        assert time.thread_time() - began < 2, (start, unit)
+        assert time.thread_time() - started < 2, (prefix, unit)

@@ -1,3 +1,5 @@
+"""Tests for search queries, and for the time limit on regular expressions."""
+
 from __future__ import annotations
 
 import time
@@ -9,7 +11,7 @@ from zktui.util.errors import UsageError
 
 
 @pytest.mark.parametrize(
-    ("typed", "text", "passes"),
+    ("query", "text", "matches"),
     [
         ("", "anything", True),
         ("WARN fsync", "warn: FSYNC took long", True),
@@ -25,12 +27,12 @@ from zktui.util.errors import UsageError
         ("~", "a lone ~ asks nothing", True),
     ],
 )
-def test_what_passes(typed: str, text: str, passes: bool) -> None:
-    assert SearchQuery(typed).matches(text, "zk-1") is passes
+def test_query_matches(query: str, text: str, matches: bool) -> None:
+    assert SearchQuery(query).matches(text, "zk-1") is matches
 
 
 @pytest.mark.parametrize(
-    ("typed", "spans"),
+    ("query", "spans"),
     [
         ("sync fsync", [(0, 5), (11, 15)]),
         ("~s.nc", [(1, 5), (11, 15)]),
@@ -38,40 +40,40 @@ def test_what_passes(typed: str, text: str, passes: bool) -> None:
         ("!sync", []),
     ],
 )
-def test_where_it_is_found(typed: str, spans: list[tuple[int, int]]) -> None:
-    assert SearchQuery(typed).find_spans("fsync, then sync"[:11] + "sync") == spans
+def test_find_spans_locates_matches(query: str, spans: list[tuple[int, int]]) -> None:
+    assert SearchQuery(query).find_spans("fsync, then sync"[:11] + "sync") == spans
 
 
 @pytest.mark.parametrize(
-    "typed", ["(", "[a", "a{2,1}", "(?P<x", "*", "a" * (MAX_PATTERN_CHARS + 1), "(" * 900 + ")" * 900]
+    "pattern", ["(", "[a", "a{2,1}", "(?P<x", "*", "a" * (MAX_PATTERN_CHARS + 1), "(" * 900 + ")" * 900]
 )
-def test_what_is_no_expression_is_refused_in_a_sentence(typed: str) -> None:
+def test_invalid_regex_raises_usage_error(pattern: str) -> None:
     with pytest.raises(UsageError, match="regular expression"):
-        RegexMatcher(typed)
+        RegexMatcher(pattern)
 
 
 @pytest.mark.parametrize("pattern", ["(a+)+$", "(a|aa)+$", r"(\w+\s?)*$", "(a|a)*$"])
-def test_an_expression_that_would_never_end_is_given_up(pattern: str) -> None:
-    found = RegexMatcher(pattern)
-    began = time.thread_time()
+def test_catastrophic_backtracking_times_out(pattern: str) -> None:
+    matcher = RegexMatcher(pattern)
+    start = time.thread_time()
     for _ in range(1000):
-        found.find("a" * 5000 + "!")
-    assert time.thread_time() - began < 3
-    assert found.timed_out
+        matcher.find("a" * 5000 + "!")
+    assert time.thread_time() - start < 3
+    assert matcher.timed_out
 
 
-def test_one_that_is_slow_on_every_line_is_given_up_too() -> None:
-    """Each line ends in time, and a log of them would take hours."""
-    found = RegexMatcher("a.*b.*c.*d.*e$")
+def test_regex_that_is_slow_on_every_line_times_out() -> None:
+    """Each line finishes within the limit, but a whole log of such lines would take hours."""
+    matcher = RegexMatcher("a.*b.*c.*d.*e$")
     text = "abcd" * 60
-    began = time.thread_time()
-    while not found.timed_out and time.thread_time() - began < 5:
-        found.find(text)
-    assert found.timed_out
+    start = time.thread_time()
+    while not matcher.timed_out and time.thread_time() - start < 5:
+        matcher.find(text)
+    assert matcher.timed_out
 
 
-def test_an_ordinary_expression_is_never_given_up() -> None:
-    found = RegexMatcher(r"took \d+ms")
+def test_ordinary_regex_never_times_out() -> None:
+    matcher = RegexMatcher(r"took \d+ms")
     text = "2026-09-21 14:00:00,123 [myid:1] - WARN  [SyncThread:1:FileTxnLog@1] - fsync took 1210ms"
-    assert all(found.find(text) for _ in range(20_000))
-    assert not found.timed_out
+    assert all(matcher.find(text) for _ in range(20_000))
+    assert not matcher.timed_out

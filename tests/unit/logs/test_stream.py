@@ -1,3 +1,5 @@
+"""Tests for `LogFeed`, which follows the logs of an ensemble's pods and merges them."""
+
 from __future__ import annotations
 
 import asyncio
@@ -6,32 +8,32 @@ from collections.abc import AsyncIterator
 import pytest
 from msgspec.structs import replace
 
-from tests.ui.fakes import World
-from tests.ui.pane_app import until
+from tests.ui.fakes import FakeWorld
+from tests.ui.pane_app import wait_until
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import Ensemble
-from zktui.logs import stream as logfeed
+from zktui.logs import stream
 from zktui.logs.merge import stamp_sort_key
 from zktui.logs.stream import END_MARKER_DELAY, RECONNECT_BACKOFF, REMOVED_POD_TIMEOUT, LogFeed
 
 
-class Followed:
-    """A feed over the world's pods, and what it delivered."""
+class FeedHarness:
+    """A `LogFeed` over the fake cluster's pods, with the lines and errors that it has delivered."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: FakeWorld) -> None:
         self.world = world
         self.lines: list[LogLine] = []
-        self.batches: list[int] = []
-        self.kept: list[Exception] = []
-        self.feed = LogFeed(world.logs, world.clock, self._deliver, self._keep)
+        self.batch_sizes: list[int] = []
+        self.errors: list[Exception] = []
+        self.feed = LogFeed(world.logs, world.clock, self._deliver, self._report_error)
 
     def _deliver(self, lines: list[LogLine]) -> None:
         self.lines += lines
-        self.batches.append(len(lines))
+        self.batch_sizes.append(len(lines))
 
-    def _keep(self, error: Exception) -> str:
-        self.kept.append(error)
+    def _report_error(self, error: Exception) -> str:
+        self.errors.append(error)
         return "Its details: there"
 
     @property
@@ -49,8 +51,8 @@ class Followed:
     def watch(self, *pods: Pod) -> None:
         self.feed.set_pods(self.ensemble, pods or self.pods)
 
-    async def pass_time(self, *seconds: float) -> None:
-        """Move the clock, each time after those who wait on it have had their turn."""
+    async def advance(self, *seconds: float) -> None:
+        """Advance the clock by each step in turn, letting the waiting tasks run before and after."""
         for step in seconds:
             for _ in range(20):
                 await asyncio.sleep(0)
@@ -60,168 +62,166 @@ class Followed:
 
 
 @pytest.fixture
-async def followed(world: World, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Followed]:
-    monkeypatch.setattr(logfeed, "FLUSH_INTERVAL", 0.01)
-    made = Followed(world)
-    yield made
-    await made.feed.close()
+async def harness(world: FakeWorld, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[FeedHarness]:
+    monkeypatch.setattr(stream, "FLUSH_INTERVAL", 0.01)
+    harness = FeedHarness(world)
+    yield harness
+    await harness.feed.close()
 
 
 @pytest.mark.parametrize("stamps", [("20Z", "20.5Z", "20.51Z", "21Z"), ("20.000000001Z", "20.000000002Z", "20.1Z")])
-def test_stamps_sort_as_times_however_many_digits_they_have(stamps: tuple[str, ...]) -> None:
+def test_stamps_sort_chronologically_at_any_precision(stamps: tuple[str, ...]) -> None:
     assert sorted(stamps, key=stamp_sort_key) == list(stamps)
 
 
-async def test_the_pasts_of_all_members_are_merged_by_time(followed: Followed, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(logfeed, "FLUSH_INTERVAL", 0.0)
-    zero, one, two = followed.pods
-    followed.watch()
+async def test_backlogs_of_all_members_are_merged_by_time(
+    harness: FeedHarness, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(stream, "FLUSH_INTERVAL", 0.0)
+    zk0, zk1, zk2 = harness.pods
+    harness.watch()
     for second in (1, 4):
-        followed.world.logs.write(zero.key, f"zk-0 at {second}", stamp=f"2026-09-21T14:00:0{second}Z")
-    await followed.pass_time(0)
-    assert followed.lines == [], "the first to speak waits for the others"
-    followed.world.logs.write(two.key, "zk-2 at 2", stamp="2026-09-21T14:00:02Z")
-    followed.world.logs.write(one.key, "zk-1 at 3", "more of zk-1", stamp="2026-09-21T14:00:03.25Z")
-    await until(lambda: len(followed.lines) == 5)
-    assert followed.texts == ["zk-0 at 1", "zk-2 at 2", "zk-1 at 3", "more of zk-1", "zk-0 at 4"]
-    assert len(followed.batches) == 1
+        harness.world.logs.write(zk0.key, f"zk-0 at {second}", stamp=f"2026-09-21T14:00:0{second}Z")
+    await harness.advance(0)
+    assert harness.lines == [], "the first to speak waits for the others"
+    harness.world.logs.write(zk2.key, "zk-2 at 2", stamp="2026-09-21T14:00:02Z")
+    harness.world.logs.write(zk1.key, "zk-1 at 3", "more of zk-1", stamp="2026-09-21T14:00:03.25Z")
+    await wait_until(lambda: len(harness.lines) == 5)
+    assert harness.texts == ["zk-0 at 1", "zk-2 at 2", "zk-1 at 3", "more of zk-1", "zk-0 at 4"]
+    assert len(harness.batch_sizes) == 1
 
 
-async def test_a_silent_member_holds_the_others_up_for_a_second_at_most(
-    followed: Followed, monkeypatch: pytest.MonkeyPatch
+async def test_silent_member_delays_others_only_until_merge_timeout(
+    harness: FeedHarness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(logfeed, "INITIAL_MERGE_TIMEOUT", 0.05)
-    followed.watch()
-    followed.world.logs.write(followed.pods[0].key, "alone")
-    await until(lambda: followed.texts == ["alone"])
+    monkeypatch.setattr(stream, "INITIAL_MERGE_TIMEOUT", 0.05)
+    harness.watch()
+    harness.world.logs.write(harness.pods[0].key, "alone")
+    await wait_until(lambda: harness.texts == ["alone"])
 
 
-async def test_the_past_of_a_member_that_was_not_waited_for_is_handed_over_apart(
-    followed: Followed, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(logfeed, "INITIAL_MERGE_TIMEOUT", 0.05)
+async def test_late_backlog_is_delivered_separately(harness: FeedHarness, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(stream, "INITIAL_MERGE_TIMEOUT", 0.05)
     late: list[LogLine] = []
     feed = LogFeed(
-        followed.world.logs, followed.world.clock, followed.lines.extend, lambda _: "", on_late_lines=late.extend
+        harness.world.logs, harness.world.clock, harness.lines.extend, lambda _: "", on_late_lines=late.extend
     )
-    zero, one, two = followed.pods
-    feed.set_pods(followed.ensemble, followed.pods)
-    followed.world.logs.write(zero.key, "newer", stamp="2026-09-21T14:00:09Z")
-    await until(lambda: followed.texts == ["newer"])
-    followed.world.logs.write(one.key, "older", stamp="2026-09-21T14:00:01Z")
-    followed.world.logs.write(two.key, "newest", stamp="2026-09-21T14:00:10Z")
-    await until(lambda: followed.texts == ["newer", "newest"])
+    zk0, zk1, zk2 = harness.pods
+    feed.set_pods(harness.ensemble, harness.pods)
+    harness.world.logs.write(zk0.key, "newer", stamp="2026-09-21T14:00:09Z")
+    await wait_until(lambda: harness.texts == ["newer"])
+    harness.world.logs.write(zk1.key, "older", stamp="2026-09-21T14:00:01Z")
+    harness.world.logs.write(zk2.key, "newest", stamp="2026-09-21T14:00:10Z")
+    await wait_until(lambda: harness.texts == ["newer", "newest"])
     assert [line.text for line in late] == ["older"]
     await feed.close()
 
 
-async def test_a_pods_own_lines_keep_their_order_when_its_clock_was_set_back(followed: Followed) -> None:
-    zero, one, two = followed.pods
-    followed.watch()
+async def test_pod_lines_keep_order_when_its_clock_goes_back(harness: FeedHarness) -> None:
+    zk0, zk1, zk2 = harness.pods
+    harness.watch()
     for text, second in (("first", 9), ("second", 3), ("third", 5)):
-        followed.world.logs.write(zero.key, text, stamp=f"2026-09-21T14:00:0{second}Z")
-    followed.world.logs.write(one.key, "early", stamp="2026-09-21T14:00:04Z")
-    followed.world.logs.write(two.key, "late", stamp="2026-09-21T14:00:10Z")
-    await until(lambda: len(followed.lines) == 5)
-    assert followed.texts == ["early", "first", "second", "third", "late"]
+        harness.world.logs.write(zk0.key, text, stamp=f"2026-09-21T14:00:0{second}Z")
+    harness.world.logs.write(zk1.key, "early", stamp="2026-09-21T14:00:04Z")
+    harness.world.logs.write(zk2.key, "late", stamp="2026-09-21T14:00:10Z")
+    await wait_until(lambda: len(harness.lines) == 5)
+    assert harness.texts == ["early", "first", "second", "third", "late"]
 
 
-async def test_a_cut_stream_is_resumed_from_its_cursor_and_the_cut_is_told(followed: Followed) -> None:
-    zero = followed.pods[0]
-    followed.watch(zero)
-    followed.world.logs.write(zero.key, "before", stamp="2026-09-21T14:00:01Z")
-    followed.world.logs.end(zero.key, "connection reset by peer")
-    await followed.pass_time(END_MARKER_DELAY, 0)
-    followed.world.logs.write(zero.key, "after", stamp="2026-09-21T14:00:02Z")
-    await until(lambda: len(followed.lines) == 3)
-    assert followed.texts == ["before", "the stream was cut: connection reset by peer", "after"]
-    assert [line.marker for line in followed.lines] == [False, True, False]
-    (_, first), (_, second) = followed.world.logs.followed
+async def test_broken_stream_resumes_from_cursor_with_marker(harness: FeedHarness) -> None:
+    zk0 = harness.pods[0]
+    harness.watch(zk0)
+    harness.world.logs.write(zk0.key, "before", stamp="2026-09-21T14:00:01Z")
+    harness.world.logs.end_stream(zk0.key, "connection reset by peer")
+    await harness.advance(END_MARKER_DELAY, 0)
+    harness.world.logs.write(zk0.key, "after", stamp="2026-09-21T14:00:02Z")
+    await wait_until(lambda: len(harness.lines) == 3)
+    assert harness.texts == ["before", "the stream was cut: connection reset by peer", "after"]
+    assert [line.marker for line in harness.lines] == [False, True, False]
+    (_, first), (_, second) = harness.world.logs.follow_calls
     assert first is None
     assert second is not None
     assert (second.stamp, second.skip) == ("2026-09-21T14:00:01Z", 1)
 
 
-async def test_a_stream_that_keeps_failing_is_asked_ever_less_often_and_told_once(followed: Followed) -> None:
-    zero = followed.pods[0]
-    followed.watch(zero)
-    for opened in range(1, 9):
-        await until(lambda opened=opened: len(followed.world.logs.followed) == opened)
-        followed.world.logs.end(zero.key, 'pods "zk-0" is forbidden')
-        wait = RECONNECT_BACKOFF[min(opened, len(RECONNECT_BACKOFF) - 1)]
-        await followed.pass_time(END_MARKER_DELAY, wait - 0.01)
-        assert len(followed.world.logs.followed) == opened
-        await followed.pass_time(0.02)
-    await until(lambda: len(followed.lines) == 1)
-    assert followed.texts == ['the stream was cut: pods "zk-0" is forbidden']
+async def test_failing_stream_backs_off_and_is_reported_once(harness: FeedHarness) -> None:
+    zk0 = harness.pods[0]
+    harness.watch(zk0)
+    for attempt in range(1, 9):
+        await wait_until(lambda attempt=attempt: len(harness.world.logs.follow_calls) == attempt)
+        harness.world.logs.end_stream(zk0.key, 'pods "zk-0" is forbidden')
+        delay = RECONNECT_BACKOFF[min(attempt, len(RECONNECT_BACKOFF) - 1)]
+        await harness.advance(END_MARKER_DELAY, delay - 0.01)
+        assert len(harness.world.logs.follow_calls) == attempt
+        await harness.advance(0.02)
+    await wait_until(lambda: len(harness.lines) == 1)
+    assert harness.texts == ['the stream was cut: pods "zk-0" is forbidden']
 
 
-async def test_a_reborn_pod_is_followed_under_its_new_uid_and_its_birth_is_told(followed: Followed) -> None:
-    zero, one, two = followed.pods
-    followed.watch()
-    for pod in (zero, one, two):
-        followed.world.logs.write(pod.key, f"{pod.name} lives")
-    await until(lambda: len(followed.lines) == 3)
-    followed.watch(zero, replace(one, deleting_since=1.0), two)
-    followed.world.logs.write(one.key, "last words")
-    followed.world.logs.end(one.key, "the log is over")
-    await followed.pass_time(END_MARKER_DELAY)
-    waiting = replace(one, uid="uid-new", phase="Pending", node="node-4")
-    followed.watch(zero, waiting, two)
-    await followed.pass_time(RECONNECT_BACKOFF[-1])
-    assert followed.feed.followed_uids == {zero.uid, two.uid}, (
-        "no log is asked of a pod whose container has not started"
-    )
-    born = replace(waiting, phase="Running")
-    followed.watch(zero, born, two)
-    followed.world.logs.write(born.key, "hello again")
-    await until(lambda: len(followed.lines) == 7)
-    assert followed.texts[3:] == [
+async def test_recreated_pod_is_followed_under_new_uid_with_marker(harness: FeedHarness) -> None:
+    zk0, zk1, zk2 = harness.pods
+    harness.watch()
+    for pod in (zk0, zk1, zk2):
+        harness.world.logs.write(pod.key, f"{pod.name} lives")
+    await wait_until(lambda: len(harness.lines) == 3)
+    harness.watch(zk0, replace(zk1, deleting_since=1.0), zk2)
+    harness.world.logs.write(zk1.key, "last words")
+    harness.world.logs.end_stream(zk1.key, "the log is over")
+    await harness.advance(END_MARKER_DELAY)
+    pending = replace(zk1, uid="uid-new", phase="Pending", node="node-4")
+    harness.watch(zk0, pending, zk2)
+    await harness.advance(RECONNECT_BACKOFF[-1])
+    assert harness.feed.followed_uids == {zk0.uid, zk2.uid}, "no log is asked of a pod whose container has not started"
+    running = replace(pending, phase="Running")
+    harness.watch(zk0, running, zk2)
+    harness.world.logs.write(running.key, "hello again")
+    await wait_until(lambda: len(harness.lines) == 7)
+    assert harness.texts[3:] == [
         "last words",
         "zk-1 has stopped",
         "zk-1 has a new pod on node-4 (uid uid-new)",
         "hello again",
     ]
-    assert [key.uid for key, cursor in followed.world.logs.followed if cursor is None] == [
-        zero.uid,
-        one.uid,
-        two.uid,
+    assert [key.uid for key, cursor in harness.world.logs.follow_calls if cursor is None] == [
+        zk0.uid,
+        zk1.uid,
+        zk2.uid,
         "uid-new",
     ]
-    assert followed.feed.followed_uids == {zero.uid, "uid-new", two.uid}
+    assert harness.feed.followed_uids == {zk0.uid, "uid-new", zk2.uid}
 
 
-async def test_a_restarted_container_is_told_as_such(followed: Followed) -> None:
-    zero = followed.pods[0]
-    followed.watch(zero)
-    followed.world.logs.write(zero.key, "before")
-    await until(lambda: len(followed.lines) == 1)
-    followed.watch(replace(zero, restarts=2))
-    followed.watch(replace(zero, restarts=2))
-    followed.world.logs.write(zero.key, "after")
-    await until(lambda: len(followed.lines) == 3)
-    assert followed.texts == ["before", "the container of zk-0 was restarted, 2 times so far", "after"]
+async def test_container_restart_adds_one_marker(harness: FeedHarness) -> None:
+    zk0 = harness.pods[0]
+    harness.watch(zk0)
+    harness.world.logs.write(zk0.key, "before")
+    await wait_until(lambda: len(harness.lines) == 1)
+    harness.watch(replace(zk0, restarts=2))
+    harness.watch(replace(zk0, restarts=2))
+    harness.world.logs.write(zk0.key, "after")
+    await wait_until(lambda: len(harness.lines) == 3)
+    assert harness.texts == ["before", "the container of zk-0 was restarted, 2 times so far", "after"]
 
 
-async def test_the_stream_of_a_pod_long_gone_is_ended(followed: Followed) -> None:
-    zero, one, _ = followed.pods
-    followed.watch(zero, one)
-    await followed.pass_time(0)
-    followed.watch(zero)
-    followed.world.logs.write(one.key, "still talking")
-    await followed.pass_time(REMOVED_POD_TIMEOUT - 1)
-    followed.watch(zero)
-    await until(lambda: "still talking" in followed.texts)
-    await followed.pass_time(2)
-    followed.watch(zero)
-    await until(lambda: not any(task.get_name() == "log zk-1" for task in asyncio.all_tasks()))
+async def test_stream_of_removed_pod_ends_after_timeout(harness: FeedHarness) -> None:
+    zk0, zk1, _ = harness.pods
+    harness.watch(zk0, zk1)
+    await harness.advance(0)
+    harness.watch(zk0)
+    harness.world.logs.write(zk1.key, "still talking")
+    await harness.advance(REMOVED_POD_TIMEOUT - 1)
+    harness.watch(zk0)
+    await wait_until(lambda: "still talking" in harness.texts)
+    await harness.advance(2)
+    harness.watch(zk0)
+    await wait_until(lambda: not any(task.get_name() == "log zk-1" for task in asyncio.all_tasks()))
 
 
-async def test_after_a_stop_nothing_more_is_delivered_and_no_task_is_left(followed: Followed) -> None:
-    followed.watch()
-    followed.world.logs.write(followed.pods[0].key, "too late")
-    await followed.pass_time(0)
-    await followed.feed.close()
-    await asyncio.sleep(2 * logfeed.FLUSH_INTERVAL)
-    assert followed.lines == []
+async def test_close_stops_delivery_and_leaves_no_task(harness: FeedHarness) -> None:
+    harness.watch()
+    harness.world.logs.write(harness.pods[0].key, "too late")
+    await harness.advance(0)
+    await harness.feed.close()
+    await asyncio.sleep(2 * stream.FLUSH_INTERVAL)
+    assert harness.lines == []
     assert not [task for task in asyncio.all_tasks() if task.get_name().startswith("log ")]

@@ -1,3 +1,5 @@
+"""Tests for parsing times that the user enters, and for formatting log timestamps."""
+
 from __future__ import annotations
 
 import random
@@ -11,7 +13,7 @@ NOW = datetime(2026, 9, 21, 14, 13, 20, tzinfo=UTC).timestamp()
 
 
 @pytest.mark.parametrize(
-    ("typed", "then"),
+    ("text", "expected"),
     [
         ("10m", "2026-09-21T14:03:20"),
         ("1h30m", "2026-09-21T12:43:20"),
@@ -25,28 +27,28 @@ NOW = datetime(2026, 9, 21, 14, 13, 20, tzinfo=UTC).timestamp()
         ("9" * 400 + "h", "1970-01-01T00:00:00"),
     ],
 )
-def test_moments_as_people_type_them(typed: str, then: str) -> None:
-    assert parse_time(typed, NOW, UTC) == datetime.fromisoformat(f"{then}+00:00").timestamp()
+def test_parse_time_accepts_relative_and_absolute_times(text: str, expected: str) -> None:
+    assert parse_time(text, NOW, UTC) == datetime.fromisoformat(f"{expected}+00:00").timestamp()
 
 
-@pytest.mark.parametrize("typed", ["", "soon", "25:00", "14:60", "2026-13-01T00:00Z", "5", "m", "\x1b[2J", "1" * 50])
-def test_what_is_no_moment(typed: str) -> None:
+@pytest.mark.parametrize("text", ["", "soon", "25:00", "14:60", "2026-13-01T00:00Z", "5", "m", "\x1b[2J", "1" * 50])
+def test_parse_time_rejects_invalid_input(text: str) -> None:
     with pytest.raises(ValueError, match="is no time such as"):
-        parse_time(typed, NOW, UTC)
+        parse_time(text, NOW, UTC)
 
 
-def test_stamps_are_read_back_as_the_same_moment() -> None:
-    chance = random.Random(1)
+def test_log_stamps_round_trip() -> None:
+    rng = random.Random(1)
     for _ in range(200):
-        wall = round(chance.uniform(0, 4e9), 3)
-        assert parse_time(format_log_stamp(wall), NOW) == pytest.approx(wall, abs=1e-5)
+        timestamp = round(rng.uniform(0, 4e9), 3)
+        assert parse_time(format_log_stamp(timestamp), NOW) == pytest.approx(timestamp, abs=1e-5)
 
 
-def test_a_clock_shows_the_kubelets_stamps_in_its_zone() -> None:
-    clock = StampFormatter(utc=True)
-    assert clock.format("2026-09-21T14:13:20.123456789Z") == "2026-09-21T14:13:20.123Z"
-    assert clock.format("2026-09-21T14:13:20Z") == "2026-09-21T14:13:20.000Z"
-    assert clock.format("2026-09-21T14:13:20.5Z") == "2026-09-21T14:13:20.500Z"
-    assert clock.format("") == clock.format("nonsense") == ""
-    east = StampFormatter(zone=timezone(timedelta(hours=5, minutes=30)))
-    assert east.format("2026-09-21T20:13:20.5Z") == "2026-09-22T01:43:20.500+05:30"
+def test_formatter_shows_kubelet_stamps_in_its_zone() -> None:
+    formatter = StampFormatter(utc=True)
+    assert formatter.format("2026-09-21T14:13:20.123456789Z") == "2026-09-21T14:13:20.123Z"
+    assert formatter.format("2026-09-21T14:13:20Z") == "2026-09-21T14:13:20.000Z"
+    assert formatter.format("2026-09-21T14:13:20.5Z") == "2026-09-21T14:13:20.500Z"
+    assert formatter.format("") == formatter.format("nonsense") == ""
+    zoned = StampFormatter(zone=timezone(timedelta(hours=5, minutes=30)))
+    assert zoned.format("2026-09-21T20:13:20.5Z") == "2026-09-22T01:43:20.500+05:30"

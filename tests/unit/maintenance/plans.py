@@ -1,4 +1,4 @@
-"""Plans over the simulated cluster, for the tests of planning: facts as a review reads them, with edits."""
+"""Helpers for planner tests, which build plans from snapshots of the simulated cluster with optional edits."""
 
 from __future__ import annotations
 
@@ -8,66 +8,70 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from tests.unit.maintenance.schedules.runner import read
-from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, World
+from tests.unit.maintenance.schedules.runner import read_snapshot
+from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from zktui.core.kube.objects import DisruptionBudget
 from zktui.maintenance.model.run import FindingLevel, Options, Plan
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.scope import SnapshotScope
 
-DRAIN = Options(ignore_daemonsets=True)
-ALL = ("node-1", "node-2", "node-3", "node-4")
-Edit = Callable[[ClusterSnapshot], ClusterSnapshot]
+PLAN_OPTIONS = Options(ignore_daemonsets=True)
+ALL_NODES = ("node-1", "node-2", "node-3", "node-4")
+SnapshotEdit = Callable[[ClusterSnapshot], ClusterSnapshot]
 
 
-def same(facts: ClusterSnapshot) -> ClusterSnapshot:
-    return facts
+def no_edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+    return snapshot
 
 
-def world(**fields: Any) -> World:
-    made = World(random.Random(1), **fields)
-    made.leader = next(p.uid for p in made.members() if p.name == "zk-0")
-    return made
+def make_world(**fields: Any) -> SimWorld:
+    world = SimWorld(random.Random(1), **fields)
+    world.leader = next(p.uid for p in world.list_members() if p.name == "zk-0")
+    return world
 
 
-def planned(table: World, names: tuple[str, ...], options: Options = DRAIN, edit: Edit = same) -> Plan:
-    ensemble = table.ensemble()
-    facts = edit(read(table, SnapshotScope((ensemble,), tuple(table.nodes), for_gates=True, for_drain_filters=True)))
-    facts = replace(
-        facts,
+def make_drain_plan(
+    world: SimWorld, node_names: tuple[str, ...], options: Options = PLAN_OPTIONS, edit: SnapshotEdit = no_edit
+) -> Plan:
+    ensemble = world.get_ensemble()
+    snapshot = edit(
+        read_snapshot(world, SnapshotScope((ensemble,), tuple(world.nodes), for_gates=True, for_drain_filters=True))
+    )
+    snapshot = replace(
+        snapshot,
         target_nodes={
-            **facts.target_nodes,
-            **{n: Observation(0, absent=True) for n in names if n not in facts.target_nodes},
+            **snapshot.target_nodes,
+            **{n: Observation(0, absent=True) for n in node_names if n not in snapshot.target_nodes},
         },
     )
-    return build_plan(facts, names, options, EPOCH, (ensemble,))
+    return build_plan(snapshot, node_names, options, EPOCH, (ensemble,))
 
 
-def pods(table: World, change: Callable[[Any], Any]) -> Edit:
-    """An edit of every member, wherever it is listed."""
+def edit_members(world: SimWorld, change: Callable[[Any], Any]) -> SnapshotEdit:
+    """Return an edit that applies `change` to every member pod, wherever the snapshot lists it."""
 
-    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-        def each(listed: Observation[Any]) -> Observation[Any]:
-            value = tuple(change(p) if p.name.startswith("zk-") else p for p in listed.value or ())
-            return Observation(listed.at, value, "")
+    def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        def edit_observation(observation: Observation[Any]) -> Observation[Any]:
+            pods = tuple(change(p) if p.name.startswith("zk-") else p for p in observation.value or ())
+            return Observation(observation.at, pods, "")
 
         return replace(
-            facts,
-            pods={key: each(listed) for key, listed in facts.pods.items()},
-            pods_by_node={name: each(listed) for name, listed in facts.pods_by_node.items()},
+            snapshot,
+            pods={key: edit_observation(observation) for key, observation in snapshot.pods.items()},
+            pods_by_node={name: edit_observation(observation) for name, observation in snapshot.pods_by_node.items()},
         )
 
     return edit
 
 
-def codes(found: Plan, level: FindingLevel) -> set[str]:
-    return {f.code for f in found.list_findings() if f.level is level}
+def get_finding_codes(plan: Plan, level: FindingLevel) -> set[str]:
+    return {f.code for f in plan.list_findings() if f.level is level}
 
 
-def budgets(*changes: Callable[[DisruptionBudget], DisruptionBudget]) -> Callable[[World], Edit]:
-    def build(table: World) -> Edit:
-        listed = tuple(change(table.budget()) for change in changes)
-        return lambda facts: replace(facts, budgets={NAMESPACE: Observation(0, listed, "")})
+def edit_budgets(*changes: Callable[[DisruptionBudget], DisruptionBudget]) -> Callable[[SimWorld], SnapshotEdit]:
+    def build(world: SimWorld) -> SnapshotEdit:
+        budgets = tuple(change(world.get_budget()) for change in changes)
+        return lambda snapshot: replace(snapshot, budgets={NAMESPACE: Observation(0, budgets, "")})
 
     return build

@@ -1,7 +1,7 @@
-"""Each rule of a safe eviction (docs/maintenance.md), and the tests that hold zktui to it.
+"""The rules of a safe eviction (docs/maintenance.md), and the tests that enforce each of them.
 
-`seen`: seen on Kubernetes 1.37 and ZooKeeper 3.9 before it was written down. What the real cluster said of the others,
-which are experience, is in `tried`.
+A rule with `observed` was observed on Kubernetes 1.37 and ZooKeeper 3.9 before it was written down. The other rules
+come from experience, and `rules_page.TRIAL_RESULTS` has their results on the real cluster.
 """
 
 from __future__ import annotations
@@ -10,433 +10,435 @@ from dataclasses import dataclass
 
 
 @dataclass(frozen=True)
-class Rule:
+class SafetyRule:
     text: str
     tests: tuple[str, ...]
-    """`file::test`, the file below tests/unit, or tests/ with a leading slash."""
-    seen: bool = False
+    """Test IDs of the form `file::test`. The file is relative to tests/unit, or to tests/ if it has a leading slash."""
+    observed: bool = False
 
 
-def rule(text: str, *tests: str, seen: bool = False) -> Rule:
-    return Rule(text, tests, seen)
+def make_rule(text: str, *tests: str, observed: bool = False) -> SafetyRule:
+    return SafetyRule(text, tests, observed)
 
 
 GATES = "maintenance/gates/test_evaluate.py"
-MACHINE = "maintenance/engine/test_state_machine.py"
+STATE_MACHINE = "maintenance/engine/test_state_machine.py"
 PLAN = "maintenance/planner/test_build_plan.py"
-OFFERS = "maintenance/gates/test_remediations.py"
-ENGINE = "maintenance/engine/test_runner.py"
+REMEDIATIONS = "maintenance/gates/test_remediations.py"
+RUNNER = "maintenance/engine/test_runner.py"
 CORDON = "maintenance/engine/test_cordon.py"
 EVICT = "maintenance/engine/test_evict.py"
-REPLIES = "maintenance/model/test_eviction_result.py"
-PAPER = "maintenance/planner/test_simulation.py"
-REQUESTS = "clients/kube/api/test_typed_client.py"
-RESUME = "maintenance/resume/test_restore.py"
-UNFINISHED = "maintenance/resume/test_from_leases.py"
-LANDING = "maintenance/snapshot/test_placement.py"
+EVICTION_RESULT = "maintenance/model/test_eviction_result.py"
+SIMULATION = "maintenance/planner/test_simulation.py"
+TYPED_CLIENT = "clients/kube/api/test_typed_client.py"
+RESTORE = "maintenance/resume/test_restore.py"
+FROM_LEASES = "maintenance/resume/test_from_leases.py"
+PLACEMENT = "maintenance/snapshot/test_placement.py"
 REPORT = "maintenance/report/test_report.py"
 QUORUM = "core/zookeeper/test_quorum.py"
-DISRUPTION = "core/kube/test_pdb.py"
+PDB = "core/kube/test_pdb.py"
 LIVE = "clients/zookeeper/status/test_live.py"
-EACH_REPLY = f"{REPLIES}::test_each_reply_means_what_the_table_says"
+REPLY_TABLE_TEST = f"{EVICTION_RESULT}::test_classify_reply_maps_each_reply_to_outcome"
 
-EVIDENCE = (
-    rule(
+EVIDENCE_RULES = (
+    make_rule(
         "serving is what a member's own srvr says; not currently serving and Mode read-only are not",
-        f"{QUORUM}::test_judged_by_what_members_say",
-        f"{GATES}::test_read_only_is_not_serving",
-        seen=True,
+        f"{QUORUM}::test_quorum_is_evaluated_from_reported_modes",
+        f"{GATES}::test_read_only_member_does_not_count_as_serving",
+        observed=True,
     ),
-    rule(
+    make_rule(
         "every gate is complete on srvr alone",
-        f"{GATES}::test_all_gates_are_open_on_a_healthy_ensemble",
-        "clients/zookeeper/status/test_member_client.py::test_srvr_alone_makes_a_whole_report",
+        f"{GATES}::test_all_gates_are_open_on_healthy_ensemble",
+        "clients/zookeeper/status/test_member_client.py::test_srvr_alone_yields_complete_report",
     ),
-    rule(
+    make_rule(
         "evidence older than 2 s is unknown, and unknown is no",
         f"{GATES}::test_evidence_older_than_two_seconds_is_unknown_and_unknown_is_no",
-        f"{GATES}::test_what_could_not_be_read_is_no",
+        f"{GATES}::test_gate_waits_when_read_failed",
         f"{QUORUM}::test_evidence_older_than_two_seconds_is_unknown_and_unknown_is_no",
     ),
-    rule(
+    make_rule(
         "a silent leader means no quorum, whatever the followers say",
-        f"{ENGINE}::test_a_silent_leader_keeps_everybody_where_they_are",
-        seen=True,
+        f"{RUNNER}::test_frozen_leader_blocks_cordons_and_evictions",
+        observed=True,
     ),
-    rule(
+    make_rule(
         "an unresponsive member never makes other evidence stale, and its own node can be drained",
-        "maintenance/snapshot/test_unresponsive.py::test_its_node_can_be_drained",
-        "/scenarios/test_unhealthy_nodes.py::test_a_hung_members_own_node_is_drained",
+        "maintenance/snapshot/test_unresponsive.py::test_node_of_unresponsive_member_can_be_drained",
+        "/scenarios/test_unhealthy_nodes.py::test_hung_members_own_node_can_be_drained",
     ),
-    rule("two leaders are no quorum", f"{GATES}::test_two_leaders_are_no_quorum", seen=True),
-    rule(
+    make_rule("two leaders are no quorum", f"{GATES}::test_two_leaders_are_not_a_quorum", observed=True),
+    make_rule(
         "caught up: zxid within one epoch, counter 0, or a sync and a read; never across epochs",
-        f"{QUORUM}::test_lag_is_a_number_only_within_one_epoch",
-        f"{MACHINE}::test_a_member_is_back_only_once_it_has_caught_up",
-        f"{LIVE}::test_a_synced_read_succeeds_through_every_member",
-        f"{ENGINE}::test_the_leader_is_asked_before_the_others",
-        seen=True,
+        f"{QUORUM}::test_lag_is_computed_only_within_one_epoch",
+        f"{STATE_MACHINE}::test_member_rejoins_only_once_caught_up",
+        f"{LIVE}::test_synced_read_succeeds_through_every_member",
+        f"{RUNNER}::test_leader_is_polled_before_followers",
+        observed=True,
     ),
-    rule("zk_synced_followers is only a veto", f"{GATES}::test_synced_followers_are_only_a_veto", seen=True),
-    rule(
+    make_rule(
+        "zk_synced_followers is only a veto", f"{GATES}::test_synced_follower_count_is_only_a_veto", observed=True
+    ),
+    make_rule(
         "voters come from the running configuration; one outside the cluster counts as not serving",
-        f"{GATES}::test_voters_outside_the_cluster_count_as_not_serving",
-        f"{QUORUM}::test_a_voter_without_a_pod_counts_as_not_serving",
-        f"{LIVE}::test_which_voters_each_counts_is_asked_once",
+        f"{GATES}::test_external_voters_count_as_not_serving",
+        f"{QUORUM}::test_voter_without_pod_counts_as_not_serving",
+        f"{LIVE}::test_voter_views_are_read_once",
     ),
-    rule(
+    make_rule(
         "each server is asked which voters it counts, and those who stay are a quorum by the count of each",
-        "core/zookeeper/test_voter_lists.py::test_no_mixture_of_memberships_opens_an_outage",
-        "clients/zookeeper/membership/test_voters_live.py::test_a_leader_that_never_followed_is_asked_elsewhere",
-        "clients/zookeeper/membership/test_voters_live.py::test_without_its_word_only_its_own_move_is_open",
-        "maintenance/schedules/test_scaled_ensembles.py::test_nobody_is_left_without_a_quorum_by_its_own_count",
+        "core/zookeeper/test_voter_lists.py::test_allowed_removal_never_loses_quorum_with_mixed_voter_lists",
+        "clients/zookeeper/membership/test_voters_live.py::test_voter_view_of_leader_that_never_followed_comes_from_adminserver",
+        "clients/zookeeper/membership/test_voters_live.py::test_only_leader_can_be_removed_while_its_voter_view_is_unknown",
+        "maintenance/schedules/test_scaled_ensembles.py::test_remaining_voters_keep_quorum_under_every_voter_list",
     ),
-    rule(
+    make_rule(
         "observers never count",
         f"{GATES}::test_observers_never_count",
         f"{QUORUM}::test_observers_never_count",
-        f"{PAPER}::test_an_observer_is_never_elected",
+        f"{SIMULATION}::test_observer_is_never_elected",
     ),
-    rule(
+    make_rule(
         "groups and weights are judged as ZooKeeper does; only who could not be spared with all serving is an outage",
-        "core/zookeeper/test_quorum_verifier.py::test_zookeepers_own_verifier_says_the_same_of_every_set",
-        f"{GATES}::test_by_weight_one_voter_is_an_outage_and_the_others_are_not",
-        f"{GATES}::test_an_accepted_outage_opens_nothing_for_a_voter_that_could_be_spared",
-        f"{QUORUM}::test_groups_and_weights_decide_where_they_are_in_use",
+        "core/zookeeper/test_quorum_verifier.py::test_is_quorum_matches_zookeeper_verifier_for_every_subset",
+        f"{GATES}::test_evicting_heavy_voter_is_outage_but_light_voter_is_not",
+        f"{GATES}::test_accept_outage_does_not_open_gate_for_dispensable_voter",
+        f"{QUORUM}::test_groups_and_weights_decide_quorum",
     ),
 )
 
-BEFORE = (
-    rule(
+PRECONDITION_RULES = (
+    make_rule(
         "one typed override, the pod's name, for one gate and one step, recorded",
-        f"{MACHINE}::test_an_override_wants_the_pods_name_and_opens_one_gate_for_one_pod",
+        f"{STATE_MACHINE}::test_override_requires_pod_name_and_opens_one_gate_for_one_pod",
     ),
-    rule(
+    make_rule(
         "budget: current, only one, one allowed for a healthy pod",
-        f"{GATES}::test_budget_closed_waits_with_its_figures",
-        f"{GATES}::test_budget_that_never_allows_is_blocked",
-        f"{DISRUPTION}::test_what_the_server_would_say",
-        "/scenarios/test_pdb.py::test_one_eviction_at_a_time",
-        "/scenarios/test_pdb.py::test_a_budget_whose_change_was_not_seen_yet",
+        f"{GATES}::test_budget_gate_waits_and_shows_counts_when_no_disruptions_allowed",
+        f"{GATES}::test_budget_gate_blocks_when_pdb_never_allows_disruption",
+        f"{PDB}::test_predict_eviction_matches_api_server",
+        "/scenarios/test_pdb.py::test_eviction_blocks_next_one_until_replacement_is_ready",
+        "/scenarios/test_pdb.py::test_pdb_with_unobserved_generation_blocks_eviction",
     ),
-    rule(
+    make_rule(
         "budget: an unready pod goes when enough others are healthy, or under AlwaysAllow",
-        f"{GATES}::test_budget_of_an_unready_pod_opens_when_the_others_are_healthy",
-        f"{DISRUPTION}::test_what_the_server_would_say",
-        f"{PLAN}::test_findings_of_the_ensemble",
-        "/scenarios/test_pdb.py::test_an_unready_pod",
-        seen=True,
+        f"{GATES}::test_budget_gate_opens_for_unready_pod_when_others_are_healthy",
+        f"{PDB}::test_predict_eviction_matches_api_server",
+        f"{PLAN}::test_ensemble_problems_produce_findings",
+        "/scenarios/test_pdb.py::test_unready_pod_eviction_follows_policy",
+        observed=True,
     ),
-    rule(
+    make_rule(
         "no budget: one acknowledgement in Review, and the offer to make one",
-        f"{PAPER}::test_without_a_budget_a_run_asks_to_be_told_that_this_is_known",
-        f"{OFFERS}::test_a_budget_is_offered_where_none_covers_the_ensemble",
-        "/scenarios/test_plan.py::test_an_ensemble_without_a_budget_is_moved_only_once_that_is_accepted",
-        seen=True,
+        f"{SIMULATION}::test_missing_pdb_needs_acknowledgment",
+        f"{REMEDIATIONS}::test_create_budget_is_allowed_only_if_no_pdb_covers_ensemble",
+        "/scenarios/test_plan.py::test_ensemble_without_pdb_requires_acknowledgment",
+        observed=True,
     ),
-    rule(
+    make_rule(
         "quorum without it: the others are counted, so that a broken member costs nothing",
-        f"{GATES}::test_quorum_counts_the_others",
-        f"{GATES}::test_a_broken_members_node_can_be_drained",
-        f"{GATES}::test_a_terminating_voter_does_not_count",
-        f"{GATES}::test_a_voter_whose_eviction_was_granted_does_not_count",
+        f"{GATES}::test_quorum_gate_counts_remaining_voters",
+        f"{GATES}::test_quorum_gate_opens_for_member_that_is_down",
+        f"{GATES}::test_terminating_voter_does_not_count",
+        f"{GATES}::test_voter_with_granted_eviction_does_not_count",
     ),
-    rule("quorum: five or more voters keep one to spare", f"{GATES}::test_five_voters_keep_one_to_spare"),
-    rule(
+    make_rule("quorum: five or more voters keep one to spare", f"{GATES}::test_five_voters_require_one_spare"),
+    make_rule(
         "quorum: one or two voters need --accept-outage",
-        f"{GATES}::test_two_voters_need_an_accepted_outage",
-        f"{PLAN}::test_an_accepted_outage_is_a_warning",
-        f"{PAPER}::test_of_two_voters_each_eviction_costs_an_election",
+        f"{GATES}::test_two_voters_require_accept_outage",
+        f"{PLAN}::test_accepted_outage_does_not_stop_plan",
+        f"{SIMULATION}::test_each_eviction_costs_election_with_two_voters",
     ),
-    rule(
+    make_rule(
         "return: no rolling update in progress",
-        f"{GATES}::test_a_rolling_update_closes_the_way_back",
+        f"{GATES}::test_recovery_gate_waits_during_rolling_update",
         "/scenarios/test_rollout.py",
-        seen=True,
+        observed=True,
     ),
-    rule(
+    make_rule(
         "return: under OrderedReady no lower ordinal unready",
-        f"{GATES}::test_under_ordered_ready_an_unready_lower_ordinal_keeps_the_higher_ones",
-        f"{PLAN}::test_under_ordered_ready_an_unready_lower_ordinal_is_told",
-        seen=True,
+        f"{GATES}::test_unready_lower_ordinal_blocks_higher_ones_under_ordered_ready",
+        f"{PLAN}::test_unready_lower_ordinal_warns_under_ordered_ready",
+        observed=True,
     ),
-    rule(
+    make_rule(
         "return: another revision is a typed word",
-        f"{GATES}::test_a_drain_that_also_upgrades_wants_a_typed_word",
-        f"{GATES}::test_below_a_partition_the_member_comes_back_as_it_was",
-        seen=True,
+        f"{GATES}::test_eviction_that_changes_revision_requires_override",
+        f"{GATES}::test_recovery_gate_opens_for_member_below_partition",
+        observed=True,
     ),
-    rule("return: data size against initLimit x tickTime", f"{PLAN}::test_data_too_large_for_init_limit_is_told"),
-    rule(
+    make_rule("return: data size against initLimit x tickTime", f"{PLAN}::test_data_too_large_for_init_limit_warns"),
+    make_rule(
         "landing: which nodes can take it, by the scheduler's required rules",
-        f"{LANDING}::test_one_rule_at_a_time",
-        f"{LANDING}::test_anti_affinity_counts_both_ways_and_by_any_topology",
-        f"{GATES}::test_landing_names_the_node",
+        f"{PLACEMENT}::test_each_node_filter_in_isolation",
+        f"{PLACEMENT}::test_anti_affinity_is_symmetric_and_uses_any_topology",
+        f"{GATES}::test_placement_gate_names_target_node",
     ),
-    rule(
+    make_rule(
         "landing: none, so it waits for the uncordon, said before",
-        f"{PLAN}::test_nowhere_to_land_is_a_warning_that_names_the_way_back",
-        f"{GATES}::test_landing_lost_since_the_review_offers_the_uncordon",
-        "/scenarios/test_drain.py::test_left_cordoned_and_said_so",
+        f"{PLAN}::test_member_with_no_other_node_warns_and_waits_for_uncordon",
+        f"{GATES}::test_placement_lost_since_review_offers_uncordon",
+        "/scenarios/test_drain.py::test_hold_leave_keeps_cordon_and_later_runs_respect_it",
     ),
-    rule(
+    make_rule(
         "landing: a volume tied to this node",
-        f"{LANDING}::test_a_volume_tied_to_the_drained_node_is_told_as_such",
+        f"{PLACEMENT}::test_volume_on_drained_node_pins_pod",
     ),
-    rule(
+    make_rule(
         "landing: node gone for good: claim and pod only by a typed word and while all others serve",
-        f"{OFFERS}::test_a_member_tied_to_a_node_that_is_gone_can_be_made_anew_while_all_others_serve",
-        f"{OFFERS}::test_a_members_data_is_not_given_up_while_another_does_not_serve",
-        f"{OFFERS}::test_a_members_data_is_given_up_only_by_its_name_and_when_its_node_is_gone",
-        f"{OFFERS}::test_a_node_lost_in_hold_leaves_a_member_that_the_run_offers_to_make_anew",
+        f"{REMEDIATIONS}::test_stranded_member_can_be_discarded_while_all_others_serve",
+        f"{REMEDIATIONS}::test_discard_is_rejected_while_another_member_is_not_serving",
+        f"{REMEDIATIONS}::test_discard_requires_pod_name_and_deleted_node",
+        f"{REMEDIATIONS}::test_run_offers_discard_when_node_is_deleted_during_hold",
     ),
-    rule(
+    make_rule(
         "the only copy of the data is given up only by its own code, and an unacknowledged loss fails the run",
-        "maintenance/gates/test_data_loss.py::test_the_only_voter_is_a_stop_until_its_code_is_acknowledged",
-        "maintenance/gates/test_data_loss.py::test_the_replacement_is_compared_with_what_left",
-        "/scenarios/test_unrecoverable.py::test_a_single_server_with_its_log_on_no_volume",
+        "maintenance/gates/test_data_loss.py::test_data_loss_on_only_voter_blocks_plan_until_acknowledged",
+        "maintenance/gates/test_data_loss.py::test_successor_data_is_compared_with_evicted_member",
+        "/scenarios/test_unrecoverable.py::test_single_server_with_log_outside_volume_requires_acknowledgment",
     ),
-    rule(
+    make_rule(
         "an expired quorum certificate stops the review",
-        "maintenance/snapshot/test_certificates.py::test_only_its_own_code_lets_a_review_pass",
+        "maintenance/snapshot/test_certificates.py::test_expired_certificate_is_acknowledged_only_by_its_own_code",
     ),
-    rule(
+    make_rule(
         "after go the run completes, and after no-go it evicts no member",
         "maintenance/planner/test_verdict.py::test_go_completes_and_no_go_evicts_no_member",
     ),
-    rule(
+    make_rule(
         "landing: emptyDir as dataDir wants a typed word, and only while all others serve",
-        f"{GATES}::test_data_on_an_empty_dir_wants_a_typed_word_and_only_while_all_others_serve",
-        seen=True,
+        f"{GATES}::test_empty_dir_data_requires_override_and_all_others_serving",
+        observed=True,
     ),
-    rule(
+    make_rule(
         "landing: two voters on one node with nowhere to go can't be drained",
-        f"{PLAN}::test_two_on_one_node_with_nowhere_to_go_can_not_be_drained",
+        f"{PLAN}::test_two_unplaceable_members_on_one_node_stop_plan",
     ),
-    rule(
+    make_rule(
         "settled: the member moved last is back for a dwell of syncLimit x tickTime",
-        f"{GATES}::test_settled_waits_for_the_member_moved_last",
-        f"{GATES}::test_settled_waits_for_one_that_started_by_itself_lately",
-        f"{MACHINE}::test_a_member_is_back_only_after_it_served_for_the_dwell",
-        seen=True,
+        f"{GATES}::test_settled_gate_waits_for_last_moved_member",
+        f"{GATES}::test_settled_gate_waits_for_recently_restarted_member",
+        f"{STATE_MACHINE}::test_member_rejoins_only_after_stabilization_period",
+        observed=True,
     ),
-    rule(
+    make_rule(
         "alone: our lease, renewed before every change; failing that, stop",
-        f"{GATES}::test_alone_is_our_own_lease_and_nothing_less",
-        f"{MACHINE}::test_losing_the_lease_stops_the_run",
-        f"{RESUME}::test_every_change_stands_in_the_lease_before_it_is_sent",
-        f"{ENGINE}::test_another_runs_lease_blocks_and_is_named",
-        f"{UNFINISHED}::test_two_take_it_up_at_once_and_the_lease_decides",
+        f"{GATES}::test_alone_gate_requires_own_lease",
+        f"{STATE_MACHINE}::test_lease_loss_fails_run",
+        f"{RESTORE}::test_every_change_is_recorded_in_lease_before_it_is_sent",
+        f"{RUNNER}::test_lease_of_another_run_blocks_and_names_holder",
+        f"{FROM_LEASES}::test_lease_decides_between_concurrent_resumes",
     ),
-    rule(
+    make_rule(
         "alone: foreign disruption taints, DisruptionTarget, and foreign cordons pause, once",
-        f"{GATES}::test_alone_sees_what_others_disrupt",
-        f"{MACHINE}::test_a_disruption_by_others_pauses_the_run_once",
-        f"{CORDON}::test_a_strangers_disruption_taint_on_a_members_node_pauses_once",
-        f"{CORDON}::test_a_cordon_outside_the_plan_is_noted_and_one_on_a_members_node_pauses_once",
-        f"{CORDON}::test_what_was_cordoned_before_the_run_pauses_nobody",
-        f"{CORDON}::test_a_node_that_an_autoscaler_may_remove_later_is_told_and_pauses_nobody",
+        f"{GATES}::test_alone_gate_detects_external_disruption",
+        f"{STATE_MACHINE}::test_external_disruption_pauses_run_once",
+        f"{CORDON}::test_disruption_taint_on_member_node_pauses_once",
+        f"{CORDON}::test_external_cordon_is_noted_and_pauses_once_on_member_node",
+        f"{CORDON}::test_preexisting_cordon_does_not_pause_run",
+        f"{CORDON}::test_deletion_candidate_taint_is_noted_without_pausing",
     ),
-    rule(
+    make_rule(
         "leader last is a preference, made anew at each step, not a gate",
-        f"{GATES}::test_the_leader_may_go_when_the_others_serve",
-        f"{MACHINE}::test_the_order_is_made_anew_when_the_leader_moves",
-        f"{EVICT}::test_a_blocked_member_does_not_keep_another_ensembles_from_going",
-        "/scenarios/test_drain.py::test_two_nodes_in_a_row_the_leaders_last",
+        f"{GATES}::test_quorum_gate_opens_for_leader_when_others_serve",
+        f"{STATE_MACHINE}::test_nodes_are_reordered_when_leader_changes",
+        f"{EVICT}::test_blocked_member_does_not_delay_member_of_other_ensemble",
+        "/scenarios/test_drain.py::test_maintain_two_nodes_drains_leader_last",
     ),
-    rule(
+    make_rule(
         "with several ensembles the fewest elections",
-        f"{PAPER}::test_with_several_ensembles_the_fewest_elections_follow",
-        f"{PAPER}::test_of_equal_voters_the_one_with_the_highest_id_is_elected",
+        f"{SIMULATION}::test_order_minimizes_elections_across_ensembles",
+        f"{SIMULATION}::test_highest_id_is_elected_among_equal_voters",
     ),
-    rule(
+    make_rule(
         "other pods first, members last",
-        f"{MACHINE}::test_others_go_first_and_members_last",
-        f"{PLAN}::test_another_pod_whose_budget_is_closed_is_told",
+        f"{STATE_MACHINE}::test_other_pods_are_evicted_before_members",
+        f"{PLAN}::test_other_pod_blocked_by_pdb_is_reported",
     ),
-    rule(
+    make_rule(
         "the first cordon comes only after the first gate has passed",
-        f"{ENGINE}::test_a_blocked_gate_offers_the_uncordon_that_opens_it",
+        f"{RUNNER}::test_blocked_quorum_gate_offers_uncordon_that_opens_it",
     ),
-    rule(
+    make_rule(
         "nodes still to be drained are cordoned ahead where there is room, seen and refusable",
-        f"{PAPER}::test_nodes_still_to_be_drained_are_cordoned_ahead_where_there_is_room_elsewhere",
-        f"{PAPER}::test_no_node_is_cordoned_ahead_for_which_a_member_would_have_to_wait",
-        f"{CORDON}::test_a_node_is_cordoned_ahead_before_the_one_at_work_and_given_back_at_its_own_turn",
-        f"{CORDON}::test_nothing_is_cordoned_ahead_with_the_option_off",
-        f"{CORDON}::test_an_abort_names_the_node_that_was_cordoned_ahead",
+        f"{SIMULATION}::test_later_nodes_are_cordoned_ahead_when_capacity_remains",
+        f"{SIMULATION}::test_node_is_not_cordoned_ahead_if_member_would_wait",
+        f"{CORDON}::test_node_is_cordoned_ahead_first_and_uncordoned_after_its_own_hold",
+        f"{CORDON}::test_no_cordon_ahead_when_option_is_off",
+        f"{CORDON}::test_abort_reports_node_cordoned_ahead",
     ),
 )
 
-REPLY = (
-    rule(
+REPLY_RULES = (
+    make_rule(
         "budget, pod and members are read right before each eviction and after every 429",
-        f"{EVICT}::test_everything_is_read_again_right_before_each_eviction_and_after_each_refusal",
-        "/scenarios/test_write_order.py::test_each_change_is_written_down_and_read_for_before_it_is_made",
+        f"{EVICT}::test_snapshot_is_fresh_before_each_eviction_and_retry",
+        "/scenarios/test_write_order.py::test_each_change_follows_recorded_intent_and_fresh_reads",
     ),
-    rule(
+    make_rule(
         "the UID is sent as a precondition",
-        f"{REQUESTS}::test_an_eviction_names_the_uid_and_its_refusal_is_told_whole",
-        "/scenarios/test_write_order.py::test_each_change_is_written_down_and_read_for_before_it_is_made",
+        f"{TYPED_CLIENT}::test_eviction_sends_uid_and_rejection_keeps_details",
+        "/scenarios/test_write_order.py::test_each_change_follows_recorded_intent_and_fresh_reads",
     ),
-    rule(
+    make_rule(
         "201 proves nothing on a pod that terminates already: none is sent; overdue is blocked",
-        EACH_REPLY,
-        f"{MACHINE}::test_a_pod_that_terminates_already_is_not_evicted",
-        f"{MACHINE}::test_an_overdue_pod_is_told_and_never_deleted_by_force",
-        seen=True,
+        REPLY_TABLE_TEST,
+        f"{STATE_MACHINE}::test_terminating_pod_is_not_evicted",
+        f"{STATE_MACHINE}::test_overdue_pod_is_reported_and_never_force_deleted",
+        observed=True,
     ),
-    rule(
+    make_rule(
         "404: gone",
-        EACH_REPLY,
-        "/scenarios/test_write_order.py::test_a_pod_that_is_gone_when_its_eviction_arrives_is_gone",
+        REPLY_TABLE_TEST,
+        "/scenarios/test_write_order.py::test_eviction_404_counts_as_deleted",
     ),
-    rule(
+    make_rule(
         "409 for the UID: replan; the refused try has spent the budget",
-        EACH_REPLY,
-        f"{MACHINE}::test_a_uid_that_moved_on_is_planned_anew_and_its_new_pod_is_not_taken_for_the_old",
-        f"{GATES}::test_budget_says_how_long_our_refused_eviction_holds_it",
-        seen=True,
+        REPLY_TABLE_TEST,
+        f"{STATE_MACHINE}::test_uid_conflict_replans_without_evicting_successor",
+        f"{GATES}::test_budget_gate_reports_how_long_rejected_eviction_holds_pdb",
+        observed=True,
     ),
-    rule(
+    make_rule(
         "429 by the budget: the server's words; woken by its change, else bounded back-off",
-        EACH_REPLY,
-        f"{REPLIES}::test_a_closed_budget_backs_off_within_bounds",
-        f"{ENGINE}::test_a_budgets_refusal_shows_the_servers_words_and_the_change_of_the_budget_wakes",
-        seen=True,
+        REPLY_TABLE_TEST,
+        f"{EVICTION_RESULT}::test_pdb_rejection_backs_off_within_bounds",
+        f"{RUNNER}::test_pdb_rejection_shows_server_message_and_retries_on_pdb_change",
+        observed=True,
     ),
-    rule(
+    make_rule(
         "429 otherwise: Retry-After",
-        f"{REPLIES}::test_retry_after_is_honoured_when_throttled",
-        "/scenarios/test_lost_responses.py::test_each_change_s_answer_is_lost_once",
+        f"{EVICTION_RESULT}::test_retry_after_is_honored_when_throttled",
+        "/scenarios/test_lost_responses.py::test_maintenance_repeats_no_write_after_lost_response",
     ),
-    rule(
+    make_rule(
         "403 NamespaceTerminating: as it says",
-        EACH_REPLY,
-        f"{EVICT}::test_a_namespace_that_terminates_is_told_as_the_server_says_and_the_pod_is_waited_for",
+        REPLY_TABLE_TEST,
+        f"{EVICT}::test_terminating_namespace_is_reported_and_pod_deletion_is_awaited",
     ),
-    rule(
+    make_rule(
         "an admission webhook's denial names it; then the UID changes: done",
-        EACH_REPLY,
-        f"{EVICT}::test_a_webhook_that_denies_is_named_and_the_pod_that_its_operator_moves_is_done",
+        REPLY_TABLE_TEST,
+        f"{EVICT}::test_webhook_denial_is_reported_and_externally_moved_pod_counts_as_done",
     ),
-    rule(
+    make_rule(
         "403 otherwise: verb and resource",
-        f"{EVICT}::test_a_missing_right_ends_the_run_with_verb_and_resource",
-        f"{ENGINE}::test_missing_permission_is_found_in_review",
-        "/scenarios/test_degraded.py::test_no_permission_to_change",
+        f"{EVICT}::test_forbidden_eviction_fails_run_with_verb_and_resource",
+        f"{RUNNER}::test_review_detects_missing_permission",
+        "/scenarios/test_degraded.py::test_maintain_without_write_permission_changes_nothing",
     ),
-    rule(
+    make_rule(
         "500, two budgets: refused in Review",
-        EACH_REPLY,
-        f"{PLAN}::test_findings_of_the_ensemble",
-        "/scenarios/test_pdb.py::test_two_budgets_on_one_pod",
-        "/scenarios/test_plan.py::test_a_member_that_two_budgets_cover_is_refused_in_the_review",
+        REPLY_TABLE_TEST,
+        f"{PLAN}::test_ensemble_problems_produce_findings",
+        "/scenarios/test_pdb.py::test_eviction_fails_with_500_under_two_pdbs",
+        "/scenarios/test_plan.py::test_plan_rejects_member_covered_by_two_pdbs",
     ),
-    rule(
+    make_rule(
         "lost: read first, never send twice blindly",
-        f"{ENGINE}::test_a_lost_answer_is_read_before_anything_is_sent_again",
-        f"{CORDON}::test_a_lost_answer_to_a_cordon_is_found_out_by_the_runs_id_on_the_node",
-        f"{CORDON}::test_a_lost_answer_to_an_uncordon_is_not_told_as_a_strangers_doing",
-        "/scenarios/test_lost_responses.py::test_each_change_s_answer_is_lost_once",
+        f"{RUNNER}::test_lost_eviction_reply_is_resolved_by_read_before_retry",
+        f"{CORDON}::test_lost_cordon_reply_is_resolved_by_run_id_annotation",
+        f"{CORDON}::test_lost_uncordon_reply_is_not_reported_as_external_uncordon",
+        "/scenarios/test_lost_responses.py::test_maintenance_repeats_no_write_after_lost_response",
     ),
-    rule(
+    make_rule(
         "a dying pod can show phase Failed",
-        f"{DISRUPTION}::test_a_pod_that_dies_with_phase_failed_is_terminating_not_finished",
-        seen=True,
+        f"{PDB}::test_failed_pod_being_deleted_is_terminating_not_finished",
+        observed=True,
     ),
 )
 
-NODE = (
-    rule(
+NODE_RULES = (
+    make_rule(
         "other pods follow kubectl drain's rules, with every finding kept",
-        f"{PLAN}::test_kubectls_filters",
-        f"{PLAN}::test_every_finding_is_kept",
+        f"{PLAN}::test_pod_filters_match_kubectl_drain",
+        f"{PLAN}::test_pod_keeps_findings_of_every_filter",
         "/e2e/test_parity.py::test_both_do_the_same",
-        seen=True,
+        observed=True,
     ),
-    rule(
+    make_rule(
         "NotReady: refused; out of service only after a typed “powered off”",
-        f"{MACHINE}::test_a_node_not_ready_when_we_come_to_it_ends_the_run",
-        f"{GATES}::test_a_dead_kubelet_closes_the_way_and_offers_the_way_out",
-        f"{OFFERS}::test_nothing_more_is_evicted_from_a_node_that_is_not_ready_any_more",
-        f"{OFFERS}::test_a_node_is_taken_out_of_service_by_its_word_and_only_when_it_is_dead",
-        f"{OFFERS}::test_a_node_that_dies_in_mid_drain_blocks_and_its_pods_are_let_go_by_the_typed_word",
+        f"{STATE_MACHINE}::test_run_fails_when_next_node_is_not_ready",
+        f"{GATES}::test_not_ready_node_blocks_recovery_gate_and_offers_out_of_service",
+        f"{REMEDIATIONS}::test_nothing_is_evicted_after_node_becomes_not_ready",
+        f"{REMEDIATIONS}::test_out_of_service_requires_confirmation_and_dead_node",
+        f"{REMEDIATIONS}::test_node_dying_during_drain_blocks_until_taken_out_of_service",
     ),
-    rule(
+    make_rule(
         "after a hold, uncordon only once the node is Ready and its kubelet has renewed its Lease",
-        "maintenance/engine/test_node_heartbeat.py::test_a_node_that_is_off_stays_cordoned_until_it_is_back",
-        "/scenarios/test_unhealthy_nodes.py::test_a_node_that_is_switched_off_during_its_hold_stays_cordoned",
+        "maintenance/engine/test_node_heartbeat.py::test_powered_off_node_stays_cordoned_until_heartbeat_and_ready",
+        "/scenarios/test_unhealthy_nodes.py::test_node_switched_off_during_hold_stays_cordoned",
     ),
-    rule(
+    make_rule(
         "other pods that would use up their PDB and never come back stop the review",
-        "maintenance/planner/test_pdb_deadlock.py::test_pods_with_nowhere_to_go_are_counted_in_the_order_of_their_eviction",
-        "/scenarios/test_unrecoverable.py::test_two_brokers_that_are_pinned_to_the_node",
+        "maintenance/planner/test_pdb_deadlock.py::test_unplaceable_pods_are_counted_in_eviction_order",
+        "/scenarios/test_unrecoverable.py::test_pinned_pods_under_one_pdb_are_reported_as_deadlock",
     ),
-    rule(
+    make_rule(
         "deleted: nothing to uncordon, success; same name and new UID: never touched",
-        f"{MACHINE}::test_a_deleted_node_is_nothing_to_uncordon_and_a_success",
-        f"{MACHINE}::test_a_node_deleted_while_it_is_drained_is_not_called_yours",
-        f"{MACHINE}::test_a_node_replaced_under_its_name_is_never_touched",
-        f"{MACHINE}::test_a_cordoned_node_under_the_old_name_is_not_uncordoned",
+        f"{STATE_MACHINE}::test_node_deleted_during_hold_needs_no_uncordon_and_run_succeeds",
+        f"{STATE_MACHINE}::test_node_deleted_during_drain_is_not_reported_as_held",
+        f"{STATE_MACHINE}::test_replaced_node_with_same_name_is_not_modified",
+        f"{STATE_MACHINE}::test_cordoned_replacement_node_is_not_uncordoned",
     ),
-    rule(
+    make_rule(
         "in Hold an autoscaler's candidate: said, and its do-not-disrupt annotations put back afterwards",
-        f"{EVICT}::test_in_hold_it_is_said_what_an_autoscaler_may_do",
-        f"{CORDON}::test_autoscalers_are_asked_to_spare_the_node_and_what_they_were_told_before_comes_back",
-        f"{CORDON}::test_an_annotation_that_somebody_changed_meanwhile_stays_theirs",
-        "/scenarios/test_plan.py::test_a_cordon_carries_the_run_and_autoscalers_are_asked_to_wait",
+        f"{EVICT}::test_hold_message_describes_autoscaler_risk",
+        f"{CORDON}::test_keep_node_sets_autoscaler_annotations_and_restores_old_values",
+        f"{CORDON}::test_externally_changed_annotation_is_not_restored",
+        "/scenarios/test_plan.py::test_keep_node_annotates_cordon_with_run_and_autoscaler_opt_outs",
     ),
-    rule(
+    make_rule(
         "never uncordon what we did not cordon, and never after a failure",
-        f"{MACHINE}::test_someone_elses_cordon_is_never_undone",
-        f"{MACHINE}::test_a_cordon_that_came_after_ours_was_undone_is_theirs",
-        f"{CORDON}::test_a_strangers_cordon_is_not_taken_for_ours_because_our_answer_was_lost",
-        f"{MACHINE}::test_an_exhausted_timeout_ends_the_run_and_names_what_is_cordoned",
-        "/scenarios/test_drain.py::test_left_cordoned_and_said_so",
+        f"{STATE_MACHINE}::test_external_cordon_is_never_undone",
+        f"{STATE_MACHINE}::test_external_cordon_after_external_uncordon_is_left_in_place",
+        f"{CORDON}::test_external_cordon_is_not_claimed_after_lost_reply",
+        f"{STATE_MACHINE}::test_timeout_fails_run_and_reports_cordoned_nodes",
+        "/scenarios/test_drain.py::test_hold_leave_keeps_cordon_and_later_runs_respect_it",
     ),
-    rule(
+    make_rule(
         "our node uncordoned by someone else in mid-drain: pause",
-        f"{MACHINE}::test_an_uncordon_by_someone_else_during_the_drain_pauses",
-        "/scenarios/test_write_order.py::test_a_node_that_somebody_uncordons_in_mid_drain_pauses_and_stays_theirs",
+        f"{STATE_MACHINE}::test_external_uncordon_during_drain_pauses_run",
+        "/scenarios/test_write_order.py::test_foreign_uncordon_during_drain_pauses_run",
     ),
-    rule(
+    make_rule(
         "the end of a node is a member verified: elsewhere before Hold, else after the uncordon",
-        f"{ENGINE}::test_a_member_with_nowhere_to_land_waits_for_the_uncordon_and_rejoins",
-        "/scenarios/test_drain.py::test_maintain_a_members_node",
+        f"{RUNNER}::test_unschedulable_member_rejoins_after_uncordon",
+        "/scenarios/test_drain.py::test_maintain_evicts_member_once_and_uncordons_after_rejoin",
     ),
 )
 
-RUN = (
-    rule(
+RUN_RULES = (
+    make_rule(
         "the run's state lives in the Lease and the journal, written before each effect",
-        f"{ENGINE}::test_every_change_is_on_disk_before_it_is_made",
-        f"{RESUME}::test_every_change_stands_in_the_lease_before_it_is_sent",
-        "/scenarios/test_write_order.py::test_each_change_is_written_down_and_read_for_before_it_is_made",
+        f"{RUNNER}::test_each_eviction_is_journaled_on_disk_before_it_is_sent",
+        f"{RESTORE}::test_every_change_is_recorded_in_lease_before_it_is_sent",
+        "/scenarios/test_write_order.py::test_each_change_follows_recorded_intent_and_fresh_reads",
     ),
-    rule(
+    make_rule(
         "quitting leaves a run unattended, says so, and it can be resumed",
-        f"{UNFINISHED}::test_left_unattended_it_is_unfinished_and_free",
-        f"{RESUME}::test_killed_after_any_input_it_is_resumed_here_and_nobody_goes_twice",
+        f"{FROM_LEASES}::test_detached_run_is_unfinished_and_free",
+        f"{RESTORE}::test_run_killed_at_any_input_resumes_locally_without_double_eviction",
     ),
-    rule(
+    make_rule(
         "where tells what is cordoned and by whom, which step, the next safe command, and kubectl's lines",
-        "/scenarios/test_resume.py::test_killed_in_the_middle_of_a_drain",
-        "/scenarios/test_resume.py::test_ended_instead_of_resumed",
+        "/scenarios/test_resume.py::test_run_killed_during_drain_is_found_and_resumed",
+        "/scenarios/test_resume.py::test_abort_keeps_cordon_and_prints_working_manual_commands",
     ),
-    rule(
+    make_rule(
         "two figures in a report: outage at the servers, and the gap that a client felt",
-        f"{REPORT}::test_an_outage_is_known_as_exactly_as_was_looked",
-        f"{REPORT}::test_an_election_between_two_readings_is_an_outage_of_at_most_their_distance",
-        "/scenarios/test_run_records.py::test_a_whole_maintenance_and_its_report",
-        "/scenarios/test_run_records.py::test_the_probe_through_an_election",
-        seen=True,
+        f"{REPORT}::test_outage_bounds_come_from_poll_times",
+        f"{REPORT}::test_election_between_polls_is_outage_of_at_most_their_interval",
+        "/scenarios/test_run_records.py::test_maintenance_report_matches_independent_observations",
+        "/scenarios/test_run_records.py::test_probe_reports_gap_but_no_lost_writes_during_election",
+        observed=True,
     ),
-    rule(
+    make_rule(
         "takeover after expiry by the typed word",
-        f"{UNFINISHED}::test_elsewhere_only_the_leases_silence_and_a_typed_word_make_it_free",
-        "/scenarios/test_resume.py::test_taken_over_from_another_state_folder_by_the_typed_word",
+        f"{FROM_LEASES}::test_remote_takeover_needs_lease_expiry_and_confirmation",
+        "/scenarios/test_resume.py::test_takeover_from_another_machine_requires_run_id",
     ),
 )
 
-RULES = (*EVIDENCE, *BEFORE, *REPLY, *NODE, *RUN)
+RULES = (*EVIDENCE_RULES, *PRECONDITION_RULES, *REPLY_RULES, *NODE_RULES, *RUN_RULES)

@@ -1,4 +1,4 @@
-"""What the real cluster said of rules that were experience, and the page that tells it: docs/rules.md.
+"""The results of trying the rules on a real cluster, and the generator of docs/rules.md.
 
 ``python -m tests.unit.maintenance.rules_page >docs/rules.md``
 """
@@ -7,9 +7,16 @@ from __future__ import annotations
 
 import sys
 
-from tests.unit.maintenance.rules import BEFORE, EVIDENCE, NODE, REPLY, RUN, Rule
+from tests.unit.maintenance.rules import (
+    EVIDENCE_RULES,
+    NODE_RULES,
+    PRECONDITION_RULES,
+    REPLY_RULES,
+    RUN_RULES,
+    SafetyRule,
+)
 
-TRIED: dict[str, str] = {
+TRIAL_RESULTS: dict[str, str] = {
     "every gate is complete on srvr alone": (
         "srvr the only word in the whitelist, no AdminServer (mntr, conf and ruok answered that they are not in the "
         "whitelist): all nodes of three members in 60 s, the dwell of 10 s each time, with 3 evictions and one "
@@ -179,18 +186,20 @@ TRIED: dict[str, str] = {
         "By another state folder after SIGKILL: not free before 40 s of silence, and not without the run's id."
     ),
 }
-"""By a rule's text. Without an entry, and not seen before it was written down, a rule rests on its tests alone."""
+"""The results on the real cluster, by rule text. A rule that has no entry and is not `observed` rests on its tests
+alone.
+"""
 
-GROUPS = (
-    ("What counts as evidence", EVIDENCE),
-    ("Before a member may go", BEFORE),
-    ("Replies to an eviction", REPLY),
-    ("The node", NODE),
-    ("The run", RUN),
+SECTIONS = (
+    ("What counts as evidence", EVIDENCE_RULES),
+    ("Before a member may go", PRECONDITION_RULES),
+    ("Replies to an eviction", REPLY_RULES),
+    ("The node", NODE_RULES),
+    ("The run", RUN_RULES),
 )
 
 
-def page() -> str:
+def render_page() -> str:
     lines = [
         "# The rules, what was seen, and the tests",
         "",
@@ -200,24 +209,24 @@ def page() -> str:
         "embedded cluster and in unit tests only. Tests are named from tests/. This page is made from the data of a "
         "unit test (tests/unit/maintenance/rules.py and rules_page.py), which holds that each of these tests exists.",
     ]
-    for title, rules in GROUPS:
+    for title, rules in SECTIONS:
         lines += ["", f"## {title}", "", "| Rule | On the real cluster | Tests |", "| --- | --- | --- |"]
-        lines += [f"| {one.text} | {_real(one)} | {_tests(one)} |" for one in rules]
+        lines += [f"| {rule.text} | {_format_evidence(rule)} | {_format_tests(rule)} |" for rule in rules]
     return "\n".join(lines) + "\n"
 
 
-def _real(one: Rule) -> str:
-    words = ["**seen**"] if one.seen else []
-    if one.text in TRIED:
-        words.append(TRIED[one.text])
-    elif not one.seen and any(test.startswith(("/scenarios/", "/e2e/")) for test in one.tests):
-        words.append("**played**")
-    return "; ".join(words) or "–"
+def _format_evidence(rule: SafetyRule) -> str:
+    parts = ["**seen**"] if rule.observed else []
+    if rule.text in TRIAL_RESULTS:
+        parts.append(TRIAL_RESULTS[rule.text])
+    elif not rule.observed and any(test.startswith(("/scenarios/", "/e2e/")) for test in rule.tests):
+        parts.append("**played**")
+    return "; ".join(parts) or "–"
 
 
-def _tests(one: Rule) -> str:
-    return "<br>".join(f"`{test.lstrip('/') if test.startswith('/') else f'unit/{test}'}`" for test in one.tests)
+def _format_tests(rule: SafetyRule) -> str:
+    return "<br>".join(f"`{test.lstrip('/') if test.startswith('/') else f'unit/{test}'}`" for test in rule.tests)
 
 
 if __name__ == "__main__":
-    sys.stdout.write(page())
+    sys.stdout.write(render_page())

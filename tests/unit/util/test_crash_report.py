@@ -1,4 +1,4 @@
-"""What is kept of a fault, and what is said of it."""
+"""Tests for writing, redacting and printing crash reports."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ TOKEN = "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJvcHMifQ.c2lnbmF0dXJl"
 
 
 @pytest.mark.parametrize(
-    ("text", "left"),
+    ("text", "redacted"),
     [
         (f"Invalid header value b'Bearer {TOKEN}\\n'", f"Invalid header value b'Bearer {REDACTED}\\n'"),
         (f"no such user: {TOKEN}", f"no such user: {REDACTED}"),
@@ -31,73 +31,73 @@ TOKEN = "eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJvcHMifQ.c2lnbmF0dXJl"
         ("https://127.0.0.1:6443/api answered", "https://127.0.0.1:6443/api answered"),
     ],
 )
-def test_credentials_are_left_out(text: str, left: str) -> None:
-    assert redact_secrets(text) == left
+def test_credentials_are_redacted(text: str, redacted: str) -> None:
+    assert redact_secrets(text) == redacted
 
 
-def test_what_is_known_to_be_secret_is_left_out_whatever_it_looks_like() -> None:
+def test_registered_secrets_are_redacted_in_any_format() -> None:
     register_secrets("qwerty", "tiny", "a.b(c) d")
     assert redact_secrets("qwerty? a.b(c) d, qwertys, tiny") == f"{REDACTED}? {REDACTED}, qwertys, tiny"
 
 
-def kept(folder: Path) -> list[Path]:
+def list_reports(folder: Path) -> list[Path]:
     return list(folder.glob("fault-*.txt"))
 
 
-def fail(words: str) -> LookupError:
+def make_raised_error(message: str) -> LookupError:
     try:
-        raise LookupError(words)
+        raise LookupError(message)
     except LookupError as error:
         return error
 
 
-def test_the_same_fault_is_kept_and_told_once(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
-    faults = CrashReporter(tmp_path)
-    assert not faults.has_crashes
-    where = {faults.add(fail(f"line {number}, Bearer {TOKEN}")) for number in range(100)}
-    (file,) = kept(tmp_path)
-    assert where == {f"Its details: {file}"}
+def test_repeated_crash_is_written_and_printed_once(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:
+    reporter = CrashReporter(tmp_path)
+    assert not reporter.has_crashes
+    hints = {reporter.add(make_raised_error(f"line {number}, Bearer {TOKEN}")) for number in range(100)}
+    (file,) = list_reports(tmp_path)
+    assert hints == {f"Its details: {file}"}
     assert file.stat().st_mode & 0o777 == 0o600
     assert f"LookupError: line 0, Bearer {REDACTED}" in file.read_text()
     assert capfd.readouterr().err == "", "a screen may stand there"
-    faults.print_pending()
-    faults.print_pending()
+    reporter.print_pending()
+    reporter.print_pending()
     assert capfd.readouterr().err.count("zktui: a fault of zktui's own: LookupError: line 0") == 1
-    assert faults.has_crashes
+    assert reporter.has_crashes
 
 
-async def test_only_what_was_not_contained_ends_the_program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(threading, "excepthook", threading.excepthook)  # set back at the end
-    faults, ended = CrashReporter(tmp_path), list[bool]()
-    faults.install_hooks(lambda: ended.append(True))
-    assert report_handled_error(fail("a"), "the watch") == "zktui failed to read it (LookupError)"
+async def test_only_unhandled_task_error_ends_program(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(threading, "excepthook", threading.excepthook)  # restored after the test
+    reporter, exits = CrashReporter(tmp_path), list[bool]()
+    reporter.install_hooks(lambda: exits.append(True))
+    assert report_handled_error(make_raised_error("a"), "the watch") == "zktui failed to read it (LookupError)"
     thread = threading.Thread(target=lambda: report_handled_error(KeyError("b"), "the log"))
     thread.start()
     thread.join()
 
-    def die() -> None:
+    def crash() -> None:
         raise ZeroDivisionError
 
-    thread = threading.Thread(target=die)
+    thread = threading.Thread(target=crash)
     thread.start()
     thread.join()
-    assert ended == []
-    assert len(kept(tmp_path)) == 3
+    assert exits == []
+    assert len(list_reports(tmp_path)) == 3
 
     async def work() -> None:
         raise TimeoutError
 
     await asyncio.wait({spawn_task(work(), "work")})
     await asyncio.sleep(0)
-    assert ended == [True]
+    assert exits == [True]
 
 
-async def test_who_began_a_task_can_hear_of_its_end() -> None:
-    heard: list[Exception] = []
+async def test_spawn_task_passes_error_to_callback() -> None:
+    errors: list[Exception] = []
 
     async def work() -> None:
         raise TimeoutError
 
-    await asyncio.wait({spawn_task(work(), "work", heard.append)})
+    await asyncio.wait({spawn_task(work(), "work", errors.append)})
     await asyncio.sleep(0)
-    assert [type(error) for error in heard] == [TimeoutError]
+    assert [type(error) for error in errors] == [TimeoutError]

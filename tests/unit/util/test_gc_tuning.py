@@ -1,11 +1,11 @@
-"""The collector rests while the program starts, and never for good."""
+"""Tests that garbage collection is deferred during startup, and always resumes."""
 
 import subprocess
 import sys
 
 import pytest
 
-CYCLES = """
+SCRIPT_TEMPLATE = """
 from zktui.util import gc_tuning
 import weakref
 class Cycle:
@@ -23,6 +23,6 @@ assert collected_within(20 * gc_tuning.RUNNING)
 """
 
 
-@pytest.mark.parametrize("then", ["gc_tuning.started()", "collected_within(2 * gc_tuning.STARTING)"])
-def test_garbage_is_collected_after_the_start_whether_or_not_that_is_announced(then):
-    subprocess.run([sys.executable, "-c", CYCLES.format(then)], check=True)
+@pytest.mark.parametrize("statement", ["gc_tuning.started()", "collected_within(2 * gc_tuning.STARTING)"])
+def test_collection_resumes_whether_or_not_end_of_startup_is_announced(statement):
+    subprocess.run([sys.executable, "-c", SCRIPT_TEMPLATE.format(statement)], check=True)

@@ -1,3 +1,5 @@
+"""Tests for `IndexedQueue` and `SortedIntQueue`."""
+
 from __future__ import annotations
 
 import random
@@ -9,47 +11,47 @@ from zktui.util.indexed_queue import IndexedQueue, SortedIntQueue
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_numbers_behave_like_a_deque(seed: int) -> None:
-    chance = random.Random(seed)
-    made, like = SortedIntQueue(), deque[int]()
+def test_sorted_int_queue_behaves_like_deque(seed: int) -> None:
+    rng = random.Random(seed)
+    queue, reference = SortedIntQueue(), deque[int]()
     low, high = 0, 0
     for _ in range(300):
-        match chance.randrange(5):
+        match rng.randrange(5):
             case 0 | 1:
-                more = sorted(chance.sample(range(high, high + 50), 5))
+                newer = sorted(rng.sample(range(high, high + 50), 5))
                 high += 50
-                made.extend(more)
-                like.extend(more)
+                queue.extend(newer)
+                reference.extend(newer)
             case 2:
-                limit = chance.randrange(low, high + 2)
-                dropped = sum(number < limit for number in like)
-                assert made.drop_below(limit) == dropped
+                limit = rng.randrange(low, high + 2)
+                dropped = sum(number < limit for number in reference)
+                assert queue.drop_below(limit) == dropped
                 for _ in range(dropped):
-                    like.popleft()
+                    reference.popleft()
             case 3:
-                older = sorted(chance.sample(range(low - 50, low), 3))
+                older = sorted(rng.sample(range(low - 50, low), 3))
                 low -= 50
-                if not like or older[-1] < like[0]:
-                    made.prepend_numbers(older)
-                    like.extendleft(reversed(older))
+                if not reference or older[-1] < reference[0]:
+                    queue.prepend_numbers(older)
+                    reference.extendleft(reversed(older))
             case _:
-                at = chance.randrange(len(like) + 1)
-                made.truncate(at)
-                like = deque([*like][:at])
-        assert [*made.slice(0, len(made))] == [*like]
-        assert [made[at] for at in range(len(made))] == [*like]
-        wanted = chance.randrange(low, high + 2)
-        assert made.bisect(wanted) == sum(number < wanted for number in like)
+                index = rng.randrange(len(reference) + 1)
+                queue.truncate(index)
+                reference = deque([*reference][:index])
+        assert [*queue.slice(0, len(queue))] == [*reference]
+        assert [queue[index] for index in range(len(queue))] == [*reference]
+        target = rng.randrange(low, high + 2)
+        assert queue.bisect(target) == sum(number < target for number in reference)
 
 
-def test_what_was_dropped_is_let_go() -> None:
-    kept = IndexedQueue(list[str]())
+def test_dropped_items_are_released() -> None:
+    queue = IndexedQueue(list[str]())
     for n in range(1000):
-        kept.extend([str(n)])
-        kept.drop(len(kept) - 10)
-    assert (len(kept), kept[0]) == (10, "990")
-    assert len(kept._items) < 20
+        queue.extend([str(n)])
+        queue.drop(len(queue) - 10)
+    assert (len(queue), queue[0]) == (10, "990")
+    assert len(queue._items) < 20
     with pytest.raises(IndexError):
-        kept[-1]
+        queue[-1]
     with pytest.raises(IndexError):
-        kept[10]
+        queue[10]

@@ -1,3 +1,5 @@
+"""Tests for natural sorting."""
+
 from __future__ import annotations
 
 import random
@@ -14,15 +16,15 @@ def test_numbers_in_names_sort_as_numbers() -> None:
     assert sort_naturally([]) == ()
 
 
-@pytest.mark.parametrize("long", [4, 10_000])
-def test_names_are_sorted_by_the_key_that_finds_them_again(monkeypatch: pytest.MonkeyPatch, long: int) -> None:
-    monkeypatch.setattr(natsort, "SORT_CHUNK_SIZE", long)
-    chance = random.Random(7)
+@pytest.mark.parametrize("chunk_size", [4, 10_000])
+def test_sort_order_matches_lookup_key(monkeypatch: pytest.MonkeyPatch, chunk_size: int) -> None:
+    monkeypatch.setattr(natsort, "SORT_CHUNK_SIZE", chunk_size)
+    rng = random.Random(7)
     for _ in range(300):
-        kind = chance.choice(("ab01", "019", "x0²٣"))
-        fixed = chance.choice((None, 3))
+        alphabet = rng.choice(("ab01", "019", "x0²٣"))
+        fixed_length = rng.choice((None, 3))
         names = {
-            "".join(chance.choice(kind) for _ in range(fixed or chance.randrange(1, 6)))
-            for _ in range(chance.randrange(1, 30))
+            "".join(rng.choice(alphabet) for _ in range(fixed_length or rng.randrange(1, 6)))
+            for _ in range(rng.randrange(1, 30))
         }
         assert list(sort_naturally(names)) == sorted(names, key=choose_sort_key(len(names)))

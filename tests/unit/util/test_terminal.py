@@ -1,4 +1,4 @@
-"""What is printed reaches terminals and files of every encoding, and nothing that fails there stops a change."""
+"""Tests that output works in every encoding, and that a failed write does not stop the program."""
 
 from __future__ import annotations
 
@@ -29,22 +29,22 @@ from zktui.util.terminal import SCREEN_FALLBACK, TEXT_FALLBACK
         ("ascii", "日", "\\u65e5"),
     ],
 )
-def test_what_stands_for_signs_that_an_encoding_lacks(encoding: str, text: str, written: str) -> None:
+def test_unencodable_characters_are_transliterated(encoding: str, text: str, written: str) -> None:
     assert text.encode(encoding, TEXT_FALLBACK).decode(encoding) == written
 
 
 @pytest.mark.parametrize("text", ["→…⚠✓", "┏━┓┃▁▔▊", "jürgen", "a日本b", "e\u0301"])
-def test_on_a_screen_every_sign_keeps_its_width(text: str) -> None:
+def test_screen_fallback_preserves_character_width(text: str) -> None:
     columns = sum(2 if c in "日本" else 0 if c == "\u0301" else 1 for c in text)
     assert len(text.encode("ascii", SCREEN_FALLBACK)) == columns
 
 
-def test_columns_are_as_wide_as_what_is_written(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_column_width_accounts_for_transliteration(monkeypatch: pytest.MonkeyPatch) -> None:
     out = io.TextIOWrapper(io.BytesIO(), encoding="ascii", errors=TEXT_FALLBACK)
     monkeypatch.setattr(sys, "stdout", out)
     columns = TextColumn("A", itemgetter(0)), TextColumn("B", itemgetter(1))
-    shown = format_table([("✓", "x"), ("abc…", "y")], *columns).encode("ascii", TEXT_FALLBACK).decode()
-    assert shown.splitlines() == ["A        B", "ok       x", "abc...   y"]
+    table = format_table([("✓", "x"), ("abc…", "y")], *columns).encode("ascii", TEXT_FALLBACK).decode()
+    assert table.splitlines() == ["A        B", "ok       x", "abc...   y"]
 
 
 @pytest.mark.parametrize("encoding", ["ascii", "latin-1", "utf-8"])
@@ -56,7 +56,7 @@ def test_json_is_valid_in_every_locale(encoding: str, monkeypatch: pytest.Monkey
     assert json.loads(raw.getvalue().decode()) == document
 
 
-def test_json_says_text_as_it_is_where_that_can_be_written() -> None:
+def test_json_keeps_non_ascii_text_if_encodable() -> None:
     assert dump_json({"a": "ü"}) == '{"a": "ü"}'
 
 
@@ -71,7 +71,7 @@ open(sys.argv[1], "w").write(f"went on, {terminal.is_lost()}")
 
 
 @pytest.mark.parametrize(
-    ("lost", "told", "is_lost"),
+    ("redirection", "stderr", "is_lost"),
     [
         (">&-", "", False),
         ("2>&- >&-", "", False),
@@ -80,23 +80,26 @@ open(sys.argv[1], "w").write(f"went on, {terminal.is_lost()}")
         ("| true", "", True),
     ],
 )
-def test_what_is_under_way_goes_on_without_its_output(lost: str, told: str, is_lost: bool, tmp_path: Path) -> None:
+def test_program_continues_when_output_is_lost(redirection: str, stderr: str, is_lost: bool, tmp_path: Path) -> None:
     file = tmp_path / "told"
     # `| true` must have ended before anything is written.
-    wait = "sleep 0.2; " if lost == "| true" else ""
-    line = f'({wait}exec "$0" -c "$1" "$2") {lost}'
-    ended = subprocess.run(
+    wait = "sleep 0.2; " if redirection == "| true" else ""
+    line = f'({wait}exec "$0" -c "$1" "$2") {redirection}'
+    process = subprocess.run(
         ["bash", "-c", line, sys.executable, PROGRAM, str(file)], capture_output=True, text=True, check=False
     )
-    assert ended.stderr == told
+    assert process.stderr == stderr
     assert file.read_text() == f"went on, {is_lost}"
 
 
-def test_an_output_that_somebody_made_non_blocking_is_written_whole() -> None:
-    reading, writing = os.pipe()
-    os.set_blocking(writing, False)
+def test_non_blocking_output_is_written_completely() -> None:
+    read_fd, write_fd = os.pipe()
+    os.set_blocking(write_fd, False)
     program = "from zktui.util import terminal; terminal.set_up(); terminal.put('x' * 1_000_000)"
-    with subprocess.Popen([sys.executable, "-c", program], stdout=writing) as process, os.fdopen(reading, "rb") as end:
-        os.close(writing)
-        assert len(end.read()) == 1_000_000
+    with (
+        subprocess.Popen([sys.executable, "-c", program], stdout=write_fd) as process,
+        os.fdopen(read_fd, "rb") as reader,
+    ):
+        os.close(write_fd)
+        assert len(reader.read()) == 1_000_000
     assert process.returncode == 0

@@ -1,3 +1,5 @@
+"""Tests for the text formatting helpers."""
+
 from __future__ import annotations
 
 from pathlib import Path
@@ -8,7 +10,7 @@ from zktui.util.text import format_path
 
 
 @pytest.mark.parametrize(
-    ("path", "shown"),
+    ("path", "expected"),
     [
         ("/home/ann/.local/state/zktui/runs", "~/.local/state/zktui/runs"),
         ("/home/ann", "~"),
@@ -16,6 +18,6 @@ from zktui.util.text import format_path
         ("/var/lib/zktui", "/var/lib/zktui"),
     ],
 )
-def test_a_path_below_home_is_told_from_home(monkeypatch: pytest.MonkeyPatch, path: str, shown: str) -> None:
+def test_format_path_abbreviates_home(monkeypatch: pytest.MonkeyPatch, path: str, expected: str) -> None:
     monkeypatch.setenv("HOME", "/home/ann")
-    assert format_path(Path(path)) == shown
+    assert format_path(Path(path)) == expected

@@ -1,4 +1,4 @@
-"""One real server for each test module and ZooKeeper release."""
+"""A fixture that starts one real server for each test module and ZooKeeper release."""
 
 import pytest
 

@@ -1,3 +1,5 @@
+"""Tests for `TreeModel`, which maps the rows of the znode browser to paths."""
+
 from __future__ import annotations
 
 import random
@@ -9,43 +11,43 @@ from zktui.core.zookeeper.types import Stat
 from zktui.znodes.tree_model import Branch, BranchState, TreeModel, TreeRow, get_basename, get_parent_path, join_path
 
 
-def listed(branch: Branch, *names: str) -> Branch:
+def set_children(branch: Branch, *names: str) -> Branch:
     branch.update(BranchState.LISTED, names=tuple(sorted(names)), stat=Stat(num_children=len(names)))
     return branch
 
 
-def rows(branch: Branch, depth: int = 1) -> Iterator[TreeRow]:
-    """What a branch shows, found the slow way."""
+def iter_expected_rows(branch: Branch, depth: int = 1) -> Iterator[TreeRow]:
+    """Yield the rows below a branch by a naive recursive walk."""
     for position in range(len(branch)):
         name = branch.get_name(position)
         child = branch.get_child(name)
         yield TreeRow(join_path(branch.path, name), depth, child)
         if child is not None:
-            yield from rows(child, depth + 1)
+            yield from iter_expected_rows(child, depth + 1)
     if branch.has_note:
         yield TreeRow(branch.path, depth, branch, is_note=True)
 
 
-def consistent(shape: TreeModel) -> None:
-    expected = [TreeRow("/", 0, shape.root), *rows(shape.root)]
-    assert len(shape) == len(expected)
-    for row, spot in enumerate(expected):
-        assert shape.get_row(row) == spot
-        assert shape.find_row_index(spot.path, note=spot.is_note) == row
+def assert_consistent(model: TreeModel) -> None:
+    expected = [TreeRow("/", 0, model.root), *iter_expected_rows(model.root)]
+    assert len(model) == len(expected)
+    for index, row in enumerate(expected):
+        assert model.get_row(index) == row
+        assert model.find_row_index(row.path, note=row.is_note) == index
 
 
-def test_paths() -> None:
+def test_path_helpers() -> None:
     assert [join_path("/", "a"), join_path("/a", "b")] == ["/a", "/a/b"]
     assert [get_parent_path("/a/b"), get_parent_path("/a"), get_parent_path("/")] == ["/a", "/", "/"]
     assert [get_basename("/a/b"), get_basename("/")] == ["b", "/"]
 
 
-def test_rows_of_a_small_tree() -> None:
-    shape = TreeModel()
-    listed(shape.root, "a", "b", "c")
-    listed(shape.root.expand("b"), "x", "y")
-    listed(shape.root.expand("b").expand("x"))
-    assert [(s.path, s.depth, s.is_note) for s in map(shape.get_row, range(len(shape)))] == [
+def test_rows_of_small_tree() -> None:
+    model = TreeModel()
+    set_children(model.root, "a", "b", "c")
+    set_children(model.root.expand("b"), "x", "y")
+    set_children(model.root.expand("b").expand("x"))
+    assert [(row.path, row.depth, row.is_note) for row in map(model.get_row, range(len(model)))] == [
         ("/", 0, False),
         ("/a", 1, False),
         ("/b", 1, False),
@@ -54,73 +56,73 @@ def test_rows_of_a_small_tree() -> None:
         ("/b/y", 2, False),
         ("/c", 1, False),
     ]
-    consistent(shape)
+    assert_consistent(model)
     with pytest.raises(IndexError):
-        shape.get_row(7)
-    assert shape.find_row_index("/b/z") is None
-    assert shape.find_row_index("/a/deeper") is None
+        model.get_row(7)
+    assert model.find_row_index("/b/z") is None
+    assert model.find_row_index("/a/deeper") is None
 
 
-def test_children_that_are_gone_are_closed_and_others_stay_open() -> None:
-    shape = TreeModel()
-    listed(shape.root, "a", "b")
-    listed(shape.root.expand("a"), "kept")
-    listed(shape.root.expand("b"), "lost")
-    listed(shape.root, "a", "c")
-    assert shape.find_row_index("/a/kept") == 2
-    assert shape.find_branch("/b") is None
-    consistent(shape)
+def test_deleted_children_are_collapsed_and_others_stay_expanded() -> None:
+    model = TreeModel()
+    set_children(model.root, "a", "b")
+    set_children(model.root.expand("a"), "kept")
+    set_children(model.root.expand("b"), "lost")
+    set_children(model.root, "a", "c")
+    assert model.find_row_index("/a/kept") == 2
+    assert model.find_branch("/b") is None
+    assert_consistent(model)
     with pytest.raises(KeyError):
-        shape.root.expand("b")
+        model.root.expand("b")
 
 
-def test_a_filter_hides_rows_with_what_is_open_below_them_and_brings_them_back() -> None:
-    shape = TreeModel()
-    listed(shape.root, "Kafka", "kafka-2", "zoo")
-    listed(shape.root.expand("zoo"), "inner")
-    shape.root.set_filter("kafka")
-    assert [s.path for s in map(shape.get_row, range(len(shape)))] == ["/", "/Kafka", "/kafka-2", "/"]
-    assert shape.find_row_index("/zoo/inner") is None
-    consistent(shape)
-    shape.root.set_filter("K")
-    assert len(shape.root) == 1, "a capital counts"
-    listed(shape.root, "Kafka", "zoo", "Kimono")
-    assert [shape.root.get_name(n) for n in range(len(shape.root))] == ["Kafka", "Kimono"], (
+def test_filter_hides_and_restores_expanded_subtrees() -> None:
+    model = TreeModel()
+    set_children(model.root, "Kafka", "kafka-2", "zoo")
+    set_children(model.root.expand("zoo"), "inner")
+    model.root.set_filter("kafka")
+    assert [row.path for row in map(model.get_row, range(len(model)))] == ["/", "/Kafka", "/kafka-2", "/"]
+    assert model.find_row_index("/zoo/inner") is None
+    assert_consistent(model)
+    model.root.set_filter("K")
+    assert len(model.root) == 1, "a capital counts"
+    set_children(model.root, "Kafka", "zoo", "Kimono")
+    assert [model.root.get_name(n) for n in range(len(model.root))] == ["Kafka", "Kimono"], (
         "also for those that came later"
     )
-    shape.root.set_filter("")
-    assert shape.find_row_index("/zoo/inner") is not None
-    consistent(shape)
+    model.root.set_filter("")
+    assert model.find_row_index("/zoo/inner") is not None
+    assert_consistent(model)
 
 
-def test_any_history_of_opening_closing_listing_and_filtering_keeps_rows_and_paths_in_step() -> None:
+def test_rows_and_paths_stay_consistent_under_random_operations() -> None:
     for seed in range(60):
-        chance = random.Random(seed)
-        shape = TreeModel()
-        listed(shape.root, *"abcdef")
+        rng = random.Random(seed)
+        model = TreeModel()
+        set_children(model.root, *"abcdef")
         for _ in range(60):
-            branch = chance.choice(list(shape.iter_branches()))
-            match chance.randrange(6):
+            branch = rng.choice(list(model.iter_branches()))
+            match rng.randrange(6):
                 case 0 | 1 if branch.names and branch.path.count("/") < 5:
-                    branch.expand(chance.choice(branch.names))
+                    branch.expand(rng.choice(branch.names))
                 case 2 if branch.names:
-                    branch.collapse(chance.choice(branch.names))
+                    branch.collapse(rng.choice(branch.names))
                 case 3:
-                    branch.set_filter(chance.choice(("", "", "a", "c")))
+                    branch.set_filter(rng.choice(("", "", "a", "c")))
                 case 4:
                     branch.update(
-                        chance.choice((BranchState.FAILED, BranchState.LOADING, BranchState.TOO_MANY)), error="no"
+                        rng.choice((BranchState.FAILED, BranchState.LOADING, BranchState.TOO_MANY)), error="no"
                     )
                 case _:
-                    listed(branch, *chance.sample("abcdef", chance.randrange(7)))
-        consistent(shape)
+                    set_children(branch, *rng.sample("abcdef", rng.randrange(7)))
+        assert_consistent(model)
 
 
-def test_a_million_children_cost_nothing_but_their_names() -> None:
-    shape = TreeModel()
+def test_million_children_are_indexed_without_copying_names() -> None:
+    model = TreeModel()
     names = tuple(f"{n:07d}" for n in range(1_000_000))
-    shape.root.update(BranchState.LISTED, names=names, stat=Stat(num_children=len(names)))
-    assert shape.root.names is names
-    listed(shape.root.expand("0500000"), "x")
-    assert shape.get_row(500_002).path == "/0500000/x"
-    assert shape.find_row_index("/0999999") == 1_000_001
+    model.root.update(BranchState.LISTED, names=names, stat=Stat(num_children=len(names)))
+    assert model.root.names is names
+    set_children(model.root.expand("0500000"), "x")
+    assert model.get_row(500_002).path == "/0500000/x"
+    assert model.find_row_index("/0999999") == 1_000_001

@@ -1,3 +1,5 @@
+"""The text report, JSON document, exit code and chapter selection of `zktui check`."""
+
 from __future__ import annotations
 
 import pytest
@@ -6,7 +8,7 @@ from zktui.cli.handlers.check import build_document, format_report, get_exit_cod
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckReport, CheckResult, SkippedCheck
 from zktui.util.errors import UsageError
 
-FAILED = Check(
+FAILED_CHECK = Check(
     "identity.myid",
     Chapter.IDENTITY,
     "myid is what the ensemble expects",
@@ -17,9 +19,9 @@ FAILED = Check(
 )
 
 
-def report(*results: CheckResult) -> CheckReport:
-    found = (Check("a.b", Chapter.SANITY, "a", (CheckEvidence("", result, "seen"),)) for result in results)
-    return CheckReport("default", "zk", tuple(found))
+def make_report(*results: CheckResult) -> CheckReport:
+    checks = (Check("a.b", Chapter.SANITY, "a", (CheckEvidence("", result, "seen"),)) for result in results)
+    return CheckReport("default", "zk", tuple(checks))
 
 
 @pytest.mark.parametrize(
@@ -32,32 +34,32 @@ def report(*results: CheckResult) -> CheckReport:
         ([], 3),
     ],
 )
-def test_the_exit_code_is_that_of_the_worst(results: list[CheckResult], code: int) -> None:
-    assert get_exit_code([report(*results)]) == code
-    assert get_exit_code([report(CheckResult.PASS), report(*results)]) == code
+def test_exit_code_reflects_worst_result(results: list[CheckResult], code: int) -> None:
+    assert get_exit_code([make_report(*results)]) == code
+    assert get_exit_code([make_report(CheckResult.PASS), make_report(*results)]) == code
 
 
-def test_chapters_by_number_by_name_and_by_its_beginning() -> None:
+def test_parse_chapters_accepts_number_name_and_prefix() -> None:
     assert parse_chapters([]) == ()
     assert parse_chapters(["3", "ident", "IDENTITY", "node failure"]) == (
         Chapter.DISCOVERY,
         Chapter.IDENTITY,
         Chapter.NODE_FAILURE,
     )
-    # The whole name of one, though another begins with it.
+    # An exact name wins, although it is also a prefix of another chapter.
     assert parse_chapters(["process"]) == (Chapter.PROCESS,)
     assert parse_chapters(["process-"]) == (Chapter.PROCESS_FAILURE,)
 
 
 @pytest.mark.parametrize("name", ["12", "0", "d", "zk", ""])
-def test_what_is_no_chapter_is_said_with_those_that_are(name: str) -> None:
-    with pytest.raises(UsageError, match="There is no chapter") as refused:
+def test_unknown_chapter_error_lists_valid_chapters(name: str) -> None:
+    with pytest.raises(UsageError, match="There is no chapter") as exc_info:
         parse_chapters([name])
-    assert "10 node-failure" in str(refused.value.hint)
+    assert "10 node-failure" in str(exc_info.value.hint)
 
 
-def test_for_people() -> None:
-    assert format_report(CheckReport("default", "zk", (FAILED,))).splitlines() == [
+def test_text_report_shows_evidence_advice_and_fix() -> None:
+    assert format_report(CheckReport("default", "zk", (FAILED_CHECK,))).splitlines() == [
         "default/zk   1 fail",
         "",
         "2. Identity",
@@ -69,15 +71,15 @@ def test_for_people() -> None:
     ]
 
 
-def test_what_passes_is_not_advised() -> None:
+def test_passing_check_shows_no_advice() -> None:
     passing = Check("a.b", Chapter.IDENTITY, "a", (CheckEvidence("", CheckResult.PASS, "seen"),), "advice", ("patch",))
     assert format_report(CheckReport("default", "zk", (passing,))).splitlines()[-1] == "      seen"
 
 
-def test_for_programs() -> None:
-    found = build_document(CheckReport("default", "zk", (FAILED,)))
-    assert found["result"] == "fail"
-    assert found["checks"] == [
+def test_json_document_has_all_check_fields() -> None:
+    document = build_document(CheckReport("default", "zk", (FAILED_CHECK,)))
+    assert document["result"] == "fail"
+    assert document["checks"] == [
         {
             "code": "identity.myid",
             "chapter": 2,
@@ -92,15 +94,15 @@ def test_for_programs() -> None:
             "byHand": "kubectl exec zk-1 -- cat myid",
         }
     ]
-    assert found["skipped"] == []
+    assert document["skipped"] == []
 
 
-def test_what_was_skipped_is_named_and_counts_for_nothing() -> None:
-    left = SkippedCheck("sanity.write", Chapter.SANITY, "A write is acknowledged", "it writes")
+def test_skipped_check_is_listed_but_not_counted() -> None:
+    skipped = SkippedCheck("sanity.write", Chapter.SANITY, "A write is acknowledged", "it writes")
     passing = Check("identity.a", Chapter.IDENTITY, "a", (CheckEvidence("", CheckResult.PASS, "seen"),))
-    found = CheckReport("default", "zk", (passing,), (left,))
-    assert get_exit_code([found]) == 0
-    assert format_report(found).splitlines() == [
+    report = CheckReport("default", "zk", (passing,), (skipped,))
+    assert get_exit_code([report]) == 0
+    assert format_report(report).splitlines() == [
         "default/zk   1 pass, 1 skipped",
         "",
         "2. Identity",
@@ -111,19 +113,19 @@ def test_what_was_skipped_is_named_and_counts_for_nothing() -> None:
         "  - A write is acknowledged",
         "      skipped: it writes",
     ]
-    assert build_document(found)["skipped"] == [
+    assert build_document(report)["skipped"] == [
         {"code": "sanity.write", "chapter": 4, "title": "A write is acknowledged", "message": "it writes"}
     ]
-    # Nothing but what was skipped has shown nothing.
-    assert get_exit_code([CheckReport("default", "zk", (), (left,))]) == 3
+    # A report with only skipped checks is inconclusive.
+    assert get_exit_code([CheckReport("default", "zk", (), (skipped,))]) == 3
 
 
-def test_what_many_checks_lack_is_told_once() -> None:
-    why = CheckEvidence("", CheckResult.UNKNOWN, "pods: not permitted")
-    own = CheckEvidence("zk-0", CheckResult.UNKNOWN, "no answer")
-    checks = [Check(f"a.{n}", Chapter.DEPLOY, f"Title {n}", (why,)) for n in range(26)]
-    checks.append(Check("b", Chapter.SANITY, "Other", (own,)))
-    shown = format_report(CheckReport("ns", "zk", tuple(checks)))
-    assert shown.splitlines()[:2] == ["ns/zk   27 unknown", "? pods: not permitted (26 checks)"]
-    assert shown.count("not permitted") == 1
-    assert shown.endswith("  ? Other\n      ? zk-0: no answer")
+def test_error_shared_by_many_checks_is_printed_once() -> None:
+    shared = CheckEvidence("", CheckResult.UNKNOWN, "pods: not permitted")
+    distinct = CheckEvidence("zk-0", CheckResult.UNKNOWN, "no answer")
+    checks = [Check(f"a.{n}", Chapter.DEPLOY, f"Title {n}", (shared,)) for n in range(26)]
+    checks.append(Check("b", Chapter.SANITY, "Other", (distinct,)))
+    text = format_report(CheckReport("ns", "zk", tuple(checks)))
+    assert text.splitlines()[:2] == ["ns/zk   27 unknown", "? pods: not permitted (26 checks)"]
+    assert text.count("not permitted") == 1
+    assert text.endswith("  ? Other\n      ? zk-0: no answer")

@@ -1,4 +1,4 @@
-"""`zktui incident` over a session without a cluster."""
+"""`zktui incident`, run on a fake session."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.ui.fakes import WALL, World
+from tests.ui.fakes import TIMESTAMP, FakeWorld
 from zktui.cli.handlers.incident import IncidentRequest, run_incident
 from zktui.core.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp
@@ -15,32 +15,35 @@ from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.journal import FileJournal, get_journal_path
 
 
-def line(member: int, second: float, text: str) -> LogLine:
-    head = "2026-09-21 14:00:00,123 [myid:1] - WARN  [main:Main@1] - "
-    return LogLine(f"zk-{member}", f"uid-zk-{member}", format_log_stamp(WALL - 600 + second), head + text)
+def make_log_line(member: int, second: float, text: str) -> LogLine:
+    prefix = "2026-09-21 14:00:00,123 [myid:1] - WARN  [main:Main@1] - "
+    return LogLine(f"zk-{member}", f"uid-zk-{member}", format_log_stamp(TIMESTAMP - 600 + second), prefix + text)
 
 
 @pytest.fixture
-async def world() -> World:
-    made = World()
-    made.ensemble()
-    made.logs.past["uid-zk-1"] = [
-        line(1, 0, "LEADING - LEADER ELECTION TOOK - 230 MS"),
-        *(line(1, 10 + n, f"fsync-ing the write ahead log in SyncThread:1 took {n}210ms which will") for n in range(5)),
+async def world() -> FakeWorld:
+    world = FakeWorld()
+    world.set_ensemble()
+    world.logs.history["uid-zk-1"] = [
+        make_log_line(1, 0, "LEADING - LEADER ELECTION TOOK - 230 MS"),
+        *(
+            make_log_line(1, 10 + n, f"fsync-ing the write ahead log in SyncThread:1 took {n}210ms which will")
+            for n in range(5)
+        ),
     ]
-    made.logs.past["uid-zk-0"] = [line(0, 16, "Exception when following the leader")]
-    return made
+    world.logs.history["uid-zk-0"] = [make_log_line(0, 16, "Exception when following the leader")]
+    return world
 
 
-async def test_a_timeline_with_the_lines_behind_each_entry(
-    world: World, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+async def test_timeline_shows_log_lines_under_each_event(
+    world: FakeWorld, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     journal = FileJournal(get_journal_path(tmp_path, "20260921-140320-aaaa"))
     plan = {"run": "20260921-140320-aaaa", "who": "ann@desk/1 (x)", "nodes": ["node-3"]}
-    journal.append(JournalEvent(0, WALL - 590, "plan", "planned", data=plan))
-    journal.append(JournalEvent(0, WALL - 582, "evict", "evicting zk-2", pod="zk-2"))
+    journal.append(JournalEvent(0, TIMESTAMP - 590, "plan", "planned", data=plan))
+    journal.append(JournalEvent(0, TIMESTAMP - 582, "evict", "evicting zk-2", pod="zk-2"))
     journal.close()
-    code = await run_incident(world.session(tmp_path), IncidentRequest(utc=True, lines=1))
+    code = await run_incident(world.make_session(tmp_path), IncidentRequest(utc=True, lines=1))
     out, err = capsys.readouterr()
     assert (code, err) == (0, "")
     assert out.splitlines() == [
@@ -56,17 +59,17 @@ async def test_a_timeline_with_the_lines_behind_each_entry(
     ]
 
 
-async def test_json_and_what_could_not_be_read(
-    world: World, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+async def test_json_output_lists_events_and_unreadable_logs(
+    world: FakeWorld, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    world.logs.refused["uid-zk-2"] = "not permitted: pods/log is forbidden"
-    code = await run_incident(world.session(tmp_path), IncidentRequest(output="json"))
+    world.logs.read_errors["uid-zk-2"] = "not permitted: pods/log is forbidden"
+    code = await run_incident(world.make_session(tmp_path), IncidentRequest(output="json"))
     out, err = capsys.readouterr()
-    told = json.loads(out)
+    document = json.loads(out)
     assert code == 4
     assert "the log of zk-2: not permitted" in err
-    assert told["missing"] == ["the log of zk-2: not permitted: pods/log is forbidden"]
-    assert [(each["kind"], each["count"], len(each["lines"])) for each in told["events"]] == [
+    assert document["missing"] == ["the log of zk-2: not permitted: pods/log is forbidden"]
+    assert [(event["kind"], event["count"], len(event["lines"])) for event in document["events"]] == [
         ("leads", 1, 1),
         ("fsync", 5, 5),
         ("leader-lost", 1, 1),

@@ -1,4 +1,4 @@
-"""What is asked at a plain terminal before a run begins."""
+"""The confirmation prompt of `zktui maintain` on a plain terminal."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, PodDrainVerdict
 
 
-@pytest.mark.parametrize(("typed", "yes"), [("yes", True), ("y", False), (None, False)])
-async def test_it_names_the_servers_whose_quorum_nobody_guards(
-    typed: str | None, yes: bool, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+@pytest.mark.parametrize(("user_input", "confirmed"), [("yes", True), ("y", False), (None, False)])
+async def test_prompt_names_unrecognized_servers_and_requires_yes(
+    user_input: str | None, confirmed: bool, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     async def read_line() -> str | None:
-        return typed
+        return user_input
 
     monkeypatch.setattr(maintain, "read_line", read_line)
     text = "looks like a ZooKeeper server: once evicted it never comes back"
-    told = Finding(FindingLevel.WARN, text, code="unknown-zookeeper:a/zoo", needs_acknowledgment=True)
-    first, *rest = states.review().nodes
-    first = replace(first, others=(PodDrainVerdict(PodKey("a", "zoo", "u"), DrainAction.EVICT, (told,)),))
-    plan = replace(states.review(), nodes=(first, *rest))
-    assert await maintain._confirm_plan(plan) is yes  # pyright: ignore[reportPrivateUsage]  # the question alone
-    asked = capsys.readouterr().out
-    assert f"a/zoo {text}." in asked and asked.index("a/zoo") < asked.index("Type yes to begin")
+    finding = Finding(FindingLevel.WARN, text, code="unknown-zookeeper:a/zoo", needs_acknowledgment=True)
+    first, *rest = states.make_review_plan().nodes
+    first = replace(first, others=(PodDrainVerdict(PodKey("a", "zoo", "u"), DrainAction.EVICT, (finding,)),))
+    plan = replace(states.make_review_plan(), nodes=(first, *rest))
+    assert await maintain._confirm_plan(plan) is confirmed  # pyright: ignore[reportPrivateUsage]  # the prompt only
+    prompt = capsys.readouterr().out
+    assert f"a/zoo {text}." in prompt and prompt.index("a/zoo") < prompt.index("Type yes to begin")

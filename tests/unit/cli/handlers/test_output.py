@@ -1,3 +1,5 @@
+"""Argument parsing, text formatting and exit codes of the headless commands."""
+
 from __future__ import annotations
 
 import argparse
@@ -33,87 +35,87 @@ from zktui.maintenance.model.run import (
 from zktui.util.text import format_age, format_count, sanitize
 
 
-def plan(*findings: Finding) -> Plan:
+def make_plan(*findings: Finding) -> Plan:
     return Plan((), (NodePlan("node-1", "n1", False, (), ()),), Options(), findings, 0.0, 0, 0)
 
 
-def run(status: RunStatus, *gates: Gate) -> Run:
+def make_run(status: RunStatus, *gates: Gate) -> Run:
     pod = PodRun(PodKey("default", "zk-0", "u"), True, PodStep.GATE, gates=gates)
-    return Run("r", plan(), status, (NodeRun("node-1", "n1", NodeStep.ACQUIRE, (pod,)),))
+    return Run("r", make_plan(), status, (NodeRun("node-1", "n1", NodeStep.ACQUIRE, (pod,)),))
 
 
 @pytest.mark.parametrize(
-    ("typed", "seconds"),
+    ("text", "seconds"),
     [("0", 0.0), ("90", 90.0), ("1.5", 1.5), ("90s", 90.0), ("5m", 300.0), ("1h30m", 5400.0), ("250ms", 0.25)],
 )
-def test_durations_as_kubectl_takes_them(typed: str, seconds: float) -> None:
-    assert parse_duration(typed) == seconds
+def test_parse_duration_accepts_kubectl_formats(text: str, seconds: float) -> None:
+    assert parse_duration(text) == seconds
 
 
-@pytest.mark.parametrize("typed", ["", "soon", "-5", "5x", "m5", "5m5", "1d"])
-def test_what_is_no_duration(typed: str) -> None:
+@pytest.mark.parametrize("text", ["", "soon", "-5", "5x", "m5", "5m5", "1d"])
+def test_parse_duration_rejects_invalid_text(text: str) -> None:
     with pytest.raises(argparse.ArgumentTypeError):
-        parse_duration(typed)
+        parse_duration(text)
 
 
-def test_flags_of_where_survive_the_command() -> None:
-    given = build_parser().parse_args(["--context", "prod", "-A", "status", "-o", "json"])
-    assert (given.context, given.all_namespaces, given.command, given.output) == ("prod", True, "status", "json")
-    given = build_parser().parse_args(["status", "--context", "prod"])
-    assert given.context == "prod"
+def test_connection_flags_work_before_and_after_subcommand() -> None:
+    args = build_parser().parse_args(["--context", "prod", "-A", "status", "-o", "json"])
+    assert (args.context, args.all_namespaces, args.command, args.output) == ("prod", True, "status", "json")
+    args = build_parser().parse_args(["status", "--context", "prod"])
+    assert args.context == "prod"
 
 
-def test_wrong_flags_are_said_in_one_line(capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as ended:
+def test_invalid_flag_prints_one_line_error(capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit) as exc_info:
         main(["maintain", "node-1", "--spare", "some"])
-    assert ended.value.code == 2
+    assert exc_info.value.code == 2
     assert capsys.readouterr().err == (
         "zktui maintain: argument --spare: 'some' is not a whole number. Try: zktui maintain --help\n"
     )
 
 
-def test_every_option_of_kubectl_drain_has_its_name_here() -> None:
-    """`kubectl drain --help` of 1.32 to 1.37, each as it may be typed there."""
-    typed = ["--chunk-size=250", "--delete-emptydir-data=true", "--disable-eviction=false", "--dry-run=server"]
-    typed += ["--force=false", "--grace-period=-1", "--ignore-daemonsets=1", "--pod-selector=app=web", "-l", "pool=zk"]
-    typed += ["--skip-wait-for-delete-timeout=5", "--timeout=0s"]
-    given = build_parser().parse_args(normalize_bool_flags(["maintain", "node-1", *typed]))
-    assert (given.delete_emptydir_data, given.ignore_daemonsets) == (True, True)
-    assert (given.force, given.disable_eviction) == (False, False)
-    assert (given.dry_run, given.nodes, given.selector) == ("server", ["node-1"], "pool=zk")
+def test_maintain_accepts_every_kubectl_drain_flag() -> None:
+    """The flags are those of `kubectl drain --help` in 1.32 to 1.37, in forms that kubectl accepts."""
+    flags = ["--chunk-size=250", "--delete-emptydir-data=true", "--disable-eviction=false", "--dry-run=server"]
+    flags += ["--force=false", "--grace-period=-1", "--ignore-daemonsets=1", "--pod-selector=app=web", "-l", "pool=zk"]
+    flags += ["--skip-wait-for-delete-timeout=5", "--timeout=0s"]
+    args = build_parser().parse_args(normalize_bool_flags(["maintain", "node-1", *flags]))
+    assert (args.delete_emptydir_data, args.ignore_daemonsets) == (True, True)
+    assert (args.force, args.disable_eviction) == (False, False)
+    assert (args.dry_run, args.nodes, args.selector) == ("server", ["node-1"], "pool=zk")
 
 
-@pytest.mark.parametrize(("dry", "plan"), [("server", True), ("client", True), ("none", False)])
-def test_a_dry_run_is_a_plan(dry: str, plan: bool) -> None:
-    given = build_parser().parse_args(["maintain", "node-1", f"--dry-run={dry}"])
-    assert build_request(given).plan_only is plan
+@pytest.mark.parametrize(("dry_run", "plan_only"), [("server", True), ("client", True), ("none", False)])
+def test_dry_run_maps_to_plan_only(dry_run: str, plan_only: bool) -> None:
+    args = build_parser().parse_args(["maintain", "node-1", f"--dry-run={dry_run}"])
+    assert build_request(args).plan_only is plan_only
 
 
-def test_deleting_past_a_budget_is_known_and_refused(capsys: pytest.CaptureFixture[str]) -> None:
+def test_disable_eviction_is_recognized_and_rejected(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["maintain", "node-1", "--disable-eviction", "--yes"]) == 2
-    told = capsys.readouterr().err
-    assert "deletes pods past their budgets, which zktui never does: nothing was changed." in told
+    err = capsys.readouterr().err
+    assert "deletes pods past their budgets, which zktui never does: nothing was changed." in err
 
 
 @pytest.mark.parametrize("option", ["--selector", "--pod-selector"])
-def test_a_selector_that_is_none_is_a_wrong_command_line(option: str, capsys: pytest.CaptureFixture[str]) -> None:
+def test_invalid_selector_is_usage_error(option: str, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["maintain", "node-1", option, "pool=("]) == 2
     assert f"{option}: not a label selector: 'pool=('." in capsys.readouterr().err
 
 
-def test_maintain_needs_nodes_in_one_way_or_another(capsys: pytest.CaptureFixture[str]) -> None:
+def test_maintain_requires_node_selection(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["maintain"]) == 2
-    told = capsys.readouterr().err
-    assert told == "zktui: No node was named. Name nodes, or give --selector or --ensemble-nodes.\n"
+    err = capsys.readouterr().err
+    assert err == "zktui: No node was named. Name nodes, or give --selector or --ensemble-nodes.\n"
 
 
-def test_columns_are_as_wide_as_what_is_in_them() -> None:
-    shown = format_table(
+def test_table_columns_fit_their_content() -> None:
+    table = format_table(
         [("zk-0", "1"), ("zookeeper-10", "200")],
         TextColumn("NAME", itemgetter(0)),
         TextColumn("N", itemgetter(1), align_right=True),
     )
-    assert shown == "NAME             N\nzk-0             1\nzookeeper-10   200"
+    assert table == "NAME             N\nzk-0             1\nzookeeper-10   200"
 
 
 def test_wide_characters_take_two_columns() -> None:
@@ -122,16 +124,16 @@ def test_wide_characters_take_two_columns() -> None:
 
 
 @pytest.mark.parametrize(
-    ("raw", "shown"),
+    ("raw", "expected"),
     [("plain", "plain"), ("\x1b[31mred\x07", "␛[31mred␇"), ("a\u202eb", "a\\u202eb"), ("tab\there", "tab␉here")],
 )
-def test_nothing_from_outside_is_obeyed(raw: str, shown: str) -> None:
-    assert sanitize(raw) == shown
-    assert format_table([raw], TextColumn("A", str)).splitlines()[1] == shown
+def test_control_characters_are_sanitized(raw: str, expected: str) -> None:
+    assert sanitize(raw) == expected
+    assert format_table([raw], TextColumn("A", str)).splitlines()[1] == expected
 
 
 @pytest.mark.parametrize(
-    ("seconds", "shown"),
+    ("seconds", "expected"),
     [
         (0, "0s"),
         (119, "119s"),
@@ -143,11 +145,11 @@ def test_nothing_from_outside_is_obeyed(raw: str, shown: str) -> None:
         (200000, "2d7h"),
     ],
 )
-def test_ages_as_kubectl_shows_them(seconds: float, shown: str) -> None:
-    assert format_age(seconds) == shown
+def test_format_age_matches_kubectl(seconds: float, expected: str) -> None:
+    assert format_age(seconds) == expected
 
 
-def test_counting() -> None:
+def test_format_count_pluralizes() -> None:
     assert (format_count(1, "node"), format_count(2, "node"), format_count(0, "eviction")) == (
         "1 node",
         "2 nodes",
@@ -155,50 +157,50 @@ def test_counting() -> None:
     )
 
 
-CLOSED = Gate(GateName.BUDGET, GateStatus.BLOCKED, "allows 0", 0.0)
-OPEN = Gate(GateName.BUDGET, GateStatus.OK, "allows 1", 0.0)
+BLOCKED = Gate(GateName.BUDGET, GateStatus.BLOCKED, "allows 0", 0.0)
+PASSED = Gate(GateName.BUDGET, GateStatus.OK, "allows 1", 0.0)
 
 
 @pytest.mark.parametrize(
-    ("ended", "interrupted", "code"),
+    ("run", "interrupted", "code"),
     [
-        (run(RunStatus.DONE), False, 0),
-        (run(RunStatus.DONE), True, 0),
-        (run(RunStatus.ABORTED), True, 130),
-        (run(RunStatus.ABORTED), False, 1),
-        (run(RunStatus.FAILED, OPEN), False, 1),
-        (run(RunStatus.FAILED, OPEN, CLOSED), False, 3),
+        (make_run(RunStatus.DONE), False, 0),
+        (make_run(RunStatus.DONE), True, 0),
+        (make_run(RunStatus.ABORTED), True, 130),
+        (make_run(RunStatus.ABORTED), False, 1),
+        (make_run(RunStatus.FAILED, PASSED), False, 1),
+        (make_run(RunStatus.FAILED, PASSED, BLOCKED), False, 3),
     ],
 )
-def test_exit_codes_of_a_run(ended: Run, interrupted: bool, code: int) -> None:
-    assert get_exit_code(ended, interrupted=interrupted) == code
+def test_run_exit_code_reflects_status_and_gates(run: Run, interrupted: bool, code: int) -> None:
+    assert get_exit_code(run, interrupted=interrupted) == code
 
 
 STOP = Finding(FindingLevel.STOP, "no quorum", "bring it back", "no-quorum")
 DENIED = Finding(FindingLevel.STOP, "not permitted: patch nodes", "", "permission")
 DEGRADED = Finding(FindingLevel.WARN, "2 of 3 voters serve", "", "degraded")
-CLOSED = Finding(FindingLevel.WARN, "The run would wait before evicting zk-1", "", "gate-closed")
+BLOCKED = Finding(FindingLevel.WARN, "The run would wait before evicting zk-1", "", "gate-closed")
 
 
 @pytest.mark.parametrize(
-    ("findings", "code", "last"),
+    ("findings", "code", "last_line"),
     [
         ((), 0, "go: nothing in the review says stop"),
         ((STOP,), 3, "no-go: 1 stop"),
         ((STOP, DENIED), 3, "no-go: 2 stops"),
         ((DENIED,), 4, "no-go: 1 stop"),
         ((DEGRADED,), 0, "go: nothing in the review says stop"),
-        ((DEGRADED, CLOSED), 3, "no-go now: a run would wait before its first eviction"),
+        ((DEGRADED, BLOCKED), 3, "no-go now: a run would wait before its first eviction"),
     ],
 )
-def test_go_or_no_go(findings: tuple[Finding, ...], code: int, last: str) -> None:
-    reviewed = plan(*findings)
-    assert get_plan_exit_code(reviewed) == code
-    assert format_plan(reviewed).splitlines()[-1] == last
-    assert build_plan_document(reviewed)["go"] is (code == 0)
+def test_plan_verdict_and_exit_code_follow_findings(findings: tuple[Finding, ...], code: int, last_line: str) -> None:
+    plan = make_plan(*findings)
+    assert get_plan_exit_code(plan) == code
+    assert format_plan(plan).splitlines()[-1] == last_line
+    assert build_plan_document(plan)["go"] is (code == 0)
 
 
-def test_a_line_of_the_journal_obeys_nothing() -> None:
-    shown = format_event(JournalEvent(1, 1_700_000_000.0, "note", "pod \x1b[2Jgone"))
-    assert shown.endswith("  pod ␛[2Jgone")
-    assert len(shown.split("  ")[0]) == len("10:21:02")
+def test_journal_event_is_sanitized() -> None:
+    line = format_event(JournalEvent(1, 1_700_000_000.0, "note", "pod \x1b[2Jgone"))
+    assert line.endswith("  pod ␛[2Jgone")
+    assert len(line.split("  ")[0]) == len("10:21:02")

@@ -1,4 +1,4 @@
-"""The verbs that change a workload, as they parse, ask, refuse and tell."""
+"""Parsing, confirmation, errors and output of `zktui deploy`, `rollout` and `set-resources`."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.rollout.simulator import World
-from zktui.cli.commands.deploy import build_request as deploy_request
-from zktui.cli.commands.rollout import build_request as rollout_request
+from tests.unit.operations.rollout.simulator import RolloutSimulator
+from zktui.cli.commands.deploy import build_request as build_deploy_request
+from zktui.cli.commands.rollout import build_request as build_rollout_request
 from zktui.cli.handlers.deploy import format_preview
 from zktui.cli.handlers.rollout import format_history, format_status, is_idle
 from zktui.cli.handlers.rollout_common import (
@@ -31,15 +31,15 @@ from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.util.errors import BlockedError, ConnectionFailedError, NoEnsembleError, NotPermittedError, UsageError
 
-NOT_WHOLE = (Obstacle(ObstacleCode.MEMBERS, "2 of 3 voters serve"),)
+DEGRADED_OBSTACLES = (Obstacle(ObstacleCode.MEMBERS, "2 of 3 voters serve"),)
 
 
-def parse(*words: str) -> Any:
-    return build_parser().parse_args(words)
+def parse_args(*argv: str) -> Any:
+    return build_parser().parse_args(argv)
 
 
-def test_deploy_s_options() -> None:
-    words = (
+def test_deploy_flags_build_request() -> None:
+    argv = (
         "--name",
         "zoo",
         "--members",
@@ -53,29 +53,29 @@ def test_deploy_s_options() -> None:
         "--memory",
         "2Gi",
     )
-    request = deploy_request(parse("deploy", *words, "--diff", "-o", "json", "-n", "prod"))
-    wanted = request.spec
-    assert (wanted.name, wanted.members, wanted.storage_class, wanted.volume_size) == ("zoo", 5, "fast", "20Gi")
+    request = build_deploy_request(parse_args("deploy", *argv, "--diff", "-o", "json", "-n", "prod"))
+    spec = request.spec
+    assert (spec.name, spec.members, spec.storage_class, spec.volume_size) == ("zoo", 5, "fast", "20Gi")
     assert (request.diff, request.force, request.is_json, request.options.yes) == (True, False, True, False)
-    assert deploy_request(parse("deploy")).spec.members is None
+    assert build_deploy_request(parse_args("deploy")).spec.members is None
 
 
-@pytest.mark.parametrize("words", [("--members", "4"), ("--members", "0"), ("--members", "x")])
-def test_an_even_ensemble_is_not_made(words: tuple[str, ...], capsys: pytest.CaptureFixture[str]) -> None:
-    with pytest.raises(SystemExit) as caught:
-        parse("deploy", *words)
-    assert caught.value.code == 2
+@pytest.mark.parametrize("argv", [("--members", "4"), ("--members", "0"), ("--members", "x")])
+def test_deploy_rejects_member_count_that_is_not_odd(argv: tuple[str, ...], capsys: pytest.CaptureFixture[str]) -> None:
+    with pytest.raises(SystemExit) as exc_info:
+        parse_args("deploy", *argv)
+    assert exc_info.value.code == 2
     assert "is not an odd number" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("words", [("--size", "big"), ("--cpu", "-1"), ("--memory", "0"), ("--heap", "lots")])
-def test_amounts_that_are_none(words: tuple[str, ...]) -> None:
+@pytest.mark.parametrize("argv", [("--size", "big"), ("--cpu", "-1"), ("--memory", "0"), ("--heap", "lots")])
+def test_deploy_rejects_invalid_quantities(argv: tuple[str, ...]) -> None:
     with pytest.raises(UsageError):
-        deploy_request(parse("deploy", *(f"{words[0]}={words[1]}",)))
+        build_deploy_request(parse_args("deploy", *(f"{argv[0]}={argv[1]}",)))
 
 
 @pytest.mark.parametrize(
-    ("words", "said"),
+    ("argv", "message"),
     [
         (("--name", "My Zoo"), "'My Zoo' is no name"),
         (("--size", "10"), "too small for a volume"),
@@ -84,39 +84,41 @@ def test_amounts_that_are_none(words: tuple[str, ...]) -> None:
         (("--storage-class", "x y"), "no name of a storage class"),
     ],
 )
-def test_what_can_not_be_deployed_is_refused_in_words(words: tuple[str, ...], said: str) -> None:
-    with pytest.raises(UsageError, match=said) as refused:
-        deploy_request(parse("deploy", *words))
-    assert refused.value.hint == "Nothing was changed."
+def test_deploy_rejects_invalid_spec_with_reason(argv: tuple[str, ...], message: str) -> None:
+    with pytest.raises(UsageError, match=message) as exc_info:
+        build_deploy_request(parse_args("deploy", *argv))
+    assert exc_info.value.hint == "Nothing was changed."
 
 
-def test_rollout_s_options() -> None:
-    undo = rollout_request(parse("rollout", "undo", "zk", "--to-revision", "2", "-y", "--dwell", "3s"), "undo")
+def test_rollout_flags_build_request() -> None:
+    undo = build_rollout_request(
+        parse_args("rollout", "undo", "zk", "--to-revision", "2", "-y", "--dwell", "3s"), "undo"
+    )
     assert (undo.verb, undo.name, undo.revision, undo.options) == ("undo", "zk", 2, ChangeOptions(yes=True, dwell=3.0))
-    once = rollout_request(parse("rollout", "status", "--watch=false", "--timeout", "1m"), "status")
-    assert (once.verb, once.watch, once.options.timeout) == ("status", False, 60.0)
-    wish = rollout_request(
-        parse("set-resources", "zk", "--requests", "cpu=0.3", "--limits", "memory=1Gi"), "set-resources"
+    status = build_rollout_request(parse_args("rollout", "status", "--watch=false", "--timeout", "1m"), "status")
+    assert (status.verb, status.watch, status.options.timeout) == ("status", False, 60.0)
+    resources = build_rollout_request(
+        parse_args("set-resources", "zk", "--requests", "cpu=0.3", "--limits", "memory=1Gi"), "set-resources"
     ).resources
-    assert (wish.requests, wish.limits) == ({"cpu": "300m"}, {"memory": "1Gi"})
+    assert (resources.requests, resources.limits) == ({"cpu": "300m"}, {"memory": "1Gi"})
     with pytest.raises(UsageError):
-        rollout_request(parse("set-resources", "zk", "--requests", "cpu"), "set-resources")
+        build_rollout_request(parse_args("set-resources", "zk", "--requests", "cpu"), "set-resources")
 
 
-async def test_the_gate() -> None:
+async def test_obstacles_block_unless_overridden_by_name() -> None:
     assert await check_obstacles((), "zk", "") == ""
-    assert await check_obstacles(NOT_WHOLE, "zk", "zk") == "zk"
-    with pytest.raises(BlockedError) as caught:
-        await check_obstacles(NOT_WHOLE, "zk", "")
-    assert "2 of 3 voters serve" in str(caught.value)
-    assert "--override zk" in str(caught.value)
+    assert await check_obstacles(DEGRADED_OBSTACLES, "zk", "zk") == "zk"
+    with pytest.raises(BlockedError) as exc_info:
+        await check_obstacles(DEGRADED_OBSTACLES, "zk", "")
+    assert "2 of 3 voters serve" in str(exc_info.value)
+    assert "--override zk" in str(exc_info.value)
     with pytest.raises(UsageError):
-        await check_obstacles(NOT_WHOLE, "zk", "yes")
+        await check_obstacles(DEGRADED_OBSTACLES, "zk", "yes")
     with pytest.raises(UsageError):
         await check_obstacles((), "zk", "zk-0")
 
 
-async def test_nobody_is_asked_without_a_terminal() -> None:
+async def test_confirmation_without_terminal_requires_yes() -> None:
     assert await confirm_change("Begin?", ChangeOptions(yes=True))
     with pytest.raises(UsageError):
         await confirm_change("Begin?", ChangeOptions())
@@ -131,11 +133,11 @@ async def test_nobody_is_asked_without_a_terminal() -> None:
         (NoResponse("cut", 0.0), ConnectionFailedError),
     ],
 )
-def test_what_can_t_be_read(reply: Any, error: type[Exception]) -> None:
+def test_failed_read_maps_to_matching_error(reply: Any, error: type[Exception]) -> None:
     assert isinstance(build_read_error(reply, "StatefulSet zk"), error)
 
 
-def test_how_it_ended() -> None:
+def test_rollout_result_text_and_exit_code() -> None:
     done = RolloutResult(RolloutStatus.DONE, "3 members were replaced.", 46.4, ("zk-2", "zk-1", "zk-0"), (), 2, 2)
     assert format_result(done, "zk") == "3 members were replaced. 46 s, 2 elections, 2 voters serving at worst."
     assert get_exit_code(done) == 0
@@ -150,47 +152,49 @@ def test_how_it_ended() -> None:
     assert build_result_fields(blocked)["left"] == ["zk-0", "zk-1"]
 
 
-async def test_status_and_history_for_people() -> None:
-    world = World(leader="zk-0", partition=3, newest="zk-new")
-    reading = await read_snapshot(world.ensemble(), world.ports())
-    lines = format_status(reading).splitlines()
+async def test_status_and_history_text_output() -> None:
+    world = RolloutSimulator(leader="zk-0", partition=3, update_revision="zk-new")
+    snapshot = await read_snapshot(world.make_ensemble(), world.make_clients())
+    lines = format_status(snapshot).splitlines()
     assert lines[0] == "default/zk   0 of 3 on zk-new, held below ordinal 3"
     assert lines[1] == "3 of 3 voters serve, leader zk-0"
     assert "zk-2  Running, Ready, follower, old template" in lines[4]
     assert lines[-1].startswith("From the highest ordinal down, which leaves the leader for the last")
 
-    def revision(number: int, name: str, image: str) -> dict[str, Any]:
+    def make_revision(number: int, name: str, image: str) -> dict[str, Any]:
         template = {"spec": {"containers": [{"name": "zk", "image": image}]}}
         owners = [{"uid": "sts-zk"}]
         metadata = {"name": name, "ownerReferences": owners, "creationTimestamp": "2026-01-01T00:00:00Z"}
         return {"metadata": metadata, "revision": number, "data": {"spec": {"template": template}}}
 
-    revisions = parse_revisions([revision(1, "zk-old", "a:1"), revision(2, "zk-new", "a:2\x1b[31m")], "sts-zk")
-    told = format_history(revisions, reading)
-    assert "1   zk-old   2026-01-01T00:00:00Z   zk-0, zk-1, zk-2   <none>" in told
-    assert '.spec.containers[name="zk"].image: a:1 -> a:2␛[31m' in told
-    caused = replace(revisions[0], cause="because\nof that")
-    lines = format_history((caused, *revisions[1:]), reading).splitlines()
+    revisions = parse_revisions(
+        [make_revision(1, "zk-old", "a:1"), make_revision(2, "zk-new", "a:2\x1b[31m")], "sts-zk"
+    )
+    history = format_history(revisions, snapshot)
+    assert "1   zk-old   2026-01-01T00:00:00Z   zk-0, zk-1, zk-2   <none>" in history
+    assert '.spec.containers[name="zk"].image: a:1 -> a:2␛[31m' in history
+    with_cause = replace(revisions[0], cause="because\nof that")
+    lines = format_history((with_cause, *revisions[1:]), snapshot).splitlines()
     assert [line.split()[0] for line in lines[:3]] == ["REVISION", "1", "2"], "one table, whatever a cause holds"
     assert lines[3].startswith("    .spec.containers")
-    assert format_history((), reading) == "There is no revision."
+    assert format_history((), snapshot) == "There is no revision."
 
 
 @pytest.mark.parametrize(
-    ("world", "waits"),
+    ("world", "idle"),
     [
-        (World(partition=3, newest="zk-new"), True),
-        (World("OnDelete", newest="zk-new"), True),
-        (World(partition=2, newest="zk-new"), False),
-        (World(newest="zk-new"), False),
+        (RolloutSimulator(partition=3, update_revision="zk-new"), True),
+        (RolloutSimulator("OnDelete", update_revision="zk-new"), True),
+        (RolloutSimulator(partition=2, update_revision="zk-new"), False),
+        (RolloutSimulator(update_revision="zk-new"), False),
     ],
 )
-async def test_a_status_does_not_wait_for_what_nobody_replaces(world: World, waits: bool) -> None:
-    reading = await read_snapshot(world.ensemble(), world.ports())
-    assert is_idle(reading) is waits
+async def test_status_is_idle_when_nothing_will_replace_pods(world: RolloutSimulator, idle: bool) -> None:
+    snapshot = await read_snapshot(world.make_ensemble(), world.make_clients())
+    assert is_idle(snapshot) is idle
 
 
-def test_what_would_be_done_for_people() -> None:
+def test_preview_shows_each_apply_result() -> None:
     service = {"kind": "Service", "metadata": {"name": "zk-hs"}}
     outcomes = (
         ApplyResult("service/zk-hs", service, ApplyStatus.CREATED, after=service),

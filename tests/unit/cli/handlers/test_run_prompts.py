@@ -1,50 +1,50 @@
-"""A run without a screen says how to continue whenever it pauses."""
+"""A headless run explains how to continue whenever it pauses."""
 
 import asyncio
 
 import pytest
 
-from tests.unit.maintenance.engine.test_runner import begun, ended
-from tests.unit.maintenance.planner.test_verdict import AUTOSCALER
-from tests.unit.maintenance.sim.fakes import bench
+from tests.unit.maintenance.engine.test_runner import start_run, wait_for_run_end
+from tests.unit.maintenance.planner.test_verdict import AUTOSCALER_TAINT
+from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.cli.handlers import run_prompts
 from zktui.maintenance.model.run import RunStatus
 
 
 @pytest.fixture
-async def paused(tmp_path):
-    table = bench(tmp_path)
-    engine = await begun(table, ("node-2",))
-    table.world.nodes["node-3"].taints = (AUTOSCALER,)
-    await table.clock.until(lambda: engine.run.status is RunStatus.PAUSED)
+async def paused_run(tmp_path):
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, ("node-2",))
+    harness.world.nodes["node-3"].taints = (AUTOSCALER_TAINT,)
+    await harness.clock.advance_until(lambda: engine.run.status is RunStatus.PAUSED)
     assert engine.run.message.endswith("Resume when that disruption is over")
-    table.world.nodes["node-3"].taints = ()
-    prompting = asyncio.create_task(run_prompts.prompt_user(engine))
-    yield table, engine
-    prompting.cancel()
-    await asyncio.wait({prompting})
-    await table.finish(table.desk.detach())
+    harness.world.nodes["node-3"].taints = ()
+    prompt_task = asyncio.create_task(run_prompts.prompt_user(engine))
+    yield harness, engine
+    prompt_task.cancel()
+    await asyncio.wait({prompt_task})
+    await harness.run_until_complete(harness.service.detach())
 
 
 @pytest.fixture
-def terminal(monkeypatch):
+def input_lines(monkeypatch):
     lines = asyncio.Queue()
     monkeypatch.setattr(run_prompts, "is_interactive", lambda: True)
     monkeypatch.setattr(run_prompts, "read_line", lines.get)
     return lines
 
 
-async def test_at_a_terminal_only_the_word_resumes(terminal, capsys, paused):
-    table, engine = paused
-    terminal.put_nowait("")
-    await table.finish(table.clock.sleep(5))
+async def test_paused_run_resumes_only_when_resume_is_typed(input_lines, capsys, paused_run):
+    harness, engine = paused_run
+    input_lines.put_nowait("")
+    await harness.run_until_complete(harness.clock.sleep(5))
     assert engine.run.status is RunStatus.PAUSED
     assert "Type resume to continue" in capsys.readouterr().out
-    terminal.put_nowait("resume")
-    assert (await ended(table)).status is RunStatus.DONE
+    input_lines.put_nowait("resume")
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
-async def test_without_a_terminal_it_says_what_to_run(capsys, paused):
-    table, _ = paused
-    await table.finish(table.clock.sleep(5))
+async def test_paused_run_without_terminal_prints_instructions_once(capsys, paused_run):
+    harness, _ = paused_run
+    await harness.run_until_complete(harness.clock.sleep(5))
     assert capsys.readouterr().err.count("Stop it (SIGTERM), then run the same command again") == 1

@@ -1,4 +1,4 @@
-"""What `zktui where` says, and which run `resume` and `abort` take."""
+"""The output of `zktui where`, and how `resume` and `abort` select and check a run."""
 
 from __future__ import annotations
 
@@ -11,9 +11,9 @@ import pytest
 from msgspec.structs import replace
 
 from zktui.cli.handlers.resume import ResumeRequest, select_run
-from zktui.cli.handlers.resume import _check_absent_run as not_here  # pyright: ignore[reportPrivateUsage]
-from zktui.cli.handlers.resume import _check_resumable as refuse  # pyright: ignore[reportPrivateUsage]  # its table of refusals
-from zktui.cli.handlers.resume import _wait_until_free as free  # pyright: ignore[reportPrivateUsage]
+from zktui.cli.handlers.resume import _check_absent_run as check_absent_run  # pyright: ignore[reportPrivateUsage]
+from zktui.cli.handlers.resume import _check_resumable as check_resumable  # pyright: ignore[reportPrivateUsage]
+from zktui.cli.handlers.resume import _wait_until_free as wait_until_free  # pyright: ignore[reportPrivateUsage]
 from zktui.cli.handlers.unfinished import UnfinishedOverview
 from zktui.cli.handlers.where import (
     build_overview_document,
@@ -55,15 +55,15 @@ RUN = UnfinishedRun(
     next_step="Continue draining node-2: wait until zk-1 has left.",
     manual_commands=("kubectl uncordon node-2",),
 )
-ANOTHERS = replace(RUN, free=False, wait=40.0, confirmation=RUN.run_id)
-ALIVE = replace(RUN, free=False, wait=None, confirmation=RUN.run_id)
-PLACE = ClusterContext("staging", "c", "https://staging:6443", "ann", "default", "/home/ann/.kube/config")
-EMPTY = UnfinishedOverview(PLACE)
-LEASE = ReadFailure("the lease default/zktui-maintenance", 'cannot get resource "leases"', denied=True)
-SILENT = ReadFailure("nodes", "no answer in 10 s")
-IN_PROD = JournaledRun(
+FOREIGN_RUN = replace(RUN, free=False, wait=40.0, confirmation=RUN.run_id)
+ACTIVE_RUN = replace(RUN, free=False, wait=None, confirmation=RUN.run_id)
+STAGING_CONTEXT = ClusterContext("staging", "c", "https://staging:6443", "ann", "default", "/home/ann/.kube/config")
+EMPTY_OVERVIEW = UnfinishedOverview(STAGING_CONTEXT)
+LEASE_DENIED = ReadFailure("the lease default/zktui-maintenance", 'cannot get resource "leases"', denied=True)
+NODES_TIMEOUT = ReadFailure("nodes", "no answer in 10 s")
+PROD_RUN = JournaledRun(
     "20261123-210635-ab12",
-    dataclasses.replace(PLACE, context="prod", server="https://prod:6443"),
+    dataclasses.replace(STAGING_CONTEXT, context="prod", server="https://prod:6443"),
     "ann@laptop/1",
     RunStatus.RUNNING,
     (),
@@ -80,7 +80,7 @@ def no_terminal(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("zktui.cli.handlers.resume.is_interactive", lambda: False)
 
 
-def test_a_person_in_a_hurry_is_told_everything() -> None:
+def test_run_description_has_progress_and_next_commands() -> None:
     assert describe_run(RUN, NOW).splitlines()[2:] == [
         "  its process, on this machine, is gone",
         "  note: new kernel",
@@ -104,128 +104,142 @@ def test_a_person_in_a_hurry_is_told_everything() -> None:
 
 
 @pytest.mark.parametrize(
-    ("run", "words"),
+    ("run", "expected"),
     [
         (RUN, "its process, on this machine, is gone"),
         (replace(RUN, holder=""), "its lease was released"),
-        (ALIVE, "it is under way: ann@laptop/1"),
-        (ANOTHERS, "checking whether it is still active takes 40 s"),
+        (ACTIVE_RUN, "it is under way: ann@laptop/1"),
+        (FOREIGN_RUN, "checking whether it is still active takes 40 s"),
         (
-            replace(ANOTHERS, free=True, wait=0.0),
+            replace(FOREIGN_RUN, free=True, wait=0.0),
             "its lease is no longer renewed: its lease was renewed 90s ago by its holder",
         ),
     ],
 )
-def test_whose_it_is(run: UnfinishedRun, words: str) -> None:
-    assert describe_lease(run, NOW).startswith(words)
+def test_describe_lease_reports_holder_state(run: UnfinishedRun, expected: str) -> None:
+    assert describe_lease(run, NOW).startswith(expected)
 
 
 @pytest.mark.parametrize(
-    ("run", "words"),
+    ("run", "expected"),
     [
         (replace(RUN, status=RunStatus.FAILED), "failed, and node-2 is left cordoned"),
         (replace(RUN, nodes=()), "unfinished, and what it has written can't be used"),
         (replace(RUN, nodes=RUN.nodes[:1]), "every node is done, and it was not ended"),
     ],
 )
-def test_how_it_stands(run: UnfinishedRun, words: str) -> None:
-    assert format_headline(run) == words
+def test_headline_summarizes_run_status(run: UnfinishedRun, expected: str) -> None:
+    assert format_headline(run) == expected
 
 
-def test_anothers_run_takes_its_id() -> None:
-    told = describe_run(ANOTHERS, NOW)
-    assert f"zktui resume --take-over {RUN.run_id}" in told
-    assert "zktui resume" not in describe_run(ALIVE, NOW), "it goes on where it is"
-    refused = replace(RUN, blocking_reason="The state of the run is corrupted.")
-    over = replace(RUN, status=RunStatus.ABORTED)
-    assert "It is over. Once uncordoned, as below, it leaves nothing: node-2" in describe_run(over, NOW)
-    assert "To end it" not in describe_run(over, NOW), "it was ended, and ending it once more changes nothing"
-    assert "To continue" not in describe_run(refused, NOW) and "To end it" in describe_run(refused, NOW)
+def test_suggested_commands_depend_on_run_state() -> None:
+    text = describe_run(FOREIGN_RUN, NOW)
+    assert f"zktui resume --take-over {RUN.run_id}" in text
+    assert "zktui resume" not in describe_run(ACTIVE_RUN, NOW), "it goes on where it is"
+    blocked = replace(RUN, blocking_reason="The state of the run is corrupted.")
+    aborted = replace(RUN, status=RunStatus.ABORTED)
+    assert "It is over. Once uncordoned, as below, it leaves nothing: node-2" in describe_run(aborted, NOW)
+    assert "To end it" not in describe_run(aborted, NOW), "it was ended, and ending it once more changes nothing"
+    assert "To continue" not in describe_run(blocked, NOW) and "To end it" in describe_run(blocked, NOW)
 
 
-def test_every_cordon_is_named_with_whose_it_is() -> None:
+def test_overview_names_owner_of_each_cordon() -> None:
     nodes = [
         Node("node-2", "n2", unschedulable=True, annotations={"zktui/run": RUN.run_id}),
         Node("node-7", "n7", unschedulable=True, annotations={"zktui/run": "20260101-000000-0000"}),
         Node("node-9", "n9", unschedulable=True),
     ]
-    told = format_overview(replace(EMPTY, cordoned=tuple(nodes)), NOW)
-    assert told.startswith("context staging\n\nNothing is unfinished.")
-    assert "node-7     run 20260101-000000-0000, which is over" in told
-    assert "node-9     someone else, not by zktui" in told
-    assert f"node-2     run {RUN.run_id}\n" in format_overview(replace(EMPTY, runs=(RUN,), cordoned=tuple(nodes)), NOW)
+    text = format_overview(replace(EMPTY_OVERVIEW, cordoned=tuple(nodes)), NOW)
+    assert text.startswith("context staging\n\nNothing is unfinished.")
+    assert "node-7     run 20260101-000000-0000, which is over" in text
+    assert "node-9     someone else, not by zktui" in text
+    assert f"node-2     run {RUN.run_id}\n" in format_overview(
+        replace(EMPTY_OVERVIEW, runs=(RUN,), cordoned=tuple(nodes)), NOW
+    )
 
 
 @pytest.mark.parametrize(
-    ("found", "code"),
+    ("overview", "code"),
     [
-        (EMPTY, 0),
-        (replace(EMPTY, read_failures=(LEASE,)), 4),
-        (replace(EMPTY, read_failures=(SILENT,), cordoned=None), 3),
-        (replace(EMPTY, read_failures=(SILENT, LEASE)), 4),
-        (replace(EMPTY, read_failures=(LEASE,), runs=(RUN,)), 3),
-        (replace(EMPTY, journal_runs=(IN_PROD,)), 3),
+        (EMPTY_OVERVIEW, 0),
+        (replace(EMPTY_OVERVIEW, read_failures=(LEASE_DENIED,)), 4),
+        (replace(EMPTY_OVERVIEW, read_failures=(NODES_TIMEOUT,), cordoned=None), 3),
+        (replace(EMPTY_OVERVIEW, read_failures=(NODES_TIMEOUT, LEASE_DENIED)), 4),
+        (replace(EMPTY_OVERVIEW, read_failures=(LEASE_DENIED,), runs=(RUN,)), 3),
+        (replace(EMPTY_OVERVIEW, journal_runs=(PROD_RUN,)), 3),
     ],
 )
-def test_only_what_could_be_read_is_called_finished(found: UnfinishedOverview, code: int) -> None:
-    assert found.exit_code == code
-    told = format_overview(found, NOW)
-    assert ("Nothing is unfinished." in told) is (code == 0)
-    for each in found.read_failures:
-        assert str(each) in told
+def test_overview_reports_nothing_unfinished_only_if_all_reads_succeed(overview: UnfinishedOverview, code: int) -> None:
+    assert overview.exit_code == code
+    text = format_overview(overview, NOW)
+    assert ("Nothing is unfinished." in text) is (code == 0)
+    for failure in overview.read_failures:
+        assert str(failure) in text
 
 
-def test_a_cordon_whose_run_can_not_be_looked_up_is_not_called_over() -> None:
+def test_cordon_with_unreadable_run_is_not_reported_as_finished() -> None:
     node = Node("node-2", "n2", unschedulable=True, annotations={"zktui/run": RUN.run_id})
-    told = format_overview(replace(EMPTY, cordoned=(node,), read_failures=(LEASE,)), NOW)
-    assert "which is over" not in told and "of which nothing else is known" in told
-    assert build_overview_document(replace(EMPTY, cordoned=None))["cordoned"] is None, "unknown is not an empty list"
+    text = format_overview(replace(EMPTY_OVERVIEW, cordoned=(node,), read_failures=(LEASE_DENIED,)), NOW)
+    assert "which is over" not in text and "of which nothing else is known" in text
+    assert build_overview_document(replace(EMPTY_OVERVIEW, cordoned=None))["cordoned"] is None, (
+        "unknown is not an empty list"
+    )
 
 
-def test_a_run_of_another_context_is_named_with_the_command_that_leads_there(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_run_in_other_context_is_shown_with_command_to_reach_it(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/ann")
-    found = replace(EMPTY, journal_runs=(IN_PROD,))
-    told = format_overview(found, NOW)
-    assert "context prod (https://prod:6443)" in told
-    assert "zktui --context prod -n zoo where" in told
-    with pytest.raises(BlockedError) as refused:
-        not_here(found, ResumeRequest())
-    assert "is of context prod" in str(refused.value)
-    assert f"zktui --context prod -n zoo resume {RUN.run_id}" in str(refused.value)
+    overview = replace(EMPTY_OVERVIEW, journal_runs=(PROD_RUN,))
+    text = format_overview(overview, NOW)
+    assert "context prod (https://prod:6443)" in text
+    assert "zktui --context prod -n zoo where" in text
+    with pytest.raises(BlockedError) as exc_info:
+        check_absent_run(overview, ResumeRequest())
+    assert "is of context prod" in str(exc_info.value)
+    assert f"zktui --context prod -n zoo resume {RUN.run_id}" in str(exc_info.value)
 
 
-def test_resume_does_not_call_finished_what_it_may_not_see() -> None:
+def test_resume_fails_when_lease_is_unreadable() -> None:
     with pytest.raises(NotPermittedError, match=r"Whether anything is unfinished is not known.*cannot get"):
-        not_here(replace(EMPTY, read_failures=(LEASE,)), ResumeRequest())
+        check_absent_run(replace(EMPTY_OVERVIEW, read_failures=(LEASE_DENIED,)), ResumeRequest())
     with pytest.raises(BlockedError, match=f"Run {RUN.run_id} can't be resumed"):
-        not_here(
-            replace(EMPTY, read_failures=(LEASE,), journal_runs=(replace(IN_PROD, in_this_cluster=True),)),
+        check_absent_run(
+            replace(
+                EMPTY_OVERVIEW, read_failures=(LEASE_DENIED,), journal_runs=(replace(PROD_RUN, in_this_cluster=True),)
+            ),
             ResumeRequest(),
         )
-    not_here(EMPTY, ResumeRequest())
+    check_absent_run(EMPTY_OVERVIEW, ResumeRequest())
 
 
-def test_nothing_in_it_is_obeyed_by_a_terminal() -> None:
-    evil = "\x1b[2J\u202e\r"
-    told = describe_run(
-        replace(RUN, note=evil, message=evil, holder=evil, next_step=evil, manual_commands=(evil,)), NOW
+def test_run_description_is_sanitized() -> None:
+    control_chars = "\x1b[2J\u202e\r"
+    text = describe_run(
+        replace(
+            RUN,
+            note=control_chars,
+            message=control_chars,
+            holder=control_chars,
+            next_step=control_chars,
+            manual_commands=(control_chars,),
+        ),
+        NOW,
     )
-    assert "\x1b" not in told and "\u202e" not in told and "\r" not in told
+    assert "\x1b" not in text and "\u202e" not in text and "\r" not in text
 
 
-def test_the_document_can_be_read_by_programs() -> None:
-    told = json.loads(
-        json.dumps(build_overview_document(replace(EMPTY, runs=(RUN, ANOTHERS), journal_runs=(IN_PROD,))))
+def test_overview_document_is_json_with_expected_fields() -> None:
+    document = json.loads(
+        json.dumps(build_overview_document(replace(EMPTY_OVERVIEW, runs=(RUN, FOREIGN_RUN), journal_runs=(PROD_RUN,))))
     )
-    assert (told["kind"], told["context"], told["cordoned"]) == ("Where", "staging", [])
-    assert told["remembered"][0]["context"] == "prod"
-    first, second = told["runs"]
+    assert (document["kind"], document["context"], document["cordoned"]) == ("Where", "staging", [])
+    assert document["remembered"][0]["context"] == "prod"
+    first, second = document["runs"]
     assert (first["free"], first["wait"], first["takeOver"]) == (True, 0.0, None)
     assert (second["free"], second["takeOver"]) == (False, RUN.run_id)
     assert first["nodes"][1] == {"node": "node-2", "uid": "n2", "step": "drain", "cordoned": True}
 
 
-def test_which_run_is_meant() -> None:
+def test_select_run_requires_unambiguous_id() -> None:
     other = replace(RUN, run_id="20261123-220000-cd34")
     assert select_run((), ResumeRequest()) is None
     assert select_run((RUN,), ResumeRequest()) is RUN
@@ -237,41 +251,41 @@ def test_which_run_is_meant() -> None:
 
 
 @pytest.mark.parametrize(
-    ("run", "taking", "error", "words"),
+    ("run", "resume_request", "error", "expected"),
     [
-        (ALIVE, ResumeRequest(confirmation=RUN.run_id), BlockedError, "under way"),
-        (ANOTHERS, ResumeRequest(yes=True), BlockedError, f"zktui resume --take-over {RUN.run_id}"),
-        (ANOTHERS, ResumeRequest(yes=True, abort=True), BlockedError, f"zktui abort --take-over {RUN.run_id}"),
+        (ACTIVE_RUN, ResumeRequest(confirmation=RUN.run_id), BlockedError, "under way"),
+        (FOREIGN_RUN, ResumeRequest(yes=True), BlockedError, f"zktui resume --take-over {RUN.run_id}"),
+        (FOREIGN_RUN, ResumeRequest(yes=True, abort=True), BlockedError, f"zktui abort --take-over {RUN.run_id}"),
         (RUN, ResumeRequest(), UsageError, "no terminal to ask"),
         (replace(RUN, blocking_reason="It is corrupted."), ResumeRequest(yes=True), BlockedError, "It is corrupted."),
         (replace(RUN, options=Options()), ResumeRequest(yes=True), UsageError, "asks before it uncordons"),
     ],
 )
-def test_what_is_refused_without_a_terminal(
-    run: UnfinishedRun, taking: ResumeRequest, error: type[Exception], words: str
+def test_check_resumable_rejects_without_terminal(
+    run: UnfinishedRun, resume_request: ResumeRequest, error: type[Exception], expected: str
 ) -> None:
-    """--yes answers the question whether to begin, and nothing else."""
-    with pytest.raises(error) as refused:
-        refuse(run, taking)
-    assert words in str(refused.value)
+    """--yes confirms only the start of the run."""
+    with pytest.raises(error) as exc_info:
+        check_resumable(run, resume_request)
+    assert expected in str(exc_info.value)
 
 
 @pytest.mark.parametrize(
-    ("run", "taking"),
+    ("run", "resume_request"),
     [
         (RUN, ResumeRequest(yes=True)),
-        (ANOTHERS, ResumeRequest(confirmation=RUN.run_id)),
+        (FOREIGN_RUN, ResumeRequest(confirmation=RUN.run_id)),
         (replace(RUN, options=Options()), ResumeRequest(yes=True, hold=Hold(HoldKind.SECONDS, 0.0))),
         (replace(RUN, options=Options(), blocking_reason="It is corrupted."), ResumeRequest(yes=True, abort=True)),
     ],
 )
-def test_what_is_not_refused(run: UnfinishedRun, taking: ResumeRequest) -> None:
-    refuse(run, taking)
+def test_check_resumable_accepts_confirmed_request(run: UnfinishedRun, resume_request: ResumeRequest) -> None:
+    check_resumable(run, resume_request)
 
 
-def test_flags() -> None:
-    given = build_parser().parse_args(["resume", "--take-over", "r", "--hold", "30s", "-o", "jsonl", "-n", "kafka"])
-    assert (given.command, given.take_over, given.hold, given.output) == (
+def test_resume_flags_parse_and_conflicting_ids_are_rejected() -> None:
+    args = build_parser().parse_args(["resume", "--take-over", "r", "--hold", "30s", "-o", "jsonl", "-n", "kafka"])
+    assert (args.command, args.take_over, args.hold, args.output) == (
         "resume",
         "r",
         Hold(HoldKind.SECONDS, 30.0),
@@ -280,27 +294,27 @@ def test_flags() -> None:
     assert main(["abort", "one", "--take-over", "two"]) == 2
 
 
-class Watching:
-    """A desk whose looks find this, one after another: a run, or what could not be read."""
+class StubMaintenanceService:
+    """A service whose scans return the given results in order: a run, a read failure, or None for no run."""
 
-    def __init__(self, *looks: UnfinishedRun | ReadFailure | None) -> None:
-        self.looks = list(looks)
+    def __init__(self, *results: UnfinishedRun | ReadFailure | None) -> None:
+        self.results = list(results)
         self.read_failures: tuple[ReadFailure, ...] = ()
 
     async def list_unfinished(self) -> tuple[UnfinishedRun, ...]:
-        found = self.looks.pop(0)
-        self.read_failures = (found,) if isinstance(found, ReadFailure) else ()
-        return (found,) if isinstance(found, UnfinishedRun) else ()
+        result = self.results.pop(0)
+        self.read_failures = (result,) if isinstance(result, ReadFailure) else ()
+        return (result,) if isinstance(result, UnfinishedRun) else ()
 
 
-async def test_a_lease_that_is_not_read_once_is_watched_on(
+async def test_lease_wait_survives_transient_read_failure(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     monkeypatch.setattr("zktui.cli.handlers.resume.LEASE_POLL_INTERVAL", 0.0)
-    desk: Any = Watching(SILENT, ANOTHERS, SILENT, replace(ANOTHERS, free=True))
-    assert (await free(desk, ANOTHERS)).free
+    service: Any = StubMaintenanceService(NODES_TIMEOUT, FOREIGN_RUN, NODES_TIMEOUT, replace(FOREIGN_RUN, free=True))
+    assert (await wait_until_free(service, FOREIGN_RUN)).free
     assert capsys.readouterr().err.count("no answer in 10 s") == 1
     with pytest.raises(NotPermittedError, match="not known: the lease"):
-        await free(cast(Any, Watching(LEASE)), ANOTHERS)
+        await wait_until_free(cast(Any, StubMaintenanceService(LEASE_DENIED)), FOREIGN_RUN)
     with pytest.raises(BlockedError, match="has ended"):
-        await free(cast(Any, Watching(None)), ANOTHERS)
+        await wait_until_free(cast(Any, StubMaintenanceService(None)), FOREIGN_RUN)

@@ -1,4 +1,4 @@
-"""A small HTTP server that behaves, and misbehaves, as an API server does. It runs in a thread, on loopback."""
+"""A scriptable fake of the Kubernetes API server, which runs in a thread on loopback."""
 
 from __future__ import annotations
 
@@ -16,19 +16,19 @@ from tests.deadline import DEADLINE
 from zktui.demo.certificates import KeyPair
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
-ANY = "*"
-"""The path of a route for all that have none of their own."""
+ANY_PATH = "*"
+"""The route path that matches every path without a route of its own."""
 
 
-class ApiServer:
-    """Answers by `routes`, (method, path) to handler; a path that is not there gets a 404 Status."""
+class FakeApiServer:
+    """An HTTP server that dispatches by `routes`, keyed by (method, path). Unknown paths get a 404 Status."""
 
     def __init__(self, certificate: KeyPair | None = None) -> None:
-        """With a certificate it speaks TLS: clients tell nobody a credential in the clear."""
+        """Serve TLS if a certificate is given. Clients send no credentials over plain HTTP."""
         self.certificate = certificate
         self.tls = certificate.create_server_context() if certificate is not None else None
         self.routes: dict[tuple[str, str], Handler] = {}
-        self.seen: list[web.Request] = []
+        self.received: list[web.Request] = []
         self.bodies: list[Any] = []
         self.loop = asyncio.new_event_loop()
         self._started = threading.Event()
@@ -52,15 +52,17 @@ class ApiServer:
     def on(self, method: str, path: str, handler: Handler) -> None:
         self.routes[method, path] = handler
 
-    def requests(self, path: str) -> list[web.Request]:
-        return [request for request in self.seen if request.path == path]
+    def get_requests(self, path: str) -> list[web.Request]:
+        return [request for request in self.received if request.path == path]
 
-    def kubeconfig(self, folder: Path, user: str = "{token: secret}") -> str:
+    def write_kubeconfig(self, folder: Path, user: str = "{token: secret}") -> str:
         file = folder / "kubeconfig"
-        trust = f", certificate-authority-data: {self.certificate.to_base64()}" if self.certificate is not None else ""
+        ca_field = (
+            f", certificate-authority-data: {self.certificate.to_base64()}" if self.certificate is not None else ""
+        )
         file.write_text(
             "apiVersion: v1\nkind: Config\ncurrent-context: here\n"
-            f"clusters: [{{name: c, cluster: {{server: '{self.url}'{trust}}}}}]\n"
+            f"clusters: [{{name: c, cluster: {{server: '{self.url}'{ca_field}}}}}]\n"
             f"users: [{{name: u, user: {user}}}]\n"
             "contexts: [{name: here, context: {cluster: c, user: u, namespace: zoo}}]\n"
         )
@@ -84,105 +86,109 @@ class ApiServer:
         self.port = runner.addresses[0][1]
         self._started.set()
         await self._stop.wait()
-        # A connection takes some turns of the loop from its accept to aiohttp, which closes only those that it knows.
+        # An accepted connection takes a few loop iterations to reach aiohttp, which closes only those it has
+        # registered.
         self.loop.remove_reader(listener)
         for _ in range(5):
             await asyncio.sleep(0)
         await runner.cleanup()
-        left = asyncio.all_tasks() - {asyncio.current_task()}
-        for task in left:  # handlers that stall
+        pending = asyncio.all_tasks() - {asyncio.current_task()}
+        for task in pending:  # stalled handlers
             task.cancel()
-        await asyncio.gather(*left, return_exceptions=True)
+        await asyncio.gather(*pending, return_exceptions=True)
         if self.tls:
-            await asyncio.sleep(0.05)  # for the last words of TLS, or its sockets stay open
+            await asyncio.sleep(0.05)  # let TLS shut down, or its sockets stay open
         for transport in list(self.loop._transports.values()):
             if transport.get_protocol() is not None:
                 transport.abort()
         await asyncio.sleep(0)
 
     async def _dispatch(self, request: web.Request) -> web.StreamResponse:
-        self.seen.append(request)
+        self.received.append(request)
         read = request.json if request.content_type.endswith(("json", "yaml")) else request.text
         self.bodies.append(await read() if request.can_read_body else None)
-        handler = self.routes.get((request.method, request.path)) or self.routes.get((request.method, ANY))
+        handler = self.routes.get((request.method, request.path)) or self.routes.get((request.method, ANY_PATH))
         if handler is None:
-            return refusal(404, "NotFound", f"{request.path} not found")
+            return make_error_response(404, "NotFound", f"{request.path} not found")
         return await handler(request)
 
 
-def refusal(
+def make_error_response(
     code: int, reason: str, message: str, *, headers: dict[str, str] | None = None, **details: Any
 ) -> web.Response:
-    return web.json_response(status(code, reason, message, **details), status=code, headers=headers)
+    return web.json_response(make_status(code, reason, message, **details), status=code, headers=headers)
 
 
-def status(code: int, reason: str, message: str, **details: Any) -> dict[str, Any]:
+def make_status(code: int, reason: str, message: str, **details: Any) -> dict[str, Any]:
     body = {"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": code, "reason": reason}
     return {**body, "message": message, "details": details}
 
 
-def always(body: Any, code: int = 200, headers: dict[str, str] | None = None) -> Handler:
+def respond_with(body: Any, code: int = 200, headers: dict[str, str] | None = None) -> Handler:
     async def handler(_: web.Request) -> web.StreamResponse:
         return web.json_response(body, status=code, headers=headers)
 
     return handler
 
 
-def in_turn(*handlers: Handler) -> Handler:
-    """The first call by the first handler, and so on; the last one for ever."""
-    left = list(handlers)
+def in_sequence(*handlers: Handler) -> Handler:
+    """Return a handler that uses `handlers` in order, one per request, and then repeats the last one."""
+    remaining = list(handlers)
 
     async def handler(request: web.Request) -> web.StreamResponse:
-        return await (left.pop(0) if len(left) > 1 else left[0])(request)
+        return await (remaining.pop(0) if len(remaining) > 1 else remaining[0])(request)
 
     return handler
 
 
-async def cut(request: web.Request) -> web.StreamResponse:
-    """The connection is reset, and nothing was answered."""
+async def reset_connection(request: web.Request) -> web.StreamResponse:
+    """Reset the connection without a response."""
     assert request.transport is not None
     request.transport.abort()
     return web.Response()
 
 
 async def stall(_: web.Request) -> web.StreamResponse:
-    """No answer, as long as the client waits."""
+    """Never respond."""
     await asyncio.sleep(3600)
     return web.Response()
 
 
-def streaming(*parts: bytes, then: str = "hold") -> Handler:
-    """A 200 whose body comes in the given parts; after them it holds on, ends, or is cut."""
+def stream_chunks(*chunks: bytes, then: str = "hold") -> Handler:
+    """Return a handler that streams `chunks` in a 200 response.
+
+    `then` is "hold" to keep the stream open, "end" to finish it, or "cut" to reset the connection.
+    """
 
     async def handler(request: web.Request) -> web.StreamResponse:
         response = web.StreamResponse()
         await response.prepare(request)
-        for part in parts:
-            await response.write(part)
+        for chunk in chunks:
+            await response.write(chunk)
         if then == "hold":
             await asyncio.sleep(3600)
         elif then == "cut":
-            await asyncio.sleep(0.05)  # or what was written would be lost with the connection
-            return await cut(request)
+            await asyncio.sleep(0.05)  # otherwise the reset would discard the written data
+            return await reset_connection(request)
         return response
 
     return handler
 
 
-def by_query(key: str, with_it: Handler, without_it: Handler) -> Handler:
+def route_by_query(key: str, if_present: Handler, if_absent: Handler) -> Handler:
     async def handler(request: web.Request) -> web.StreamResponse:
-        return await (with_it if key in request.query else without_it)(request)
+        return await (if_present if key in request.query else if_absent)(request)
 
     return handler
 
 
-def page(*items: Any, version: str = "1", more: str = "") -> dict[str, Any]:
-    return {"kind": "List", "metadata": {"resourceVersion": version, "continue": more}, "items": list(items)}
+def make_page(*items: Any, version: str = "1", continue_token: str = "") -> dict[str, Any]:
+    return {"kind": "List", "metadata": {"resourceVersion": version, "continue": continue_token}, "items": list(items)}
 
 
-def event(kind: str, body: Any) -> bytes:
-    return json.dumps({"type": kind, "object": body}).encode() + b"\n"
+def make_watch_event(event_type: str, body: Any) -> bytes:
+    return json.dumps({"type": event_type, "object": body}).encode() + b"\n"
 
 
-def node(name: str, version: str = "1", **spec: Any) -> dict[str, Any]:
+def make_node(name: str, version: str = "1", **spec: Any) -> dict[str, Any]:
     return {"metadata": {"name": name, "uid": f"uid-{name}", "resourceVersion": version}, "spec": spec, "status": {}}

@@ -1,3 +1,5 @@
+"""Fixtures for the Kubernetes client tests: a fake API server and connections to it."""
+
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
@@ -7,14 +9,14 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import ApiServer, always
+from tests.unit.clients.kube.apiserver import FakeApiServer, respond_with
 from zktui.clients.kube.api.heartbeat import HeartbeatIntervals
 from zktui.clients.kube.api.watch import WatchIntervals
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest.transport import Timeouts
 from zktui.demo.certificates import KeyPair
 
-QUICK = WatchIntervals(
+FAST_INTERVALS = WatchIntervals(
     heartbeat=HeartbeatIntervals(0.05, DEADLINE),
     idle_timeout=10 * DEADLINE,
     initial_backoff=0.01,
@@ -23,31 +25,35 @@ QUICK = WatchIntervals(
 )
 
 
-SECURE = pytest.mark.parametrize("server", ["tls"], indirect=True)
-"""For a test of who asks: the server speaks TLS."""
+WITH_TLS = pytest.mark.parametrize("server", ["tls"], indirect=True)
+"""Makes the `server` fixture serve TLS, which tests of credentials need."""
 
 
 @pytest.fixture
-def server(request: pytest.FixtureRequest) -> Iterator[ApiServer]:
-    api = ApiServer(KeyPair.create_self_signed("127.0.0.1") if getattr(request, "param", "") == "tls" else None)
+def server(request: pytest.FixtureRequest) -> Iterator[FakeApiServer]:
+    api = FakeApiServer(KeyPair.create_self_signed("127.0.0.1") if getattr(request, "param", "") == "tls" else None)
     api.start()
-    api.on("GET", "/livez", always("ok"))
-    api.on("GET", "/version", always({"gitVersion": "v1.37.2"}))
+    api.on("GET", "/livez", respond_with("ok"))
+    api.on("GET", "/version", respond_with({"gitVersion": "v1.37.2"}))
     yield api
     api.stop()
 
 
 @pytest.fixture
-def open_to(server: ApiServer, tmp_path: Path) -> Iterator[Callable[..., ClusterConnection]]:
-    """A connection to the server, with quick retries and generous timeouts, which a test can replace."""
-    made: list[ClusterConnection] = []
+def make_connection(server: FakeApiServer, tmp_path: Path) -> Iterator[Callable[..., ClusterConnection]]:
+    """A factory of connections to `server`, with fast retries and generous timeouts that a test can override."""
+    connections: list[ClusterConnection] = []
 
-    def make(**changes: Any) -> ClusterConnection:
-        arguments: dict[str, Any] = {"timeouts": Timeouts(DEADLINE, DEADLINE, DEADLINE), "intervals": QUICK, **changes}
-        connection = connect(server.kubeconfig(tmp_path), **arguments)
-        made.append(connection)
+    def make(**overrides: Any) -> ClusterConnection:
+        options: dict[str, Any] = {
+            "timeouts": Timeouts(DEADLINE, DEADLINE, DEADLINE),
+            "intervals": FAST_INTERVALS,
+            **overrides,
+        }
+        connection = connect(server.write_kubeconfig(tmp_path), **options)
+        connections.append(connection)
         return connection
 
     yield make
-    for connection in made:
+    for connection in connections:
         connection.close()

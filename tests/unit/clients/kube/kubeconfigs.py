@@ -1,7 +1,7 @@
-"""Kubeconfigs with what kubectl makes of each: as whom it asks the API server, or why it refuses.
+"""Kubeconfig cases, each with the identity that kubectl presents or the error that it prints.
 
-`test_kubectl_parity` plays them against zktui, and against the real kubectl where there is one. Whatever is secret in
-them holds the word PLANTED, which no output may have.
+`test_kubectl_parity` runs them against zktui, and against the real kubectl if it is installed. Every secret contains
+the word PLANTED, which must not appear in any output.
 """
 
 from __future__ import annotations
@@ -9,300 +9,399 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
-CA = "certificate-authority-data: $CA"
+CA_FIELD = "certificate-authority-data: $CA"
 TOKEN = "PLANTED-token"
-AS_TOKEN = f"Bearer {TOKEN}"
+TOKEN_IDENTITY = f"Bearer {TOKEN}"
 
 
 @dataclass(frozen=True)
-class Case:
-    """$SERVER speaks TLS and wants a login, $PLAIN speaks none; $CA, $CERT and $KEY are base64, and files too."""
+class KubeconfigCase:
+    """A kubeconfig and the expected behavior of kubectl and zktui.
+
+    $SERVER uses TLS and requires credentials, and $PLAIN uses plain HTTP. $CA, $CERT and $KEY are base64, and also
+    exist as files.
+    """
 
     user: str = f"{{token: {TOKEN}}}"
-    cluster: str = f"{{server: $SERVER, {CA}}}"
-    works: str = ""
-    """Who the server sees."""
-    kubectl: str = ""
-    """Words of kubectl's refusal."""
-    zktui: str = ""
-    """Words of ours. Beside `works`: kubectl goes to its default address then, $KUBERNETES_MASTER or localhost:8080."""
-    change: Callable[[str], str | bytes] = lambda text: text
-    """What else is different in the file."""
+    cluster: str = f"{{server: $SERVER, {CA_FIELD}}}"
+    identity: str = ""
+    """The identity that the server sees, or "" if kubectl fails."""
+    kubectl_error: str = ""
+    """A substring of kubectl's error."""
+    zktui_error: str = ""
+    """A pattern for zktui's error.
+
+    If `identity` is set too, kubectl falls back to its default address, $KUBERNETES_MASTER or localhost:8080.
+    """
+    transform: Callable[[str], str | bytes] = lambda text: text
+    """A function that makes further changes to the file's text."""
     files: Mapping[str, str] = field(default_factory=dict[str, str])
-    kubeconfig: str = "config"
-    """$KUBECONFIG. The file is `config`, in the folder where the command is typed."""
-    flag: str = ""
-    """--kubeconfig."""
+    kubeconfig_env: str = "config"
+    """The value of $KUBECONFIG. The case's file is `config` in the working directory."""
+    kubeconfig_flag: str = ""
+    """The value of --kubeconfig."""
     context: str = ""
 
 
-def swap(old: str, new: str) -> Callable[[str], str]:
-    def change(text: str) -> str:
+def with_replacement(old: str, new: str) -> Callable[[str], str]:
+    def transform(text: str) -> str:
         assert old in text
         return text.replace(old, new)
 
-    return change
+    return transform
 
 
-def beside(field: str) -> Callable[[str], str]:
-    """The file has one more field, which kubectl does not know."""
-    return lambda text: f"{text}unknown: {field}\n"
+def with_unknown_field(value: str) -> Callable[[str], str]:
+    """Return a transform that appends a field unknown to kubectl."""
+    return lambda text: f"{text}unknown: {value}\n"
 
 
-def named(name: str) -> Callable[[str], str]:
-    """The user has this name, as it stands there."""
+def with_user_name(name: str) -> Callable[[str], str]:
+    """Return a transform that renames the user, inserting `name` unquoted."""
     return lambda text: text.replace("name: u,", f"name: {name},").replace("user: u}", f"user: {name}}}")
 
 
-NOBODY = "nobody"
-TEXT, NUMBER = "cannot unmarshal string", "cannot unmarshal number"
+ANONYMOUS = "nobody"
+STRING_TYPE_ERROR, NUMBER_TYPE_ERROR = "cannot unmarshal string", "cannot unmarshal number"
 
-LAUGHS = "[&a0 x, " + ", ".join(f"&a{n + 1} [{', '.join([f'*a{n}'] * 9)}]" for n in range(9)) + "]"
-DAMAGED = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
-BUNDLE = "{server: $SERVER, certificate-authority: bundle}"
+BILLION_LAUGHS = "[&a0 x, " + ", ".join(f"&a{n + 1} [{', '.join([f'*a{n}'] * 9)}]" for n in range(9)) + "]"
+DAMAGED_CERTIFICATE = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
+BUNDLE_CLUSTER = "{server: $SERVER, certificate-authority: bundle}"
 
-FILES: dict[str, Case] = {
-    "an ordinary file": Case(works=AS_TOKEN),
-    "empty file in the list": Case(kubeconfig="empty:config", files={"empty": ""}, works=AS_TOKEN),
-    "comments alone in a file of the list": Case(kubeconfig="notes:config", files={"notes": "# x\n\n"}, works=AS_TOKEN),
-    "null in a file of the list": Case(kubeconfig="null:config", files={"null": "~\n"}, works=AS_TOKEN),
-    "missing file in the list": Case(kubeconfig="gone::config:config:", works=AS_TOKEN),
-    "broken file behind a good one": Case(
-        kubeconfig="config:broken",
+FILE_CASES: dict[str, KubeconfigCase] = {
+    "an ordinary file": KubeconfigCase(identity=TOKEN_IDENTITY),
+    "empty file in the list": KubeconfigCase(
+        kubeconfig_env="empty:config", files={"empty": ""}, identity=TOKEN_IDENTITY
+    ),
+    "comments alone in a file of the list": KubeconfigCase(
+        kubeconfig_env="notes:config", files={"notes": "# x\n\n"}, identity=TOKEN_IDENTITY
+    ),
+    "null in a file of the list": KubeconfigCase(
+        kubeconfig_env="null:config", files={"null": "~\n"}, identity=TOKEN_IDENTITY
+    ),
+    "missing file in the list": KubeconfigCase(kubeconfig_env="gone::config:config:", identity=TOKEN_IDENTITY),
+    "broken file behind a good one": KubeconfigCase(
+        kubeconfig_env="config:broken",
         files={"broken": "a: [PLANTED"},
-        kubectl="yaml: line 1",
-        zktui=r"not valid YAML \(line \d of .*broken\)",
+        kubectl_error="yaml: line 1",
+        zktui_error=r"not valid YAML \(line \d of .*broken\)",
     ),
-    "folder in the list": Case(
-        kubeconfig="folder:config",
+    "folder in the list": KubeconfigCase(
+        kubeconfig_env="folder:config",
         files={"folder/x": ""},
-        kubectl="is a directory",
-        zktui="folder can't be read: Is a d",
+        kubectl_error="is a directory",
+        zktui_error="folder can't be read: Is a d",
     ),
-    "first user of a name counts": Case(
-        kubeconfig="first:config",
+    "first user of a name counts": KubeconfigCase(
+        kubeconfig_env="first:config",
         files={"first": "users: [{name: u, user: {token: PLANTED-first}}]"},
-        works="Bearer PLANTED-first",
+        identity="Bearer PLANTED-first",
     ),
-    "first current context counts": Case(
-        kubeconfig="first:config",
+    "first current context counts": KubeconfigCase(
+        kubeconfig_env="first:config",
         files={"first": "current-context: other"},
-        kubectl="context was not found for specified context: other",
-        zktui="a current context, other, that it does not hold",
+        kubectl_error="context was not found for specified context: other",
+        zktui_error="a current context, other, that it does not hold",
     ),
-    "BOM of UTF-8": Case(change=lambda text: text.encode("utf-8-sig"), works=AS_TOKEN),
-    "UTF-16 with its BOM": Case(change=lambda text: text.encode("utf-16"), works=AS_TOKEN),
-    "UTF-16 without": Case(
-        change=lambda text: text.encode("utf-16-le"), kubectl="control characters", zktui="an encoding other than UTF-8"
+    "BOM of UTF-8": KubeconfigCase(transform=lambda text: text.encode("utf-8-sig"), identity=TOKEN_IDENTITY),
+    "UTF-16 with its BOM": KubeconfigCase(transform=lambda text: text.encode("utf-16"), identity=TOKEN_IDENTITY),
+    "UTF-16 without": KubeconfigCase(
+        transform=lambda text: text.encode("utf-16-le"),
+        kubectl_error="control characters",
+        zktui_error="an encoding other than UTF-8",
     ),
-    "Latin-1": Case(
-        change=lambda text: f"# jürgen\n{text}".encode("latin-1"),
-        kubectl="invalid leading UTF-8",
-        zktui="an encoding other than UTF-8",
+    "Latin-1": KubeconfigCase(
+        transform=lambda text: f"# jürgen\n{text}".encode("latin-1"),
+        kubectl_error="invalid leading UTF-8",
+        zktui_error="an encoding other than UTF-8",
     ),
-    "CR LF": Case(change=lambda text: text.replace("\n", "\r\n"), works=AS_TOKEN),
-    "trailing tab": Case(change=swap("Config\n", "Config\t\n"), works=AS_TOKEN),
-    "tab before a value and a comment": Case(change=swap("kind: Config", "kind:\tConfig\t# x"), works=AS_TOKEN),
-    "tab as indentation": Case(
-        change=lambda text: f"{text}x:\n\ty: z\n", kubectl="cannot start any token", zktui=r"line 8 of .*config: a tab"
+    "CR LF": KubeconfigCase(transform=lambda text: text.replace("\n", "\r\n"), identity=TOKEN_IDENTITY),
+    "trailing tab": KubeconfigCase(transform=with_replacement("Config\n", "Config\t\n"), identity=TOKEN_IDENTITY),
+    "tab before a value and a comment": KubeconfigCase(
+        transform=with_replacement("kind: Config", "kind:\tConfig\t# x"), identity=TOKEN_IDENTITY
     ),
-    "second document": Case(change=lambda text: f"{text}---\n{{[ PLANTED\n", works=AS_TOKEN),
-    "end of document": Case(change=lambda text: f"---\n{text}...\n", works=AS_TOKEN),
-    "field given twice": Case(user="{token: PLANTED-one, token: PLANTED-two}", works="Bearer PLANTED-two"),
-    "unknown fields": Case(
-        user=f"{{token: {TOKEN}, colour: 5}}", change=lambda text: f"{text}x: 1\n5: y\n", works=AS_TOKEN
+    "tab as indentation": KubeconfigCase(
+        transform=lambda text: f"{text}x:\n\ty: z\n",
+        kubectl_error="cannot start any token",
+        zktui_error=r"line 8 of .*config: a tab",
     ),
-    "aliases": Case(
+    "second document": KubeconfigCase(transform=lambda text: f"{text}---\n{{[ PLANTED\n", identity=TOKEN_IDENTITY),
+    "end of document": KubeconfigCase(transform=lambda text: f"---\n{text}...\n", identity=TOKEN_IDENTITY),
+    "field given twice": KubeconfigCase(user="{token: PLANTED-one, token: PLANTED-two}", identity="Bearer PLANTED-two"),
+    "unknown fields": KubeconfigCase(
+        user=f"{{token: {TOKEN}, colour: 5}}", transform=lambda text: f"{text}x: 1\n5: y\n", identity=TOKEN_IDENTITY
+    ),
+    "aliases": KubeconfigCase(
         user="{<<: *a, as: bob}",
-        change=swap("kind: Config", f"kind: Config\nx: &a {{token: {TOKEN}}}"),
-        works=f"{AS_TOKEN}, Impersonate-User: bob",
+        transform=with_replacement("kind: Config", f"kind: Config\nx: &a {{token: {TOKEN}}}"),
+        identity=f"{TOKEN_IDENTITY}, Impersonate-User: bob",
     ),
-    "JSON with tabs": Case(
+    "JSON with tabs": KubeconfigCase(
         user=f'{{\n\t"token": "{TOKEN}"\n}}',
-        works=AS_TOKEN,
+        identity=TOKEN_IDENTITY,
     ),
-    "no kind and apiVersion": Case(change=swap("apiVersion: v1\nkind: Config\n", ""), works=AS_TOKEN),
-    "another kind": Case(
-        change=swap("kind: Config", "kind: Pod"), kubectl='no kind "Pod"', zktui="kind and apiVersion"
+    "no kind and apiVersion": KubeconfigCase(
+        transform=with_replacement("apiVersion: v1\nkind: Config\n", ""), identity=TOKEN_IDENTITY
     ),
-    "a list": Case(change=lambda _: "- PLANTED\n", kubectl="cannot unmarshal array", zktui="is not a kubeconfig"),
-    "words": Case(change=lambda _: "PLANTED\n", kubectl=TEXT, zktui="is not a kubeconfig"),
-    "contexts that are no list": Case(
-        change=lambda _: "contexts: {PLANTED: b}", kubectl="cannot unmarshal object", zktui="contexts is a mapping"
+    "another kind": KubeconfigCase(
+        transform=with_replacement("kind: Config", "kind: Pod"),
+        kubectl_error='no kind "Pod"',
+        zktui_error="kind and apiVersion",
     ),
-    "two users of one name": Case(
-        change=swap("users: [", "users: [{name: u, user: {token: PLANTED-one}}, "),
-        kubectl='duplicate name "u"',
-        zktui="two entries for user u",
+    "a list": KubeconfigCase(
+        transform=lambda _: "- PLANTED\n", kubectl_error="cannot unmarshal array", zktui_error="is not a kubeconfig"
     ),
-    "null for a list": Case(change=lambda text: f"{text}extensions: null\npreferences:\n", works=AS_TOKEN),
-    "a number as another user's token": Case(
-        change=swap("users: [", "users: [{name: z, user: {token: 5}}, "),
-        kubectl=NUMBER,
-        zktui="token of user z is a number",
+    "words": KubeconfigCase(
+        transform=lambda _: "PLANTED\n", kubectl_error=STRING_TYPE_ERROR, zktui_error="is not a kubeconfig"
     ),
-    "user named by a date": Case(change=named("2026-01-01"), works=AS_TOKEN),
-    "user named by a time": Case(change=named("12:30:45"), works=AS_TOKEN),
-    "user named by digits": Case(change=named("1_000"), kubectl=NUMBER, zktui="is a number, and has to be text"),
-    "user named by a short hash": Case(change=named("12e4567"), works=AS_TOKEN),
-    "user named by a shorter one": Case(change=named("12e45"), kubectl=NUMBER, zktui="is a number, and has to be text"),
-    "user named y": Case(
-        change=named("y"), kubectl="cannot unmarshal bool", zktui="is true or false, and has to be text"
+    "contexts that are no list": KubeconfigCase(
+        transform=lambda _: "contexts: {PLANTED: b}",
+        kubectl_error="cannot unmarshal object",
+        zktui_error="contexts is a mapping",
     ),
-    "colon in the path": Case(flag="at/12:00", files={"at/12:00": "$CONFIG"}, works=AS_TOKEN),
-    "--kubeconfig that is not there": Case(flag="gone", kubectl="no such file", zktui="no kubeconfig at .*gone"),
-    "context that is not there": Case(context="prod", kubectl='"prod" does not exist', zktui="no context named prod"),
-    "no current context": Case(change=swap("current-context: here\n", ""), works=NOBODY, zktui="no current context"),
-    "nothing but an empty file": Case(change=lambda _: "", works=NOBODY, zktui="no current context"),
-    "anchor defined twice": Case(user=f"{{a: &t PLANTED-old, b: &t {TOKEN}, token: *t}}", works=AS_TOKEN),
-    "tag of Python 2": Case(user=f"{{token: !!python/unicode {TOKEN}}}", works=AS_TOKEN),
-    "<< as a value": Case(change=beside("<<"), works=AS_TOKEN),
-    "anchor within itself": Case(change=beside("&a [*a]"), kubectl="contains itself", zktui="contains itself"),
-    "aliases of aliases": Case(change=beside(LAUGHS), kubectl="excessive aliasing", zktui="too many values"),
-    "endless nesting": Case(change=beside("[" * 50_000 + "]" * 50_000), kubectl="max depth", zktui="too deeply"),
-    "infinity": Case(change=beside(".inf"), kubectl="unsupported value", zktui="need quotes"),
+    "two users of one name": KubeconfigCase(
+        transform=with_replacement("users: [", "users: [{name: u, user: {token: PLANTED-one}}, "),
+        kubectl_error='duplicate name "u"',
+        zktui_error="two entries for user u",
+    ),
+    "null for a list": KubeconfigCase(
+        transform=lambda text: f"{text}extensions: null\npreferences:\n", identity=TOKEN_IDENTITY
+    ),
+    "a number as another user's token": KubeconfigCase(
+        transform=with_replacement("users: [", "users: [{name: z, user: {token: 5}}, "),
+        kubectl_error=NUMBER_TYPE_ERROR,
+        zktui_error="token of user z is a number",
+    ),
+    "user named by a date": KubeconfigCase(transform=with_user_name("2026-01-01"), identity=TOKEN_IDENTITY),
+    "user named by a time": KubeconfigCase(transform=with_user_name("12:30:45"), identity=TOKEN_IDENTITY),
+    "user named by digits": KubeconfigCase(
+        transform=with_user_name("1_000"),
+        kubectl_error=NUMBER_TYPE_ERROR,
+        zktui_error="is a number, and has to be text",
+    ),
+    "user named by a short hash": KubeconfigCase(transform=with_user_name("12e4567"), identity=TOKEN_IDENTITY),
+    "user named by a shorter one": KubeconfigCase(
+        transform=with_user_name("12e45"),
+        kubectl_error=NUMBER_TYPE_ERROR,
+        zktui_error="is a number, and has to be text",
+    ),
+    "user named y": KubeconfigCase(
+        transform=with_user_name("y"),
+        kubectl_error="cannot unmarshal bool",
+        zktui_error="is true or false, and has to be text",
+    ),
+    "colon in the path": KubeconfigCase(
+        kubeconfig_flag="at/12:00", files={"at/12:00": "$CONFIG"}, identity=TOKEN_IDENTITY
+    ),
+    "--kubeconfig that is not there": KubeconfigCase(
+        kubeconfig_flag="gone", kubectl_error="no such file", zktui_error="no kubeconfig at .*gone"
+    ),
+    "context that is not there": KubeconfigCase(
+        context="prod", kubectl_error='"prod" does not exist', zktui_error="no context named prod"
+    ),
+    "no current context": KubeconfigCase(
+        transform=with_replacement("current-context: here\n", ""), identity=ANONYMOUS, zktui_error="no current context"
+    ),
+    "nothing but an empty file": KubeconfigCase(
+        transform=lambda _: "", identity=ANONYMOUS, zktui_error="no current context"
+    ),
+    "anchor defined twice": KubeconfigCase(
+        user=f"{{a: &t PLANTED-old, b: &t {TOKEN}, token: *t}}", identity=TOKEN_IDENTITY
+    ),
+    "tag of Python 2": KubeconfigCase(user=f"{{token: !!python/unicode {TOKEN}}}", identity=TOKEN_IDENTITY),
+    "<< as a value": KubeconfigCase(transform=with_unknown_field("<<"), identity=TOKEN_IDENTITY),
+    "anchor within itself": KubeconfigCase(
+        transform=with_unknown_field("&a [*a]"), kubectl_error="contains itself", zktui_error="contains itself"
+    ),
+    "aliases of aliases": KubeconfigCase(
+        transform=with_unknown_field(BILLION_LAUGHS), kubectl_error="excessive aliasing", zktui_error="too many values"
+    ),
+    "endless nesting": KubeconfigCase(
+        transform=with_unknown_field("[" * 50_000 + "]" * 50_000), kubectl_error="max depth", zktui_error="too deeply"
+    ),
+    "infinity": KubeconfigCase(
+        transform=with_unknown_field(".inf"), kubectl_error="unsupported value", zktui_error="need quotes"
+    ),
     **{
-        f"text tagged as {tag}": Case(change=beside(f"!!{tag} PLANTED"), kubectl="cannot decode", zktui="fit its tag")
+        f"text tagged as {tag}": KubeconfigCase(
+            transform=with_unknown_field(f"!!{tag} PLANTED"), kubectl_error="cannot decode", zktui_error="fit its tag"
+        )
         for tag in ("bool", "int", "timestamp")
     },
-    "file as a folder": Case(kubeconfig="token/x:config", kubectl="not a directory", zktui="directory. Check the path"),
+    "file as a folder": KubeconfigCase(
+        kubeconfig_env="token/x:config", kubectl_error="not a directory", zktui_error="directory. Check the path"
+    ),
 }
 
-SERVERS: dict[str, Case] = {
-    "authority that is no root": Case(cluster="{server: $ISSUED, certificate-authority-data: $LEAF}", works=AS_TOKEN),
-    "authority that only shares the server's root": Case(
+SERVER_CASES: dict[str, KubeconfigCase] = {
+    "authority that is no root": KubeconfigCase(
+        cluster="{server: $ISSUED, certificate-authority-data: $LEAF}", identity=TOKEN_IDENTITY
+    ),
+    "authority that only shares the server's root": KubeconfigCase(
         cluster="{server: $ISSUED, certificate-authority-data: $SIBLING}",
-        kubectl="unknown authority",
-        zktui="certificate that can't be trusted",
+        kubectl_error="unknown authority",
+        zktui_error="certificate that can't be trusted",
     ),
     **{
-        f"bundle with {name}": Case(cluster=BUNDLE, files={"bundle": text}, works=AS_TOKEN)
+        f"bundle with {name}": KubeconfigCase(cluster=BUNDLE_CLUSTER, files={"bundle": text}, identity=TOKEN_IDENTITY)
         for name, text in {
-            "a damaged certificate first": f"{DAMAGED}$PEM",
-            "a damaged certificate last": f"$PEM{DAMAGED}",
-            "half a certificate first": f"{DAMAGED[:33]}$PEM",
+            "a damaged certificate first": f"{DAMAGED_CERTIFICATE}$PEM",
+            "a damaged certificate last": f"$PEM{DAMAGED_CERTIFICATE}",
+            "half a certificate first": f"{DAMAGED_CERTIFICATE[:33]}$PEM",
             "blank lines": "$SPACED",
         }.items()
     },
     **{
-        f"bundle with {name}": Case(
-            cluster=BUNDLE,
+        f"bundle with {name}": KubeconfigCase(
+            cluster=BUNDLE_CLUSTER,
             files={"bundle": text},
-            kubectl="unable to load root",
-            zktui="cluster c in /.*config .*no certificate in PEM",
+            kubectl_error="unable to load root",
+            zktui_error="cluster c in /.*config .*no certificate in PEM",
         )
-        for name, text in {"only a damaged certificate": DAMAGED, "a BOM": "\ufeff$PEM"}.items()
+        for name, text in {"only a damaged certificate": DAMAGED_CERTIFICATE, "a BOM": "\ufeff$PEM"}.items()
     },
-    "line break behind it": Case(cluster=f'{{server: "$SERVER\\n", {CA}}}', zktui="a line break"),
-    "tls-server-name with an empty label": Case(
-        cluster=f"{{server: $SERVER, tls-server-name: .a, {CA}}}", kubectl="x509", zktui="that is no host name"
+    "line break behind it": KubeconfigCase(cluster=f'{{server: "$SERVER\\n", {CA_FIELD}}}', zktui_error="a line break"),
+    "tls-server-name with an empty label": KubeconfigCase(
+        cluster=f"{{server: $SERVER, tls-server-name: .a, {CA_FIELD}}}",
+        kubectl_error="x509",
+        zktui_error="that is no host name",
     ),
-    "no TLS, no login": Case(cluster="{server: $PLAIN}", works=NOBODY),
-    "no TLS, but as somebody": Case(
-        cluster="{server: $PLAIN}", user=f"{{token: {TOKEN}, as: bob}}", works="Impersonate-User: bob"
+    "no TLS, no login": KubeconfigCase(cluster="{server: $PLAIN}", identity=ANONYMOUS),
+    "no TLS, but as somebody": KubeconfigCase(
+        cluster="{server: $PLAIN}", user=f"{{token: {TOKEN}, as: bob}}", identity="Impersonate-User: bob"
     ),
-    "no TLS, and a user that is not there": Case(
-        cluster="{server: $PLAIN}", change=swap("user: u}", "user: gone}"), works=NOBODY
+    "no TLS, and a user that is not there": KubeconfigCase(
+        cluster="{server: $PLAIN}", transform=with_replacement("user: u}", "user: gone}"), identity=ANONYMOUS
     ),
-    "no scheme": Case(cluster="{server: '$HOST'}", works=NOBODY),
-    "no scheme, but a path": Case(
-        cluster="{server: '$HOST/pre'}", kubectl="must be a URL or a host:port pair", zktui="has a path, but no scheme"
+    "no scheme": KubeconfigCase(cluster="{server: '$HOST'}", identity=ANONYMOUS),
+    "no scheme, but a path": KubeconfigCase(
+        cluster="{server: '$HOST/pre'}",
+        kubectl_error="must be a URL or a host:port pair",
+        zktui_error="has a path, but no scheme",
     ),
-    "slash at the end": Case(cluster=f"{{server: $SERVER/, {CA}}}", works=AS_TOKEN),
-    "scheme in capitals": Case(cluster=f"{{server: '$CAPITALS', {CA}}}", works=AS_TOKEN),
-    "another scheme": Case(
+    "slash at the end": KubeconfigCase(cluster=f"{{server: $SERVER/, {CA_FIELD}}}", identity=TOKEN_IDENTITY),
+    "scheme in capitals": KubeconfigCase(cluster=f"{{server: '$CAPITALS', {CA_FIELD}}}", identity=TOKEN_IDENTITY),
+    "another scheme": KubeconfigCase(
         cluster="{server: 'ftp://$HOST'}",
-        kubectl='unsupported protocol scheme "ftp"',
-        zktui="no address of an API server",
+        kubectl_error='unsupported protocol scheme "ftp"',
+        zktui_error="no address of an API server",
     ),
-    "spaces around": Case(
-        cluster=f"{{server: ' $SERVER ', {CA}}}", kubectl="in host name", zktui="no address of an API server"
+    "spaces around": KubeconfigCase(
+        cluster=f"{{server: ' $SERVER ', {CA_FIELD}}}",
+        kubectl_error="in host name",
+        zktui_error="no address of an API server",
     ),
-    "name and password in the address": Case(cluster=f"{{server: '$LOGIN', {CA}}}", works="Basic bWU6UExBTlRFRC11cmw="),
-    "no server": Case(cluster=f"{{{CA}}}", works=NOBODY, zktui="no server for cluster c in .*config"),
-    "no such cluster": Case(change=swap("cluster: c,", "cluster: gone,"), works=NOBODY, zktui="refers to cluster gone"),
-    "authority unknown": Case(cluster="{server: $SERVER}", kubectl="unknown authority", zktui="can't be trusted"),
-    "authority in a file": Case(cluster="{server: $SERVER, certificate-authority: ca.pem}", works=AS_TOKEN),
-    "file beside the kubeconfig that names it": Case(
-        kubeconfig="sub/first:config",
+    "name and password in the address": KubeconfigCase(
+        cluster=f"{{server: '$LOGIN', {CA_FIELD}}}", identity="Basic bWU6UExBTlRFRC11cmw="
+    ),
+    "no server": KubeconfigCase(
+        cluster=f"{{{CA_FIELD}}}", identity=ANONYMOUS, zktui_error="no server for cluster c in .*config"
+    ),
+    "no such cluster": KubeconfigCase(
+        transform=with_replacement("cluster: c,", "cluster: gone,"),
+        identity=ANONYMOUS,
+        zktui_error="refers to cluster gone",
+    ),
+    "authority unknown": KubeconfigCase(
+        cluster="{server: $SERVER}", kubectl_error="unknown authority", zktui_error="can't be trusted"
+    ),
+    "authority in a file": KubeconfigCase(
+        cluster="{server: $SERVER, certificate-authority: ca.pem}", identity=TOKEN_IDENTITY
+    ),
+    "file beside the kubeconfig that names it": KubeconfigCase(
+        kubeconfig_env="sub/first:config",
         files={
             "sub/first": "clusters: [{name: c, cluster: {server: $SERVER, certificate-authority: own.pem}}]",
             "sub/own.pem": "$PEM",
         },
-        works=AS_TOKEN,
+        identity=TOKEN_IDENTITY,
     ),
-    "empty data beside a file": Case(
-        cluster="{server: $SERVER, certificate-authority: ca.pem, certificate-authority-data: ''}", works=AS_TOKEN
+    "empty data beside a file": KubeconfigCase(
+        cluster="{server: $SERVER, certificate-authority: ca.pem, certificate-authority-data: ''}",
+        identity=TOKEN_IDENTITY,
     ),
-    "null data beside a file": Case(
-        cluster="{server: $SERVER, certificate-authority: ca.pem, certificate-authority-data: }", works=AS_TOKEN
+    "null data beside a file": KubeconfigCase(
+        cluster="{server: $SERVER, certificate-authority: ca.pem, certificate-authority-data: }",
+        identity=TOKEN_IDENTITY,
     ),
-    "data beside a file": Case(
-        cluster=f"{{server: $SERVER, certificate-authority: ca.pem, {CA}}}",
-        kubectl="are both specified for c",
-        zktui="both certificate-authority and certificate-authority-data",
+    "data beside a file": KubeconfigCase(
+        cluster=f"{{server: $SERVER, certificate-authority: ca.pem, {CA_FIELD}}}",
+        kubectl_error="are both specified for c",
+        zktui_error="both certificate-authority and certificate-authority-data",
     ),
-    "authority's file not there": Case(
+    "authority's file not there": KubeconfigCase(
         cluster="{server: $SERVER, certificate-authority: gone.pem}",
-        kubectl="no such file",
-        zktui=r"not there: .*/gone\.pem",
+        kubectl_error="no such file",
+        zktui_error=r"not there: .*/gone\.pem",
     ),
-    "~ in a path": Case(
+    "~ in a path": KubeconfigCase(
         cluster="{server: $SERVER, certificate-authority: ~/ca.pem}",
-        kubectl="no such file",
-        zktui=r"not there: .*/~/ca\.pem",
+        kubectl_error="no such file",
+        zktui_error=r"not there: .*/~/ca\.pem",
     ),
-    "authority's file without PEM": Case(
+    "authority's file without PEM": KubeconfigCase(
         cluster="{server: $SERVER, certificate-authority: token}",
-        kubectl="parse bytes as PEM",
-        zktui="no certificate in PEM",
+        kubectl_error="parse bytes as PEM",
+        zktui_error="no certificate in PEM",
     ),
-    "authority's data as PEM": Case(
+    "authority's data as PEM": KubeconfigCase(
         cluster="{server: $SERVER, certificate-authority-data: '-----BEGIN CERTIFICATE-----PLANTED'}",
-        kubectl="illegal base64 data",
-        zktui="certificate-authority-data of cluster c is not base64",
+        kubectl_error="illegal base64 data",
+        zktui_error="certificate-authority-data of cluster c is not base64",
     ),
-    "line break in the data": Case(cluster='{server: $SERVER, certificate-authority-data: "$CA\\n"}', works=AS_TOKEN),
-    "space in the data": Case(
-        cluster='{server: $SERVER, certificate-authority-data: "$CA "}', kubectl="illegal base64", zktui="is not base64"
+    "line break in the data": KubeconfigCase(
+        cluster='{server: $SERVER, certificate-authority-data: "$CA\\n"}', identity=TOKEN_IDENTITY
     ),
-    "another name in the certificate": Case(
-        cluster=f"{{server: $SERVER, tls-server-name: localhost, {CA}}}", works=AS_TOKEN
+    "space in the data": KubeconfigCase(
+        cluster='{server: $SERVER, certificate-authority-data: "$CA "}',
+        kubectl_error="illegal base64",
+        zktui_error="is not base64",
     ),
-    "a name that it does not have": Case(
-        cluster=f"{{server: $SERVER, tls-server-name: other, {CA}}}", kubectl="not other", zktui="can't be trusted"
+    "another name in the certificate": KubeconfigCase(
+        cluster=f"{{server: $SERVER, tls-server-name: localhost, {CA_FIELD}}}", identity=TOKEN_IDENTITY
     ),
-    "proxy of an unknown kind": Case(
-        cluster=f"{{server: $SERVER, proxy-url: 'ftp://me:PLANTED@$DEAD', {CA}}}",
-        kubectl='unsupported scheme "ftp"',
-        zktui="proxy-url",
+    "a name that it does not have": KubeconfigCase(
+        cluster=f"{{server: $SERVER, tls-server-name: other, {CA_FIELD}}}",
+        kubectl_error="not other",
+        zktui_error="can't be trusted",
     ),
-    "proxy that is down": Case(
-        cluster=f"{{server: $SERVER, proxy-url: 'http://me:PLANTED@$DEAD', {CA}}}",
-        kubectl="was refused",
-        zktui=r"proxy .*refuses connections",
+    "proxy of an unknown kind": KubeconfigCase(
+        cluster=f"{{server: $SERVER, proxy-url: 'ftp://me:PLANTED@$DEAD', {CA_FIELD}}}",
+        kubectl_error='unsupported scheme "ftp"',
+        zktui_error="proxy-url",
     ),
-    "not verified": Case(cluster="{server: $SERVER, insecure-skip-tls-verify: true}", works=AS_TOKEN),
-    "not verified, by yes": Case(cluster="{server: $SERVER, insecure-skip-tls-verify: yes}", works=AS_TOKEN),
-    "not verified, under any name": Case(
-        cluster="{server: $SERVER, insecure-skip-tls-verify: true, tls-server-name: x}", works=AS_TOKEN
+    "proxy that is down": KubeconfigCase(
+        cluster=f"{{server: $SERVER, proxy-url: 'http://me:PLANTED@$DEAD', {CA_FIELD}}}",
+        kubectl_error="was refused",
+        zktui_error=r"proxy .*refuses connections",
     ),
-    "verified, by null": Case(
-        cluster="{server: $SERVER, insecure-skip-tls-verify: }", kubectl="unknown authority", zktui="can't be trusted"
+    "not verified": KubeconfigCase(
+        cluster="{server: $SERVER, insecure-skip-tls-verify: true}", identity=TOKEN_IDENTITY
     ),
-    "false as text": Case(
+    "not verified, by yes": KubeconfigCase(
+        cluster="{server: $SERVER, insecure-skip-tls-verify: yes}", identity=TOKEN_IDENTITY
+    ),
+    "not verified, under any name": KubeconfigCase(
+        cluster="{server: $SERVER, insecure-skip-tls-verify: true, tls-server-name: x}", identity=TOKEN_IDENTITY
+    ),
+    "verified, by null": KubeconfigCase(
+        cluster="{server: $SERVER, insecure-skip-tls-verify: }",
+        kubectl_error="unknown authority",
+        zktui_error="can't be trusted",
+    ),
+    "false as text": KubeconfigCase(
         cluster="{server: $SERVER, insecure-skip-tls-verify: 'false'}",
-        kubectl=TEXT,
-        zktui="insecure-skip-tls-verify of cluster c is text, and has to be true or false",
+        kubectl_error=STRING_TYPE_ERROR,
+        zktui_error="insecure-skip-tls-verify of cluster c is text, and has to be true or false",
     ),
-    "1 for true": Case(
+    "1 for true": KubeconfigCase(
         cluster="{server: $SERVER, insecure-skip-tls-verify: 1}",
-        kubectl=NUMBER,
-        zktui="is a number, and has to be true",
+        kubectl_error=NUMBER_TYPE_ERROR,
+        zktui_error="is a number, and has to be true",
     ),
-    "not verified, with an authority": Case(
-        cluster=f"{{server: $SERVER, insecure-skip-tls-verify: true, {CA}}}",
-        kubectl="with the insecure flag is not allowed",
-        zktui="names a certificate authority, and asks not to verify",
+    "not verified, with an authority": KubeconfigCase(
+        cluster=f"{{server: $SERVER, insecure-skip-tls-verify: true, {CA_FIELD}}}",
+        kubectl_error="with the insecure flag is not allowed",
+        zktui_error="names a certificate authority, and asks not to verify",
     ),
 }

@@ -1,321 +1,359 @@
-"""Ways to log in with what kubectl makes of each, as in `kubeconfigs.py`."""
+"""Authentication cases with kubectl's behavior for each, in the format of `kubeconfigs.py`."""
 
 from __future__ import annotations
 
 import json
 from typing import Any
 
-from tests.unit.clients.kube.kubeconfigs import AS_TOKEN, CA, NUMBER, TOKEN, Case, swap
+from tests.unit.clients.kube.kubeconfigs import (
+    CA_FIELD,
+    NUMBER_TYPE_ERROR,
+    TOKEN,
+    TOKEN_IDENTITY,
+    KubeconfigCase,
+    with_replacement,
+)
 
 V1, V1BETA1 = "client.authentication.k8s.io/v1", "client.authentication.k8s.io/v1beta1"
 FILE_TOKEN = "PLANTED-in-a-file"
 
 
-def plugin(status: Any = "", version: str = V1, before: str = "") -> dict[str, str]:
-    """An executable `plugin` that answers with this status."""
-    answer = {"apiVersion": version, "kind": "ExecCredential", "status": status or {"token": "PLANTED-plugged"}}
-    return prints(json.dumps(answer), before)
+def make_plugin(status: Any = "", version: str = V1, prelude: str = "") -> dict[str, str]:
+    """Return the files for an executable `plugin` that prints an ExecCredential with this status."""
+    credential = {"apiVersion": version, "kind": "ExecCredential", "status": status or {"token": "PLANTED-plugged"}}
+    return make_raw_plugin(json.dumps(credential), prelude)
 
 
-def prints(text: str, before: str = "") -> dict[str, str]:
-    return {"plugin": f"#!/bin/sh\n{before}\ncat <<'END'\n{text}\nEND\n"}
+def make_raw_plugin(text: str, prelude: str = "") -> dict[str, str]:
+    return {"plugin": f"#!/bin/sh\n{prelude}\ncat <<'END'\n{text}\nEND\n"}
 
 
-def asks(more: str = "", command: str = "./plugin", version: str = V1, mode: str = "interactiveMode: Never,") -> str:
-    return f"exec: {{command: {command}, apiVersion: {version}, {mode} {more}}}"
+def make_exec_config(
+    extra: str = "", command: str = "./plugin", version: str = V1, mode: str = "interactiveMode: Never,"
+) -> str:
+    return f"exec: {{command: {command}, apiVersion: {version}, {mode} {extra}}}"
 
 
-PLUGGED = "Bearer PLANTED-plugged"
-ANSWER = json.dumps({"apiVersion": V1, "kind": "ExecCredential", "status": {"token": "PLANTED-plugged"}})
-OIDC = "idp-issuer-url: $SERVER, client-id: k, client-secret: PLANTED-client"
+PLUGIN_IDENTITY = "Bearer PLANTED-plugged"
+EXEC_CREDENTIAL = json.dumps({"apiVersion": V1, "kind": "ExecCredential", "status": {"token": "PLANTED-plugged"}})
+OIDC_FIELDS = "idp-issuer-url: $SERVER, client-id: k, client-secret: PLANTED-client"
 
-LOGINS: dict[str, Case] = {
-    "nothing": Case(user="{}", kubectl="EOF", zktui="user u, which has nothing to log in with"),
-    "no such user": Case(
-        change=swap("user: u}", "user: gone}"), kubectl="EOF", zktui="user gone, which the kubeconfig does"
+LOGIN_CASES: dict[str, KubeconfigCase] = {
+    "nothing": KubeconfigCase(user="{}", kubectl_error="EOF", zktui_error="user u, which has nothing to log in with"),
+    "no such user": KubeconfigCase(
+        transform=with_replacement("user: u}", "user: gone}"),
+        kubectl_error="EOF",
+        zktui_error="user gone, which the kubeconfig does",
     ),
-    "number as token": Case(user="{token: 123456}", kubectl=NUMBER, zktui="token of user u is a number.*in quotes"),
-    "line break behind a token": Case(
+    "number as token": KubeconfigCase(
+        user="{token: 123456}", kubectl_error=NUMBER_TYPE_ERROR, zktui_error="token of user u is a number.*in quotes"
+    ),
+    "line break behind a token": KubeconfigCase(
         user='{token: "PLANTED\\n"}',
-        kubectl="invalid header field value",
-        zktui="token of user u in /.*config has a line break",
+        kubectl_error="invalid header field value",
+        zktui_error="token of user u in /.*config has a line break",
     ),
-    "token of two lines": Case(
+    "token of two lines": KubeconfigCase(
         user='{token: "PLANTED\\nPLANTED"}',
-        kubectl="invalid header field",
-        zktui="token of user u in /.*config has a line break",
+        kubectl_error="invalid header field",
+        zktui_error="token of user u in /.*config has a line break",
     ),
-    "token file": Case(user="{tokenFile: token}", works=f"Bearer {FILE_TOKEN}"),
-    "token file before a token": Case(user=f"{{token: {TOKEN}, tokenFile: token}}", works=f"Bearer {FILE_TOKEN}"),
-    "token beside a file that is not there": Case(user=f"{{token: {TOKEN}, tokenFile: gone}}", works=AS_TOKEN),
-    "token file not there": Case(
-        user="{tokenFile: gone}", kubectl="no such file", zktui="token file .*gone can't be read"
+    "token file": KubeconfigCase(user="{tokenFile: token}", identity=f"Bearer {FILE_TOKEN}"),
+    "token file before a token": KubeconfigCase(
+        user=f"{{token: {TOKEN}, tokenFile: token}}", identity=f"Bearer {FILE_TOKEN}"
     ),
-    "empty token file": Case(
-        user="{tokenFile: void}", files={"void": "\n"}, kubectl="", zktui="token file .*void is empty"
+    "token beside a file that is not there": KubeconfigCase(
+        user=f"{{token: {TOKEN}, tokenFile: gone}}", identity=TOKEN_IDENTITY
     ),
-    "password with umlauts": Case(
-        user="{username: jürgen, password: PLANTED-straße}", works="Basic asO8cmdlbjpQTEFOVEVELXN0cmHDn2U="
+    "token file not there": KubeconfigCase(
+        user="{tokenFile: gone}", kubectl_error="no such file", zktui_error="token file .*gone can't be read"
     ),
-    "name without a password": Case(user="{username: bob}", works="Basic Ym9iOg=="),
-    "password and token": Case(
+    "empty token file": KubeconfigCase(
+        user="{tokenFile: void}", files={"void": "\n"}, kubectl_error="", zktui_error="token file .*void is empty"
+    ),
+    "password with umlauts": KubeconfigCase(
+        user="{username: jürgen, password: PLANTED-straße}", identity="Basic asO8cmdlbjpQTEFOVEVELXN0cmHDn2U="
+    ),
+    "name without a password": KubeconfigCase(user="{username: bob}", identity="Basic Ym9iOg=="),
+    "password and token": KubeconfigCase(
         user=f"{{username: bob, password: PLANTED, token: {TOKEN}}}",
-        kubectl="only one is allowed",
-        zktui="both a token and a password",
+        kubectl_error="only one is allowed",
+        zktui_error="both a token and a password",
     ),
-    "certificate": Case(user="{client-certificate-data: $CERT, client-key-data: $KEY}", works="certificate of alice"),
-    "certificate in files": Case(
-        user="{client-certificate: cert.pem, client-key: key.pem}", works="certificate of alice"
+    "certificate": KubeconfigCase(
+        user="{client-certificate-data: $CERT, client-key-data: $KEY}", identity="certificate of alice"
     ),
-    "certificate and token": Case(
+    "certificate in files": KubeconfigCase(
+        user="{client-certificate: cert.pem, client-key: key.pem}", identity="certificate of alice"
+    ),
+    "certificate and token": KubeconfigCase(
         user=f"{{client-certificate: cert.pem, client-key-data: $KEY, token: {TOKEN}}}",
-        works=f"{AS_TOKEN}, certificate of alice",
+        identity=f"{TOKEN_IDENTITY}, certificate of alice",
     ),
-    "certificate without a key": Case(
-        user="{client-certificate-data: $CERT}", kubectl="client-key must be specified", zktui="without a client-key"
+    "certificate without a key": KubeconfigCase(
+        user="{client-certificate-data: $CERT}",
+        kubectl_error="client-key must be specified",
+        zktui_error="without a client-key",
     ),
-    "certificate twice": Case(
+    "certificate twice": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-certificate: cert.pem, client-key: key.pem}",
-        kubectl="client-cert are both specified",
-        zktui="client-certificate and client-certificate-data",
+        kubectl_error="client-cert are both specified",
+        zktui_error="client-certificate and client-certificate-data",
     ),
-    "key twice": Case(
+    "key twice": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-key: key.pem, client-key-data: $KEY}",
-        kubectl="client-key are both specified",
-        zktui="both client-key and client-key-data",
+        kubectl_error="client-key are both specified",
+        zktui_error="both client-key and client-key-data",
     ),
-    "key of somebody else": Case(
+    "key of somebody else": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-key-data: $OTHER}",
-        kubectl="private key does not match public key",
-        zktui="of user u in /.*config can't be used: they do not belong together",
+        kubectl_error="private key does not match public key",
+        zktui_error="of user u in /.*config can't be used: they do not belong together",
     ),
-    "key that is none": Case(
+    "key that is none": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-key-data: UExBTlRFRA==}",
-        kubectl="failed to find any PEM data",
-        zktui="of user u in /.*config can't be used: one of them is not PEM",
+        kubectl_error="failed to find any PEM data",
+        zktui_error="of user u in /.*config can't be used: one of them is not PEM",
     ),
-    "certificate not there": Case(
+    "certificate not there": KubeconfigCase(
         user="{client-certificate: gone.pem, client-key: key.pem}",
-        kubectl="no such file",
-        zktui=r"client-certificate of user u in /.*config is not there: .*/gone\.pem",
+        kubectl_error="no such file",
+        zktui_error=r"client-certificate of user u in /.*config is not there: .*/gone\.pem",
     ),
-    "as somebody, with all that belongs to it": Case(
+    "as somebody, with all that belongs to it": KubeconfigCase(
         user=f"{{token: {TOKEN}, as: jürgen, as-uid: '7', as-groups: [a, b], as-user-extra: {{a/b: [c, d], 5%: [e]}}}}",
-        works=f"{AS_TOKEN}, Impersonate-Extra-5%25: e, Impersonate-Extra-A%2fb: c, Impersonate-Extra-A%2fb: d, "
+        identity=f"{TOKEN_IDENTITY}, Impersonate-Extra-5%25: e, Impersonate-Extra-A%2fb: c, Impersonate-Extra-A%2fb: d, "
         "Impersonate-Group: a, Impersonate-Group: b, Impersonate-Uid: 7, Impersonate-User: jürgen",
     ),
-    "groups of nobody": Case(
+    "groups of nobody": KubeconfigCase(
         user=f"{{token: {TOKEN}, as-groups: [a]}}",
-        kubectl="without impersonating a user",
-        zktui="as-user-extra without `as`",
+        kubectl_error="without impersonating a user",
+        zktui_error="as-user-extra without `as`",
     ),
-    "gcp": Case(
+    "gcp": KubeconfigCase(
         user="{auth-provider: {name: gcp, config: {access-token: PLANTED}}}",
-        kubectl="gke-gcloud-auth-plugin",
-        zktui="gke-gcloud-auth-plugin",
+        kubectl_error="gke-gcloud-auth-plugin",
+        zktui_error="gke-gcloud-auth-plugin",
     ),
-    "azure beside a token": Case(
-        user=f"{{token: {TOKEN}, auth-provider: {{name: azure}}}}", kubectl="kubelogin", zktui="kubelogin"
+    "azure beside a token": KubeconfigCase(
+        user=f"{{token: {TOKEN}, auth-provider: {{name: azure}}}}", kubectl_error="kubelogin", zktui_error="kubelogin"
     ),
-    "oidc": Case(user=f"{{auth-provider: {{name: oidc, config: {{{OIDC}, id-token: $JWT}}}}}}", works="Bearer $JWT"),
-    "token before oidc": Case(
-        user=f"{{token: {TOKEN}, auth-provider: {{name: oidc, config: {{{OIDC}, id-token: $JWT}}}}}}", works=AS_TOKEN
+    "oidc": KubeconfigCase(
+        user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, id-token: $JWT}}}}}}", identity="Bearer $JWT"
     ),
-    "oidc without an issuer": Case(
+    "token before oidc": KubeconfigCase(
+        user=f"{{token: {TOKEN}, auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, id-token: $JWT}}}}}}",
+        identity=TOKEN_IDENTITY,
+    ),
+    "oidc without an issuer": KubeconfigCase(
         user="{auth-provider: {name: oidc, config: {client-secret: PLANTED}}}",
-        kubectl="Must provide idp-issuer-url",
-        zktui="has no idp-issuer-url",
+        kubectl_error="Must provide idp-issuer-url",
+        zktui_error="has no idp-issuer-url",
     ),
-    "oidc without any token": Case(
-        user=f"{{auth-provider: {{name: oidc, config: {{{OIDC}}}}}}}",
-        kubectl="cannot refresh without refresh-token",
-        zktui="id-token of user u in /.*config is missing, and there is no refresh-token",
+    "oidc without any token": KubeconfigCase(
+        user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}}}}}}}",
+        kubectl_error="cannot refresh without refresh-token",
+        zktui_error="id-token of user u in /.*config is missing, and there is no refresh-token",
     ),
-    "oidc with a token that is none": Case(
-        user=f"{{auth-provider: {{name: oidc, config: {{{OIDC}, id-token: PLANTED}}}}}}",
-        kubectl="not a valid JWT",
-        zktui="id-token of user u in /.*config is no JSON Web Token",
+    "oidc with a token that is none": KubeconfigCase(
+        user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, id-token: PLANTED}}}}}}",
+        kubectl_error="not a valid JWT",
+        zktui_error="id-token of user u in /.*config is no JSON Web Token",
     ),
-    "oidc renewed at its issuer": Case(
-        user=f"{{auth-provider: {{name: oidc, config: {{{OIDC}, refresh-token: PLANTED-r, {'idp-'}{CA}}}}}}}",
-        works="Bearer $JWT",
+    "oidc renewed at its issuer": KubeconfigCase(
+        user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, refresh-token: PLANTED-r, {'idp-'}{CA_FIELD}}}}}}}",
+        identity="Bearer $JWT",
     ),
-    "oidc with an issuer that is no URL": Case(
+    "oidc with an issuer that is no URL": KubeconfigCase(
         user="{auth-provider: {name: oidc, config: {idp-issuer-url: here, client-id: k, refresh-token: PLANTED}}}",
-        kubectl="unsupported protocol scheme",
-        zktui="its issuer's address is no URL",
+        kubectl_error="unsupported protocol scheme",
+        zktui_error="its issuer's address is no URL",
     ),
-    "oidc with an issuer that nobody vouches for": Case(
-        user=f"{{auth-provider: {{name: oidc, config: {{{OIDC}, refresh-token: PLANTED-r}}}}}}",
-        kubectl="unknown authority",
-        zktui=r"could not be renewed: 127\.0\.0\.1:\d+ shows a certificate that can't be trusted",
+    "oidc with an issuer that nobody vouches for": KubeconfigCase(
+        user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, refresh-token: PLANTED-r}}}}}}",
+        kubectl_error="unknown authority",
+        zktui_error=r"could not be renewed: 127\.0\.0\.1:\d+ shows a certificate that can't be trusted",
     ),
     **{
-        f"oidc with the issuer {url}": Case(
+        f"oidc with the issuer {url}": KubeconfigCase(
             user=f"{{auth-provider: {{name: oidc, config: {{idp-issuer-url: '{url}', client-id: k, "
             "refresh-token: PLANTED}}}",
-            zktui="its issuer's address is no URL",
+            zktui_error="its issuer's address is no URL",
         )
         for url in ("https://[", "https://127.0.0.1:port")
     },
-    "tab behind a token": Case(user='{token: "PLANTED\\t"}', works="Bearer PLANTED"),
-    "token file with a BOM": Case(
+    "tab behind a token": KubeconfigCase(user='{token: "PLANTED\\t"}', identity="Bearer PLANTED"),
+    "token file with a BOM": KubeconfigCase(
         user="{tokenFile: saved}",
         files={"saved": "\ufeffPLANTED-by-notepad\r\n"},
-        works="Bearer \ufeffPLANTED-by-notepad",
+        identity="Bearer \ufeffPLANTED-by-notepad",
     ),
-    "token file and a stray password": Case(user="{tokenFile: token, password: PLANTED}", works=f"Bearer {FILE_TOKEN}"),
-    "token file and a username": Case(
-        user="{tokenFile: token, username: bob}", kubectl="but not both", zktui="both a tokenFile and a username"
+    "token file and a stray password": KubeconfigCase(
+        user="{tokenFile: token, password: PLANTED}", identity=f"Bearer {FILE_TOKEN}"
     ),
-    "certificate with a damaged one behind it": Case(
+    "token file and a username": KubeconfigCase(
+        user="{tokenFile: token, username: bob}",
+        kubectl_error="but not both",
+        zktui_error="both a tokenFile and a username",
+    ),
+    "certificate with a damaged one behind it": KubeconfigCase(
         user="{client-certificate: chain, client-key: key.pem}",
         files={"chain": "$ALICE-----BEGIN CERTIFICATE-----\nMIIB"},
-        works="certificate of alice",
+        identity="certificate of alice",
     ),
-    "empty certificate file": Case(
+    "empty certificate file": KubeconfigCase(
         user="{client-certificate: void, client-key: key.pem}",
         files={"void": ""},
-        kubectl="failed to find any PEM data",
-        zktui="client-certificate of user u in /.*config is empty",
+        kubectl_error="failed to find any PEM data",
+        zktui_error="client-certificate of user u in /.*config is empty",
     ),
-    "null character in a path": Case(
+    "null character in a path": KubeconfigCase(
         user='{client-certificate: "certs\\0.pem", client-key: key.pem}',
-        kubectl="invalid argument",
-        zktui="null character",
+        kubectl_error="invalid argument",
+        zktui_error="null character",
     ),
 }
 
-PLUGINS: dict[str, Case] = {
+PLUGIN_CASES: dict[str, KubeconfigCase] = {
     **{
-        f"answer {name}": Case(user=f"{{{asks()}}}", files=prints(text), works=PLUGGED)
+        f"answer {name}": KubeconfigCase(
+            user=f"{{{make_exec_config()}}}", files=make_raw_plugin(text), identity=PLUGIN_IDENTITY
+        )
         for name, text in {
             "in YAML": f"apiVersion: {V1}\nkind: ExecCredential\nstatus:\n  token: PLANTED-plugged",
-            "with a BOM": f"\ufeff{ANSWER}",
-            "below a comment": f"# logged in\n{ANSWER}",
-            "without a kind": ANSWER.replace('"kind"', '"sort"'),
-            "with Go's field names": ANSWER.replace("kind", "Kind").replace("apiVersion", "APIVersion"),
+            "with a BOM": f"\ufeff{EXEC_CREDENTIAL}",
+            "below a comment": f"# logged in\n{EXEC_CREDENTIAL}",
+            "without a kind": EXEC_CREDENTIAL.replace('"kind"', '"sort"'),
+            "with Go's field names": EXEC_CREDENTIAL.replace("kind", "Kind").replace("apiVersion", "APIVersion"),
         }.items()
     },
-    "answer in Latin-1": Case(
-        user=f"{{{asks()}}}",
-        files={"plugin": f"#!/bin/sh\nprintf '{ANSWER}'".replace("plugged", "plugged\\344")},
-        works=f"{PLUGGED}\ufffd",
+    "answer in Latin-1": KubeconfigCase(
+        user=f"{{{make_exec_config()}}}",
+        files={"plugin": f"#!/bin/sh\nprintf '{EXEC_CREDENTIAL}'".replace("plugged", "plugged\\344")},
+        identity=f"{PLUGIN_IDENTITY}\ufffd",
     ),
     **{
-        f"expiry {moment!r}": Case(
-            user=f"{{{asks()}}}",
-            files=plugin({"token": "PLANTED", "expirationTimestamp": moment}),
-            kubectl="parsing time",
-            zktui="no time by RFC 3339",
+        f"expiry {expiry!r}": KubeconfigCase(
+            user=f"{{{make_exec_config()}}}",
+            files=make_plugin({"token": "PLANTED", "expirationTimestamp": expiry}),
+            kubectl_error="parsing time",
+            zktui_error="no time by RFC 3339",
         )
-        for moment in ("", "2099-01-01", "2099-01-01T00:00:00", "2099-01-01 00:00:00Z")
+        for expiry in ("", "2099-01-01", "2099-01-01T00:00:00", "2099-01-01 00:00:00Z")
     },
-    "null among its arguments": Case(
-        user=f"{{{asks('args: [null, b]')}}}", files=plugin(before='[ "$2" = b ] || exit 1'), works=PLUGGED
+    "null among its arguments": KubeconfigCase(
+        user=f"{{{make_exec_config('args: [null, b]')}}}",
+        files=make_plugin(prelude='[ "$2" = b ] || exit 1'),
+        identity=PLUGIN_IDENTITY,
     ),
-    "= in a variable's name": Case(
-        user="{" + asks("env: [{name: A=B, value: c}]") + "}",
-        files=plugin(before='[ "$A" = B=c ] || exit 1'),
-        works=PLUGGED,
+    "= in a variable's name": KubeconfigCase(
+        user="{" + make_exec_config("env: [{name: A=B, value: c}]") + "}",
+        files=make_plugin(prelude='[ "$A" = B=c ] || exit 1'),
+        identity=PLUGIN_IDENTITY,
     ),
-    "v1": Case(user=f"{{{asks()}}}", files=plugin(), works=PLUGGED),
-    "v1beta1 without a mode": Case(
-        user=f"{{{asks(version=V1BETA1, mode='')}}}", files=plugin(version=V1BETA1), works=PLUGGED
+    "v1": KubeconfigCase(user=f"{{{make_exec_config()}}}", files=make_plugin(), identity=PLUGIN_IDENTITY),
+    "v1beta1 without a mode": KubeconfigCase(
+        user=f"{{{make_exec_config(version=V1BETA1, mode='')}}}",
+        files=make_plugin(version=V1BETA1),
+        identity=PLUGIN_IDENTITY,
     ),
-    "v1 without a mode": Case(
-        user=f"{{{asks(mode='')}}}",
-        files=plugin(),
-        kubectl="interactiveMode must be specified",
-        zktui="an interactiveMode:",
+    "v1 without a mode": KubeconfigCase(
+        user=f"{{{make_exec_config(mode='')}}}",
+        files=make_plugin(),
+        kubectl_error="interactiveMode must be specified",
+        zktui_error="an interactiveMode:",
     ),
-    "no version": Case(
+    "no version": KubeconfigCase(
         user="{exec: {command: ./plugin}}",
-        files=plugin(),
-        kubectl="apiVersion must be specified",
-        zktui="the apiVersion",
+        files=make_plugin(),
+        kubectl_error="apiVersion must be specified",
+        zktui_error="the apiVersion",
     ),
-    "v1alpha1": Case(
-        user=f"{{{asks(version='client.authentication.k8s.io/v1alpha1')}}}",
-        files=plugin(),
-        kubectl="invalid apiVersion",
-        zktui="needs the apiVersion",
+    "v1alpha1": KubeconfigCase(
+        user=f"{{{make_exec_config(version='client.authentication.k8s.io/v1alpha1')}}}",
+        files=make_plugin(),
+        kubectl_error="invalid apiVersion",
+        zktui_error="needs the apiVersion",
     ),
-    "no command": Case(
+    "no command": KubeconfigCase(
         user=f"{{exec: {{apiVersion: {V1}}}}}",
-        kubectl="command must be specified",
-        zktui="user u in .* names no command",
+        kubectl_error="command must be specified",
+        zktui_error="user u in .* names no command",
     ),
-    "not there": Case(
-        user=f"{{{asks('installHint: PLEASE get it', command='./gone')}}}",
-        kubectl="no such file",
-        zktui="plugin .*/gone can't be run: No such file or directory. PLEASE get it",
+    "not there": KubeconfigCase(
+        user=f"{{{make_exec_config('installHint: PLEASE get it', command='./gone')}}}",
+        kubectl_error="no such file",
+        zktui_error="plugin .*/gone can't be run: No such file or directory. PLEASE get it",
     ),
-    "not in $PATH": Case(
-        user=f"{{{asks(command='zktui-has-no-such-plugin')}}}",
-        kubectl="executable zktui-has-no-such-plugin not found",
-        zktui=r"can't be run: it is not in \$PATH",
+    "not in $PATH": KubeconfigCase(
+        user=f"{{{make_exec_config(command='zktui-has-no-such-plugin')}}}",
+        kubectl_error="executable zktui-has-no-such-plugin not found",
+        zktui_error=r"can't be run: it is not in \$PATH",
     ),
-    "after a token": Case(user=f"{{token: {TOKEN}, {asks()}}}", files=plugin(before="exit 1"), works=AS_TOKEN),
-    "after a password": Case(
-        user=f"{{username: bob, {asks()}}}", files=plugin(before="exit 1"), works="Basic Ym9iOg=="
+    "after a token": KubeconfigCase(
+        user=f"{{token: {TOKEN}, {make_exec_config()}}}", files=make_plugin(prelude="exit 1"), identity=TOKEN_IDENTITY
     ),
-    "after a certificate": Case(
-        user=f"{{client-certificate: cert.pem, client-key: key.pem, {asks()}}}",
-        files=plugin(before="exit 1"),
-        works="certificate of alice",
+    "after a password": KubeconfigCase(
+        user=f"{{username: bob, {make_exec_config()}}}", files=make_plugin(prelude="exit 1"), identity="Basic Ym9iOg=="
     ),
-    "beside an auth-provider": Case(
-        user=f"{{auth-provider: {{name: oidc}}, {asks()}}}",
-        files=plugin(),
-        kubectl="in combination with an exec plugin",
-        zktui="both exec and auth-provider",
+    "after a certificate": KubeconfigCase(
+        user=f"{{client-certificate: cert.pem, client-key: key.pem, {make_exec_config()}}}",
+        files=make_plugin(prelude="exit 1"),
+        identity="certificate of alice",
     ),
-    "fails": Case(
-        user=f"{{{asks()}}}",
-        files=plugin(before="echo PLANTED; echo please log in >&2; exit 3"),
-        kubectl="failed with exit code 3",
-        zktui="plugin .*/plugin failed with exit code 3: please log in",
+    "beside an auth-provider": KubeconfigCase(
+        user=f"{{auth-provider: {{name: oidc}}, {make_exec_config()}}}",
+        files=make_plugin(),
+        kubectl_error="in combination with an exec plugin",
+        zktui_error="both exec and auth-provider",
     ),
-    "answers something else": Case(
-        user=f"{{{asks()}}}",
+    "fails": KubeconfigCase(
+        user=f"{{{make_exec_config()}}}",
+        files=make_plugin(prelude="echo PLANTED; echo please log in >&2; exit 3"),
+        kubectl_error="failed with exit code 3",
+        zktui_error="plugin .*/plugin failed with exit code 3: please log in",
+    ),
+    "answers something else": KubeconfigCase(
+        user=f"{{{make_exec_config()}}}",
         files={"plugin": "#!/bin/sh\necho PLANTED"},
-        kubectl="decoding stdout",
-        zktui="did not answer with an ExecCredential",
+        kubectl_error="decoding stdout",
+        zktui_error="did not answer with an ExecCredential",
     ),
-    "answers in another version": Case(
-        user=f"{{{asks()}}}",
-        files=plugin(version=V1BETA1),
-        kubectl="plugin returned version",
-        zktui=f"ExecCredential of {V1}",
+    "answers in another version": KubeconfigCase(
+        user=f"{{{make_exec_config()}}}",
+        files=make_plugin(version=V1BETA1),
+        kubectl_error="plugin returned version",
+        zktui_error=f"ExecCredential of {V1}",
     ),
-    "answers with a certificate": Case(
-        user=f"{{{asks()}}}",
-        files=plugin({"clientCertificateData": "$PEMCERT", "clientKeyData": "$PEMKEY"}),
-        works="certificate of alice",
+    "answers with a certificate": KubeconfigCase(
+        user=f"{{{make_exec_config()}}}",
+        files=make_plugin({"clientCertificateData": "$PEMCERT", "clientKeyData": "$PEMKEY"}),
+        identity="certificate of alice",
     ),
-    "answers with half a certificate": Case(
-        user=f"{{{asks()}}}",
-        files=plugin({"clientKeyData": "PLANTED"}),
-        kubectl="only certificate or key",
-        zktui="a certificate or a key alone",
+    "answers with half a certificate": KubeconfigCase(
+        user=f"{{{make_exec_config()}}}",
+        files=make_plugin({"clientKeyData": "PLANTED"}),
+        kubectl_error="only certificate or key",
+        zktui_error="a certificate or a key alone",
     ),
-    "answers with nothing": Case(
-        user=f"{{{asks()}}}",
-        files=plugin({"token": ""}),
-        kubectl="didn't return a token",
-        zktui="answered without a token",
+    "answers with nothing": KubeconfigCase(
+        user=f"{{{make_exec_config()}}}",
+        files=make_plugin({"token": ""}),
+        kubectl_error="didn't return a token",
+        zktui_error="answered without a token",
     ),
-    "leaves somebody behind": Case(user=f"{{{asks()}}}", files=plugin(before="sleep 2 >/dev/null &"), works=PLUGGED),
-    "gets its variables": Case(
-        user=f"{{{asks('env: [{name: A, value: b}, {name: C}]')}}}",
-        files=plugin(before='[ "$A-$C-" = b-- ] || exit 9'),
-        works=PLUGGED,
+    "leaves somebody behind": KubeconfigCase(
+        user=f"{{{make_exec_config()}}}", files=make_plugin(prelude="sleep 2 >/dev/null &"), identity=PLUGIN_IDENTITY
     ),
-    "has to ask, without a terminal": Case(
-        user=f"{{{asks(mode='interactiveMode: Always,')}}}",
-        files=plugin(),
-        kubectl="standard input is not a terminal",
-        zktui="has to ask you, and there is no terminal",
+    "gets its variables": KubeconfigCase(
+        user=f"{{{make_exec_config('env: [{name: A, value: b}, {name: C}]')}}}",
+        files=make_plugin(prelude='[ "$A-$C-" = b-- ] || exit 9'),
+        identity=PLUGIN_IDENTITY,
+    ),
+    "has to ask, without a terminal": KubeconfigCase(
+        user=f"{{{make_exec_config(mode='interactiveMode: Always,')}}}",
+        files=make_plugin(),
+        kubectl_error="standard input is not a terminal",
+        zktui_error="has to ask you, and there is no terminal",
     ),
 }

@@ -1,4 +1,4 @@
-"""What a command line needs to lead from the user's shell to the cluster that zktui is connected to."""
+"""Tests for the kubectl flags that select, from the user's shell, the cluster that zktui is connected to."""
 
 from __future__ import annotations
 
@@ -23,8 +23,8 @@ contexts:
 
 
 @pytest.fixture
-def config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """The user's own, at its usual place."""
+def default_kubeconfig(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """The user's kubeconfig, at its default path."""
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("KUBECONFIG", raising=False)
     (tmp_path / ".kube").mkdir()
@@ -33,40 +33,40 @@ def config(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return file
 
 
-def test_the_current_context_needs_nothing(config: Path) -> None:
+def test_current_context_needs_no_flags(default_kubeconfig: Path) -> None:
     assert load_context(None, None, None).connection_flags == ConnectionFlags()
     assert load_context(None, "staging", "apps").connection_flags == ConnectionFlags()
-    assert load_context(str(config), None, None).connection_flags == ConnectionFlags(), (
+    assert load_context(str(default_kubeconfig), None, None).connection_flags == ConnectionFlags(), (
         "it is the one that a shell takes by itself"
     )
 
 
-def test_another_context_is_named(config: Path) -> None:
+def test_other_context_needs_context_flag(default_kubeconfig: Path) -> None:
     assert load_context(None, "prod", None).connection_flags == ConnectionFlags("prod", namespace="zoo")
 
 
-def test_another_file_is_named_from_wherever_the_line_is_typed(
-    config: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_other_kubeconfig_is_passed_as_absolute_path(
+    default_kubeconfig: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     other = tmp_path / "other"
     other.write_text(CONFIG)
     monkeypatch.chdir(tmp_path)
     assert load_context("other", "prod", None).connection_flags == ConnectionFlags("prod", str(other), "zoo")
-    several = os.pathsep.join([str(config), str(other)])
-    assert load_context(several, None, None).connection_flags == ConnectionFlags(kubeconfig=several)
-    colon = tmp_path / "12:00"
-    colon.write_text(CONFIG)
+    path_list = os.pathsep.join([str(default_kubeconfig), str(other)])
+    assert load_context(path_list, None, None).connection_flags == ConnectionFlags(kubeconfig=path_list)
+    colon_path = tmp_path / "12:00"
+    colon_path.write_text(CONFIG)
     assert (
         load_context("12:00", None, None).connection_flags.format_kubectl("get", "nodes")
-        == f"kubectl --kubeconfig {colon} get nodes"
+        == f"kubectl --kubeconfig {colon_path} get nodes"
     )
-    monkeypatch.setenv("KUBECONFIG", several)
+    monkeypatch.setenv("KUBECONFIG", path_list)
     assert load_context(None, None, None).connection_flags == ConnectionFlags(), (
         "the shell has it in its environment too"
     )
 
 
-def test_within_a_pod_a_bare_line_leads_there(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_in_cluster_config_needs_no_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", str(tmp_path))
     monkeypatch.delenv("KUBECONFIG", raising=False)
     monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "10.0.0.1")

@@ -1,4 +1,4 @@
-"""Members that serve clients in unusual ways, and their AdminServers, each on its own port."""
+"""Fakes for members with unusual client ports: a Dialer keyed by port, and a scripted AdminServer."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import json
 import socket
 from collections.abc import Callable, Mapping
 
-from tests.unit.clients.zookeeper.servers import Address, Scripted
+from tests.unit.clients.zookeeper.servers import Address, ScriptedServer
 from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import PodKey
 
@@ -15,44 +15,44 @@ NOT_SERVING = "This ZooKeeper instance is not currently serving requests"
 VOTERS = {str(n): {"server_addresses": [f"zk-{n - 1}:2888"], "learner_type": "participant"} for n in (1, 2, 3)}
 
 
-class Ports:
-    """Dials ports of pods by number; nothing listens on others."""
+class FakePortDialer:
+    """A Dialer that connects by pod name and port, and refuses connections to all other ports."""
 
     def __init__(self) -> None:
-        self.open: dict[tuple[str, int], Address] = {}
-        self.dialled: list[tuple[str, int]] = []
+        self.addresses: dict[tuple[str, int], Address] = {}
+        self.dialed: list[tuple[str, int]] = []
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        self.dialled.append((pod.name, port))
-        if (pod.name, port) not in self.open:
+        self.dialed.append((pod.name, port))
+        if (pod.name, port) not in self.addresses:
             raise DialError(errno.ECONNREFUSED, "connection refused")
-        return socket.create_connection(self.open[pod.name, port], timeout)
+        return socket.create_connection(self.addresses[pod.name, port], timeout)
 
 
-def stats(role: str, zxid: int = 0x100000002) -> dict[str, object]:
-    """What `server_stats` answers (ZooKeeper 3.9.4)."""
+def make_server_stats(role: str, zxid: int = 0x100000002) -> dict[str, object]:
+    """Return a `server_stats` reply as ZooKeeper 3.9.4 sends it."""
     server = {"server_state": role, "last_processed_zxid": zxid, "num_alive_client_connections": 2}
     server |= {"outstanding_requests": 0, "min_latency": 0, "avg_latency": 0.5, "max_latency": 3}
     version = "3.9.4-7246445ec281f3dbf53dc54e970c914f39713903, built on 2025-08-19 19:53 UTC"
     return {"version": version, "read_only": False, "server_stats": server, "node_count": 5, "error": None}
 
 
-def admin(
-    replies: Mapping[str, Mapping[str, object]], asked: list[str]
+def make_admin_handler(
+    replies: Mapping[str, Mapping[str, object]], commands: list[str]
 ) -> Callable[[bytes, socket.socket], bytes | None]:
-    """An AdminServer for `Scripted`; of other commands it knows nothing."""
+    """Return a `ScriptedServer` handler that acts as AdminServer. Commands that are not in `replies` are unknown."""
 
     def reply(first: bytes, sock: socket.socket) -> bytes | None:
-        if not first:  # a connection that was opened ahead, and not used
+        if not first:  # a pre-dialed connection that was never used
             return None
         with sock.makefile("rb") as lines:
             command = lines.readline().split()[0].rpartition(b"/")[2].decode()
             assert all(line.strip() for line in iter(lines.readline, b"\r\n"))
-        asked.append(command)
-        told = replies.get(command, {"error": f"Unknown command: {command}"})
-        return b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps({**told, "command": command}).encode()
+        commands.append(command)
+        body = replies.get(command, {"error": f"Unknown command: {command}"})
+        return b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps({**body, "command": command}).encode()
 
     return reply
 
 
-Make = Callable[[Callable[[bytes, socket.socket], bytes | None]], Scripted]
+ServerFactory = Callable[[Callable[[bytes, socket.socket], bytes | None]], ScriptedServer]

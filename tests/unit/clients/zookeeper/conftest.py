@@ -1,4 +1,4 @@
-"""Fixtures: scripted servers, and real ZooKeeper where there is a Java to run it."""
+"""Fixtures for scripted servers, and for real ZooKeeper if Java is available."""
 
 from __future__ import annotations
 
@@ -8,23 +8,23 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from tests.unit.clients.zookeeper.servers import Scripted, ZooKeepers, left_behind
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, ScriptedServer, find_leaked_threads
 from zktui.demo.kubelet import zk_distribution
 
 
 @pytest.fixture
-def no_threads_left() -> Iterator[None]:
+def thread_leak_check() -> Iterator[None]:
     before = set(threading.enumerate())
     yield
-    assert left_behind(before) == []
+    assert find_leaked_threads(before) == []
 
 
 @pytest.fixture
-def scripted() -> Iterator[Callable[[Callable[[bytes, socket.socket], bytes | None]], Scripted]]:
-    servers: list[Scripted] = []
+def make_server() -> Iterator[Callable[[Callable[[bytes, socket.socket], bytes | None]], ScriptedServer]]:
+    servers: list[ScriptedServer] = []
 
-    def make(reply: Callable[[bytes, socket.socket], bytes | None]) -> Scripted:
-        servers.append(Scripted(reply))
+    def make(handler: Callable[[bytes, socket.socket], bytes | None]) -> ScriptedServer:
+        servers.append(ScriptedServer(handler))
         return servers[-1]
 
     yield make
@@ -36,15 +36,15 @@ def scripted() -> Iterator[Callable[[Callable[[bytes, socket.socket], bytes | No
 def distribution() -> zk_distribution.ZooKeeperDistribution:
     try:
         return zk_distribution.find_distribution(print)
-    except zk_distribution.MissingSoftwareError as missing:
-        pytest.skip(str(missing))
+    except zk_distribution.MissingSoftwareError as error:
+        pytest.skip(str(error))
 
 
 @pytest.fixture(scope="module")
-def zookeepers(
+def local_ensemble(
     distribution: zk_distribution.ZooKeeperDistribution, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[ZooKeepers]:
-    servers = ZooKeepers(distribution, tmp_path_factory.mktemp("zookeeper"), 3, "srvr,mntr,conf,cons,dump")
+) -> Iterator[LocalEnsemble]:
+    servers = LocalEnsemble(distribution, tmp_path_factory.mktemp("zookeeper"), 3, "srvr,mntr,conf,cons,dump")
     try:
         yield servers
     finally:

@@ -17,7 +17,7 @@ COPY_GOAL = zk_distribution.COPY_GOAL.replace("copy-dependencies", "copy")
 
 
 def find_release(current: zk_distribution.ZooKeeperDistribution, version: str) -> zk_distribution.ZooKeeperDistribution:
-    """Return that release. Its own jars come first on the class path, and the libraries are those of `current`."""
+    """Return the given release, with its own jars first on the class path and the libraries of `current`."""
     if version == current.version:
         return current
     directory = zk_distribution.get_cache_dir().with_name(f"zookeeper-server-{version}")

@@ -1,4 +1,4 @@
-"""Servers to talk to: real ZooKeeper on loopback, scripted ones on sockets, and a Dialer that knows both."""
+"""Test servers: real ZooKeeper on loopback, scripted socket servers, and a Dialer for both."""
 
 from __future__ import annotations
 
@@ -36,25 +36,25 @@ class RealClock:
 
 
 class LoopbackDialer:
-    """Dials addresses of this machine, and fails as a port-forward does: with a DialError that has its errno."""
+    """A Dialer for local addresses. Like a port-forward, it fails with a DialError that carries the errno."""
 
     def __init__(self, addresses: dict[str, Address]) -> None:
         self.addresses = addresses
-        self.refuse: dict[str, DialError] = {}
-        """Pod name to the error with which dialling it fails."""
-        self.dialled: list[str] = []
-        self.admin: dict[str, Address] = {}
-        """Where AdminServer listens; elsewhere nothing does."""
+        self.errors: dict[str, DialError] = {}
+        """The error that a dial raises, by pod name."""
+        self.dialed: list[str] = []
+        self.admin_addresses: dict[str, Address] = {}
+        """AdminServer addresses by pod name. Other pods refuse connections to that port."""
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        self.dialled.append(pod.name)
-        if pod.name in self.refuse:
-            raise self.refuse[pod.name]
-        if port == DEFAULT_ADMIN_PORT and pod.name not in self.admin:
+        self.dialed.append(pod.name)
+        if pod.name in self.errors:
+            raise self.errors[pod.name]
+        if port == DEFAULT_ADMIN_PORT and pod.name not in self.admin_addresses:
             raise DialError(errno.ECONNREFUSED, "connection refused")
         try:
             return socket.create_connection(
-                (self.admin if port == DEFAULT_ADMIN_PORT else self.addresses)[pod.name], timeout
+                (self.admin_addresses if port == DEFAULT_ADMIN_PORT else self.addresses)[pod.name], timeout
             )
         except TimeoutError as error:
             raise DialError(errno.ETIMEDOUT, f"no answer in {timeout:g} s") from error
@@ -62,86 +62,89 @@ class LoopbackDialer:
             raise DialError(errno.ECONNREFUSED, "connection refused") from error
 
 
-class Scripted:
-    """A server on a free port: what it gets first decides what `reply` says; None closes without a word."""
+class ScriptedServer:
+    """A server on a free port that passes the first four bytes of each connection to `handler`.
 
-    def __init__(self, reply: Callable[[bytes, socket.socket], bytes | None]) -> None:
-        self._reply = reply
+    The handler returns the reply, or None to close the connection without one.
+    """
+
+    def __init__(self, handler: Callable[[bytes, socket.socket], bytes | None]) -> None:
+        self._handler = handler
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.address: Address = self._listener.getsockname()[:2]
-        self.asked: list[bytes] = []
-        self._over = threading.Event()
+        self.received: list[bytes] = []
+        self._stopped = threading.Event()
         self._thread = threading.Thread(target=self._serve, daemon=True)
         self._thread.start()
 
     def _serve(self) -> None:
-        while not self._over.is_set():
+        while not self._stopped.is_set():
             try:
                 sock, _ = self._listener.accept()
             except OSError:
                 return
-            threading.Thread(target=self._answer, args=(sock,), daemon=True).start()
+            threading.Thread(target=self._handle_connection, args=(sock,), daemon=True).start()
 
-    def _answer(self, sock: socket.socket) -> None:
+    def _handle_connection(self, sock: socket.socket) -> None:
         with sock, contextlib.suppress(OSError):
             word = sock.recv(4)
-            self.asked.append(word)
-            if (reply := self._reply(word, sock)) is not None:
+            self.received.append(word)
+            if (reply := self._handler(word, sock)) is not None:
                 sock.sendall(reply)
 
     def close(self) -> None:
-        self._over.set()
+        self._stopped.set()
         with contextlib.suppress(OSError):
             self._listener.shutdown(socket.SHUT_RDWR)
         self._listener.close()
         self._thread.join(DEADLINE)
 
 
-class ZooKeepers:
-    """An ensemble of real servers, one JVM each, on addresses 127.x.y.N that belong to this process alone."""
+class LocalEnsemble:
+    """An ensemble of real servers, one JVM each, on 127.x.y.N addresses that are unique to this process."""
 
     def __init__(
         self,
-        found: zk_distribution.ZooKeeperDistribution,
+        distribution: zk_distribution.ZooKeeperDistribution,
         folder: Path,
         count: int,
-        words: str = "srvr",
+        whitelist: str = "srvr",
         *,
         admin: bool = False,
-        options: tuple[str, ...] = (),
+        jvm_options: tuple[str, ...] = (),
     ) -> None:
-        """With `admin`, AdminServer listens too. `options` are for the JVM, and override the defaults here."""
-        self._options = options
-        self._admin = admin
-        self._found = found
+        """Start the servers. `admin` enables AdminServer, and `jvm_options` override the default JVM flags."""
+        self._jvm_options = jvm_options
+        self._admin_enabled = admin
+        self._distribution = distribution
         self._folder = folder
-        self._words = words
-        net = os.getpid() % 16000 + 1000
-        self.hosts = {f"zk-{n}": f"127.{64 + net // 250}.{net % 250 + 1}.{n + 1}" for n in range(count)}
+        self._whitelist = whitelist
+        subnet = os.getpid() % 16000 + 1000
+        self.hosts = {f"zk-{n}": f"127.{64 + subnet // 250}.{subnet % 250 + 1}.{n + 1}" for n in range(count)}
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
-        self.started: dict[str, float] = {}
-        """When each was started last, in wall seconds."""
+        self.start_times: dict[str, float] = {}
+        """The wall-clock time of each server's last start, in seconds."""
         for name in self.hosts:
             self.start(name)
 
     def start(self, name: str) -> None:
-        number = int(name.removeprefix("zk-"))
-        home = self._folder / name
-        (home / "data").mkdir(parents=True, exist_ok=True)
-        (home / "data" / "myid").write_text(f"{number + 1}\n")
-        servers = (f"server.{n + 1}={host}:2888:3888" for n, host in enumerate(self.hosts.values()))
-        (home / "zoo.cfg").write_text(
+        ordinal = int(name.removeprefix("zk-"))
+        server_dir = self._folder / name
+        (server_dir / "data").mkdir(parents=True, exist_ok=True)
+        (server_dir / "data" / "myid").write_text(f"{ordinal + 1}\n")
+        server_lines = (f"server.{n + 1}={host}:2888:3888" for n, host in enumerate(self.hosts.values()))
+        (server_dir / "zoo.cfg").write_text(
             "tickTime=500\ninitLimit=20\nsyncLimit=10\nclientPort=2181\n"
-            f"admin.enableServer={str(self._admin).lower()}\nadmin.serverAddress={self.hosts[name]}\n"
-            f"clientPortAddress={self.hosts[name]}\ndataDir={home / 'data'}\nsnapCount=1000000\n"
-            f"4lw.commands.whitelist={self._words}\njute.maxbuffer=67108864\n" + "\n".join(servers) + "\n"
+            f"admin.enableServer={str(self._admin_enabled).lower()}\nadmin.serverAddress={self.hosts[name]}\n"
+            f"clientPortAddress={self.hosts[name]}\ndataDir={server_dir / 'data'}\nsnapCount=1000000\n"
+            f"4lw.commands.whitelist={self._whitelist}\njute.maxbuffer=67108864\n" + "\n".join(server_lines) + "\n"
         )
-        java = [str(self._found.java), "-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
-        java += ["-Djute.maxbuffer=67108864", *self._options, "-cp", self._found.classpath]
-        self.started[name] = time.time()
-        with (home / "out").open("ab") as out:
+        java = [str(self._distribution.java), "-Xmx384m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"]
+        java += ["-Djute.maxbuffer=67108864", *self._jvm_options, "-cp", self._distribution.classpath]
+        self.start_times[name] = time.time()
+        with (server_dir / "out").open("ab") as out:
             self.processes[name] = subprocess.Popen(
-                [*java, "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(home / "zoo.cfg")],
+                [*java, "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(server_dir / "zoo.cfg")],
                 stdout=out,
                 stderr=subprocess.STDOUT,
             )
@@ -151,16 +154,18 @@ class ZooKeepers:
         return {name: (host, 2181) for name, host in self.hosts.items()}
 
     @property
-    def logs(self) -> list[Path]:
-        """What the servers print, one file each."""
+    def log_files(self) -> list[Path]:
+        """The output file of each server."""
         return [self._folder / name / "out" for name in self.hosts]
 
     def freeze(self, name: str) -> None:
-        """Returns once every thread has stopped: on a busy machine one of them may answer a moment longer."""
+        """Send SIGSTOP, and wait until every thread has stopped. On a busy machine a thread may reply a moment
+        longer.
+        """
         self.processes[name].send_signal(signal.SIGSTOP)
         tasks = Path(f"/proc/{self.processes[name].pid}/task")
         deadline = time.monotonic() + DEADLINE
-        while any(_state(task) != "T" for task in tasks.iterdir()):
+        while any(_read_thread_state(task) != "T" for task in tasks.iterdir()):
             assert time.monotonic() < deadline, f"{name} does not stop"
             time.sleep(0.01)
 
@@ -196,18 +201,18 @@ def make_ensemble() -> Ensemble:
     return Ensemble(StatefulSet("default", "zk", "uid-zk"), "zookeeper")
 
 
-def left_behind(before: set[threading.Thread]) -> list[str]:
-    """Names of threads that were not there before and still run at the deadline."""
+def find_leaked_threads(before: set[threading.Thread]) -> list[str]:
+    """Return the names of the threads that are not in `before` and are still running at the deadline."""
     deadline = time.monotonic() + DEADLINE
     while True:
-        left = [thread for thread in threading.enumerate() if thread not in before]
-        if not left or time.monotonic() > deadline:
-            return [thread.name for thread in left]
-        left[0].join(0.05)
+        leaked = [thread for thread in threading.enumerate() if thread not in before]
+        if not leaked or time.monotonic() > deadline:
+            return [thread.name for thread in leaked]
+        leaked[0].join(0.05)
 
 
-def _state(task: Path) -> str:
-    """A thread's state letter; T for one that is gone."""
+def _read_thread_state(task: Path) -> str:
+    """Return the thread's state letter from /proc, or "T" if it has exited."""
     with contextlib.suppress(OSError):
         return (task / "stat").read_text().rpartition(")")[2].split()[0]
     return "T"

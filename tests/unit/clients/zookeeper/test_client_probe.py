@@ -1,4 +1,4 @@
-"""The probe's sessions on three real ZooKeeper servers: what they feel, what they cost, and what they leave behind."""
+"""Tests for the client probe on three real ZooKeeper servers: its measurements, its cost and its cleanup."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from kazoo.security import OPEN_ACL_UNSAFE, make_acl  # pyright: ignore[reportUn
 from msgspec.structs import replace
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, RealClock, make_ensemble, make_pod
 from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
@@ -30,27 +30,27 @@ pytestmark = pytest.mark.cluster
 ENSEMBLE = make_ensemble()
 
 
-class Bench:
-    """The servers, and a probe on them."""
+class Harness:
+    """The real servers, and the probes that were started on them."""
 
-    def __init__(self, servers: ZooKeepers) -> None:
+    def __init__(self, servers: LocalEnsemble) -> None:
         self.servers = servers
         self.dialer = LoopbackDialer(servers.addresses)
         self.pods = [make_pod(name) for name in servers.hosts]
         self.probes: list[SessionProbe] = []
 
-    def probe(self, *, writes: bool = False) -> SessionProbe:
+    def start_probe(self, *, writes: bool = False) -> SessionProbe:
         self.probes.append(SessionProbe(self.dialer, RealClock(), writes=writes))
         self.probes[-1].start(ENSEMBLE, self.pods)
         return self.probes[-1]
 
-    def tell(self, probe: SessionProbe, **phases: str) -> None:
-        """Tell the probe pods of these phases, by name with underscores."""
-        told: list[Pod] = [replace(p, phase=phases.get(p.name.replace("-", "_"), p.phase)) for p in self.pods]
-        probe.start(ENSEMBLE, told)
+    def set_phases(self, probe: SessionProbe, **phases: str) -> None:
+        """Pass the probe its pods with these phases. The keywords are pod names with underscores for hyphens."""
+        pods: list[Pod] = [replace(p, phase=phases.get(p.name.replace("-", "_"), p.phase)) for p in self.pods]
+        probe.start(ENSEMBLE, pods)
 
-    async def leader(self) -> str:
-        """The leader's name once all three serve."""
+    async def wait_for_leader(self) -> str:
+        """Wait until all three servers are serving, and return the leader's name."""
         members = PodMemberClient(LoopbackDialer(self.servers.addresses), RealClock())
         deadline = time.monotonic() + CLUSTER_DEADLINE
         try:
@@ -63,239 +63,242 @@ class Bench:
         finally:
             members.close(1.0)
 
-    async def follower(self) -> str:
-        leader = await self.leader()
+    async def wait_for_follower(self) -> str:
+        leader = await self.wait_for_leader()
         return next(name for name in self.servers.hosts if name != leader)
 
-    def lines(self) -> int:
-        """What all servers together have logged up to now, as far as they would with their usual configuration."""
+    def count_log_lines(self) -> int:
+        """Return the number of lines that the servers have logged at the default levels, INFO and above."""
         levels = (b" INFO ", b" WARN ", b" ERROR ")
-        written = [line for log in self.servers.logs for line in log.read_bytes().splitlines()]
-        return sum(any(level in line[:80] for level in levels) for line in written)
+        lines = [line for log in self.servers.log_files for line in log.read_bytes().splitlines()]
+        return sum(any(level in line[:80] for level in levels) for line in lines)
 
 
 @pytest.fixture
-async def bench(zookeepers: ZooKeepers) -> AsyncIterator[Bench]:
-    bench = Bench(zookeepers)
-    await bench.leader()
-    yield bench
-    for probe in bench.probes:
+async def harness(local_ensemble: LocalEnsemble) -> AsyncIterator[Harness]:
+    harness = Harness(local_ensemble)
+    await harness.wait_for_leader()
+    yield harness
+    for probe in harness.probes:
         await probe.stop()
-    for name, process in zookeepers.processes.items():
+    for name, process in local_ensemble.processes.items():
         if process.poll() is not None:
-            zookeepers.start(name)
+            local_ensemble.start(name)
 
 
 @pytest.fixture
-def client(zookeepers: ZooKeepers) -> Iterator[Any]:
-    """An ordinary client of all three; kazoo has no types."""
-    client: Any = KazooClient(",".join(f"{host}:2181" for host in zookeepers.hosts.values()))
+def client(local_ensemble: LocalEnsemble) -> Iterator[Any]:
+    """An ordinary client of all three servers. It is typed as Any, because kazoo has no type hints."""
+    client: Any = KazooClient(",".join(f"{host}:2181" for host in local_ensemble.hosts.values()))
     client.start(20)
     yield client
     client.stop()
     client.close()
 
 
-async def until(what: str, true: Callable[[], bool]) -> None:
+async def wait_until(description: str, condition: Callable[[], bool]) -> None:
     deadline = time.monotonic() + DEADLINE
-    while not true():
-        assert time.monotonic() < deadline, what
+    while not condition():
+        assert time.monotonic() < deadline, description
         await asyncio.sleep(0.05)
 
 
-async def calm(probe: SessionProbe, reads: int = 30) -> None:
-    """Wait until every session has had so many more answers."""
+async def wait_for_reads(probe: SessionProbe, reads: int = 30) -> None:
+    """Wait until every session has completed `reads` more operations successfully."""
     before = {s.home: s.operations - s.failures for s in probe.summarize().sessions}
 
-    def answered() -> bool:
-        now = probe.summarize().sessions
-        return len(now) == 3 and all(s.through and s.operations - s.failures >= before[s.home] + reads for s in now)
+    def all_succeeded() -> bool:
+        sessions = probe.summarize().sessions
+        return len(sessions) == 3 and all(
+            s.through and s.operations - s.failures >= before[s.home] + reads for s in sessions
+        )
 
-    await until("answers in every session", answered)
+    await wait_until("answers in every session", all_succeeded)
 
 
-async def test_one_session_at_each_member_for_which_a_server_logs_nothing(bench: Bench) -> None:
-    probe = bench.probe()
-    await calm(probe)
-    logged = bench.lines()
-    await calm(probe, 20)
+async def test_probe_holds_one_session_per_member_without_server_log_noise(harness: Harness) -> None:
+    probe = harness.start_probe()
+    await wait_for_reads(probe)
+    logged = harness.count_log_lines()
+    await wait_for_reads(probe, 20)
     assert logged > 0
-    assert bench.lines() == logged
-    felt = probe.summarize()
-    assert [(s.home, s.through) for s in felt.sessions] == [(name, name) for name in sorted(bench.servers.hosts)]
-    assert felt.failures == 0
+    assert harness.count_log_lines() == logged
+    summary = probe.summarize()
+    assert [(s.home, s.through) for s in summary.sessions] == [(name, name) for name in sorted(harness.servers.hosts)]
+    assert summary.failures == 0
 
 
-async def test_a_session_whose_member_dies_is_taken_up_again_elsewhere(bench: Bench) -> None:
-    victim = await bench.follower()
-    probe = bench.probe()
-    await calm(probe)
-    bench.servers.kill(victim)
-    bench.tell(probe, **{victim.replace("-", "_"): "Pending"})
-    await until("it noticed", lambda: probe.summarize().failures > 0)
-    await calm(probe)
-    felt = {s.home: s for s in (await probe.stop()).sessions}
-    assert felt[victim].through not in ("", victim)
-    assert felt[victim].expired == 0, "the same session goes on"
-    assert felt[victim].failures >= 1
-    assert all(felt[name].failures == 0 for name in felt.keys() - {victim}), "the others have felt nothing"
+async def test_session_fails_over_when_its_member_dies(harness: Harness) -> None:
+    victim = await harness.wait_for_follower()
+    probe = harness.start_probe()
+    await wait_for_reads(probe)
+    harness.servers.kill(victim)
+    harness.set_phases(probe, **{victim.replace("-", "_"): "Pending"})
+    await wait_until("it noticed", lambda: probe.summarize().failures > 0)
+    await wait_for_reads(probe)
+    sessions = {s.home: s for s in (await probe.stop()).sessions}
+    assert sessions[victim].through not in ("", victim)
+    assert sessions[victim].expired == 0, "the same session goes on"
+    assert sessions[victim].failures >= 1
+    assert all(sessions[name].failures == 0 for name in sessions.keys() - {victim}), "the others have felt nothing"
 
 
-async def test_an_election_is_a_gap_in_every_session(bench: Bench) -> None:
-    leader = await bench.leader()
+async def test_election_causes_gap_in_every_session(harness: Harness) -> None:
+    leader = await harness.wait_for_leader()
     started = time.time()
-    probe = bench.probe(writes=True)
-    await calm(probe)
-    dialled = len(bench.dialer.dialled)
-    bench.servers.kill(leader)
-    bench.tell(probe, **{leader.replace("-", "_"): "Pending"})
-    await until("it was felt", lambda: all(s.failures for s in probe.summarize().sessions))
-    await calm(probe)
-    felt = await probe.stop()
-    assert all(session.failures for session in felt.sessions)
-    assert felt.longest_gap == max(felt.by_member.values())
-    assert felt.gaps, "an election is noted"
-    longest = max(felt.gaps, key=lambda gap: gap.seconds)
-    assert abs(longest.seconds - felt.longest_gap) < 0.001
+    probe = harness.start_probe(writes=True)
+    await wait_for_reads(probe)
+    dial_count = len(harness.dialer.dialed)
+    harness.servers.kill(leader)
+    harness.set_phases(probe, **{leader.replace("-", "_"): "Pending"})
+    await wait_until("it was felt", lambda: all(s.failures for s in probe.summarize().sessions))
+    await wait_for_reads(probe)
+    summary = await probe.stop()
+    assert all(session.failures for session in summary.sessions)
+    assert summary.longest_gap == max(summary.by_member.values())
+    assert summary.gaps, "an election is noted"
+    longest = max(summary.gaps, key=lambda gap: gap.seconds)
+    assert abs(longest.seconds - summary.longest_gap) < 0.001
     assert longest.found not in ("", leader)
     assert started <= longest.wall <= time.time()
-    assert {s.lost_writes for s in felt.sessions} == {0}
-    # Pauses grow with the outage: of a second and a half at most some six tries, not fifteen.
-    assert len(bench.dialer.dialled) - dialled <= 3 * (4 + 4 * felt.longest_gap)
+    assert {s.lost_writes for s in summary.sessions} == {0}
+    # The backoff grows during the outage, so 1.5 s takes at most about six attempts, not fifteen.
+    assert len(harness.dialer.dialed) - dial_count <= 3 * (4 + 4 * summary.longest_gap)
 
 
-async def test_writes_are_acknowledged_found_again_and_cleaned_up(bench: Bench, client: Any) -> None:
-    victim = await bench.follower()
-    probe = bench.probe(writes=True)
-    await until("writes", lambda: all(s.writes > 3 for s in probe.summarize().sessions))
-    mine = [name for name in client.get_children("/") if name.startswith("zktui-probe-")]
-    assert sorted(name.rpartition("-zk-")[2] for name in mine) == ["0", "1", "2"]
+async def test_writes_survive_failover_and_are_cleaned_up(harness: Harness, client: Any) -> None:
+    victim = await harness.wait_for_follower()
+    probe = harness.start_probe(writes=True)
+    await wait_until("writes", lambda: all(s.writes > 3 for s in probe.summarize().sessions))
+    probe_znodes = [name for name in client.get_children("/") if name.startswith("zktui-probe-")]
+    assert sorted(name.rpartition("-zk-")[2] for name in probe_znodes) == ["0", "1", "2"]
     before = {s.home: s.writes for s in probe.summarize().sessions}
-    bench.servers.kill(victim)
-    bench.tell(probe, **{victim.replace("-", "_"): "Pending"})
-    await until("more writes", lambda: all(s.writes > before[s.home] + 3 for s in probe.summarize().sessions))
-    assert sorted(name for name in client.get_children("/") if name.startswith("zktui-probe-")) == sorted(mine)
-    felt = await probe.stop()
-    assert {(s.expired, s.lost_writes, s.refused) for s in felt.sessions} == {(0, 0, "")}
+    harness.servers.kill(victim)
+    harness.set_phases(probe, **{victim.replace("-", "_"): "Pending"})
+    await wait_until("more writes", lambda: all(s.writes > before[s.home] + 3 for s in probe.summarize().sessions))
+    assert sorted(name for name in client.get_children("/") if name.startswith("zktui-probe-")) == sorted(probe_znodes)
+    summary = await probe.stop()
+    assert {(s.expired, s.lost_writes, s.refused) for s in summary.sessions} == {(0, 0, "")}
 
-    def gone() -> bool:
+    def is_cleaned_up() -> bool:
         return not [name for name in client.get_children("/") if name.startswith("zktui-probe-")]
 
-    await until("its znodes to be gone", gone)
+    await wait_until("its znodes to be gone", is_cleaned_up)
 
 
-async def test_whoever_stops_it_may_end_at_once(bench: Bench, client: Any) -> None:
-    """The servers have taken the goodbyes by then: a program that ends would cut those on their way, and the sessions
-    and their znodes would stay until they expire."""
-    probe = bench.probe(writes=True)
-    await until("writes", lambda: all(s.writes > 1 for s in probe.summarize().sessions))
-    told = await probe.stop()
-    on_its_way = [thread.name for thread in threading.enumerate() if thread.name.endswith("-end")]
-    assert on_its_way == []
+async def test_sessions_are_closed_when_stop_returns(harness: Harness, client: Any) -> None:
+    """Exiting the process would abort close requests in flight, and leave the sessions and their znodes until they
+    expire.
+    """
+    probe = harness.start_probe(writes=True)
+    await wait_until("writes", lambda: all(s.writes > 1 for s in probe.summarize().sessions))
+    summary = await probe.stop()
+    closing_threads = [thread.name for thread in threading.enumerate() if thread.name.endswith("-end")]
+    assert closing_threads == []
     client.sync("/")
     assert not [name for name in client.get_children("/") if name.startswith("zktui-probe-")]
-    assert probe.summarize() == told, "what nobody reads any more is no gap that grows"
+    assert probe.summarize() == summary, "what nobody reads any more is no gap that grows"
 
 
-async def test_a_root_that_may_not_be_written_is_told_and_reads_go_on(bench: Bench, client: Any) -> None:
+async def test_denied_write_is_reported_and_reads_continue(harness: Harness, client: Any) -> None:
     client.set_acls("/", [make_acl("world", "anyone", read=True, admin=True)])
     try:
-        probe = bench.probe(writes=True)
-        await calm(probe)
-        felt = await probe.stop()
-        assert {(s.writes, s.refused) for s in felt.sessions} == {(0, "not permitted by its ACL")}
-        assert felt.failures == 0
+        probe = harness.start_probe(writes=True)
+        await wait_for_reads(probe)
+        summary = await probe.stop()
+        assert {(s.writes, s.refused) for s in summary.sessions} == {(0, "not permitted by its ACL")}
+        assert summary.failures == 0
     finally:
         client.set_acls("/", OPEN_ACL_UNSAFE)
 
 
-async def test_a_write_that_was_lost_would_be_noticed(bench: Bench, client: Any, monkeypatch) -> None:
-    victim = await bench.follower()
-    probe = bench.probe(writes=True)
-    await until("writes", lambda: all(s.writes > 3 for s in probe.summarize().sessions))
-    (mine,) = [n for n in client.get_children("/") if n.startswith("zktui-probe-") and n.endswith(victim)]
+async def test_lost_write_is_detected(harness: Harness, client: Any, monkeypatch) -> None:
+    victim = await harness.wait_for_follower()
+    probe = harness.start_probe(writes=True)
+    await wait_until("writes", lambda: all(s.writes > 3 for s in probe.summarize().sessions))
+    (probe_znode,) = [n for n in client.get_children("/") if n.startswith("zktui-probe-") and n.endswith(victim)]
 
     def refuse(*_):
         raise DialError("not yet")
 
     with monkeypatch.context() as patch:
-        patch.setattr(bench.dialer, "dial", refuse)  # the probe compares once, when it connects again
-        bench.servers.kill(victim)
-        # As if the ensemble had forgotten what it acknowledged.
-        client.retry(client.set, f"/{mine}", b"1")  # it may have been a client of the victim
-    bench.tell(probe, **{victim.replace("-", "_"): "Pending"})
-    await until("it to be noticed", lambda: any(s.lost_writes for s in probe.summarize().sessions))
-    (told,) = [s for s in (await probe.stop()).sessions if s.lost_writes]
-    assert told.home == victim
-    assert told.lost_writes >= 2
+        patch.setattr(harness.dialer, "dial", refuse)  # the probe compares only once, on reconnect
+        harness.servers.kill(victim)
+        # Simulate an ensemble that lost acknowledged writes.
+        client.retry(client.set, f"/{probe_znode}", b"1")  # the client may have been connected to the victim
+    harness.set_phases(probe, **{victim.replace("-", "_"): "Pending"})
+    await wait_until("it to be noticed", lambda: any(s.lost_writes for s in probe.summarize().sessions))
+    (session,) = [s for s in (await probe.stop()).sessions if s.lost_writes]
+    assert session.home == victim
+    assert session.lost_writes >= 2
 
 
-async def test_a_frozen_member_costs_its_session_a_second(bench: Bench) -> None:
-    victim = await bench.follower()
+async def test_session_on_frozen_member_fails_over_after_one_second(harness: Harness) -> None:
+    victim = await harness.wait_for_follower()
     started = time.monotonic()
-    probe = bench.probe()
-    await calm(probe)
-    bench.servers.freeze(victim)
+    probe = harness.start_probe()
+    await wait_for_reads(probe)
+    harness.servers.freeze(victim)
     try:
-        await until("it to be felt", lambda: probe.summarize().by_member[victim] > 1.0)
-        await calm(probe, 10)
-        felt = {s.home: s for s in probe.summarize().sessions}
-        assert felt[victim].through not in ("", victim)
-        assert felt[victim].expired == 0
-        assert 1.0 <= felt[victim].longest_gap <= time.monotonic() - started
+        await wait_until("it to be felt", lambda: probe.summarize().by_member[victim] > 1.0)
+        await wait_for_reads(probe, 10)
+        sessions = {s.home: s for s in probe.summarize().sessions}
+        assert sessions[victim].through not in ("", victim)
+        assert sessions[victim].expired == 0
+        assert 1.0 <= sessions[victim].longest_gap <= time.monotonic() - started
     finally:
-        bench.servers.thaw(victim)
-    await bench.leader()
-    await calm(probe, 10)
+        harness.servers.thaw(victim)
+    await harness.wait_for_leader()
+    await wait_for_reads(probe, 10)
     assert {s.expired for s in probe.summarize().sessions} == {0}, "what the thawed member says ends no session"
 
 
-async def test_a_session_that_has_expired_is_told(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_expired_session_is_reported(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("zktui.clients.zookeeper.protocol.session.SESSION_TIMEOUT", 1.0)
-    victim = await bench.follower()
-    probe = bench.probe(writes=True)
-    await until("writes", lambda: all(s.writes > 1 for s in probe.summarize().sessions))
-    for name in bench.servers.hosts:
-        bench.dialer.refuse[name] = DialError(errno.ECONNREFUSED, "connection refused")
-    bench.servers.kill(victim)
-    await until("a gap that lasts", lambda: probe.summarize().by_member[victim] > 4.0)
-    (lasting,) = [gap for gap in probe.summarize().gaps if not gap.found]
-    assert (lasting.session, lasting.lost) == (victim, victim), "a gap that lasts is told while it does"
-    bench.dialer.refuse.clear()
-    bench.tell(probe, **{victim.replace("-", "_"): "Pending"})
-    await calm(probe, 10)
-    felt = {s.home: s for s in (await probe.stop()).sessions}
-    assert felt[victim].expired == 1
-    assert {s.lost_writes for s in felt.values()} == {0}, "its znode went with it, and is not a lost write"
+    victim = await harness.wait_for_follower()
+    probe = harness.start_probe(writes=True)
+    await wait_until("writes", lambda: all(s.writes > 1 for s in probe.summarize().sessions))
+    for name in harness.servers.hosts:
+        harness.dialer.errors[name] = DialError(errno.ECONNREFUSED, "connection refused")
+    harness.servers.kill(victim)
+    await wait_until("a gap that lasts", lambda: probe.summarize().by_member[victim] > 4.0)
+    (ongoing,) = [gap for gap in probe.summarize().gaps if not gap.found]
+    assert (ongoing.session, ongoing.lost) == (victim, victim), "a gap that lasts is told while it does"
+    harness.dialer.errors.clear()
+    harness.set_phases(probe, **{victim.replace("-", "_"): "Pending"})
+    await wait_for_reads(probe, 10)
+    sessions = {s.home: s for s in (await probe.stop()).sessions}
+    assert sessions[victim].expired == 1
+    assert {s.lost_writes for s in sessions.values()} == {0}, "its znode went with it, and is not a lost write"
 
 
-async def test_an_unexpected_error_is_a_failure_and_does_not_end_the_probe(
-    bench: Bench, monkeypatch: pytest.MonkeyPatch
+async def test_unexpected_error_counts_as_failure_and_probe_continues(
+    harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Else it would feel nothing from then on, and the proof look better than it is."""
-    told: list[type[BaseException]] = []
-    monkeypatch.setattr(threading, "excepthook", lambda args: told.append(args.exc_type))
-    probe = bench.probe()
-    await calm(probe, 5)
+    """Otherwise the probe would stop measuring, and the results would look better than they are."""
+    crashes: list[type[BaseException]] = []
+    monkeypatch.setattr(threading, "excepthook", lambda args: crashes.append(args.exc_type))
+    probe = harness.start_probe()
+    await wait_for_reads(probe, 5)
 
     def call(*_: object) -> None:
         raise IndexError("broken for this test")
 
-    with monkeypatch.context() as broken:
-        broken.setattr(ZooKeeperSession, "call", call)
-        await until("failures", lambda: all(s.failures for s in probe.summarize().sessions))
-    await calm(probe, 5)
-    assert IndexError in told
+    with monkeypatch.context() as patch:
+        patch.setattr(ZooKeeperSession, "call", call)
+        await wait_until("failures", lambda: all(s.failures for s in probe.summarize().sessions))
+    await wait_for_reads(probe, 5)
+    assert IndexError in crashes
     assert all(s.operations > s.failures > 0 for s in (await probe.stop()).sessions)
 
 
-async def test_after_the_end_nothing_begins(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_start_after_stop_does_nothing(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     join_in_thread = Mock(wraps=run_in_daemon_thread)
     monkeypatch.setattr("zktui.clients.zookeeper.client_probe.run_in_daemon_thread", join_in_thread)
-    probe = bench.probe()
-    await calm(probe, 5)
-    felt = await asyncio.wait_for(probe.stop(), DEADLINE)
+    probe = harness.start_probe()
+    await wait_for_reads(probe, 5)
+    summary = await asyncio.wait_for(probe.stop(), DEADLINE)
     assert join_in_thread.call_args.args[1] <= 1.0, "it waits at most a second for its sessions"
-    probe.start(ENSEMBLE, bench.pods)
+    probe.start(ENSEMBLE, harness.pods)
     await asyncio.sleep(0.3)
-    assert probe.summarize().operations <= felt.operations + 3
+    assert probe.summarize().operations <= summary.operations + 3

@@ -1,4 +1,4 @@
-"""The store: batches in, immutable views out, staleness kept visible."""
+"""Tests for the store, which applies batches of updates, builds immutable views and tracks staleness."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import asyncio
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.core.builders import FakeClock, budget, config, pod, report, statefulset
+from tests.unit.core.builders import FakeClock, make_budget, make_config, make_pod, make_report, make_statefulset
 from zktui.core.cache.store import Store, natural_sort_key
 from zktui.core.cache.view import SourceState
 from zktui.core.deltas import (
@@ -25,33 +25,33 @@ from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 
-KEY = detect_ensembles([statefulset()])[0].key
+KEY = detect_ensembles([make_statefulset()])[0].key
 
 
-def filled(clock: FakeClock) -> Store:
+def make_store(clock: FakeClock) -> Store:
     store = Store(clock)
-    pods = tuple(pod(f"zk-{n}", node=f"node-{n + 1}") for n in range(3))
-    stranger = pod("web-0", owner="sts-web")
+    pods = tuple(make_pod(f"zk-{n}", node=f"node-{n + 1}") for n in range(3))
+    unrelated_pod = make_pod("web-0", owner_uid="sts-web")
     store.apply(
         (
-            Reset(SourceKind.STATEFULSETS, (statefulset(), statefulset("web", "nginx")), 1.0),
-            Reset(SourceKind.PODS, (*pods, stranger), 1.0),
-            Reset(SourceKind.BUDGETS, (budget(), budget(name="other", uid="o", namespace="other")), 1.0),
+            Reset(SourceKind.STATEFULSETS, (make_statefulset(), make_statefulset("web", "nginx")), 1.0),
+            Reset(SourceKind.PODS, (*pods, unrelated_pod), 1.0),
+            Reset(SourceKind.BUDGETS, (make_budget(), make_budget(name="other", uid="o", namespace="other")), 1.0),
             Reset(SourceKind.NODES, tuple(Node(f"node-{n}", f"n{n}") for n in (10, 2, 1)), 1.0),
         )
     )
     return store
 
 
-def polled(store: Store, clock: FakeClock, *modes: ServerMode) -> None:
-    reports = tuple(report(pod(f"zk-{n}").key, mode, at=clock.now()) for n, mode in enumerate(modes))
-    store.apply((PollResult(KEY, reports, clock.now()), ConfigUpdate(KEY, config(), "", clock.now())))
+def apply_poll(store: Store, clock: FakeClock, *modes: ServerMode) -> None:
+    reports = tuple(make_report(make_pod(f"zk-{n}").key, mode, at=clock.now()) for n, mode in enumerate(modes))
+    store.apply((PollResult(KEY, reports, clock.now()), ConfigUpdate(KEY, make_config(), "", clock.now())))
 
 
-def test_a_view_joins_pods_answers_configuration_and_budget() -> None:
+def test_view_joins_pods_reports_config_and_pdb() -> None:
     clock = FakeClock()
-    store = filled(clock)
-    polled(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
+    store = make_store(clock)
+    apply_poll(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
     (ensemble,) = store.get_view().ensembles
     assert [(m.pod.name, m.role, m.myid) for m in ensemble.members] == [
         ("zk-0", ServerMode.FOLLOWER, 1),
@@ -63,9 +63,9 @@ def test_a_view_joins_pods_answers_configuration_and_budget() -> None:
     assert [n.name for n in store.get_view().nodes] == ["node-1", "node-2", "node-10"]
 
 
-def test_a_view_is_built_once_for_a_revision_and_never_changes() -> None:
+def test_view_is_built_once_per_revision_and_is_immutable() -> None:
     clock = FakeClock()
-    store = filled(clock)
+    store = make_store(clock)
     before = store.get_view()
     assert store.get_view() is before
     store.apply((Upsert(SourceKind.NODES, Node("node-3", "n3"), 2.0),))
@@ -77,19 +77,19 @@ def test_a_view_is_built_once_for_a_revision_and_never_changes() -> None:
     assert store.revision == after.revision
 
 
-def test_a_pod_reborn_under_its_name_is_another_pod_without_the_old_ones_answer() -> None:
+def test_recreated_pod_does_not_inherit_old_report() -> None:
     clock = FakeClock()
-    store = filled(clock)
-    polled(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
-    store.apply((Remove(SourceKind.PODS, "uid-zk-0", 2.0), Upsert(SourceKind.PODS, pod("zk-0", "reborn"), 2.0)))
+    store = make_store(clock)
+    apply_poll(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
+    store.apply((Remove(SourceKind.PODS, "uid-zk-0", 2.0), Upsert(SourceKind.PODS, make_pod("zk-0", "reborn"), 2.0)))
     (ensemble,) = store.get_view().ensembles
     assert ensemble.members[0].pod.uid == "reborn"
     assert ensemble.members[0].role is ServerMode.UNKNOWN
 
 
-def test_what_is_lost_is_kept_and_marked() -> None:
+def test_failed_source_keeps_its_objects_and_is_marked_stale() -> None:
     clock = FakeClock()
-    store = filled(clock)
+    store = make_store(clock)
     store.apply((SourceFailure(SourceKind.PODS, "connection refused", 5.0),))
     store.apply((SourceFailure(SourceKind.PODS, "still refused", 9.0),))
     view = store.get_view()
@@ -106,16 +106,16 @@ def test_what_is_lost_is_kept_and_marked() -> None:
     assert store.get_view().list_stale_sources() == ()
 
 
-def test_a_refusal_is_told_from_a_cut() -> None:
-    store = filled(FakeClock())
+def test_permanent_failure_marks_source_denied() -> None:
+    store = make_store(FakeClock())
     store.apply((SourceFailure(SourceKind.NODES, "nodes is forbidden", 5.0, permanent=True),))
     assert store.get_view().sources[SourceKind.NODES].state is SourceState.DENIED
 
 
-def test_a_first_answer_is_waited_for_as_long_as_that_is_worth_it() -> None:
+def test_view_settles_after_first_list_or_grace_period() -> None:
     store = Store(FakeClock())
-    heard = (SourceKind.PODS, SourceKind.BUDGETS, SourceKind.NODES)
-    store.apply(tuple(Reset(kind, (), 1.0) for kind in heard))
+    loaded_kinds = (SourceKind.PODS, SourceKind.BUDGETS, SourceKind.NODES)
+    store.apply(tuple(Reset(kind, (), 1.0) for kind in loaded_kinds))
     assert not store.get_view().is_settled(1.0)
     store.apply(
         (
@@ -129,43 +129,43 @@ def test_a_first_answer_is_waited_for_as_long_as_that_is_worth_it() -> None:
     assert store.get_view().is_settled(3.0)
 
 
-def test_quorum_is_not_believed_for_longer_than_its_evidence() -> None:
+def test_quorum_becomes_unknown_when_reports_expire() -> None:
     clock = FakeClock()
-    store = filled(clock)
-    polled(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
+    store = make_store(clock)
+    apply_poll(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
     assert store.get_view().ensembles[0].quorum.health is QuorumHealth.QUORUM
     clock.time += 3
     assert store.rebuild_view().ensembles[0].quorum.health is QuorumHealth.UNKNOWN
 
 
-def test_a_configuration_that_can_not_be_read_again_is_kept_with_the_reason() -> None:
+def test_failed_config_read_keeps_last_config_and_records_error() -> None:
     clock = FakeClock()
-    store = filled(clock)
-    polled(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
+    store = make_store(clock)
+    apply_poll(store, clock, ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.FOLLOWER)
     store.apply((ConfigUpdate(KEY, None, "no session", clock.now()),))
     (ensemble,) = store.get_view().ensembles
     assert ensemble.config is not None
     assert ensemble.config_error == "no session"
 
 
-def test_only_the_wanted_ensembles_are_shown() -> None:
+def test_ensemble_filter_limits_view() -> None:
     clock = FakeClock()
     store = Store(clock, ensemble_filter=lambda e: e.name == "other")
-    store.apply((Reset(SourceKind.STATEFULSETS, (statefulset(), statefulset("other")), 1.0),))
+    store.apply((Reset(SourceKind.STATEFULSETS, (make_statefulset(), make_statefulset("other")), 1.0),))
     assert [e.ensemble.name for e in store.get_view().ensembles] == ["other"]
 
 
-async def test_until_returns_the_first_view_that_holds() -> None:
-    store = filled(FakeClock())
-    waiting = asyncio.create_task(store.wait_for(lambda view: len(view.nodes) == 4, timeout=DEADLINE))
+async def test_wait_for_returns_first_matching_view() -> None:
+    store = make_store(FakeClock())
+    waiter = asyncio.create_task(store.wait_for(lambda view: len(view.nodes) == 4, timeout=DEADLINE))
     await asyncio.sleep(0)
-    assert not waiting.done()
+    assert not waiter.done()
     store.apply((Upsert(SourceKind.NODES, Node("node-3", "n3"), 2.0),))
-    assert len((await waiting).nodes) == 4
+    assert len((await waiter).nodes) == 4
 
 
-async def test_until_gives_up() -> None:
-    store = filled(FakeClock())
+async def test_wait_for_times_out() -> None:
+    store = make_store(FakeClock())
     with pytest.raises(TimeoutError):
         await store.wait_for(lambda view: not view.nodes, timeout=0.01)
 

@@ -1,4 +1,4 @@
-"""The cause of a member's absence is looked up in Events, its node and its logs."""
+"""Tests for finding the cause of a member's absence in Events, its node and its logs."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import FakeLogs
 from tests.unit.clients.zookeeper.servers import make_ensemble, make_pod
-from tests.unit.maintenance.sim.fakes import bench
+from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.diagnosis import absences
 from zktui.core.diagnosis.absences import Absence, CauseFinder, CauseMonitor, find_absences
 from zktui.core.interfaces import Rejection, Success
@@ -22,14 +22,14 @@ from zktui.maintenance.model.run import Hold, HoldKind, Options, RunStatus
 from zktui.maintenance.service import MaintenanceService
 
 ENSEMBLE = make_ensemble()
-PENDING = make_pod("zk-1", phase="Pending")
-REFUSED = 'create Pod zk-1 in StatefulSet zk failed error: pods "zk-1" is forbidden: exceeded quota'
-DAMAGED = ("ERROR Unable to load database on disk", "java.io.IOException: bad magic number 7")
+PENDING_POD = make_pod("zk-1", phase="Pending")
+QUOTA_MESSAGE = 'create Pod zk-1 in StatefulSet zk failed error: pods "zk-1" is forbidden: exceeded quota'
+CORRUPT_DATA_LOG = ("ERROR Unable to load database on disk", "java.io.IOException: bad magic number 7")
 
 
-class Events:
+class FakeEvents:
     def __init__(self, *events: tuple[str, int, str, str]) -> None:
-        """An event is given as the UID of its object, its second, its reason and its message."""
+        """Take each event as a tuple of its object's UID, the second of its timestamp, its reason and its message."""
         self.events = events
         self.requests = 0
         self.is_forbidden = self.is_hung = False
@@ -48,17 +48,17 @@ class Events:
         return Success(tuple(documents), 0.0)
 
 
-async def explain(pod: Pod | None, events: Events | None = None, logs: FakeLogs | None = None, ready=True) -> str:
+async def explain(pod: Pod | None, events: FakeEvents | None = None, logs: FakeLogs | None = None, ready=True) -> str:
     async def read_node(name: str):
         return Success(Node(name, name, ready=ready), 0.0)
 
-    finder = CauseFinder(logs or FakeLogs(), events or Events(), SimpleNamespace(node=read_node))
+    finder = CauseFinder(logs or FakeLogs(), events or FakeEvents(), SimpleNamespace(node=read_node))
     explained = await finder.explain(Absence(ENSEMBLE, "zk-1", pod))
     return explained.cause if explained else ""
 
 
 @pytest.mark.parametrize(
-    ("other", "is_quoted"),
+    ("other_event", "is_quoted"),
     [
         ((4, "SuccessfulCreate", "create Pod zk-1 in StatefulSet zk successful"), True),
         ((6, "SuccessfulCreate", "Create Pod zk-1 in StatefulSet zk successful"), False),
@@ -67,47 +67,54 @@ async def explain(pod: Pod | None, events: Events | None = None, logs: FakeLogs 
         ((6, "FailedCreate", "create Pod zk-2 in StatefulSet zk failed error: other"), True),
     ],
 )
-async def test_failed_create_is_quoted_until_that_pod_is_created(other, is_quoted: bool) -> None:
-    events = Events(("uid-zk", 5, "FailedCreate", REFUSED), ("uid-zk", *other))
-    assert await explain(None, events) == (f"FailedCreate: {REFUSED}" if is_quoted else "")
+async def test_failed_create_is_quoted_until_pod_is_created(other_event, is_quoted: bool) -> None:
+    events = FakeEvents(("uid-zk", 5, "FailedCreate", QUOTA_MESSAGE), ("uid-zk", *other_event))
+    assert await explain(None, events) == (f"FailedCreate: {QUOTA_MESSAGE}" if is_quoted else "")
 
 
-async def test_a_failed_mount_is_quoted_only_for_this_pod_and_until_it_succeeds() -> None:
+async def test_failed_mount_is_quoted_only_for_same_pod_until_mount_succeeds() -> None:
     failed = ("FailedMount", 'secret "tls" not found')
-    summary = (PENDING.uid, 8, "FailedMount", "Unable to attach or mount volumes: timed out waiting for the condition")
-    assert await explain(PENDING, Events((PENDING.uid, 5, *failed), summary)) == ": ".join(failed)
-    assert await explain(PENDING, Events(("earlier-pod", 5, *failed))) == ""
-    assert await explain(PENDING, Events((PENDING.uid, 5, *failed), (PENDING.uid, 6, "Pulling", ""))) == ""
+    summary = (
+        PENDING_POD.uid,
+        8,
+        "FailedMount",
+        "Unable to attach or mount volumes: timed out waiting for the condition",
+    )
+    assert await explain(PENDING_POD, FakeEvents((PENDING_POD.uid, 5, *failed), summary)) == ": ".join(failed)
+    assert await explain(PENDING_POD, FakeEvents(("earlier-pod", 5, *failed))) == ""
+    assert (
+        await explain(PENDING_POD, FakeEvents((PENDING_POD.uid, 5, *failed), (PENDING_POD.uid, 6, "Pulling", ""))) == ""
+    )
 
 
-async def test_scheduling_and_the_node_need_no_events() -> None:
-    unschedulable = replace(PENDING, node="", reason="Unschedulable", message="0/4 nodes are available.")
+async def test_scheduling_and_node_causes_need_no_events() -> None:
+    unschedulable = replace(PENDING_POD, node="", reason="Unschedulable", message="0/4 nodes are available.")
     assert await explain(unschedulable) == "FailedScheduling: 0/4 nodes are available"
-    assert await explain(PENDING, ready=None) == "node node-1 is NotReady"
+    assert await explain(PENDING_POD, ready=None) == "node node-1 is NotReady"
     assert await explain(replace(make_pod("zk-1"), deleting_since=1.0), ready=False) == "node node-1 is NotReady"
 
 
-async def test_a_cause_is_one_short_printable_line() -> None:
-    cause = await explain(PENDING, Events((PENDING.uid, 5, "FailedMount", "a\n\x1b[2J" + "b" * 5000)))
+async def test_cause_is_one_short_printable_line() -> None:
+    cause = await explain(PENDING_POD, FakeEvents((PENDING_POD.uid, 5, "FailedMount", "a\n\x1b[2J" + "b" * 5000)))
     assert cause.isprintable() and len(cause) == absences.MAX_CAUSE_LENGTH
 
 
 @pytest.mark.parametrize(
-    ("current", "started", "is_quoted"),
+    ("current_log", "started", "is_quoted"),
     [("Starting quorum peer", 1.0, True), ("", None, True), ("LOOKING", 1.0, False)],
 )
-async def test_the_previous_log_counts_until_the_server_has_started(current: str, started, is_quoted: bool) -> None:
+async def test_previous_log_is_used_until_server_has_started(current_log: str, started, is_quoted: bool) -> None:
     pod, logs = replace(make_pod("zk-1", started=started), restarts=2), FakeLogs()
-    logs.write(pod.key, current)
-    logs.end(pod.key, "over")
-    logs.past[pod.uid] = [LogLine(pod.name, pod.uid, "1", line) for line in DAMAGED]
-    quoted = "Unable to load database on disk: java.io.IOException: bad magic number 7"
-    assert await explain(pod, logs=logs) == (quoted if is_quoted else "")
-    assert all(past.previous for _, past in logs.read_as)
+    logs.write(pod.key, current_log)
+    logs.end_stream(pod.key, "over")
+    logs.history[pod.uid] = [LogLine(pod.name, pod.uid, "1", line) for line in CORRUPT_DATA_LOG]
+    expected = "Unable to load database on disk: java.io.IOException: bad magic number 7"
+    assert await explain(pod, logs=logs) == (expected if is_quoted else "")
+    assert all(options.previous for _, options in logs.read_calls)
 
 
 async def test_forbidden_events_are_requested_once_and_hung_ones_time_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    events, missing = Events(), Absence(ENSEMBLE, "zk-1")
+    events, missing = FakeEvents(), Absence(ENSEMBLE, "zk-1")
     events.is_forbidden = True
     finder = CauseFinder(FakeLogs(), events)
     assert [await finder.explain(missing), await finder.explain(missing), events.requests] == [None, None, 1]
@@ -116,7 +123,7 @@ async def test_forbidden_events_are_requested_once_and_hung_ones_time_out(monkey
     assert await explain(None, events) == ""
 
 
-def test_members_that_are_down_and_missing_pods_are_absent() -> None:
+def test_down_members_and_missing_pods_are_absences() -> None:
     ensemble = replace(ENSEMBLE, statefulset=replace(ENSEMBLE.statefulset, replicas=3, first_ordinal=1))
     modes = {"zk-1": ServerMode.LEADER, "zk-2": ServerMode.LOOKING}
     members = [Member(pod := make_pod(name), MemberReport(pod.key, 0.0, mode)) for name, mode in modes.items()]
@@ -128,36 +135,36 @@ def test_members_that_are_down_and_missing_pods_are_absent() -> None:
     assert [absence.name for absence in find_absences(deployment, members, None)] == ["zk-2", "deployment/zk"]
 
 
-async def test_the_monitor_is_rate_limited_and_drops_a_cause_that_is_over() -> None:
-    clock, events = SimpleNamespace(now=lambda: now), Events(("uid-zk", 5, "FailedCreate", REFUSED))
+async def test_monitor_is_rate_limited_and_drops_resolved_cause() -> None:
+    clock, events = SimpleNamespace(now=lambda: now), FakeEvents(("uid-zk", 5, "FailedCreate", QUOTA_MESSAGE))
     monitor, missing = CauseMonitor(CauseFinder(FakeLogs(), events), clock), [Absence(ENSEMBLE, "zk-1")]
     for tenth in range(200):
         now = tenth / 10
         causes = monitor.update(missing)
         await asyncio.sleep(0)
     assert len(causes) == 1 and events.requests == 4
-    assert monitor.update([Absence(ENSEMBLE, "zk-1", PENDING)]) == ()
+    assert monitor.update([Absence(ENSEMBLE, "zk-1", PENDING_POD)]) == ()
     await monitor.close()
 
 
 @pytest.mark.parametrize("is_hung", [False, True])
-async def test_a_run_quotes_why_the_pod_is_not_recreated(tmp_path: Path, is_hung: bool) -> None:
-    table, events = bench(tmp_path, ordered=False), Events(("sts-zk", 5, "FailedCreate", REFUSED))
+async def test_run_quotes_why_pod_is_not_recreated(tmp_path: Path, is_hung: bool) -> None:
+    harness, events = make_harness(tmp_path, ordered=False), FakeEvents(("sts-zk", 5, "FailedCreate", QUOTA_MESSAGE))
     events.is_hung = is_hung
-    table.world.control = lambda: None
-    ports = (table.cluster, table.members, table.clock, table.view)
-    desk = MaintenanceService(
-        *ports, state_folder=tmp_path, holder="ann", read_only=False, logs=FakeLogs(), objects=events
+    harness.world.sync_statefulset = lambda: None
+    clients = (harness.cluster, harness.members, harness.clock, harness.build_view)
+    service = MaintenanceService(
+        *clients, state_folder=tmp_path, holder="ann", read_only=False, logs=FakeLogs(), objects=events
     )
     options = Options(ignore_daemonsets=True, timeout=30.0, hold=Hold(HoldKind.SECONDS, 0.0))
-    before = asyncio.all_tasks()
-    engine = desk.start(await table.finish(desk.review(["node-2"], options)))
+    tasks_before = asyncio.all_tasks()
+    engine = service.start(await harness.run_until_complete(service.review(["node-2"], options)))
     if not is_hung:
-        await table.clock.until(lambda: "FailedCreate" in engine.run.message)
+        await harness.clock.advance_until(lambda: "FailedCreate" in engine.run.message)
         assert engine.run.status is RunStatus.RUNNING
-    run = await table.finish(desk.task)
+    run = await harness.run_until_complete(service.task)
     assert run.status is RunStatus.FAILED and "--timeout" in run.message
-    assert run.message.count(REFUSED) == (0 if is_hung else 1)
-    notes = [event.text for event in engine.journal.events if event.kind == "note" and REFUSED in event.text]
-    assert notes == ([] if is_hung else [f"zk-1 cannot be recreated: FailedCreate: {REFUSED}"])
-    assert events.requests and not [task for task in asyncio.all_tasks() - before if "_look_up" in repr(task)]
+    assert run.message.count(QUOTA_MESSAGE) == (0 if is_hung else 1)
+    notes = [event.text for event in engine.journal.events if event.kind == "note" and QUOTA_MESSAGE in event.text]
+    assert notes == ([] if is_hung else [f"zk-1 cannot be recreated: FailedCreate: {QUOTA_MESSAGE}"])
+    assert events.requests and not [task for task in asyncio.all_tasks() - tasks_before if "_look_up" in repr(task)]

@@ -1,4 +1,4 @@
-"""Why a server does not start, by the end of its log."""
+"""Tests for finding the cause of a failed start at the end of a server's log."""
 
 from __future__ import annotations
 
@@ -7,38 +7,41 @@ import pytest
 from tests.deadline import DEADLINE
 from zktui.core.diagnosis.log_causes import find_log_cause
 
-# As ZooKeeper 3.9.4 logs them.
-START = "[myid:] - INFO  [main:o.a.z.s.q.QuorumPeerConfig@177] - Reading configuration from: /conf/zoo.cfg"
-EMPTY = "java.io.IOException: No snapshot found, but there are log entries. Something is broken!"
-BIND = "java.net.BindException: Cannot assign requested address (Bind failed)"
-EXPIRED = "Caused by: java.security.cert.CertificateExpiredException: NotAfter: Mon Jan 05 10:00:00 UTC 2026"
+# These lines are as ZooKeeper 3.9.4 logs them.
+START_LINE = "[myid:] - INFO  [main:o.a.z.s.q.QuorumPeerConfig@177] - Reading configuration from: /conf/zoo.cfg"
+NO_SNAPSHOT_ERROR = "java.io.IOException: No snapshot found, but there are log entries. Something is broken!"
+BIND_ERROR = "java.net.BindException: Cannot assign requested address (Bind failed)"
+EXPIRED_CERT_ERROR = "Caused by: java.security.cert.CertificateExpiredException: NotAfter: Mon Jan 05 10:00:00 UTC 2026"
 
 
 @pytest.mark.parametrize(
-    ("lines", "cause"),
+    ("lines", "expected"),
     [
         (
-            [START, "ERROR Unable to load database on disk", EMPTY, "\tat FileTxnSnapLog.restore"],
+            [START_LINE, "ERROR Unable to load database on disk", NO_SNAPSHOT_ERROR, "\tat FileTxnSnapLog.restore"],
             "snapshot.trust.empty",
         ),
-        ([START, BIND, "As I'm leaving the listener thread, I won't be able"], "is the myid on its volume another"),
+        (
+            [START_LINE, BIND_ERROR, "As I'm leaving the listener thread, I won't be able"],
+            "is the myid on its volume another",
+        ),
         (["java.lang.RuntimeException: My id 7 not in the peer list"], "no server line names server 7"),
-        (["java.io.IOException: No space left on device", EMPTY], "its disk is full"),
+        (["java.io.IOException: No space left on device", NO_SNAPSHOT_ERROR], "its disk is full"),
         (["Caused by: java.lang.IllegalArgumentException: myid file is missing"], "has no myid"),
-        (["ERROR Unable to load database on disk", EMPTY], "Unable to load database on disk: its data has"),
+        (["ERROR Unable to load database on disk", NO_SNAPSHOT_ERROR], "Unable to load database on disk: its data has"),
         (["ERROR Unable to load database on disk"], "Unable to load database on disk"),
-        ([START, EXPIRED], "CertificateExpiredException: NotAfter: Mon Jan 05 10:00:00 UTC 2026"),
-        ([EXPIRED, "Peer state changed: following - broadcast", "LOOKING"], ""),
-        ([EMPTY, START, "binding to port /10.0.0.1:2181", "LOOKING"], ""),
+        ([START_LINE, EXPIRED_CERT_ERROR], "CertificateExpiredException: NotAfter: Mon Jan 05 10:00:00 UTC 2026"),
+        ([EXPIRED_CERT_ERROR, "Peer state changed: following - broadcast", "LOOKING"], ""),
+        ([NO_SNAPSHOT_ERROR, START_LINE, "binding to port /10.0.0.1:2181", "LOOKING"], ""),
         (["Have smaller server identifier, so dropping the connection"], ""),
     ],
 )
-def test_the_cause_that_was_named_first_since_the_last_start(lines: list[str], cause: str) -> None:
-    found = find_log_cause(lines)
-    assert cause in found and bool(cause) is bool(found)
+def test_find_log_cause_returns_first_cause_since_last_start(lines: list[str], expected: str) -> None:
+    cause = find_log_cause(lines)
+    assert expected in cause and bool(expected) is bool(cause)
 
 
-async def test_a_log_that_never_falls_quiet_is_not_followed_for_ever(monkeypatch):
+async def test_reading_busy_log_stops_at_timeout(monkeypatch):
     import asyncio
     from types import SimpleNamespace
 

@@ -1,19 +1,19 @@
-"""Whole pods as charts, operators and people make them: which container is the ZooKeeper server, and where none is."""
+"""Tests for server detection in whole pods, as charts, operators and custom manifests define them."""
 
 from __future__ import annotations
 
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import pod
+from tests.unit.core.builders import make_pod
 from zktui.core.discovery.detect import detect_server, non_detection_reason
 from zktui.core.kube.objects import Container, PodSpec
 
 PORTS = (("client", 2181), ("server", 2888), ("leader-election", 3888))
-VECTOR = ("/bin/bash", "-c", "vector --config /stackable/config/vector.yaml & echo $! > /tmp/pid; wait")
-JMX = ("java", "-Xmx128m", "-jar", "jmx_prometheus_httpserver.jar", "5556", "/etc/jmx-zookeeper/zookeeper.yml")
+VECTOR_COMMAND = ("/bin/bash", "-c", "vector --config /stackable/config/vector.yaml & echo $! > /tmp/pid; wait")
+JMX_COMMAND = ("java", "-Xmx128m", "-jar", "jmx_prometheus_httpserver.jar", "5556", "/etc/jmx-zookeeper/zookeeper.yml")
 
-SERVERS: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
+SERVER_PODS: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
     "official": ((Container("server", "zookeeper:3.9.3", (), PORTS),), {}),
     "tutorial": ((Container("server", "registry.k8s.io/kubernetes-zookeeper:1.0-3.4.10", ("sh", "-c", "start")),), {}),
     "bitnami": ((Container("server", "docker.io/bitnamilegacy/zookeeper:3.9.3", ("/scripts/setup.sh",), PORTS),), {}),
@@ -24,7 +24,7 @@ SERVERS: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
     ),
     "confluent": (
         (
-            Container("metrics", "solsson/kafka-prometheus-jmx-exporter@sha256:6f82", JMX, (("", 5556),)),
+            Container("metrics", "solsson/kafka-prometheus-jmx-exporter@sha256:6f82", JMX_COMMAND, (("", 5556),)),
             Container("server", "confluentinc/cp-zookeeper:7.6.0", ("bash", "-c", "/etc/confluent/docker/run"), PORTS),
         ),
         {"app": "cp-zookeeper"},
@@ -42,7 +42,7 @@ SERVERS: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
     ),
     "stackable, log shipper of the same image first": (
         (
-            Container("vector", "oci.stackable.tech/sdp/zookeeper:3.9.3-stackable25.7.0", VECTOR),
+            Container("vector", "oci.stackable.tech/sdp/zookeeper:3.9.3-stackable25.7.0", VECTOR_COMMAND),
             Container(
                 "server",
                 "oci.stackable.tech/sdp/zookeeper:3.9.3-stackable25.7.0",
@@ -132,7 +132,7 @@ SERVERS: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
     ),
 }
 
-NONE: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
+NON_SERVER_PODS: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
     "strimzi kafka": (
         (Container("kafka", "quay.io/strimzi/kafka:0.45.0", ("/opt/kafka/kafka_run.sh",), (("tcp-repl", 9091),)),),
         {"strimzi.io/kind": "Kafka", "strimzi.io/component-type": "kafka"},
@@ -198,26 +198,26 @@ NONE: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
 }
 
 
-@pytest.mark.parametrize("which", SERVERS)
-def test_the_server_among_its_containers(which: str) -> None:
-    containers, labels = SERVERS[which]
+@pytest.mark.parametrize("case", SERVER_PODS)
+def test_server_container_is_detected_in_any_order(case: str) -> None:
+    containers, labels = SERVER_PODS[case]
     for order in (containers, containers[::-1]):
-        found = detect_server(pod(spec=PodSpec(containers=order), labels=labels))
-        assert found is not None and found.container.name == "server", found
-        assert found.evidence
+        server = detect_server(make_pod(spec=PodSpec(containers=order), labels=labels))
+        assert server is not None and server.container.name == "server", server
+        assert server.evidence
 
 
-@pytest.mark.parametrize("which", NONE)
-def test_what_is_left_out_and_why(which: str) -> None:
-    containers, labels = NONE[which]
-    mine = pod(spec=PodSpec(containers=containers), labels=labels)
-    assert detect_server(mine) is None
-    assert non_detection_reason(mine)
+@pytest.mark.parametrize("case", NON_SERVER_PODS)
+def test_non_server_pod_is_excluded_with_reason(case: str) -> None:
+    containers, labels = NON_SERVER_PODS[case]
+    pod = make_pod(spec=PodSpec(containers=containers), labels=labels)
+    assert detect_server(pod) is None
+    assert non_detection_reason(pod)
 
 
-def test_a_sidecar_that_starts_before_the_others_may_be_the_server() -> None:
+def test_native_sidecar_can_be_server() -> None:
     server, broker = Container("zk", "zookeeper:3.9"), Container("kafka", "apache/kafka:3.9.0")
-    mine = pod(spec=PodSpec(containers=(broker,), sidecars=(server,)))
-    found = detect_server(mine)
-    assert found is not None and found.container == server
-    assert detect_server(replace(mine, spec=PodSpec(containers=(broker,)))) is None
+    pod = make_pod(spec=PodSpec(containers=(broker,), sidecars=(server,)))
+    detected = detect_server(pod)
+    assert detected is not None and detected.container == server
+    assert detect_server(replace(pod, spec=PodSpec(containers=(broker,)))) is None

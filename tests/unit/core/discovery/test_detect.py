@@ -1,4 +1,4 @@
-"""Which containers are ZooKeeper servers, by what they run, however image and command are written."""
+"""Tests for detecting ZooKeeper server containers by image and command, in their many spellings."""
 
 from __future__ import annotations
 
@@ -11,19 +11,19 @@ from zktui.core.discovery.detect import detect_server_container, is_idle_contain
 from zktui.core.kube.objects import Container
 
 PORTS = (("client", 2181), ("server", 2888), ("leader-election", 3888))
-PULSAR = """
+PULSAR_ZOOKEEPER_SCRIPT = """
 bin/apply-config-from-env.py conf/zookeeper.conf;
 bin/generate-zookeeper-config.sh conf/zookeeper.conf;
 OPTS="${OPTS} -Dlog4j2.formatMsgNoLookups=true" exec bin/pulsar zookeeper;
 """
-BROKER = """
+PULSAR_BROKER_SCRIPT = """
 bin/apply-config-from-env.py conf/broker.conf;
 until timeout 15 bin/pulsar zookeeper-shell -server pulsar-zookeeper:2181 get /admin/clusters/pulsar; do
   echo "waiting for zookeeper"; sleep 1;
 done;
 cat conf/pulsar_env.sh; OPTS="${OPTS} -Dx=y" exec bin/pulsar broker;
 """
-STACKABLE = """prepare_signal_handlers()
+STACKABLE_SCRIPT = """prepare_signal_handlers()
 {
     unset term_child_pid
     trap 'handle_term_signal' TERM
@@ -33,15 +33,15 @@ prepare_signal_handlers
 bin/zkServer.sh start-foreground /stackable/rwconfig/zoo.cfg &
 wait_for_termination $!
 """
-WRITES_A_FILE = """cat > /tmp/start <<'EOT'
+HEREDOC_SCRIPT = """cat > /tmp/start <<'EOT'
 zkServer.sh start-foreground
 EOT
 exec bin/worker --to zookeeper://zk:2181"""
-NIFI = """prop_replace 'nifi.zookeeper.connect.string' "zookeeper:2181"
+NIFI_SCRIPT = """prop_replace 'nifi.zookeeper.connect.string' "zookeeper:2181"
 exec bin/nifi.sh run"""
-JVM = ("java", "-Xmx512m", "-cp", "/apache-zookeeper/lib/*:/conf", "-Dzookeeper.log.dir=/logs")
+JAVA_COMMAND = ("java", "-Xmx512m", "-cp", "/apache-zookeeper/lib/*:/conf", "-Dzookeeper.log.dir=/logs")
 
-IMAGES = [
+SERVER_IMAGES = [
     "zookeeper",
     "zookeeper:3.9",
     "ghcr.io/acme/zookeeper-operator/zookeeper:0.2.15",
@@ -55,12 +55,12 @@ IMAGES = [
     "acme/zk",
     "acme/zoo-keeper",
 ]
-COMMANDS = [
+SERVER_COMMANDS = [
     ("/opt/kafka/bin/zookeeper-server-start.sh", "config/zookeeper.properties"),
     ("/opt/kafka/zookeeper_run.sh",),
     ("bin/pulsar", "zookeeper"),
-    ("sh", "-c", PULSAR),
-    ("/bin/bash", "-x", "-euo", "pipefail", "-c", STACKABLE),
+    ("sh", "-c", PULSAR_ZOOKEEPER_SCRIPT),
+    ("/bin/bash", "-x", "-euo", "pipefail", "-c", STACKABLE_SCRIPT),
     ("start-zookeeper", "--servers=3"),
     ("zkServer.sh", "--config", "/conf", "start-foreground"),
     ("/usr/local/bin/zookeeperStart.sh",),
@@ -68,27 +68,27 @@ COMMANDS = [
     ("gosu", "zookeeper", "zkServer.sh", "start-foreground"),
     ("sh", "-c", 'exec "$@"', "--", "zkServer.sh", "start-foreground"),
     ("su", "zookeeper", "-c", "exec zkServer.sh start-foreground"),
-    (*JVM, "org.apache.zookeeper.server.quorum.QuorumPeerMain", "/conf/zoo.cfg"),
-    (*JVM, "org.apache.zookeeper.server.ZooKeeperServerMain", "2181", "/data"),
+    (*JAVA_COMMAND, "org.apache.zookeeper.server.quorum.QuorumPeerMain", "/conf/zoo.cfg"),
+    (*JAVA_COMMAND, "org.apache.zookeeper.server.ZooKeeperServerMain", "2181", "/data"),
     ("bin/kafka-run-class.sh", "-name", "zookeeper", "org.apache.zookeeper.server.quorum.QuorumPeerMain", "zoo.cfg"),
     ("bash", "-c", 'exec "$JAVA" -cp "$CLASSPATH" org.apache.zookeeper.server.quorum.QuorumPeerMain "$ZOOCFG"'),
     ("bash", "-c", "cd /opt && ${JAVA_HOME}/bin/java org.apache.zookeeper.server.quorum.QuorumPeerMain zoo.cfg"),
     ("java", "-jar", "/opt/zookeeper-3.4.14.jar", "zoo.cfg"),
     ("hbase", "zookeeper", "start"),
 ]
-OTHERS = [
-    ("apachepulsar/pulsar", ("sh", "-c", BROKER)),
+NON_SERVERS = [
+    ("apachepulsar/pulsar", ("sh", "-c", PULSAR_BROKER_SCRIPT)),
     ("apachepulsar/pulsar", ("bin/pulsar", "zookeeper-shell", "-server", "zookeeper")),
     ("apachepinot/pinot", ("bin/pinot-admin.sh", "StartServer", "-zkAddress", "zookeeper:2181")),
-    ("apache/nifi", ("bash", "-ce", NIFI)),
+    ("apache/nifi", ("bash", "-ce", NIFI_SCRIPT)),
     ("apache/kafka", ("kafka-server-start.sh", "server.properties", "--override", "zookeeper.connect=zookeeper:2181")),
     ("acme/worker", ("bin/worker", "--to", "zookeeper://zookeeper:2181/x")),
-    ("acme/worker", ("sh", "-c", WRITES_A_FILE)),
+    ("acme/worker", ("sh", "-c", HEREDOC_SCRIPT)),
     ("acme/worker", ("sh", "-c", "until zkServer.sh status; do sleep 1; done; exec worker  # then zkServer.sh start")),
     ("acme/worker", ("wait-for-zookeeper.sh", "--", "worker")),
     ("acme/worker", ("gosu", "zookeeper", "worker")),
     ("acme/worker", ("pgrep", "-f", "org.apache.zookeeper.server.quorum.QuorumPeerMain")),
-    ("acme/worker", (*JVM, "com.acme.Worker", "org.apache.zookeeper.server.quorum.QuorumPeerMain")),
+    ("acme/worker", (*JAVA_COMMAND, "com.acme.Worker", "org.apache.zookeeper.server.quorum.QuorumPeerMain")),
     ("clickhouse/clickhouse-keeper:24", ()),
     ("clickhouse/clickhouse-server", ("clickhouse", "keeper", "--config", "/etc/zookeeper.xml")),
     ("acme/zookeeper:24", ("clickhouse-keeper", "--config-file=/etc/keeper.xml")),
@@ -111,36 +111,36 @@ OTHERS = [
 ]
 
 
-def found(image: str, command: tuple[str, ...] = ()) -> bool:
+def is_detected(image: str, command: tuple[str, ...] = ()) -> bool:
     return detect_server_container([Container("main", image, command)], {}) is not None
 
 
-@pytest.mark.parametrize("image", IMAGES)
-def test_a_server_by_its_images_own_name(image: str) -> None:
-    assert found(image)
+@pytest.mark.parametrize("image", SERVER_IMAGES)
+def test_server_is_detected_by_image_name(image: str) -> None:
+    assert is_detected(image)
 
 
-@pytest.mark.parametrize("command", COMMANDS)
-def test_a_server_by_the_program_that_it_starts(command: tuple[str, ...]) -> None:
-    assert found("quay.io/strimzi/kafka:0.45.0-kafka-3.9.0", command)
+@pytest.mark.parametrize("command", SERVER_COMMANDS)
+def test_server_is_detected_by_command(command: tuple[str, ...]) -> None:
+    assert is_detected("quay.io/strimzi/kafka:0.45.0-kafka-3.9.0", command)
 
 
-@pytest.mark.parametrize(("image", "command"), OTHERS)
-def test_what_only_speaks_of_zookeeper_is_none(image: str, command: tuple[str, ...]) -> None:
-    assert not found(image, command)
+@pytest.mark.parametrize(("image", "command"), NON_SERVERS)
+def test_container_that_only_mentions_zookeeper_is_not_detected(image: str, command: tuple[str, ...]) -> None:
+    assert not is_detected(image, command)
 
 
 @pytest.mark.parametrize("image", ["acme/clickhouse-keeper", "acme/clickhouse-server", "acme/zookeeper-exporter"])
-def test_neither_ports_nor_labels_make_a_server_of_them(image: str) -> None:
+def test_ports_and_labels_do_not_override_non_server_image(image: str) -> None:
     container = Container("zookeeper", image, ports=PORTS)
     assert detect_server_container([container], {"app": "zookeeper"}) is None
 
 
-def test_it_says_why() -> None:
+def test_detection_lists_evidence() -> None:
     server = Container("zk", "acme/kafka:3", ("sh", "-c", "exec bin/zookeeper-server-start.sh zoo.cfg"), PORTS)
-    what = detect_server_container([Container("metrics", "acme/zookeeper-exporter"), server], {"app": "zk"})
-    assert what is not None and what.container == server
-    assert what.evidence == (
+    detected = detect_server_container([Container("metrics", "acme/zookeeper-exporter"), server], {"app": "zk"})
+    assert detected is not None and detected.container == server
+    assert detected.evidence == (
         "command runs bin/zookeeper-server-start.sh zoo.cfg",
         "ports 2888 and 3888",
         "port 2181",
@@ -148,9 +148,9 @@ def test_it_says_why() -> None:
     )
 
 
-# --- properties, by seeded chance -------------------------------------------------------------------------------------
+# --- seeded property tests ---
 
-WORDS = [
+NAME_PARTS = [
     "zookeeper",
     "kafka",
     "operator",
@@ -166,31 +166,31 @@ WORDS = [
 ]
 
 
-def anywhere(rng: random.Random, image: str) -> str:
-    """The same image from another registry, with another tag or digest: both may say anything."""
+def randomize_image(rng: random.Random, image: str) -> str:
+    """Return the same image name with a random registry, tag and digest, which may contain misleading words."""
     name = image.partition("@")[0].rpartition("/")[2].partition(":")[0]
-    folders = [f"{rng.choice(WORDS)}.io:5000", *rng.choices(WORDS, k=rng.randrange(3))][rng.randrange(2) :]
-    tag = f":{rng.choice(WORDS)}-{rng.choice(WORDS)}" if rng.random() < 0.5 else ""
+    path_parts = [f"{rng.choice(NAME_PARTS)}.io:5000", *rng.choices(NAME_PARTS, k=rng.randrange(3))][rng.randrange(2) :]
+    tag = f":{rng.choice(NAME_PARTS)}-{rng.choice(NAME_PARTS)}" if rng.random() < 0.5 else ""
     digest = f"@sha256:{rng.randrange(16**8):08x}" if rng.random() < 0.3 else ""
-    return "/".join([*folders, name]) + tag + digest
+    return "/".join([*path_parts, name]) + tag + digest
 
 
 @pytest.mark.parametrize("seed", range(200))
-def test_registry_tag_and_digest_say_nothing(seed: int) -> None:
+def test_registry_tag_and_digest_do_not_affect_detection(seed: int) -> None:
     rng = random.Random(seed)
-    assert found(anywhere(rng, rng.choice(IMAGES)))
-    image, command = rng.choice([each for each in OTHERS if each[0]])
-    other = anywhere(rng, image)
-    assert not found(other, command), (other, command)
+    assert is_detected(randomize_image(rng, rng.choice(SERVER_IMAGES)))
+    image, command = rng.choice([case for case in NON_SERVERS if case[0]])
+    randomized = randomize_image(rng, image)
+    assert not is_detected(randomized, command), (randomized, command)
 
 
-def wrapped(rng: random.Random, command: tuple[str, ...]) -> tuple[str, ...]:
-    """The same program behind what people put before one."""
+def wrap_command(rng: random.Random, command: tuple[str, ...]) -> tuple[str, ...]:
+    """Return the command behind a randomly chosen shell or wrapper program."""
 
-    def quoted(word: str) -> str:
+    def quote(word: str) -> str:
         return "'" + word.replace("'", "'\\''") + "'"
 
-    line = " ".join(quoted(word) for word in command)
+    line = " ".join(quote(word) for word in command)
     match rng.randrange(7):
         case 0:
             return ("/bin/sh", "-ec", f"set -x; export ZK=zookeeper\nexec {line}")
@@ -209,19 +209,19 @@ def wrapped(rng: random.Random, command: tuple[str, ...]) -> tuple[str, ...]:
 
 
 @pytest.mark.parametrize("seed", range(300))
-def test_shells_and_wrappers_change_nothing(seed: int) -> None:
+def test_shells_and_wrappers_do_not_affect_detection(seed: int) -> None:
     rng = random.Random(seed)
-    server, (image, other) = rng.choice(COMMANDS), rng.choice([each for each in OTHERS if each[1]])
+    server, (image, non_server) = rng.choice(SERVER_COMMANDS), rng.choice([case for case in NON_SERVERS if case[1]])
     for _ in range(rng.randrange(1, 4)):
-        server, other = wrapped(rng, server), wrapped(rng, other)
-    assert found("acme/thing", server), server
-    assert not found(image, other), other
+        server, non_server = wrap_command(rng, server), wrap_command(rng, non_server)
+    assert is_detected("acme/thing", server), server
+    assert not is_detected(image, non_server), non_server
 
 
 @pytest.mark.parametrize("seed", range(300))
-def test_it_never_raises(seed: int) -> None:
+def test_detection_never_raises_on_random_input(seed: int) -> None:
     rng = random.Random(seed)
-    pieces = [
+    fragments = [
         *"'\"\\`$(){};&|#<>=-@:/. \n\t\0é",
         "<<EOF",
         "sh",
@@ -233,11 +233,11 @@ def test_it_never_raises(seed: int) -> None:
         "zkServer.sh",
         "su",
     ]
-    command = tuple("".join(rng.choices(pieces, k=rng.randrange(12))) for _ in range(rng.randrange(8)))
-    detect_server_container([Container("", "".join(rng.choices([*pieces, *WORDS], k=5)), command)], {})
+    command = tuple("".join(rng.choices(fragments, k=rng.randrange(12))) for _ in range(rng.randrange(8)))
+    detect_server_container([Container("", "".join(rng.choices([*fragments, *NAME_PARTS], k=5)), command)], {})
 
 
-HOSTILE = [
+PATHOLOGICAL_FRAGMENTS = [
     "'",
     '"',
     '\\"',
@@ -255,21 +255,21 @@ HOSTILE = [
 ]
 
 
-@pytest.mark.parametrize("piece", HOSTILE)
-def test_a_long_text_takes_no_more_than_its_length(piece: str) -> None:
-    """Quadratic would be a minute or more."""
-    text = piece * (400_000 // len(piece))
-    words = tuple(piece.split() or [piece]) * 50_000
-    begun = time.process_time()
-    found("a", ("sh", "-c", text, "-", *words))
-    found("a", ("sh", "-c", text + "zookeeper"))
-    found("a", words)
-    found(text, (text,))
-    assert time.process_time() - begun < 6
+@pytest.mark.parametrize("fragment", PATHOLOGICAL_FRAGMENTS)
+def test_detection_takes_linear_time(fragment: str) -> None:
+    """Quadratic time would take a minute or more."""
+    text = fragment * (400_000 // len(fragment))
+    argv = tuple(fragment.split() or [fragment]) * 50_000
+    start = time.process_time()
+    is_detected("a", ("sh", "-c", text, "-", *argv))
+    is_detected("a", ("sh", "-c", text + "zookeeper"))
+    is_detected("a", argv)
+    is_detected(text, (text,))
+    assert time.process_time() - start < 6
 
 
 @pytest.mark.parametrize(
-    ("command", "sleeps"),
+    ("command", "idle"),
     [
         (("sleep", "86400"), True),
         (("sh", "-c", "trap exit TERM; while true; do sleep 1; done"), True),
@@ -278,5 +278,5 @@ def test_a_long_text_takes_no_more_than_its_length(piece: str) -> None:
         (("sh", "-c", "sleep 5; exec zkServer.sh start-foreground"), False),
     ],
 )
-def test_a_container_that_only_sleeps_runs_no_server(command: tuple[str, ...], sleeps: bool) -> None:
-    assert is_idle_container(Container("c", "zookeeper:3.9", command)) is sleeps
+def test_container_that_only_sleeps_is_idle(command: tuple[str, ...], idle: bool) -> None:
+    assert is_idle_container(Container("c", "zookeeper:3.9", command)) is idle

@@ -1,11 +1,11 @@
-"""An ensemble whose members run in several namespaces."""
+"""Tests for ensembles whose members run in several namespaces."""
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
-from tests.unit.core.builders import report, statefulset
-from tests.unit.core.discovery.test_membership import pod
+from tests.unit.core.builders import make_report, make_statefulset
+from tests.unit.core.discovery.test_membership import make_pod
 from zktui.core.discovery.membership import MergedEnsemble, OwnerGroup, merge_owner_groups
 from zktui.core.discovery.remote_voters import describe_remote_voters, evaluate_with_remote_voters
 from zktui.core.discovery.workloads import detect_ensembles
@@ -17,61 +17,64 @@ HOSTS = ("zk-0.zk-hs.one.svc.cluster.local", "zk-1.zk-hs.one.svc.cluster.local",
 NOW = 1000.5
 
 
-def part(namespace: str, *ids: int, hosts: tuple[str, ...] = HOSTS) -> MergedEnsemble:
-    (ensemble,) = detect_ensembles([statefulset(namespace=namespace, uid=f"sts-{namespace}")])
+def make_part(namespace: str, *ids: int, hosts: tuple[str, ...] = HOSTS) -> MergedEnsemble:
+    (ensemble,) = detect_ensembles([make_statefulset(namespace=namespace, uid=f"sts-{namespace}")])
     owner = OwnerReference("StatefulSet", "zk", f"sts-{namespace}")
-    pods = [replace(pod(f"zk-{n}", owner, namespace), uid=f"{namespace}-{n}") for n in range(len(ids))]
+    pods = [replace(make_pod(f"zk-{n}", owner, namespace), uid=f"{namespace}-{n}") for n in range(len(ids))]
     servers = tuple(Server(n, host) for n, host in enumerate(hosts, start=1))
-    told = EnsembleConfig(servers, "0", "conf", server_ids={p.uid: myid for p, myid in zip(pods, ids, strict=True)})
-    (joined,) = merge_owner_groups([OwnerGroup(ensemble, tuple(pods), told)])
-    return joined
+    config = EnsembleConfig(servers, "0", "conf", server_ids={p.uid: myid for p, myid in zip(pods, ids, strict=True)})
+    (merged,) = merge_owner_groups([OwnerGroup(ensemble, tuple(pods), config)])
+    return merged
 
 
-def reports(*parts: MergedEnsemble, leader: str):
-    pods = [each for joined in parts for each in joined.pods]
-    roles = {each.uid: ServerMode.LEADER if each.uid == leader else ServerMode.FOLLOWER for each in pods}
-    return {each.uid: report(each.key, roles[each.uid]) for each in pods}
+def make_reports(*parts: MergedEnsemble, leader: str):
+    pods = [pod for merged in parts for pod in merged.pods]
+    roles = {pod.uid: ServerMode.LEADER if pod.uid == leader else ServerMode.FOLLOWER for pod in pods}
+    return {pod.uid: make_report(pod.key, roles[pod.uid]) for pod in pods}
 
 
-def test_seen_in_its_namespace_a_voter_counts() -> None:
-    one, two = part("one", 1, 2), part("two", 3)
-    for mine, words in (
+def test_voter_in_watched_namespace_counts_for_quorum() -> None:
+    one, two = make_part("one", 1, 2), make_part("two", 3)
+    for local, expected in (
         (one, "zk-0 (server 3, leader)"),
         (two, "zk-0 (server 1, follower) and zk-1 (server 2, follow"),
     ):
-        found = evaluate_with_remote_voters(mine, (one, two), reports(one, two, leader="two-0"), NOW)
-        assert found is not None
-        afar, quorum = found
+        result = evaluate_with_remote_voters(local, (one, two), make_reports(one, two, leader="two-0"), NOW)
+        assert result is not None
+        remote_voters, quorum = result
         assert (quorum.health, quorum.serving, quorum.voters, quorum.failure_tolerance) == (
             QuorumHealth.QUORUM,
             3,
             3,
             1,
         )
-        assert describe_remote_voters(afar)[0].startswith(words)
+        assert describe_remote_voters(remote_voters)[0].startswith(expected)
 
 
-def test_in_a_namespace_at_which_nobody_looks_it_is_not_lost() -> None:
-    one = part("one", 1, 2)
-    found = evaluate_with_remote_voters(one, (one,), reports(one, leader="two-0"), NOW)
-    assert found is not None
-    afar, quorum = found
+def test_voter_in_unwatched_namespace_is_unknown_not_down() -> None:
+    one = make_part("one", 1, 2)
+    result = evaluate_with_remote_voters(one, (one,), make_reports(one, leader="two-0"), NOW)
+    assert result is not None
+    remote_voters, quorum = result
     assert quorum.health is QuorumHealth.UNKNOWN
     assert quorum.reason == "server 3 runs in another namespace (--all-namespaces shows them)"
-    assert describe_remote_voters(afar) == ["server 3 runs in namespace two: --all-namespaces (-A) shows them"]
-    led = evaluate_with_remote_voters(one, (one,), reports(one, leader="one-1"), NOW)
-    assert led is not None and (led[1].health, led[1].failure_tolerance) == (QuorumHealth.QUORUM, 0)
+    assert describe_remote_voters(remote_voters) == ["server 3 runs in namespace two: --all-namespaces (-A) shows them"]
+    with_local_leader = evaluate_with_remote_voters(one, (one,), make_reports(one, leader="one-1"), NOW)
+    assert with_local_leader is not None and (with_local_leader[1].health, with_local_leader[1].failure_tolerance) == (
+        QuorumHealth.QUORUM,
+        0,
+    )
 
 
-def test_without_enough_of_them_quorum_is_lost_whoever_runs_elsewhere() -> None:
-    one = part("one", 1, 2)
-    silent = {uid: replace(each, mode=ServerMode.LOOKING) for uid, each in reports(one, leader="").items()}
-    found = evaluate_with_remote_voters(one, (one,), silent, NOW)
-    assert found is not None and found[1].health is QuorumHealth.NO_QUORUM
+def test_quorum_is_lost_if_local_majority_is_looking() -> None:
+    one = make_part("one", 1, 2)
+    looking = {uid: replace(report, mode=ServerMode.LOOKING) for uid, report in make_reports(one, leader="").items()}
+    result = evaluate_with_remote_voters(one, (one,), looking, NOW)
+    assert result is not None and result[1].health is QuorumHealth.NO_QUORUM
 
 
-def test_an_ensemble_of_one_namespace_is_judged_alone() -> None:
-    """Names that are not whole are completed by each one's own namespace."""
-    short = ("zk-0.zk-hs", "zk-1.zk-hs")
-    one, two = part("one", 1, 2, hosts=short), part("two", 1, 2, hosts=short)
-    assert evaluate_with_remote_voters(one, (one, two), reports(one, two, leader="one-0"), NOW) is None
+def test_ensemble_in_single_namespace_has_no_remote_voters() -> None:
+    """Unqualified host names resolve in each ensemble's own namespace."""
+    short_hosts = ("zk-0.zk-hs", "zk-1.zk-hs")
+    one, two = make_part("one", 1, 2, hosts=short_hosts), make_part("two", 1, 2, hosts=short_hosts)
+    assert evaluate_with_remote_voters(one, (one, two), make_reports(one, two, leader="one-0"), NOW) is None

@@ -1,10 +1,10 @@
-"""What is taken for an ensemble, and what is not."""
+"""Tests for detecting ensembles among StatefulSets."""
 
 from __future__ import annotations
 
 import pytest
 
-from tests.unit.core.builders import statefulset
+from tests.unit.core.builders import make_statefulset
 from zktui.core.discovery.workloads import detect_ensemble, detect_ensembles
 from zktui.core.kube.objects import Container, PodSpec
 
@@ -24,10 +24,10 @@ PORTS = (("client", 2181), ("server", 2888), ("leader-election", 3888))
         Container("main", "private/thing:1", ("/opt/zk/bin/zkServer.sh", "start-foreground")),
     ],
 )
-def test_found_by_what_it_runs(container: Container) -> None:
-    found = detect_ensemble(statefulset(template=PodSpec(containers=(container,)), template_labels={}))
-    assert found is not None
-    assert found.evidence
+def test_ensemble_is_detected_by_image_command_or_ports(container: Container) -> None:
+    ensemble = detect_ensemble(make_statefulset(template=PodSpec(containers=(container,)), template_labels={}))
+    assert ensemble is not None
+    assert ensemble.evidence
 
 
 @pytest.mark.parametrize(
@@ -39,32 +39,36 @@ def test_found_by_what_it_runs(container: Container) -> None:
         Container("db", "postgres:16", (), (("client", 2181),)),
     ],
 )
-def test_not_everything_near_zookeeper_is_one(container: Container) -> None:
-    assert detect_ensemble(statefulset(template=PodSpec(containers=(container,)), template_labels={})) is None
+def test_related_workload_is_not_detected(container: Container) -> None:
+    assert detect_ensemble(make_statefulset(template=PodSpec(containers=(container,)), template_labels={})) is None
 
 
-def test_the_second_container_may_be_the_server() -> None:
+def test_second_container_can_be_server() -> None:
     spec = PodSpec(containers=(Container("metrics", "private/zookeeper-exporter:1"), Container("zk", "zookeeper:3.9")))
-    found = detect_ensemble(statefulset(template=spec))
-    assert found is not None
-    assert found.container == "zk"
+    ensemble = detect_ensemble(make_statefulset(template=spec))
+    assert ensemble is not None
+    assert ensemble.container == "zk"
 
 
-def test_ports_and_ticks_come_from_the_command() -> None:
+def test_ports_and_timing_are_read_from_command() -> None:
     command = ("sh", "-c", "start-zookeeper --client_port=2281 --tick_time=1000 --sync_limit=4 --init_limit=7")
-    found = detect_ensemble(statefulset(template=PodSpec(containers=(Container("zk", "zookeeper:3.9", command),))))
-    assert found is not None
-    assert (found.client_port, found.tick_time, found.sync_limit, found.init_limit) == (2281, 1000, 4, 7)
-    assert found.stabilization_period == 4.0
+    ensemble = detect_ensemble(
+        make_statefulset(template=PodSpec(containers=(Container("zk", "zookeeper:3.9", command),)))
+    )
+    assert ensemble is not None
+    assert (ensemble.client_port, ensemble.tick_time, ensemble.sync_limit, ensemble.init_limit) == (2281, 1000, 4, 7)
+    assert ensemble.stabilization_period == 4.0
 
 
-def test_ports_and_ticks_come_from_the_environment() -> None:
+def test_ports_and_timing_are_read_from_environment() -> None:
     container = Container("zk", "zookeeper:3.9", ports=(("client", 12181),), env=(("ZOO_TICK_TIME", "3000"),))
-    found = detect_ensemble(statefulset(template=PodSpec(containers=(container,))))
-    assert found is not None
-    assert (found.client_port, found.stabilization_period) == (12181, 15.0)
+    ensemble = detect_ensemble(make_statefulset(template=PodSpec(containers=(container,))))
+    assert ensemble is not None
+    assert (ensemble.client_port, ensemble.stabilization_period) == (12181, 15.0)
 
 
-def test_sorted_by_namespace_and_name() -> None:
-    found = detect_ensembles([statefulset("zk"), statefulset("b", namespace="aaa"), statefulset("a")])
-    assert [(e.namespace, e.name) for e in found] == [("aaa", "b"), ("default", "a"), ("default", "zk")]
+def test_ensembles_are_sorted_by_namespace_and_name() -> None:
+    ensembles = detect_ensembles(
+        [make_statefulset("zk"), make_statefulset("b", namespace="aaa"), make_statefulset("a")]
+    )
+    assert [(e.namespace, e.name) for e in ensembles] == [("aaa", "b"), ("default", "a"), ("default", "zk")]

@@ -1,3 +1,5 @@
+"""Tests for label selectors and tolerations."""
+
 from __future__ import annotations
 
 import pytest
@@ -21,16 +23,16 @@ from zktui.core.kube.objects import Taint, Toleration
         (Requirement("app", "Resembles", ("zk",)), {"app": "zk"}, False),
     ],
 )
-def test_one_requirement(requirement: Requirement, labels: dict[str, str], matches: bool) -> None:
+def test_requirement_matches_labels(requirement: Requirement, labels: dict[str, str], matches: bool) -> None:
     assert requirement.matches(labels) is matches
 
 
-def test_an_empty_selector_matches_everything() -> None:
+def test_empty_selector_matches_everything() -> None:
     assert Selector().matches({})
     assert Selector.from_labels({}).matches({"any": "thing"})
 
 
-def test_a_selector_reads_as_kubectl_takes_it() -> None:
+def test_selector_is_formatted_in_kubectl_syntax() -> None:
     selector = Selector(
         (
             Requirement("app", "In", ("zk",)),
@@ -54,5 +56,5 @@ def test_a_selector_reads_as_kubectl_takes_it() -> None:
         (Toleration("", "Equal", "zk"), False),
     ],
 )
-def test_tolerations_as_the_scheduler_judges_them(toleration: Toleration, tolerated: bool) -> None:
+def test_tolerations_match_as_in_scheduler(toleration: Toleration, tolerated: bool) -> None:
     assert toleration.tolerates(Taint("dedicated", "NoSchedule", "zk")) is tolerated

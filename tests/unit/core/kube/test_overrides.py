@@ -1,11 +1,11 @@
-"""What people say of a workload, and that it decides."""
+"""Tests for the annotations and configuration rules that override the detection of a workload."""
 
 from __future__ import annotations
 
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import pod, statefulset
+from tests.unit.core.builders import make_pod, make_statefulset
 from zktui.core.discovery.detect import detect_server, non_detection_reason
 from zktui.core.discovery.workloads import build_pod_ensemble, detect_ensemble
 from zktui.core.kube.objects import Container, OwnerReference, PodSpec
@@ -19,30 +19,35 @@ from zktui.core.kube.overrides import (
     parse_override_annotations,
 )
 
-KAFKA = PodSpec(containers=(Container("log", "fluentd"), Container("main", "acme/coordination:3", ("run",))))
+UNRECOGNIZED_SPEC = PodSpec(
+    containers=(Container("log", "fluentd"), Container("main", "acme/coordination:3", ("run",)))
+)
 
 
-def rule(*names: str, namespace: str = "*", **said: object) -> OverrideRule:
-    words = {key.replace("_", "-"): value for key, value in said.items()}
-    return OverrideRule(names, parse_override(words, lambda key, value: f"{key}={value}"), namespace)
+def make_rule(*names: str, namespace: str = "*", **settings: object) -> OverrideRule:
+    options = {key.replace("_", "-"): value for key, value in settings.items()}
+    return OverrideRule(names, parse_override(options, lambda key, value: f"{key}={value}"), namespace)
 
 
-def test_annotations_are_read_word_by_word() -> None:
-    said = parse_override_annotations(
+def test_each_annotation_is_parsed() -> None:
+    override = parse_override_annotations(
         {"zktui/zookeeper": "True", "zktui/client-port": "2282", "zktui/ensemble": "main", "other": "x"}
     )
-    assert said.zookeeper == OverrideValue(True, "annotation zktui/zookeeper=True")
-    assert (said.client_port and said.client_port.value, said.ensemble and said.ensemble.value) == (2282, "main")
-    assert said.container is None and said.errors == ()
+    assert override.zookeeper == OverrideValue(True, "annotation zktui/zookeeper=True")
+    assert (override.client_port and override.client_port.value, override.ensemble and override.ensemble.value) == (
+        2282,
+        "main",
+    )
+    assert override.container is None and override.errors == ()
 
 
 @pytest.mark.parametrize("annotations", [None, {}, {"zktui/run": "20260101"}, {"zookeeper": "true"}])
-def test_other_annotations_say_nothing(annotations: dict[str, str] | None) -> None:
+def test_unrelated_annotations_are_ignored(annotations: dict[str, str] | None) -> None:
     assert parse_override_annotations(annotations) is NO_OVERRIDE
 
 
 @pytest.mark.parametrize(
-    ("word", "value", "expected"),
+    ("key", "value", "expected"),
     [
         ("zookeeper", "flase", "true or false"),
         ("zookeeper", "", "true or false"),
@@ -54,36 +59,41 @@ def test_other_annotations_say_nothing(annotations: dict[str, str] | None) -> No
         ("ensemble", " ", "a name"),
     ],
 )
-def test_a_word_that_cannot_be_followed_is_named_and_the_others_hold(word: str, value: str, expected: str) -> None:
-    said = parse_override_annotations({f"zktui/{word}": value, "zktui/container": "main"})
-    assert said.sources == ("annotation zktui/container=main",)
-    (wrong,) = said.errors
-    assert wrong.startswith(f"annotation zktui/{word}={value}: expected {expected}")
+def test_invalid_annotation_is_reported_and_others_apply(key: str, value: str, expected: str) -> None:
+    override = parse_override_annotations({f"zktui/{key}": value, "zktui/container": "main"})
+    assert override.sources == ("annotation zktui/container=main",)
+    (error,) = override.errors
+    assert error.startswith(f"annotation zktui/{key}={value}: expected {expected}")
 
 
-def test_it_is_a_server_because_the_user_says_so() -> None:
-    silent = statefulset(template=KAFKA, template_labels={})
-    assert detect_ensemble(silent) is None
-    said = parse_override({"zookeeper": True, "container": "main", "client-port": 2282}, lambda key, _: f"said {key}")
-    found = detect_ensemble(statefulset(template=KAFKA, template_labels={}, override=said))
-    assert found is not None
-    assert (found.container, found.client_port) == ("main", 2282)
-    assert found.evidence[:3] == ("said zookeeper", "said container", "said client-port")
+def test_override_marks_workload_as_server() -> None:
+    unmarked = make_statefulset(template=UNRECOGNIZED_SPEC, template_labels={})
+    assert detect_ensemble(unmarked) is None
+    override = parse_override(
+        {"zookeeper": True, "container": "main", "client-port": 2282}, lambda key, _: f"said {key}"
+    )
+    ensemble = detect_ensemble(make_statefulset(template=UNRECOGNIZED_SPEC, template_labels={}, override=override))
+    assert ensemble is not None
+    assert (ensemble.container, ensemble.client_port) == ("main", 2282)
+    assert ensemble.evidence[:3] == ("said zookeeper", "said container", "said client-port")
 
 
-def test_it_is_none_because_the_user_says_so() -> None:
-    said = parse_override_annotations({"zktui/zookeeper": "false"})
-    assert detect_ensemble(statefulset(override=said)) is None
-    mine = pod(spec=PodSpec(containers=(Container("zk", "zookeeper:3.9"),)), override=said)
-    assert detect_server(mine) is None
-    assert build_pod_ensemble(mine).container == ""
-    assert non_detection_reason(mine) == "annotation zktui/zookeeper=false"
+def test_override_excludes_workload() -> None:
+    override = parse_override_annotations({"zktui/zookeeper": "false"})
+    assert detect_ensemble(make_statefulset(override=override)) is None
+    pod = make_pod(spec=PodSpec(containers=(Container("zk", "zookeeper:3.9"),)), override=override)
+    assert detect_server(pod) is None
+    assert build_pod_ensemble(pod).container == ""
+    assert non_detection_reason(pod) == "annotation zktui/zookeeper=false"
 
 
-def test_a_container_that_is_not_there_is_told() -> None:
-    mine = pod(spec=KAFKA, override=parse_override_annotations({"zktui/zookeeper": "true", "zktui/container": "zk"}))
-    assert detect_server(mine) is None
-    assert non_detection_reason(mine) == "annotation zktui/container=zk: it has no such container"
+def test_override_with_missing_container_is_reported() -> None:
+    pod = make_pod(
+        spec=UNRECOGNIZED_SPEC,
+        override=parse_override_annotations({"zktui/zookeeper": "true", "zktui/container": "zk"}),
+    )
+    assert detect_server(pod) is None
+    assert non_detection_reason(pod) == "annotation zktui/container=zk: it has no such container"
 
 
 @pytest.mark.parametrize(
@@ -102,31 +112,35 @@ def test_a_container_that_is_not_there_is_told() -> None:
         ("statefulset/", False),
     ],
 )
-def test_workloads_are_named_as_kubectl_names_them(name: str, covered: bool) -> None:
-    assert rule(name, zookeeper=True).covers("default", "StatefulSet", "zk") is covered
+def test_rule_matches_workloads_by_kubectl_names(name: str, covered: bool) -> None:
+    assert make_rule(name, zookeeper=True).covers("default", "StatefulSet", "zk") is covered
 
 
-def test_a_rule_is_about_its_namespaces_only() -> None:
-    mine = rule("zk", namespace="prod-*", zookeeper=False)
-    assert mine.covers("prod-eu", "StatefulSet", "zk")
-    assert not mine.covers("test", "StatefulSet", "zk")
+def test_rule_covers_only_its_namespaces() -> None:
+    rule = make_rule("zk", namespace="prod-*", zookeeper=False)
+    assert rule.covers("prod-eu", "StatefulSet", "zk")
+    assert not rule.covers("test", "StatefulSet", "zk")
 
 
-def test_the_last_rule_that_says_a_word_decides_it() -> None:
-    rules = [rule("*", zookeeper=False, client_port=2281), rule("zk", zookeeper=True), rule("other", client_port=1)]
-    said = apply_override_rules(rules, "default", "StatefulSet", "zk")
-    assert said.zookeeper == OverrideValue(True, "zookeeper=True, over zookeeper=False")
-    assert said.client_port == OverrideValue(2281, "client-port=2281")
+def test_last_rule_that_sets_key_wins() -> None:
+    rules = [
+        make_rule("*", zookeeper=False, client_port=2281),
+        make_rule("zk", zookeeper=True),
+        make_rule("other", client_port=1),
+    ]
+    override = apply_override_rules(rules, "default", "StatefulSet", "zk")
+    assert override.zookeeper == OverrideValue(True, "zookeeper=True, over zookeeper=False")
+    assert override.client_port == OverrideValue(2281, "client-port=2281")
     assert apply_override_rules(rules[1:], "default", "StatefulSet", "web") is NO_OVERRIDE
 
 
-def test_the_users_file_goes_before_the_annotation() -> None:
-    mine, theirs = (
+def test_merge_over_layers_one_override_on_another() -> None:
+    upper, lower = (
         parse_override_annotations({"zktui/zookeeper": "false"}),
         Override(ensemble=OverrideValue("a", "there"), errors=("w",)),
     )
-    assert mine.merge_over(theirs) == Override(mine.zookeeper, ensemble=theirs.ensemble, errors=("w",))
-    assert NO_OVERRIDE.merge_over(theirs) == theirs and theirs.merge_over(NO_OVERRIDE) == theirs
+    assert upper.merge_over(lower) == Override(upper.zookeeper, ensemble=lower.ensemble, errors=("w",))
+    assert NO_OVERRIDE.merge_over(lower) == lower and lower.merge_over(NO_OVERRIDE) == lower
 
 
 @pytest.mark.parametrize(
@@ -141,7 +155,7 @@ def test_the_users_file_goes_before_the_annotation() -> None:
         (OwnerReference("StrimziPodSet", "c-zookeeper", "u"), {}, ("StrimziPodSet", "c-zookeeper")),
     ],
 )
-def test_a_pod_is_known_by_what_people_made(
+def test_workload_is_top_level_owner_of_pod(
     owner: OwnerReference | None, labels: dict[str, str], workload: tuple[str, str]
 ) -> None:
-    assert replace(pod(), owner=owner, labels=labels).workload == workload
+    assert replace(make_pod(), owner=owner, labels=labels).workload == workload

@@ -1,4 +1,4 @@
-"""Kubernetes' quantities: amounts, and the spelling that the API server stores."""
+"""Tests for parsing Kubernetes quantities, and for the canonical form that the API server stores."""
 
 from __future__ import annotations
 
@@ -23,18 +23,18 @@ from zktui.core.zookeeper.jvm_heap import parse_heap_size
         ("12E", str(12 * 10**18)),
     ],
 )
-def test_amounts(text: str, value: str) -> None:
+def test_parse_quantity(text: str, value: str) -> None:
     assert parse_quantity(text) == Decimal(value)
 
 
 @pytest.mark.parametrize("text", ["", "x", "1Q", "1 Gi", "Gi", "1e", "1e999999999", "١"])
-def test_no_amounts(text: str) -> None:
+def test_invalid_quantity_is_not_parsed_or_changed(text: str) -> None:
     assert parse_quantity(text) is None
     assert canonicalize_quantity(text) == text
 
 
 @pytest.mark.parametrize(
-    ("text", "stored"),
+    ("text", "canonical"),
     [
         ("0.5", "500m"),
         ("0.30", "300m"),
@@ -48,13 +48,13 @@ def test_no_amounts(text: str) -> None:
         ("0.0001", "100u"),
     ],
 )
-def test_canonical_spelling(text: str, stored: str) -> None:
-    assert canonicalize_quantity(text) == stored
-    assert canonicalize_quantity(stored) == stored
+def test_canonicalize_quantity(text: str, canonical: str) -> None:
+    assert canonicalize_quantity(text) == canonical
+    assert canonicalize_quantity(canonical) == canonical
 
 
 @pytest.mark.parametrize(
     ("text", "value"), [("512M", 2**29), ("512m", 2**29), ("2G", 2**31), ("1024k", 2**20), ("x", None)]
 )
-def test_heaps(text: str, value: int | None) -> None:
+def test_parse_heap_size(text: str, value: int | None) -> None:
     assert parse_heap_size(text) == value

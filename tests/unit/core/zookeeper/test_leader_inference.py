@@ -1,85 +1,98 @@
-"""A leader that tells clients that it does not serve (`leaderServes=no`), and has no AdminServer to tell better."""
+"""Tests for inferring a leader that reports itself as not serving (`leaderServes=no`) and has no AdminServer."""
 
 from __future__ import annotations
 
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import config, pod, report
+from tests.unit.core.builders import make_config, make_pod, make_report
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, check_removal, evaluate_quorum
 from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberSlot, ServerMode, VoterView
 
 NOW = 1000.5
-HIDDEN, LED, FOLLOWS, GONE = "hidden", "led", "follows", "gone"
-"""It says that it does not serve; it follows, and its leader has answered; it follows; it does not run."""
+NOT_SERVING, SYNCED, FOLLOWING, DOWN = "hidden", "led", "follows", "gone"
+"""The states of a member: reports that it is not serving, follows and has synced with its leader, follows, or is not
+running.
+"""
 
 
-def ensemble(*said: str, at: float = 1000.0, sync: float = 999.9) -> tuple[tuple[Member, ...], EnsembleConfig]:
-    pods = [replace(pod(f"zk-{n}"), phase="Pending" if what == GONE else "Running") for n, what in enumerate(said)]
-    reports = {one.uid: _report(one, what, at, sync) for one, what in zip(pods, said, strict=True)}
-    told = config(len(said))
-    return assemble_members(pods, reports, told), told
+def make_ensemble(
+    *states: str, at: float = 1000.0, synced_at: float = 999.9
+) -> tuple[tuple[Member, ...], EnsembleConfig]:
+    pods = [
+        replace(make_pod(f"zk-{n}"), phase="Pending" if state == DOWN else "Running") for n, state in enumerate(states)
+    ]
+    reports = {pod.uid: _make_member_report(pod, state, at, synced_at) for pod, state in zip(pods, states, strict=True)}
+    config = make_config(len(states))
+    return assemble_members(pods, reports, config), config
 
 
-def _report(one: Pod, what: str, at: float, sync: float):
-    mode = {HIDDEN: ServerMode.LOOKING, GONE: ServerMode.UNREACHABLE}.get(what, ServerMode.FOLLOWER)
-    return replace(report(one.key, mode, None, at), leader_synced_at=sync if what == LED else None)
+def _make_member_report(pod: Pod, state: str, at: float, synced_at: float):
+    mode = {NOT_SERVING: ServerMode.LOOKING, DOWN: ServerMode.UNREACHABLE}.get(state, ServerMode.FOLLOWER)
+    return replace(make_report(pod.key, mode, None, at), leader_synced_at=synced_at if state == SYNCED else None)
 
 
 @pytest.mark.parametrize(
-    ("said", "health", "leader", "serving", "can_lose"),
+    ("states", "health", "leader", "serving", "tolerance"),
     [
-        ((HIDDEN, LED, FOLLOWS), QuorumHealth.QUORUM, "zk-0", 3, 1),
-        ((HIDDEN, LED, GONE), QuorumHealth.QUORUM, "zk-0", 2, 0),
-        # Nobody has answered the followers: an election begins, and they are the last to hear of it.
-        ((HIDDEN, FOLLOWS, FOLLOWS), QuorumHealth.NO_QUORUM, "", 2, 0),
-        # One of two leads. With or without the other one there is a quorum, or it is not known.
-        ((HIDDEN, HIDDEN, LED, FOLLOWS, FOLLOWS), QuorumHealth.QUORUM, "", 3, 0),
-        ((HIDDEN, HIDDEN, LED), QuorumHealth.UNKNOWN, "", 1, 0),
-        ((HIDDEN, HIDDEN, HIDDEN), QuorumHealth.NO_QUORUM, "", 0, 0),
+        ((NOT_SERVING, SYNCED, FOLLOWING), QuorumHealth.QUORUM, "zk-0", 3, 1),
+        ((NOT_SERVING, SYNCED, DOWN), QuorumHealth.QUORUM, "zk-0", 2, 0),
+        # No leader has answered the followers. An election is starting, and they have not noticed yet.
+        ((NOT_SERVING, FOLLOWING, FOLLOWING), QuorumHealth.NO_QUORUM, "", 2, 0),
+        # One of two members leads. Either there is a quorum without the other one, or the health is unknown.
+        ((NOT_SERVING, NOT_SERVING, SYNCED, FOLLOWING, FOLLOWING), QuorumHealth.QUORUM, "", 3, 0),
+        ((NOT_SERVING, NOT_SERVING, SYNCED), QuorumHealth.UNKNOWN, "", 1, 0),
+        ((NOT_SERVING, NOT_SERVING, NOT_SERVING), QuorumHealth.NO_QUORUM, "", 0, 0),
     ],
 )
-def test_its_followers_tell(
-    said: tuple[str, ...], health: QuorumHealth, leader: str, serving: int, can_lose: int
+def test_leader_is_inferred_from_synced_followers(
+    states: tuple[str, ...], health: QuorumHealth, leader: str, serving: int, tolerance: int
 ) -> None:
-    quorum = evaluate_quorum(*ensemble(*said), NOW)
+    quorum = evaluate_quorum(*make_ensemble(*states), NOW)
     assert (quorum.health, quorum.leader, quorum.serving, quorum.failure_tolerance) == (
         health,
         leader,
         serving,
-        can_lose,
+        tolerance,
     )
 
 
-def test_who_leads_of_two_that_do_not_tell_is_said_to_be_unknown() -> None:
+def test_ambiguous_leader_is_reported_as_unknown() -> None:
     assert (
         "somebody leads, and which of zk-0, zk-1 does is not reported"
-        in evaluate_quorum(*ensemble(HIDDEN, HIDDEN, LED), NOW).reason
+        in evaluate_quorum(*make_ensemble(NOT_SERVING, NOT_SERVING, SYNCED), NOW).reason
     )
 
 
-def test_what_a_follower_said_before_its_leader_answered_proves_nothing() -> None:
-    """It may have been elected in between, and have answered itself."""
-    members, told = ensemble(HIDDEN, LED, FOLLOWS, at=1000.0, sync=1000.2)
+def test_follower_report_older_than_sync_does_not_identify_leader() -> None:
+    """The follower may have been elected in between, and answered the sync itself."""
+    members, config = make_ensemble(NOT_SERVING, SYNCED, FOLLOWING, at=1000.0, synced_at=1000.2)
     assert members[0].role is ServerMode.LOOKING
-    assert evaluate_quorum(members, told, NOW).leader == ""
+    assert evaluate_quorum(members, config, NOW).leader == ""
 
 
-def test_a_voter_that_nobody_has_seen_may_lead() -> None:
-    pods = [pod(f"zk-{n}") for n in range(2)]
-    reports = {one.uid: _report(one, what, 1000.0, 999.9) for one, what in zip(pods, (HIDDEN, LED), strict=True)}
-    told = config(3)
-    assert assemble_members(pods, reports, told)[0].role is ServerMode.LOOKING
+def test_leader_is_not_inferred_while_voter_is_unaccounted_for() -> None:
+    pods = [make_pod(f"zk-{n}") for n in range(2)]
+    reports = {
+        pod.uid: _make_member_report(pod, state, 1000.0, 999.9)
+        for pod, state in zip(pods, (NOT_SERVING, SYNCED), strict=True)
+    }
+    config = make_config(3)
+    assert assemble_members(pods, reports, config)[0].role is ServerMode.LOOKING
     assert pods[0].owner is not None
-    seen = replace(told, slot_ids={MemberSlot("default", "zk-2", pods[0].owner.uid): 3})
-    assert assemble_members(pods, reports, seen)[0].role is ServerMode.LEADER
+    with_slot = replace(config, slot_ids={MemberSlot("default", "zk-2", pods[0].owner.uid): 3})
+    assert assemble_members(pods, reports, with_slot)[0].role is ServerMode.LEADER
 
 
-def test_others_may_go_only_by_what_that_leader_counts() -> None:
-    members, told = ensemble(HIDDEN, LED, FOLLOWS)
-    assert all(check_removal(members, told, member.pod.uid, NOW).ok for member in members)
-    counts = {member.pod.uid: VoterView(told.servers, "conf") for member in members[1:]}
-    untold = replace(told, voter_views=counts)
-    assert [check_removal(members, untold, member.pod.uid, NOW).ok for member in members] == [True, False, False]
-    assert check_removal(members, untold, "uid-zk-1", NOW).unreported_pod == "zk-0"
+def test_removal_needs_voter_view_of_inferred_leader() -> None:
+    members, config = make_ensemble(NOT_SERVING, SYNCED, FOLLOWING)
+    assert all(check_removal(members, config, member.pod.uid, NOW).ok for member in members)
+    views = {member.pod.uid: VoterView(config.servers, "conf") for member in members[1:]}
+    without_leader_view = replace(config, voter_views=views)
+    assert [check_removal(members, without_leader_view, member.pod.uid, NOW).ok for member in members] == [
+        True,
+        False,
+        False,
+    ]
+    assert check_removal(members, without_leader_view, "uid-zk-1", NOW).unreported_pod == "zk-0"

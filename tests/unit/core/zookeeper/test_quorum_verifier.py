@@ -1,4 +1,4 @@
-"""Which servers are a quorum by groups and weights: against ZooKeeper's own class, and a slow definition."""
+"""Tests for hierarchical quorums, against ZooKeeper's own verifier and a naive reference implementation."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ from zktui.core.zookeeper.quorum_verifier import (
 )
 from zktui.core.zookeeper.types import Server, ServerRole, VoterView
 
-TOLD = (Path(__file__).parent / "quorums" / "recorded.txt").read_text().splitlines()
-"""What QuorumHierarchical of ZooKeeper 3.9.4 answered (Record.java)."""
+RECORDED_CASES = (Path(__file__).parent / "quorums" / "recorded.txt").read_text().splitlines()
+"""The results of `QuorumHierarchical` in ZooKeeper 3.9.4, recorded with Record.java."""
 
 
-def count(kinds: str, groups: dict[int, int], weights: dict[int, int]) -> VoterView:
+def make_voter_view(kinds: str, groups: dict[int, int], weights: dict[int, int]) -> VoterView:
     roles = {"P": ServerRole.PARTICIPANT, "O": ServerRole.OBSERVER}
     return VoterView(
         tuple(
@@ -33,74 +33,86 @@ def count(kinds: str, groups: dict[int, int], weights: dict[int, int]) -> VoterV
     )
 
 
-def recorded(line: str) -> tuple[VoterView, str]:
-    kinds, groups, weights, answers = re.fullmatch(r"quorum (\w+) \{(.*?)\} \{(.*?)\} (\d+)", line).groups()  # type: ignore[union-attr]
+def parse_recorded_case(line: str) -> tuple[VoterView, str]:
+    kinds, groups, weights, expected = re.fullmatch(r"quorum (\w+) \{(.*?)\} \{(.*?)\} (\d+)", line).groups()  # type: ignore[union-attr]
     members = ((int(group), ids) for group, ids in re.findall(r"(\d+)=([\d:]+)", groups))
     group_of = {int(myid): group for group, ids in members for myid in ids.split(":")}
-    return count(kinds, group_of, {int(myid): int(w) for myid, w in re.findall(r"(\d+)=(\d+)", weights)}), answers
+    return make_voter_view(
+        kinds, group_of, {int(myid): int(w) for myid, w in re.findall(r"(\d+)=(\d+)", weights)}
+    ), expected
 
 
-@pytest.mark.parametrize("line", TOLD)
-def test_zookeepers_own_verifier_says_the_same_of_every_set(line: str) -> None:
-    counted, answers = recorded(line)
-    ours = "".join(
-        str(int(is_quorum(counted, {n + 1 for n in range(len(counted.voters)) if place >> n & 1})))
-        for place in range(len(answers))
+@pytest.mark.parametrize("line", RECORDED_CASES)
+def test_is_quorum_matches_zookeeper_verifier_for_every_subset(line: str) -> None:
+    view, expected = parse_recorded_case(line)
+    actual = "".join(
+        str(int(is_quorum(view, {n + 1 for n in range(len(view.voters)) if mask >> n & 1})))
+        for mask in range(len(expected))
     )
-    assert ours == answers
+    assert actual == expected
 
 
-def slowly(counted: VoterView, ids: Collection[int]) -> bool:
-    """More than half of the groups that have weight, each with more than half of its own weight."""
-    heavy = carried = 0
-    for group in {server.group for server in counted.servers if server.group is not None}:
-        mine = [server for server in counted.servers if server.group == group]
-        whole = sum(server.weight for server in mine)
-        there = sum(s.weight for s in mine if s.myid in ids and s.role is ServerRole.PARTICIPANT)
-        heavy += whole > 0
-        carried += there > whole / 2
-    return carried > heavy / 2
+def is_quorum_reference(view: VoterView, ids: Collection[int]) -> bool:
+    """Return whether `ids` hold more than half the weight in more than half of the groups that have any weight."""
+    weighted_groups = won_groups = 0
+    for group in {server.group for server in view.servers if server.group is not None}:
+        servers = [server for server in view.servers if server.group == group]
+        total_weight = sum(server.weight for server in servers)
+        serving_weight = sum(s.weight for s in servers if s.myid in ids and s.role is ServerRole.PARTICIPANT)
+        weighted_groups += total_weight > 0
+        won_groups += serving_weight > total_weight / 2
+    return won_groups > weighted_groups / 2
 
 
-def some(seed: int) -> Iterator[tuple[VoterView, frozenset[int]]]:
+def generate_cases(seed: int) -> Iterator[tuple[VoterView, frozenset[int]]]:
     rng = random.Random(seed)
     for _ in range(150):
         size = rng.randint(1, 7)
         groups = {n: rng.randint(1, rng.randint(1, 4)) for n in range(1, size + 1)}
         weights = {n: rng.choice((0, 1, 1, 1, 2, 3, 10)) for n in groups}
         kinds = "".join(rng.choice("PPPPPO") for _ in groups)
-        counted = count(kinds, groups, weights)
-        yield counted, frozenset(n for n in counted.voters if rng.random() < 0.8)
+        view = make_voter_view(kinds, groups, weights)
+        yield view, frozenset(n for n in view.voters if rng.random() < 0.8)
 
 
 @pytest.mark.parametrize("seed", range(6))
-def test_how_many_may_be_lost_whichever_they_are(seed: int) -> None:
-    for counted, there in some(seed):
-        assert is_quorum(counted, there) == slowly(counted, there)
-        spared = compute_margin(counted, there)
-        if spared >= 0:
-            lost = (there - set(gone) for gone in combinations(there, spared))
-            assert all(slowly(counted, rest) for rest in lost), (counted, there)
-            assert any(not slowly(counted, there - set(gone)) for gone in combinations(there, spared + 1))
+def test_margin_is_number_of_arbitrary_voters_that_can_fail(seed: int) -> None:
+    for view, serving in generate_cases(seed):
+        assert is_quorum(view, serving) == is_quorum_reference(view, serving)
+        margin = compute_margin(view, serving)
+        if margin >= 0:
+            remainders = (serving - set(lost_ids) for lost_ids in combinations(serving, margin))
+            assert all(is_quorum_reference(view, rest) for rest in remainders), (view, serving)
+            assert any(
+                not is_quorum_reference(view, serving - set(lost_ids)) for lost_ids in combinations(serving, margin + 1)
+            )
             continue
-        away = counted.voters - there
-        if len(counted.voters) == len(counted.servers) and slowly(counted, counted.voters):
-            assert any(slowly(counted, there | set(more)) for more in combinations(away, -spared)), (counted, there)
-        assert not any(slowly(counted, there | set(more)) for more in combinations(away, min(-spared - 1, len(away))))
+        down = view.voters - serving
+        if len(view.voters) == len(view.servers) and is_quorum_reference(view, view.voters):
+            assert any(
+                is_quorum_reference(view, serving | set(rejoined)) for rejoined in combinations(down, -margin)
+            ), (view, serving)
+        assert not any(
+            is_quorum_reference(view, serving | set(rejoined))
+            for rejoined in combinations(down, min(-margin - 1, len(down)))
+        )
 
 
 @pytest.mark.parametrize("voters", range(1, 9))
-def test_without_groups_it_is_a_plain_majority_whatever_the_weights(voters: int) -> None:
-    """ZooKeeper 3.4 reads weights only beside groups; later versions do not start with them alone."""
-    counted = count("P" * voters + "O", {}, {1: 10})
-    assert min_quorum_size(counted) == majority_size(voters)
+def test_quorum_without_groups_is_plain_majority(voters: int) -> None:
+    """ZooKeeper 3.4 reads weights only together with groups. Later versions do not start with weights alone."""
+    view = make_voter_view("P" * voters + "O", {}, {1: 10})
+    assert min_quorum_size(view) == majority_size(voters)
     for serving in range(voters + 1):
-        assert compute_margin(counted, range(1, serving + 1)) == serving - majority_size(voters)
+        assert compute_margin(view, range(1, serving + 1)) == serving - majority_size(voters)
 
 
-def test_one_that_outweighs_the_others() -> None:
-    counted = count("PPP", dict.fromkeys((1, 2, 3), 1), {1: 10})
-    assert (compute_margin(counted, (1, 2, 3)), min_quorum_size(counted)) == (0, 1)
-    assert [is_quorum(counted, ids) for ids in ((1,), (1, 3), (2, 3))] == [True, True, False]
-    assert format_voters(counted) == "1 (weight 10), 2, 3"
-    assert format_voters(count("PPPP", {1: 1, 2: 1, 3: 2, 4: 2}, {4: 0})) == "group 1: 1, 2; group 2: 3, 4 (weight 0)"
+def test_voter_that_outweighs_others_is_quorum_alone() -> None:
+    view = make_voter_view("PPP", dict.fromkeys((1, 2, 3), 1), {1: 10})
+    assert (compute_margin(view, (1, 2, 3)), min_quorum_size(view)) == (0, 1)
+    assert [is_quorum(view, ids) for ids in ((1,), (1, 3), (2, 3))] == [True, True, False]
+    assert format_voters(view) == "1 (weight 10), 2, 3"
+    assert (
+        format_voters(make_voter_view("PPPP", {1: 1, 2: 1, 3: 2, 4: 2}, {4: 0}))
+        == "group 1: 1, 2; group 2: 3, 4 (weight 0)"
+    )

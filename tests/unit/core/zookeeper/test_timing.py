@@ -1,4 +1,4 @@
-"""Ticks as charts, images and servers tell them."""
+"""Tests for reading `tickTime` and its limits from charts, images and servers."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ import pytest
 
 from zktui.core.zookeeper.timing import UNKNOWN_TIMING, ServerTiming, find_slowest_timing, infer_timing, parse_timing
 
-WHOLE = ServerTiming(3000, 20, 10)
-ADMIN = '{\n  "client_port" : 2181,\n  "tick_time" : 3000,\n  "min_session_timeout" : 6000,\n  "error" : null\n}'
+EXPECTED_TIMING = ServerTiming(3000, 20, 10)
+ADMIN_REPLY = '{\n  "client_port" : 2181,\n  "tick_time" : 3000,\n  "min_session_timeout" : 6000,\n  "error" : null\n}'
 
 
 @pytest.mark.parametrize(
@@ -25,8 +25,8 @@ ADMIN = '{\n  "client_port" : 2181,\n  "tick_time" : 3000,\n  "min_session_timeo
         ("official, further lines", {"ZOO_CFG_EXTRA": "tickTime=3000 initLimit=20 syncLimit=10", "ZOO_TICK_TIME": "1"}),
     ],
 )
-def test_variables_of_the_charts(image: str, env: dict[str, str]) -> None:
-    assert infer_timing((), env.items()) == WHOLE, image
+def test_infer_timing_from_chart_variables(image: str, env: dict[str, str]) -> None:
+    assert infer_timing((), env.items()) == EXPECTED_TIMING, image
 
 
 @pytest.mark.parametrize(
@@ -36,11 +36,11 @@ def test_variables_of_the_charts(image: str, env: dict[str, str]) -> None:
         "{ echo 'tickTime=3000'; echo 'initLimit=20'\necho \"syncLimit=10\"; } > /conf/zoo.cfg",
     ],
 )
-def test_commands(command: str) -> None:
-    assert infer_timing(("sh", "-c", command), [("ZOO_TICK_TIME", "1000")]) == WHOLE
+def test_infer_timing_from_command(command: str) -> None:
+    assert infer_timing(("sh", "-c", command), [("ZOO_TICK_TIME", "1000")]) == EXPECTED_TIMING
 
 
-def test_what_is_no_setting() -> None:
+def test_placeholders_comments_and_invalid_values_are_ignored() -> None:
     env = {"KAFKA_ZOOKEEPER_SESSION_TIMEOUT": "6000", "ZOO_TICK_TIME": "$(TICK)", "ZOO_SYNC_LIMIT": "0"}
     assert infer_timing(("sh", "-c", "echo tickTime=${TICK_TIME}"), env.items()) == UNKNOWN_TIMING
     assert parse_timing(
@@ -48,15 +48,15 @@ def test_what_is_no_setting() -> None:
     ) == ServerTiming(init_limit=10)
 
 
-def test_adminservers_configuration() -> None:
-    assert parse_timing(ADMIN) == ServerTiming(3000, min_session_timeout=6000)
+def test_parse_timing_from_admin_server_reply() -> None:
+    assert parse_timing(ADMIN_REPLY) == ServerTiming(3000, min_session_timeout=6000)
 
 
-def test_a_file_without_ticktime_has_zookeepers_default() -> None:
+def test_missing_tick_time_uses_zookeeper_default() -> None:
     assert parse_timing("initLimit=5\nsyncLimit=2\n").with_defaults().stabilization_period == 6.0
 
 
-def test_the_slowest_counts_and_silence_does_not() -> None:
+def test_find_slowest_timing_ignores_unknown_timings() -> None:
     assert find_slowest_timing([ServerTiming(2000, 10, 5), ServerTiming(3000, 5, 4), UNKNOWN_TIMING]) == ServerTiming(
         3000, 5, 4
     )
@@ -64,7 +64,7 @@ def test_the_slowest_counts_and_silence_does_not() -> None:
     assert find_slowest_timing([UNKNOWN_TIMING]) is None
 
 
-def test_any_order_and_spelling() -> None:
+def test_parse_timing_accepts_any_order_and_spacing() -> None:
     rng = random.Random(16)
     for _ in range(200):
         values = {key: rng.randint(1, 99_999) for key in ("tickTime", "initLimit", "syncLimit", "minSessionTimeout")}

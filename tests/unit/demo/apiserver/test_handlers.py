@@ -1,4 +1,4 @@
-"""The API over HTTPS: authentication, discovery, lists, writes, deletions, reviews, and refusals."""
+"""Tests of the HTTPS API: authentication, discovery, lists, writes, deletions, access reviews and errors."""
 
 from __future__ import annotations
 
@@ -19,16 +19,16 @@ from zktui.demo.storage.store import ObjectStore
 Object = dict[str, Any]
 Call = Callable[..., Awaitable[tuple[int, Object]]]
 PODS = "/api/v1/namespaces/default/pods"
-SETS = "/apis/apps/v1/namespaces/default/statefulsets"
-TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
-STRATEGIC = "application/strategic-merge-patch+json"
+STATEFUL_SETS = "/apis/apps/v1/namespaces/default/statefulsets"
+ACCEPT_TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
+STRATEGIC_MERGE_PATCH = "application/strategic-merge-patch+json"
 
 
-def names(body: Object) -> list[str]:
+def item_names(body: Object) -> list[str]:
     return [item["metadata"]["name"] for item in body["items"]]
 
 
-def stateful_set(name: str = "zk") -> Object:
+def make_stateful_set(name: str = "zk") -> Object:
     template = {"metadata": {"labels": {"app": "zk"}}, "spec": {"containers": [{"name": "a", "image": "b:1"}]}}
     return {
         "apiVersion": "apps/v1",
@@ -38,11 +38,11 @@ def stateful_set(name: str = "zk") -> Object:
     }
 
 
-@pytest.mark.parametrize("header", [{}, {"Authorization": "Basic eDp5"}])
-async def test_nobody_may_ask_only_what_is_public(server: ApiServer, header: dict[str, str]) -> None:
+@pytest.mark.parametrize("headers", [{}, {"Authorization": "Basic eDp5"}])
+async def test_anonymous_user_may_read_only_public_paths(server: ApiServer, headers: dict[str, str]) -> None:
     connector = aiohttp.TCPConnector(ssl=create_client_context(server.certificate))
     async with (
-        aiohttp.ClientSession(server.url, connector=connector, headers=header) as session,
+        aiohttp.ClientSession(server.url, connector=connector, headers=headers) as session,
         session.get(PODS) as reply,
         session.get("/readyz") as health,
     ):
@@ -51,11 +51,11 @@ async def test_nobody_may_ask_only_what_is_public(server: ApiServer, header: dic
         assert health.status == 200
 
 
-async def test_a_wrong_token(server: ApiServer) -> None:
-    header = {"Authorization": "Bearer wrong"}
+async def test_wrong_token_is_unauthorized(server: ApiServer) -> None:
+    headers = {"Authorization": "Bearer wrong"}
     connector = aiohttp.TCPConnector(ssl=create_client_context(server.certificate))
     async with (
-        aiohttp.ClientSession(server.url, connector=connector, headers=header) as session,
+        aiohttp.ClientSession(server.url, connector=connector, headers=headers) as session,
         session.get(PODS) as reply,
         session.get("/readyz") as health,
     ):
@@ -69,25 +69,27 @@ async def test_a_wrong_token(server: ApiServer) -> None:
             "reason": "Unauthorized",
             "code": 401,
         }
-        # Health is told to anybody, but not to one who comes with a wrong token.
+        # Health endpoints are public, but a wrong token is still rejected.
         assert health.status == 401
 
 
-async def test_the_certificate_is_trusted_by_name_only(server: ApiServer, http: aiohttp.ClientSession) -> None:
+async def test_certificate_is_valid_for_localhost_and_not_trusted_by_default(
+    server: ApiServer, http: aiohttp.ClientSession
+) -> None:
     async with http.get(server.url.replace("127.0.0.1", "localhost") + "/version") as reply:
         assert (await reply.json())["gitVersion"].startswith("v1.37")
     with pytest.raises(aiohttp.ClientConnectorCertificateError):
-        async with aiohttp.ClientSession() as stranger, stranger.get(server.url + "/version"):
+        async with aiohttp.ClientSession() as default_session, default_session.get(server.url + "/version"):
             pass
 
 
-async def test_legacy_discovery(call: Call) -> None:
-    _, core = await call("GET", "/api/v1")
+async def test_legacy_discovery(api_call: Call) -> None:
+    _, core = await api_call("GET", "/api/v1")
     eviction = next(entry for entry in core["resources"] if entry["name"] == "pods/eviction")
     assert (eviction["kind"], eviction["group"], eviction["version"]) == ("Eviction", "policy", "v1")
-    _, groups = await call("GET", "/apis")
+    _, groups = await api_call("GET", "/apis")
     assert {group["name"] for group in groups["groups"]} >= {"apps", "policy", "coordination.k8s.io"}
-    _, policy = await call("GET", "/apis/policy/v1")
+    _, policy = await api_call("GET", "/apis/policy/v1")
     assert policy["resources"][0]["shortNames"] == ["pdb"]
 
 
@@ -97,115 +99,115 @@ async def test_aggregated_discovery(http: aiohttp.ClientSession) -> None:
         assert "as=APIGroupDiscoveryList" in reply.headers["Content-Type"]
         items = (await reply.json())["items"]
     apps = next(item for item in items if item["metadata"]["name"] == "apps")
-    sets = next(entry for entry in apps["versions"][0]["resources"] if entry["resource"] == "statefulsets")
-    assert sets["scope"] == "Namespaced"
-    assert {sub["subresource"] for sub in sets["subresources"]} == {"scale", "status"}
+    stateful_sets = next(entry for entry in apps["versions"][0]["resources"] if entry["resource"] == "statefulsets")
+    assert stateful_sets["scope"] == "Namespaced"
+    assert {sub["subresource"] for sub in stateful_sets["subresources"]} == {"scale", "status"}
 
 
-async def test_openapi_names_what_a_patch_takes(call: Call) -> None:
-    _, index = await call("GET", "/openapi/v3")
+async def test_openapi_lists_patch_parameters(api_call: Call) -> None:
+    _, index = await api_call("GET", "/openapi/v3")
     assert "apis/apps/v1" in index["paths"]
-    _, document = await call("GET", "/openapi/v3/apis/apps/v1")
+    _, document = await api_call("GET", "/openapi/v3/apis/apps/v1")
     patch = document["paths"]["/apis/apps/v1/namespaces/{namespace}/statefulsets/{name}"]["patch"]
     assert "fieldValidation" in {parameter["name"] for parameter in patch["parameters"]}
 
 
-async def test_what_is_not_served(http: aiohttp.ClientSession, call: Call) -> None:
+async def test_unsupported_path_method_and_media_type_are_rejected(http: aiohttp.ClientSession, api_call: Call) -> None:
     async with http.get("/apis/batch/v1/jobs") as reply:
         assert (reply.status, await reply.text()) == (404, "404 page not found\n")
-    code, body = await call("POST", "/api/v1/pods", {"kind": "Pod"})
+    code, body = await api_call("POST", "/api/v1/pods", {"kind": "Pod"})
     assert (code, body["reason"]) == (405, "MethodNotAllowed")
-    code, body = await call("GET", f"{PODS}/zk-0", Accept="application/xml")
+    code, body = await api_call("GET", f"{PODS}/zk-0", Accept="application/xml")
     assert (code, body["reason"]) == (406, "NotAcceptable")
 
 
-async def test_lists_in_pages_stay_consistent(call: Call, store: ObjectStore) -> None:
-    _, first = await call("GET", f"{PODS}?limit=2")
-    assert names(first) == ["zk-0", "zk-1"]
+async def test_paginated_list_is_consistent(api_call: Call, store: ObjectStore) -> None:
+    _, first = await api_call("GET", f"{PODS}?limit=2")
+    assert item_names(first) == ["zk-0", "zk-1"]
     assert first["metadata"]["remainingItemCount"] == 1
     store.delete("pods", "default", "zk-2", grace_seconds=0)
-    _, second = await call("GET", f"{PODS}?limit=2&continue={first['metadata']['continue']}")
-    assert names(second) == ["zk-2"]
+    _, second = await api_call("GET", f"{PODS}?limit=2&continue={first['metadata']['continue']}")
+    assert item_names(second) == ["zk-2"]
     assert second["metadata"]["resourceVersion"] == first["metadata"]["resourceVersion"]
     assert "continue" not in second["metadata"]
 
 
-async def test_an_old_continue_token_comes_with_a_fresh_one(call: Call, store: ObjectStore) -> None:
-    _, first = await call("GET", f"{PODS}?limit=2")
+async def test_expired_continue_token_returns_fresh_token(api_call: Call, store: ObjectStore) -> None:
+    _, first = await api_call("GET", f"{PODS}?limit=2")
     store.delete("pods", "default", "zk-2", grace_seconds=0)
     store.history.compact()
-    code, refused = await call("GET", f"{PODS}?limit=2&continue={first['metadata']['continue']}")
-    assert (code, refused["reason"]) == (410, "Expired")
-    assert refused["message"].startswith("The provided continue parameter is too old")
-    code, rest = await call("GET", f"{PODS}?limit=2&continue={refused['metadata']['continue']}")
-    assert (code, names(rest)) == (200, [])
+    code, status = await api_call("GET", f"{PODS}?limit=2&continue={first['metadata']['continue']}")
+    assert (code, status["reason"]) == (410, "Expired")
+    assert status["message"].startswith("The provided continue parameter is too old")
+    code, rest = await api_call("GET", f"{PODS}?limit=2&continue={status['metadata']['continue']}")
+    assert (code, item_names(rest)) == (200, [])
 
 
-async def test_an_exact_list_of_the_past(call: Call, store: ObjectStore) -> None:
-    then = store.version
+async def test_exact_list_serves_old_version_until_compaction(api_call: Call, store: ObjectStore) -> None:
+    old_version = store.version
     store.delete("pods", "default", "zk-2", grace_seconds=0)
-    exact = f"{PODS}?resourceVersionMatch=Exact&resourceVersion={then}"
-    assert names((await call("GET", exact))[1]) == ["zk-0", "zk-1", "zk-2"]
+    exact = f"{PODS}?resourceVersionMatch=Exact&resourceVersion={old_version}"
+    assert item_names((await api_call("GET", exact))[1]) == ["zk-0", "zk-1", "zk-2"]
     store.history.compact()
-    code, body = await call("GET", exact)
+    code, body = await api_call("GET", exact)
     assert (code, body["reason"]) == (410, "Expired")
 
 
-async def test_a_version_from_the_future(call: Call, store: ObjectStore) -> None:
-    code, body = await call("GET", f"{PODS}?resourceVersion={store.version + 10}")
+async def test_future_resource_version_returns_504(api_call: Call, store: ObjectStore) -> None:
+    code, body = await api_call("GET", f"{PODS}?resourceVersion={store.version + 10}")
     assert (code, body["reason"]) == (504, "Timeout")
     assert body["details"]["causes"][0]["reason"] == "ResourceVersionTooLarge"
 
 
-async def test_selectors(call: Call) -> None:
+async def test_selectors(api_call: Call) -> None:
     path = "/api/v1/pods?labelSelector=app%3Dzk&fieldSelector=spec.nodeName%3Dnode-2"
-    assert names((await call("GET", path))[1]) == ["zk-1"]
-    code, body = await call("GET", f"{PODS}?fieldSelector=spec.hostIP%3D1")
+    assert item_names((await api_call("GET", path))[1]) == ["zk-1"]
+    code, body = await api_call("GET", f"{PODS}?fieldSelector=spec.hostIP%3D1")
     assert (code, body["message"]) == (400, "field label not supported: spec.hostIP")
-    code, body = await call("GET", f"{PODS}?labelSelector=%3D%3D")
+    code, body = await api_call("GET", f"{PODS}?labelSelector=%3D%3D")
     assert (code, body["reason"]) == (400, "BadRequest")
 
 
-async def test_a_table(call: Call, store: ObjectStore) -> None:
+async def test_table_response(api_call: Call, store: ObjectStore) -> None:
     store.modify("nodes", "", "node-1", lambda node: node["spec"].update(unschedulable=True))
-    _, table = await call("GET", "/api/v1/nodes", Accept=TABLE)
+    _, table = await api_call("GET", "/api/v1/nodes", Accept=ACCEPT_TABLE)
     assert table["kind"] == "Table"
     assert [column["name"] for column in table["columnDefinitions"]][:2] == ["Name", "Status"]
     assert table["rows"][0]["cells"][:3] == ["node-1", "Ready,SchedulingDisabled", "<none>"]
     assert table["rows"][0]["object"]["kind"] == "PartialObjectMetadata"
-    _, single = await call("GET", f"{PODS}/zk-0?includeObject=Object", Accept=TABLE)
+    _, single = await api_call("GET", f"{PODS}/zk-0?includeObject=Object", Accept=ACCEPT_TABLE)
     assert single["rows"][0]["cells"][:4] == ["zk-0", "1/1", "Running", "0"]
     assert single["rows"][0]["object"]["kind"] == "Pod"
 
 
-async def test_metadata_only(call: Call) -> None:
+async def test_partial_object_metadata_list(api_call: Call) -> None:
     accept = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"
-    _, body = await call("GET", PODS, Accept=accept)
+    _, body = await api_call("GET", PODS, Accept=accept)
     assert body["kind"] == "PartialObjectMetadataList"
     assert set(body["items"][0]) == {"kind", "apiVersion", "metadata"}
 
 
-async def test_create_update_conflict_delete(call: Call) -> None:
-    code, made = await call("POST", SETS, stateful_set() | {"status": {"replicas": 9}})
-    assert (code, made["status"]["replicas"]) == (201, 0)
-    code, again = await call("POST", SETS, stateful_set())
-    assert (code, again["reason"]) == (409, "AlreadyExists")
-    assert again["details"] == {"name": "zk", "group": "apps", "kind": "statefulsets"}
-    changed = made | {"spec": made["spec"] | {"replicas": 5}}
-    code, updated = await call("PUT", f"{SETS}/zk", changed)
+async def test_create_update_conflict_delete(api_call: Call) -> None:
+    code, created = await api_call("POST", STATEFUL_SETS, make_stateful_set() | {"status": {"replicas": 9}})
+    assert (code, created["status"]["replicas"]) == (201, 0)
+    code, duplicate = await api_call("POST", STATEFUL_SETS, make_stateful_set())
+    assert (code, duplicate["reason"]) == (409, "AlreadyExists")
+    assert duplicate["details"] == {"name": "zk", "group": "apps", "kind": "statefulsets"}
+    changed = created | {"spec": created["spec"] | {"replicas": 5}}
+    code, updated = await api_call("PUT", f"{STATEFUL_SETS}/zk", changed)
     assert (code, updated["metadata"]["generation"]) == (200, 2)
-    code, stale = await call("PUT", f"{SETS}/zk", changed | {"spec": made["spec"] | {"replicas": 6}})
+    code, stale = await api_call("PUT", f"{STATEFUL_SETS}/zk", changed | {"spec": created["spec"] | {"replicas": 6}})
     assert (code, stale["reason"]) == (409, "Conflict")
-    code, gone = await call("DELETE", f"{SETS}/zk")
-    assert (code, gone["status"], gone["details"]["uid"]) == (200, "Success", made["metadata"]["uid"])
+    code, deleted = await api_call("DELETE", f"{STATEFUL_SETS}/zk")
+    assert (code, deleted["status"], deleted["details"]["uid"]) == (200, "Success", created["metadata"]["uid"])
 
 
-async def test_a_body_that_does_not_fit_the_url(call: Call) -> None:
-    code, body = await call("POST", SETS, stateful_set() | {"kind": "Deployment"})
+async def test_body_must_match_kind_and_namespace_of_url(api_call: Call) -> None:
+    code, body = await api_call("POST", STATEFUL_SETS, make_stateful_set() | {"kind": "Deployment"})
     assert (code, body["reason"]) == (400, "BadRequest")
-    other = stateful_set()
+    other = make_stateful_set()
     other["metadata"]["namespace"] = "kube-system"
-    code, body = await call("POST", SETS, other)
+    code, body = await api_call("POST", STATEFUL_SETS, other)
     assert (code, body["message"]) == (
         400,
         "the namespace of the provided object does not match the namespace sent on the request",
@@ -213,10 +215,10 @@ async def test_a_body_that_does_not_fit_the_url(call: Call) -> None:
 
 
 @pytest.mark.parametrize(("field", "value"), [("spec", "x"), ("metadata", []), ("status", 1)])
-async def test_a_part_of_the_wrong_shape(
-    http: aiohttp.ClientSession, call: Call, store: ObjectStore, field: str, value: Any
+async def test_top_level_field_of_wrong_type_is_bad_request(
+    http: aiohttp.ClientSession, api_call: Call, store: ObjectStore, field: str, value: Any
 ) -> None:
-    code, body = await call("POST", SETS, stateful_set() | {field: value})
+    code, body = await api_call("POST", STATEFUL_SETS, make_stateful_set() | {field: value})
     assert (code, body["reason"]) == (400, "BadRequest")
     before = store.version
     headers = {"Content-Type": "application/merge-patch+json"}
@@ -225,21 +227,21 @@ async def test_a_part_of_the_wrong_shape(
     assert store.version == before
 
 
-async def test_namespaces_that_stay(call: Call) -> None:
-    code, body = await call("DELETE", "/api/v1/namespaces/default")
+async def test_default_namespace_cannot_be_deleted(api_call: Call) -> None:
+    code, body = await api_call("DELETE", "/api/v1/namespaces/default")
     assert (code, body["message"]) == (403, 'namespaces "default" is forbidden: this namespace may not be deleted')
 
 
-async def test_an_invalid_object(call: Call) -> None:
-    code, body = await call("POST", SETS, stateful_set("Not_A_Name"))
+async def test_invalid_name_returns_422(api_call: Call) -> None:
+    code, body = await api_call("POST", STATEFUL_SETS, make_stateful_set("Not_A_Name"))
     assert (code, body["reason"]) == (422, "Invalid")
     assert body["message"].startswith('StatefulSet.apps "Not_A_Name" is invalid: metadata.name: Invalid value')
     assert body["details"]["causes"][0]["field"] == "metadata.name"
 
 
-async def test_cordon_as_kubectl_sends_it(http: aiohttp.ClientSession, store: ObjectStore) -> None:
+async def test_strategic_merge_patch_cordons_and_taints_node(http: aiohttp.ClientSession, store: ObjectStore) -> None:
     async def patch(body: str) -> Object:
-        headers = {"Content-Type": STRATEGIC}
+        headers = {"Content-Type": STRATEGIC_MERGE_PATCH}
         async with http.patch("/api/v1/nodes/node-1", data=body, headers=headers) as reply:
             assert reply.status == 200
             return (await reply.json())["spec"]
@@ -248,13 +250,13 @@ async def test_cordon_as_kubectl_sends_it(http: aiohttp.ClientSession, store: Ob
     assert "unschedulable" not in await patch('{"spec":{"unschedulable":null}}')
     taint = '{"spec":{"taints":[{"key":"a","effect":"NoSchedule"}]}}'
     await patch(taint)
-    # Taints are a list without keys: replaced as a whole.
-    assert [one["key"] for one in (await patch(taint.replace('"a"', '"b"')))["taints"]] == ["b"]
+    # The taints list has no merge key, so it is replaced as a whole.
+    assert [entry["key"] for entry in (await patch(taint.replace('"a"', '"b"')))["taints"]] == ["b"]
 
 
-async def test_patches_of_other_kinds(http: aiohttp.ClientSession) -> None:
-    async def patch(media: str, body: str) -> tuple[int, Object]:
-        async with http.patch(f"{PODS}/zk-0", data=body, headers={"Content-Type": media}) as reply:
+async def test_merge_patch_json_patch_and_unsupported_patch_type(http: aiohttp.ClientSession) -> None:
+    async def patch(content_type: str, body: str) -> tuple[int, Object]:
+        async with http.patch(f"{PODS}/zk-0", data=body, headers={"Content-Type": content_type}) as reply:
             return reply.status, await reply.json()
 
     code, pod = await patch("application/merge-patch+json", '{"metadata":{"labels":{"app":null,"x":"y"}}}')
@@ -262,13 +264,13 @@ async def test_patches_of_other_kinds(http: aiohttp.ClientSession) -> None:
     operation = '[{"op":"test","path":"/metadata/labels/x","value":"y"},{"op":"remove","path":"/metadata/labels/x"}]'
     code, pod = await patch("application/json-patch+json", operation)
     assert (code, pod["metadata"]["labels"]) == (200, {})
-    code, refused = await patch("application/json-patch+json", operation)
-    assert (code, refused["reason"]) == (422, "Invalid")
-    code, refused = await patch("text/plain", "{}")
-    assert (code, refused["reason"]) == (415, "UnsupportedMediaType")
+    code, status = await patch("application/json-patch+json", operation)
+    assert (code, status["reason"]) == (422, "Invalid")
+    code, status = await patch("text/plain", "{}")
+    assert (code, status["reason"]) == (415, "UnsupportedMediaType")
 
 
-async def test_apply_makes_or_merges(http: aiohttp.ClientSession) -> None:
+async def test_apply_creates_or_merges(http: aiohttp.ClientSession) -> None:
     path = "/api/v1/namespaces/default/configmaps/cm?fieldManager=test"
     headers = {"Content-Type": "application/apply-patch+yaml"}
     body = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: cm}\ndata: {a: '1'}\n"
@@ -278,104 +280,106 @@ async def test_apply_makes_or_merges(http: aiohttp.ClientSession) -> None:
         assert (reply.status, (await reply.json())["data"]) == (200, {"a": "2"})
 
 
-async def test_a_lease_is_renewed_only_by_who_has_read_it(call: Call) -> None:
+async def test_lease_update_with_stale_version_conflicts(api_call: Call) -> None:
     path = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
     body = {"kind": "Lease", "metadata": {"name": "run"}, "spec": {"holderIdentity": "a"}}
-    code, lease = await call("POST", path, body)
+    code, lease = await api_call("POST", path, body)
     assert code == 201
-    mine = lease | {"spec": {"holderIdentity": "a", "renewTime": "2026-01-01T00:00:00.000000Z"}}
-    theirs = lease | {"spec": {"holderIdentity": "b"}}
-    assert (await call("PUT", f"{path}/run", mine))[0] == 200
-    code, refused = await call("PUT", f"{path}/run", theirs)
-    assert (code, refused["reason"]) == (409, "Conflict")
+    renewal = lease | {"spec": {"holderIdentity": "a", "renewTime": "2026-01-01T00:00:00.000000Z"}}
+    takeover = lease | {"spec": {"holderIdentity": "b"}}
+    assert (await api_call("PUT", f"{path}/run", renewal))[0] == 200
+    code, status = await api_call("PUT", f"{path}/run", takeover)
+    assert (code, status["reason"]) == (409, "Conflict")
 
 
-async def test_a_pod_s_deletion_answers_with_the_pod(call: Call, store: ObjectStore) -> None:
+async def test_pod_deletion_checks_options_and_returns_pod(api_call: Call, store: ObjectStore) -> None:
     uid = store.get("pods", "default", "zk-0")["metadata"]["uid"]
-    code, refused = await call("DELETE", f"{PODS}/zk-0", {"preconditions": {"uid": "other"}})
-    assert (code, refused["reason"]) == (409, "Conflict")
-    code, pod = await call("DELETE", f"{PODS}/zk-0", {"preconditions": {"uid": uid}, "gracePeriodSeconds": 5})
+    code, status = await api_call("DELETE", f"{PODS}/zk-0", {"preconditions": {"uid": "other"}})
+    assert (code, status["reason"]) == (409, "Conflict")
+    code, pod = await api_call("DELETE", f"{PODS}/zk-0", {"preconditions": {"uid": uid}, "gracePeriodSeconds": 5})
     assert (code, pod["kind"], pod["metadata"]["deletionGracePeriodSeconds"]) == (200, "Pod", 5)
-    code, refused = await call("DELETE", f"{PODS}/zk-0?propagationPolicy=Sideways")
-    assert (code, refused["reason"]) == (422, "Invalid")
+    code, status = await api_call("DELETE", f"{PODS}/zk-0?propagationPolicy=Sideways")
+    assert (code, status["reason"]) == (422, "Invalid")
 
 
-async def test_delete_collection(call: Call, store: ObjectStore) -> None:
-    code, body = await call("DELETE", f"{PODS}?fieldSelector=spec.nodeName%3Dnode-1&gracePeriodSeconds=0")
-    assert (code, names(body)) == (200, ["zk-0"])
+async def test_delete_collection(api_call: Call, store: ObjectStore) -> None:
+    code, body = await api_call("DELETE", f"{PODS}?fieldSelector=spec.nodeName%3Dnode-1&gracePeriodSeconds=0")
+    assert (code, item_names(body)) == (200, ["zk-0"])
     assert len(store.list("pods")[0]) == 2
 
 
-async def test_scale(call: Call, http: aiohttp.ClientSession) -> None:
-    await call("POST", SETS, stateful_set())
-    _, scale = await call("GET", f"{SETS}/zk/scale")
+async def test_scale(api_call: Call, http: aiohttp.ClientSession) -> None:
+    await api_call("POST", STATEFUL_SETS, make_stateful_set())
+    _, scale = await api_call("GET", f"{STATEFUL_SETS}/zk/scale")
     assert (scale["kind"], scale["spec"]["replicas"], scale["status"]["selector"]) == ("Scale", 3, "app=zk")
-    code, scale = await call("PUT", f"{SETS}/zk/scale", scale | {"spec": {"replicas": 5}})
+    code, scale = await api_call("PUT", f"{STATEFUL_SETS}/zk/scale", scale | {"spec": {"replicas": 5}})
     assert (code, scale["spec"]["replicas"]) == (200, 5)
     headers = {"Content-Type": "application/merge-patch+json"}
-    async with http.patch(f"{SETS}/zk/scale", data='{"spec":{"replicas":4}}', headers=headers) as reply:
+    async with http.patch(f"{STATEFUL_SETS}/zk/scale", data='{"spec":{"replicas":4}}', headers=headers) as reply:
         assert (await reply.json())["spec"]["replicas"] == 4
-    assert (await call("GET", f"{SETS}/zk"))[1]["spec"]["replicas"] == 4
+    assert (await api_call("GET", f"{STATEFUL_SETS}/zk"))[1]["spec"]["replicas"] == 4
 
 
-async def test_reviews_tell_what_is_denied(call: Call, server: ApiServer) -> None:
+async def test_access_reviews_reflect_denied_permissions(api_call: Call, server: ApiServer) -> None:
     path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
-    async def may(verb: str, resource: str, subresource: str = "") -> bool:
-        wanted = {"verb": verb, "resource": resource, "subresource": subresource, "namespace": "default"}
-        code, body = await call("POST", path, {"spec": {"resourceAttributes": wanted}})
+    async def is_allowed(verb: str, resource: str, subresource: str = "") -> bool:
+        attributes = {"verb": verb, "resource": resource, "subresource": subresource, "namespace": "default"}
+        code, body = await api_call("POST", path, {"spec": {"resourceAttributes": attributes}})
         assert code == 201
         return body["status"]["allowed"]
 
-    assert await may("create", "pods", "eviction")
+    assert await is_allowed("create", "pods", "eviction")
     server.deny("create", "pods/eviction")
     server.deny("*", "nodes")
-    assert not await may("create", "pods", "eviction")
-    assert not await may("patch", "nodes")
-    assert await may("delete", "pods")
-    code, body = await call("GET", "/api/v1/nodes/node-1")
+    assert not await is_allowed("create", "pods", "eviction")
+    assert not await is_allowed("patch", "nodes")
+    assert await is_allowed("delete", "pods")
+    code, body = await api_call("GET", "/api/v1/nodes/node-1")
     assert code == 403
     assert body["message"] == (
         'nodes "node-1" is forbidden: User "zktui-demo" cannot get resource "nodes" in API group "" at the '
         "cluster scope"
     )
-    code, body = await call("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", {})
+    code, body = await api_call("POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", {})
     assert body["status"]["userInfo"]["username"] == "zktui-demo"
 
 
-async def test_a_server_in_trouble(call: Call, server: ApiServer) -> None:
-    async def trouble(info: RequestInfo, request: web.Request) -> None:
+async def test_request_hook_can_fail_or_abort_request(api_call: Call, server: ApiServer) -> None:
+    async def inject_failure(info: RequestInfo, request: web.Request) -> None:
         if info.resource.plural == "nodes":
             raise ApiError(503, "ServiceUnavailable", "apiserver is shutting down")
         assert request.transport is not None
         request.transport.abort()
 
-    server.request_hooks.append(trouble)
-    assert (await call("GET", "/api/v1/nodes"))[0] == 503
+    server.request_hooks.append(inject_failure)
+    assert (await api_call("GET", "/api/v1/nodes"))[0] == 503
     with pytest.raises(aiohttp.ClientConnectionError):
-        await call("GET", PODS)
+        await api_call("GET", PODS)
     server.request_hooks.clear()
-    assert (await call("GET", PODS))[0] == 200
+    assert (await api_call("GET", PODS))[0] == 200
 
 
-async def test_an_audit_hears_what_was_carried_out_and_a_reply_can_get_lost(call: Call, server: ApiServer) -> None:
-    heard: list[tuple[str, str, int]] = []
+async def test_response_hook_sees_results_and_can_drop_response(api_call: Call, server: ApiServer) -> None:
+    responses: list[tuple[str, str, int]] = []
 
-    async def overhear(info: RequestInfo, request: web.Request, code: int) -> None:
-        heard.append((info.verb, info.name, code))
+    async def record_and_drop_create(info: RequestInfo, request: web.Request, code: int) -> None:
+        responses.append((info.verb, info.name, code))
         if info.verb == "create":
             assert request.transport is not None
             request.transport.abort()
 
-    server.response_hooks.append(overhear)
+    server.response_hooks.append(record_and_drop_create)
     with pytest.raises(aiohttp.ClientConnectionError):
-        await call("POST", "/api/v1/namespaces", {"metadata": {"name": "lost"}})
-    assert (await call("GET", "/api/v1/namespaces/lost"))[0] == 200, "its reply was lost, and it was carried out"
-    assert (await call("GET", "/api/v1/namespaces/never"))[0] == 404
-    assert heard == [("create", "", 201), ("get", "lost", 200), ("get", "never", 404)]
+        await api_call("POST", "/api/v1/namespaces", {"metadata": {"name": "lost"}})
+    assert (await api_call("GET", "/api/v1/namespaces/lost"))[0] == 200, "its reply was lost, and it was carried out"
+    assert (await api_call("GET", "/api/v1/namespaces/never"))[0] == 404
+    assert responses == [("create", "", 201), ("get", "lost", 200), ("get", "never", 404)]
 
 
-async def test_two_servers_side_by_side_and_stopping_twice(server: ApiServer, store: ObjectStore, runtime: Any) -> None:
+async def test_second_server_is_independent_and_stop_is_idempotent(
+    server: ApiServer, store: ObjectStore, runtime: Any
+) -> None:
     other = ApiServer(store, runtime)
     await other.start()
     assert other.url != server.url
@@ -387,10 +391,10 @@ async def test_two_servers_side_by_side_and_stopping_twice(server: ApiServer, st
         await asyncio.open_connection("127.0.0.1", int(url.rpartition(":")[2]))
 
 
-async def test_stop_closes_a_connection_that_is_in_its_tls_handshake(server: ApiServer, call: Call) -> None:
+async def test_stop_closes_connection_during_tls_handshake(server: ApiServer, api_call: Call) -> None:
     reader, writer = await asyncio.open_connection("127.0.0.1", int(server.url.rpartition(":")[2]))
     try:
-        await call("GET", "/version")  # connections are accepted in order, so the first one is accepted by now
+        await api_call("GET", "/version")  # connections are accepted in order, so the first one is accepted by now
         await server.stop()
         assert await asyncio.wait_for(reader.read(), 5) == b""
     finally:

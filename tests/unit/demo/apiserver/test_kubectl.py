@@ -1,4 +1,4 @@
-"""The real kubectl against the rehearsal server; skipped where there is none."""
+"""Tests of the real kubectl against the demo API server. They are skipped if kubectl is not installed."""
 
 from __future__ import annotations
 
@@ -12,16 +12,16 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.scenarios.cluster import kubectl_program
+from tests.scenarios.cluster import find_kubectl
 from zktui.demo.cluster import CLIENT_SIDE_APPLY_MANAGER, load_manifest, with_last_applied
 from zktui.demo.storage.field_manager import FieldManager
 from zktui.demo.storage.store import ObjectStore
 
-KUBECTL = kubectl_program()
+KUBECTL = find_kubectl()
 pytestmark = pytest.mark.skipif(KUBECTL is None, reason="kubectl is not on the PATH, and not built yet (make e2e)")
 
 Kubectl = Callable[..., Coroutine[Any, Any, str]]
-SET = """
+STATEFUL_SET_YAML = """
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: zk}
@@ -37,15 +37,15 @@ spec:
 
 @pytest.fixture
 def kubectl(kubeconfig: Path, tmp_path: Path) -> Kubectl:
-    """``await kubectl(*args, code=0, stdin="")``: what it printed, both streams, once it ended with ``code``."""
+    """Provide `await kubectl(*args, code=0, stdin="")`, which checks the exit code and returns stdout and stderr."""
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig)}
 
-    async def kubectl(*args: str, code: int = 0, stdin: str = "", **variables: str) -> str:
+    async def kubectl(*args: str, code: int = 0, stdin: str = "", **extra_env: str) -> str:
         assert KUBECTL is not None
         process = await asyncio.create_subprocess_exec(
             KUBECTL,
             *args,
-            env=environment | variables,
+            env=environment | extra_env,
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.STDOUT,
@@ -62,42 +62,42 @@ def kubectl(kubeconfig: Path, tmp_path: Path) -> Kubectl:
     return kubectl
 
 
-def rows(output: str) -> list[list[str]]:
+def parse_rows(output: str) -> list[list[str]]:
     return [line.split() for line in output.splitlines()]
 
 
 async def test_get(kubectl: Kubectl) -> None:
-    header, first, *_ = rows(await kubectl("get", "pods", "-o", "wide"))
+    header, first, *_ = parse_rows(await kubectl("get", "pods", "-o", "wide"))
     assert header[:7] == ["NAME", "READY", "STATUS", "RESTARTS", "AGE", "IP", "NODE"]
     assert first[:4] == ["zk-0", "1/1", "Running", "0"]
     assert first[5:7] == ["127.0.0.1", "node-1"]
     pod = json.loads(await kubectl("get", "pod", "zk-1", "-o", "json"))
     assert pod["spec"]["nodeName"] == "node-2"
-    budget = rows(await kubectl("get", "pdb", "zk-pdb"))[1]
+    budget = parse_rows(await kubectl("get", "pdb", "zk-pdb"))[1]
     assert budget[:4] == ["zk-pdb", "N/A", "1", "1"]
     assert "zk-2" in await kubectl("get", "pods", "-A", "-l", "app=zk", "--chunk-size=1")
 
 
-async def test_get_what_is_not_there(kubectl: Kubectl) -> None:
+async def test_get_missing_pod(kubectl: Kubectl) -> None:
     output = await kubectl("get", "pod", "zk-9", code=1)
     assert output.strip() == 'Error from server (NotFound): pods "zk-9" not found'
 
 
-async def test_watching(kubectl: Kubectl, store: ObjectStore) -> None:
-    watching = asyncio.create_task(kubectl("get", "pods", "-w", "-o", "name", "--request-timeout=3s"))
+async def test_get_watch(kubectl: Kubectl, store: ObjectStore) -> None:
+    watch_task = asyncio.create_task(kubectl("get", "pods", "-w", "-o", "name", "--request-timeout=3s"))
     async with asyncio.timeout(DEADLINE):
-        # The watch is there once a change made now and then has been printed: the output is read at the end.
+        # The output is only read at the end, so keep changing the pod until the watch times out.
         number = 0
-        while not watching.done():
+        while not watch_task.done():
             number += 1
             label = {"n": str(number)}
             store.modify("pods", "default", "zk-1", lambda pod, new=label: pod["metadata"]["labels"].update(new))
-            await asyncio.wait({watching}, timeout=0.1)
-    assert watching.result().count("pod/zk-1") > 2
+            await asyncio.wait({watch_task}, timeout=0.1)
+    assert watch_task.result().count("pod/zk-1") > 2
 
 
 @pytest.mark.parametrize(
-    ("kind", "name", "words"),
+    ("kind", "name", "fragments"),
     [
         ("pod", "zk-0", ["Node:", "node-1", "State:", "Running", "QoS Class:", "BestEffort"]),
         ("node", "node-1", ["Unschedulable:", "Non-terminated Pods:", "zk-0"]),
@@ -105,17 +105,17 @@ async def test_watching(kubectl: Kubectl, store: ObjectStore) -> None:
         ("sts", "zk", ["Update Strategy:", "RollingUpdate", "zookeeper:3.9"]),
     ],
 )
-async def test_describe(kubectl: Kubectl, kind: str, name: str, words: list[str]) -> None:
+async def test_describe(kubectl: Kubectl, kind: str, name: str, fragments: list[str]) -> None:
     if kind == "sts":
-        await kubectl("apply", "-f", "-", stdin=SET)
+        await kubectl("apply", "-f", "-", stdin=STATEFUL_SET_YAML)
     output = await kubectl("describe", kind, name)
-    assert [word for word in words if word not in output] == []
+    assert [fragment for fragment in fragments if fragment not in output] == []
 
 
 async def test_apply_twice_and_scale(kubectl: Kubectl, store: ObjectStore) -> None:
-    assert await kubectl("apply", "-f", "-", stdin=SET) == "statefulset.apps/zk created\n"
-    assert await kubectl("apply", "-f", "-", stdin=SET) == "statefulset.apps/zk unchanged\n"
-    changed = SET.replace("replicas: 3", "replicas: 5")
+    assert await kubectl("apply", "-f", "-", stdin=STATEFUL_SET_YAML) == "statefulset.apps/zk created\n"
+    assert await kubectl("apply", "-f", "-", stdin=STATEFUL_SET_YAML) == "statefulset.apps/zk unchanged\n"
+    changed = STATEFUL_SET_YAML.replace("replicas: 3", "replicas: 5")
     assert await kubectl("apply", "-f", "-", stdin=changed) == "statefulset.apps/zk configured\n"
     assert store.get("statefulsets.apps", "default", "zk")["spec"]["replicas"] == 5
     assert await kubectl("scale", "sts", "zk", "--replicas=3") == "statefulset.apps/zk scaled\n"
@@ -125,7 +125,7 @@ async def test_apply_twice_and_scale(kubectl: Kubectl, store: ObjectStore) -> No
 
 
 async def test_edit(kubectl: Kubectl, store: ObjectStore) -> None:
-    await kubectl("apply", "-f", "-", stdin=SET)
+    await kubectl("apply", "-f", "-", stdin=STATEFUL_SET_YAML)
     edited = await kubectl("edit", "sts", "zk", KUBE_EDITOR="sed -i s/replicas:.3/replicas:\\ 4/")
     assert edited == "statefulset.apps/zk edited\n"
     assert store.get("statefulsets.apps", "default", "zk")["spec"]["replicas"] == 4
@@ -133,8 +133,8 @@ async def test_edit(kubectl: Kubectl, store: ObjectStore) -> None:
     assert "Edit cancelled" in cancelled
 
 
-async def test_delete_and_leave_its_pods(kubectl: Kubectl, store: ObjectStore) -> None:
-    await kubectl("apply", "-f", "-", stdin=SET)
+async def test_delete_with_cascade_orphan_keeps_pods(kubectl: Kubectl, store: ObjectStore) -> None:
+    await kubectl("apply", "-f", "-", stdin=STATEFUL_SET_YAML)
     owner = store.get("statefulsets.apps", "default", "zk")
     reference = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "zk", "uid": owner["metadata"]["uid"]}
     store.modify("pods", "default", "zk-0", lambda pod: pod["metadata"].update(ownerReferences=[reference]))
@@ -145,23 +145,23 @@ async def test_delete_and_leave_its_pods(kubectl: Kubectl, store: ObjectStore) -
     )
 
 
-async def test_apply_of_a_list(kubectl: Kubectl) -> None:
-    """For want of a kind List on any server kubectl asks for OpenAPI v2."""
-    maps = [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}} for name in ("a", "b")]
-    listed = json.dumps({"apiVersion": "v1", "kind": "List", "items": maps})
-    assert await kubectl("apply", "-f", "-", stdin=listed) == "configmap/a created\nconfigmap/b created\n"
-    assert await kubectl("apply", "-f", "-", stdin=listed) == "configmap/a unchanged\nconfigmap/b unchanged\n"
+async def test_apply_list(kubectl: Kubectl) -> None:
+    """No server has a kind List, so kubectl falls back to OpenAPI v2."""
+    config_maps = [{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}} for name in ("a", "b")]
+    manifest = json.dumps({"apiVersion": "v1", "kind": "List", "items": config_maps})
+    assert await kubectl("apply", "-f", "-", stdin=manifest) == "configmap/a created\nconfigmap/b created\n"
+    assert await kubectl("apply", "-f", "-", stdin=manifest) == "configmap/a unchanged\nconfigmap/b unchanged\n"
 
 
-async def test_applying_what_the_cluster_began_with_changes_nothing(kubectl: Kubectl, store: ObjectStore) -> None:
-    scripts = next(one for one in load_manifest() if one["kind"] == "ConfigMap")
+async def test_reapplying_initial_manifest_changes_nothing(kubectl: Kubectl, store: ObjectStore) -> None:
+    scripts = next(obj for obj in load_manifest() if obj["kind"] == "ConfigMap")
     store.create("configmaps", with_last_applied(scripts), manager=FieldManager(CLIENT_SIDE_APPLY_MANAGER))
     assert await kubectl("apply", "-f", "-", stdin=json.dumps(scripts)) == "configmap/zk-scripts unchanged\n"
 
 
-async def test_a_deployment_is_created_by_command(kubectl: Kubectl, store: ObjectStore) -> None:
-    words = ("--image=pause", "--replicas=2", "--port=80", "--", "sleep", "9")
-    assert await kubectl("create", "deployment", "x", *words) == "deployment.apps/x created\n"  # in protobuf
+async def test_create_deployment(kubectl: Kubectl, store: ObjectStore) -> None:
+    args = ("--image=pause", "--replicas=2", "--port=80", "--", "sleep", "9")
+    assert await kubectl("create", "deployment", "x", *args) == "deployment.apps/x created\n"  # in protobuf
     spec = store.get("deployments.apps", "default", "x")["spec"]
     (container,) = spec["template"]["spec"]["containers"]
     assert (spec["replicas"], spec["selector"]) == (2, {"matchLabels": {"app": "x"}})
@@ -169,11 +169,11 @@ async def test_a_deployment_is_created_by_command(kubectl: Kubectl, store: Objec
     assert container["ports"] == [{"containerPort": 80, "protocol": "TCP"}]
 
 
-async def test_what_the_server_does_not_do_is_told(kubectl: Kubectl) -> None:
-    refused = await kubectl("create", "role", "x", "--verb=get", "--resource=pods", code=1)
-    assert "the server could not find the requested resource" in refused
-    refused = await kubectl("get", "pods", "--as=bob", code=1)
-    assert refused.startswith('Error from server (Forbidden): users "bob" is forbidden: User "zktui-demo" cannot imper')
+async def test_unsupported_features_are_reported(kubectl: Kubectl) -> None:
+    output = await kubectl("create", "role", "x", "--verb=get", "--resource=pods", code=1)
+    assert "the server could not find the requested resource" in output
+    output = await kubectl("get", "pods", "--as=bob", code=1)
+    assert output.startswith('Error from server (Forbidden): users "bob" is forbidden: User "zktui-demo" cannot imper')
 
 
 async def test_explain(kubectl: Kubectl) -> None:
@@ -184,36 +184,43 @@ async def test_explain(kubectl: Kubectl) -> None:
     assert 'error: field "nonsense" does not exist' in await kubectl("explain", "pdb.spec.nonsense", code=1)
 
 
-async def test_what_kubectl_has_validated(kubectl: Kubectl) -> None:
-    nonsense = SET.replace("replicas: 3", "replicas: 3\n  nonsense: 1")
-    output = await kubectl("apply", "-f", "-", stdin=nonsense, code=1)
+async def test_field_validation(kubectl: Kubectl) -> None:
+    invalid_manifest = STATEFUL_SET_YAML.replace("replicas: 3", "replicas: 3\n  nonsense: 1")
+    output = await kubectl("apply", "-f", "-", stdin=invalid_manifest, code=1)
     assert 'strict decoding error: unknown field "spec.nonsense"' in output
-    assert "created" in await kubectl("apply", "--validate=warn", "-f", "-", stdin=nonsense)
-    wrong = await kubectl("apply", "-f", "-", stdin=SET.replace("replicas: 3", "replicas: three"), code=1)
-    assert "cannot unmarshal string into Go struct field StatefulSetSpec.spec.replicas of type int32" in wrong
+    assert "created" in await kubectl("apply", "--validate=warn", "-f", "-", stdin=invalid_manifest)
+    type_error = await kubectl(
+        "apply", "-f", "-", stdin=STATEFUL_SET_YAML.replace("replicas: 3", "replicas: three"), code=1
+    )
+    assert "cannot unmarshal string into Go struct field StatefulSetSpec.spec.replicas of type int32" in type_error
 
 
 async def test_server_side_apply_and_diff(kubectl: Kubectl) -> None:
     apply = ("apply", "--server-side", "-f", "-")
-    assert await kubectl(*apply, stdin=SET) == "statefulset.apps/zk serverside-applied\n"
-    assert await kubectl("diff", "--server-side", "-f", "-", stdin=SET) == ""
+    assert await kubectl(*apply, stdin=STATEFUL_SET_YAML) == "statefulset.apps/zk serverside-applied\n"
+    assert await kubectl("diff", "--server-side", "-f", "-", stdin=STATEFUL_SET_YAML) == ""
     await kubectl("scale", "sts", "zk", "--replicas=5")
-    refused = await kubectl(*apply, stdin=SET, code=1)
-    assert 'conflict with "kubectl" with subresource "scale" using apps/v1: .spec.replicas' in refused
-    shown = await kubectl("diff", "--server-side", "--force-conflicts", "-f", "-", stdin=SET, code=1)
-    assert {"-  replicas: 5", "+  replicas: 3"} <= set(shown.splitlines())
-    assert await kubectl(*apply, "--force-conflicts", stdin=SET) == "statefulset.apps/zk serverside-applied\n"
-    # From kubectl's own side to the server's and on.
-    other = SET.replace("name: zk}", "name: zoo}")
+    output = await kubectl(*apply, stdin=STATEFUL_SET_YAML, code=1)
+    assert 'conflict with "kubectl" with subresource "scale" using apps/v1: .spec.replicas' in output
+    diff = await kubectl("diff", "--server-side", "--force-conflicts", "-f", "-", stdin=STATEFUL_SET_YAML, code=1)
+    assert {"-  replicas: 5", "+  replicas: 3"} <= set(diff.splitlines())
+    assert (
+        await kubectl(*apply, "--force-conflicts", stdin=STATEFUL_SET_YAML)
+        == "statefulset.apps/zk serverside-applied\n"
+    )
+    # Migrate an object from client-side to server-side apply, and then change it.
+    other = STATEFUL_SET_YAML.replace("name: zk}", "name: zoo}")
     await kubectl("apply", "-f", "-", stdin=other)
     await kubectl(*apply, stdin=other)
     changed = other.replace("replicas: 3", "replicas: 4")
     assert await kubectl(*apply, stdin=changed) == "statefulset.apps/zoo serverside-applied\n"
 
 
-async def test_the_tutorial_s_patch(kubectl: Kubectl, store: ObjectStore) -> None:
+async def test_json_patch_from_tutorial(kubectl: Kubectl, store: ObjectStore) -> None:
     resources = '{name: zookeeper, image: "zookeeper:3.9", resources: {requests: {cpu: "0.5"}}}'
-    await kubectl("apply", "-f", "-", stdin=SET.replace('{name: zookeeper, image: "zookeeper:3.9"}', resources))
+    await kubectl(
+        "apply", "-f", "-", stdin=STATEFUL_SET_YAML.replace('{name: zookeeper, image: "zookeeper:3.9"}', resources)
+    )
     path = "/spec/template/spec/containers/0/resources/requests/cpu"
     patch = json.dumps([{"op": "replace", "path": path, "value": "0.3"}])
     assert await kubectl("patch", "sts", "zk", "--type=json", f"-p={patch}") == "statefulset.apps/zk patched\n"
@@ -223,8 +230,8 @@ async def test_the_tutorial_s_patch(kubectl: Kubectl, store: ObjectStore) -> Non
 
 async def test_logs(kubectl: Kubectl, runtime: Any) -> None:
     assert await kubectl("logs", "zk-0", "--tail=2") == "line 98\nline 99\n"
-    runtime.more.put_nowait(b"more\n")
-    runtime.more.put_nowait(None)
+    runtime.follow_chunks.put_nowait(b"more\n")
+    runtime.follow_chunks.put_nowait(None)
     assert await kubectl("logs", "-f", "--tail=1", "zk-0") == "line 99\nmore\n"
 
 
@@ -234,34 +241,34 @@ async def test_exec(kubectl: Kubectl) -> None:
     assert "command terminated with exit code 3" in await kubectl("exec", "zk-0", "--", "both", code=3)
 
 
-OLD_WAYS = {"KUBECTL_REMOTE_COMMAND_WEBSOCKETS": "false", "KUBECTL_PORT_FORWARD_WEBSOCKETS": "false"}
-"""kubectl then speaks SPDY on the bare connection."""
+SPDY_ENV = {"KUBECTL_REMOTE_COMMAND_WEBSOCKETS": "false", "KUBECTL_PORT_FORWARD_WEBSOCKETS": "false"}
+"""The environment that makes kubectl use plain SPDY without a WebSocket."""
 
 
 async def test_exec_over_spdy(kubectl: Kubectl) -> None:
-    assert await kubectl("exec", "zk-0", "--", "echo", "a", "b", **OLD_WAYS) == "a b\n"
-    typed = "typed " * 20_000
-    assert await kubectl("exec", "-i", "zk-0", "--", "cat", stdin=typed, **OLD_WAYS) == typed
-    both = await kubectl("exec", "zk-0", "--", "both", code=3, **OLD_WAYS)
-    assert {"out", "err", "command terminated with exit code 3"} == set(both.splitlines())
+    assert await kubectl("exec", "zk-0", "--", "echo", "a", "b", **SPDY_ENV) == "a b\n"
+    stdin = "typed " * 20_000
+    assert await kubectl("exec", "-i", "zk-0", "--", "cat", stdin=stdin, **SPDY_ENV) == stdin
+    output = await kubectl("exec", "zk-0", "--", "both", code=3, **SPDY_ENV)
+    assert {"out", "err", "command terminated with exit code 3"} == set(output.splitlines())
 
 
-@pytest.mark.parametrize("ways", [{}, OLD_WAYS], ids=["within-a-websocket", "bare"])
-async def test_port_forward(kubeconfig: Path, tmp_path: Path, ways: dict[str, str]) -> None:
+@pytest.mark.parametrize("protocol_env", [{}, SPDY_ENV], ids=["within-a-websocket", "bare"])
+async def test_port_forward(kubeconfig: Path, tmp_path: Path, protocol_env: dict[str, str]) -> None:
     assert KUBECTL is not None
 
-    async def answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def echo_upper(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.write((await reader.read()).upper())
         writer.close()
 
-    echo = await asyncio.start_server(answer, "127.0.0.1", 0)
-    port = echo.sockets[0].getsockname()[1]
-    closed = await asyncio.start_server(answer, "127.0.0.1", 0)
-    nobody = closed.sockets[0].getsockname()[1]
-    closed.close()
-    environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig), **ways}
+    echo_server = await asyncio.start_server(echo_upper, "127.0.0.1", 0)
+    port = echo_server.sockets[0].getsockname()[1]
+    closed_server = await asyncio.start_server(echo_upper, "127.0.0.1", 0)
+    closed_port = closed_server.sockets[0].getsockname()[1]
+    closed_server.close()
+    environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig), **protocol_env}
     process = await asyncio.create_subprocess_exec(
-        *(KUBECTL, "port-forward", "--address=127.0.0.1", "pod/zk-0", f":{port}", f":{nobody}"),
+        *(KUBECTL, "port-forward", "--address=127.0.0.1", "pod/zk-0", f":{port}", f":{closed_port}"),
         env=environment,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
@@ -271,38 +278,38 @@ async def test_port_forward(kubeconfig: Path, tmp_path: Path, ways: dict[str, st
     try:
         async with asyncio.timeout(DEADLINE):
             lines = [(await process.stdout.readline()).decode() for _ in range(2)]
-            local, dead = [int(line.split(" -> ")[0].rpartition(":")[2]) for line in lines]
-            said = b"hello " * 50_000
+            local_port, local_closed_port = [int(line.split(" -> ")[0].rpartition(":")[2]) for line in lines]
+            payload = b"hello " * 50_000
             for _ in range(2):
-                reader, writer = await asyncio.open_connection("127.0.0.1", local)
-                writer.write(said)
+                reader, writer = await asyncio.open_connection("127.0.0.1", local_port)
+                writer.write(payload)
                 writer.write_eof()
-                assert await reader.read() == said.upper()
+                assert await reader.read() == payload.upper()
                 writer.close()
-            reader, writer = await asyncio.open_connection("127.0.0.1", dead)
+            reader, writer = await asyncio.open_connection("127.0.0.1", local_closed_port)
             assert await reader.read() == b""
             writer.close()
-            told = (await process.stderr.readline()).decode()
-            assert "an error occurred forwarding" in told.lower()
-            assert f"dial tcp4 127.0.0.1:{nobody}: connect: connection refused" in told
+            error_line = (await process.stderr.readline()).decode()
+            assert "an error occurred forwarding" in error_line.lower()
+            assert f"dial tcp4 127.0.0.1:{closed_port}: connect: connection refused" in error_line
     finally:
         if process.returncode is None:
             process.terminate()
         await process.communicate()
-        echo.close()
+        echo_server.close()
 
 
 async def test_cordon_and_uncordon(kubectl: Kubectl) -> None:
     assert await kubectl("cordon", "node-1") == "node/node-1 cordoned\n"
-    assert rows(await kubectl("get", "node", "node-1"))[1][1] == "Ready,SchedulingDisabled"
+    assert parse_rows(await kubectl("get", "node", "node-1"))[1][1] == "Ready,SchedulingDisabled"
     assert await kubectl("uncordon", "node-1") == "node/node-1 uncordoned\n"
-    assert rows(await kubectl("get", "node", "node-1"))[1][1] == "Ready"
+    assert parse_rows(await kubectl("get", "node", "node-1"))[1][1] == "Ready"
 
 
-async def kubelet(store: ObjectStore) -> None:
-    """Remove dying pods, as a kubelet whose containers end at once."""
+async def run_fake_kubelet(store: ObjectStore) -> None:
+    """Remove terminating pods, like a kubelet whose containers exit immediately."""
     changed = asyncio.Event()
-    leave = store.add_listener(lambda _type, _resource, _obj: changed.set())
+    remove_listener = store.add_listener(lambda _type, _resource, _obj: changed.set())
     try:
         while True:
             changed.clear()
@@ -311,16 +318,16 @@ async def kubelet(store: ObjectStore) -> None:
                     store.finish_deletion("pods", "default", pod["metadata"]["name"], pod["metadata"]["uid"])
             await changed.wait()
     finally:
-        leave()
+        remove_listener()
 
 
 async def test_drain(kubectl: Kubectl, store: ObjectStore) -> None:
-    removing = asyncio.create_task(kubelet(store))
+    kubelet_task = asyncio.create_task(run_fake_kubelet(store))
     try:
         output = await kubectl("drain", "node-1", "--force", "--timeout=20s")
         assert "pod/zk-0 evicted" in output
         assert output.endswith("node/node-1 drained\n")
-        # That spent the budget; no controller gives it back here.
+        # That used up the PDB's disruptions, and no controller runs here to restore them.
         output = await kubectl("drain", "node-2", "--force", "--timeout=2s", code=1)
         assert "Cannot evict pod as it would violate the pod's disruption budget." in output
         assert store.find("pods", "default", "zk-1") is not None
@@ -328,14 +335,14 @@ async def test_drain(kubectl: Kubectl, store: ObjectStore) -> None:
         assert "pod/zk-1 deleted" in output
         assert (await kubectl("delete", "pod", "zk-2")).startswith('pod "zk-2" deleted')
     finally:
-        removing.cancel()
+        kubelet_task.cancel()
     assert store.list("pods")[0] == []
 
 
-async def test_questions_about_oneself(kubectl: Kubectl, server: Any) -> None:
-    question = ("auth", "can-i", "create", "pods", "--subresource=eviction")
-    assert "yes" in await kubectl(*question)
+async def test_auth_can_i_and_whoami(kubectl: Kubectl, server: Any) -> None:
+    can_i_args = ("auth", "can-i", "create", "pods", "--subresource=eviction")
+    assert "yes" in await kubectl(*can_i_args)
     server.deny("create", "pods/eviction")
-    assert "no" in await kubectl(*question, code=1)
+    assert "no" in await kubectl(*can_i_args, code=1)
     assert "zktui-demo" in await kubectl("auth", "whoami")
     assert await kubectl("create", "namespace", "other") == "namespace/other created\n"

@@ -1,4 +1,4 @@
-"""Columns of ``kubectl get``: the words for a pod's state, ages, selectors."""
+"""Tests of the `kubectl get` columns: pod status, ages and selectors."""
 
 from __future__ import annotations
 
@@ -13,10 +13,10 @@ from zktui.demo.storage.quantity import format_duration
 from zktui.demo.storage.resources import RESOURCES
 from zktui.demo.storage.store import ObjectStore
 
-DELETED = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
+DELETING_METADATA = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
 
 
-def pod(phase: str = "Running", metadata: Any = None, reason: str = "", **state: Any) -> dict[str, Any]:
+def make_pod(phase: str = "Running", metadata: Any = None, reason: str = "", **state: Any) -> dict[str, Any]:
     status: dict[str, Any] = {"phase": phase}
     if reason:
         status["reason"] = reason
@@ -26,41 +26,41 @@ def pod(phase: str = "Running", metadata: Any = None, reason: str = "", **state:
 
 
 @pytest.mark.parametrize(
-    ("given", "words"),
+    ("pod", "expected"),
     [
-        (pod("Pending"), "Pending"),
-        (pod("Pending", waiting={"reason": "ContainerCreating"}), "ContainerCreating"),
-        (pod(running={}), "Running"),
-        (pod(waiting={"reason": "CrashLoopBackOff"}), "CrashLoopBackOff"),
-        (pod(terminated={"reason": "Error", "exitCode": 1}), "Error"),
-        (pod(terminated={"exitCode": 137}), "ExitCode:137"),
-        (pod(terminated={"signal": 9}), "Signal:9"),
-        (pod("Failed", reason="Evicted"), "Evicted"),
-        (pod(metadata=DELETED, running={}), "Terminating"),
-        (pod("Failed", metadata=DELETED, terminated={"reason": "Error"}), "Error"),
-        (pod(metadata=DELETED, reason="NodeLost"), "Unknown"),
+        (make_pod("Pending"), "Pending"),
+        (make_pod("Pending", waiting={"reason": "ContainerCreating"}), "ContainerCreating"),
+        (make_pod(running={}), "Running"),
+        (make_pod(waiting={"reason": "CrashLoopBackOff"}), "CrashLoopBackOff"),
+        (make_pod(terminated={"reason": "Error", "exitCode": 1}), "Error"),
+        (make_pod(terminated={"exitCode": 137}), "ExitCode:137"),
+        (make_pod(terminated={"signal": 9}), "Signal:9"),
+        (make_pod("Failed", reason="Evicted"), "Evicted"),
+        (make_pod(metadata=DELETING_METADATA, running={}), "Terminating"),
+        (make_pod("Failed", metadata=DELETING_METADATA, terminated={"reason": "Error"}), "Error"),
+        (make_pod(metadata=DELETING_METADATA, reason="NodeLost"), "Unknown"),
     ],
 )
-def test_pod_status(given: dict[str, Any], words: str) -> None:
-    assert format_pod_status(given) == words
+def test_pod_status(pod: dict[str, Any], expected: str) -> None:
+    assert format_pod_status(pod) == expected
 
 
-def test_init_containers_come_first() -> None:
-    given = pod("Pending", waiting={"reason": "PodInitializing"})
-    given["spec"]["initContainers"] = [{}, {}]
-    given["status"]["initContainerStatuses"] = [{"state": {"terminated": {"exitCode": 0}}}, {"state": {"running": {}}}]
-    assert format_pod_status(given) == "Init:1/2"
+def test_init_container_status_takes_precedence() -> None:
+    pod = make_pod("Pending", waiting={"reason": "PodInitializing"})
+    pod["spec"]["initContainers"] = [{}, {}]
+    pod["status"]["initContainerStatuses"] = [{"state": {"terminated": {"exitCode": 0}}}, {"state": {"running": {}}}]
+    assert format_pod_status(pod) == "Init:1/2"
 
 
-def test_restarts_tell_when() -> None:
-    ended = (datetime.now(UTC) - timedelta(seconds=42)).strftime("%Y-%m-%dT%H:%M:%SZ")
-    given = pod(running={})
-    given["status"]["containerStatuses"][0].update(restartCount=2, lastState={"terminated": {"finishedAt": ended}})
-    assert format_pod_restarts(given) in ("2 (42s ago)", "2 (43s ago)")
+def test_restarts_column_shows_time_since_last_restart() -> None:
+    finished_at = (datetime.now(UTC) - timedelta(seconds=42)).strftime("%Y-%m-%dT%H:%M:%SZ")
+    pod = make_pod(running={})
+    pod["status"]["containerStatuses"][0].update(restartCount=2, lastState={"terminated": {"finishedAt": finished_at}})
+    assert format_pod_restarts(pod) in ("2 (42s ago)", "2 (43s ago)")
 
 
 @pytest.mark.parametrize(
-    ("seconds", "words"),
+    ("seconds", "expected"),
     [
         (0, "0s"),
         (119, "119s"),
@@ -76,12 +76,12 @@ def test_restarts_tell_when() -> None:
         (-5, "<invalid>"),
     ],
 )
-def test_human_duration(seconds: float, words: str) -> None:
-    assert format_duration(seconds) == words
+def test_format_duration(seconds: float, expected: str) -> None:
+    assert format_duration(seconds) == expected
 
 
 @pytest.mark.parametrize(
-    ("selector", "words"),
+    ("selector", "expected"),
     [
         ({"matchLabels": {"b": "2", "a": "1"}}, "a=1,b=2"),
         ({"app": "zk"}, "app=zk"),
@@ -89,19 +89,21 @@ def test_human_duration(seconds: float, words: str) -> None:
         ({"matchExpressions": [{"key": "a", "operator": "In", "values": ["1", "2"]}]}, "a in (1,2)"),
     ],
 )
-def test_selector_text(selector: dict[str, Any], words: str) -> None:
-    assert format_selector(selector) == words
+def test_format_selector(selector: dict[str, Any], expected: str) -> None:
+    assert format_selector(selector) == expected
 
 
-@pytest.mark.parametrize("resource", [entry for entry in RESOURCES if "list" in entry.verbs], ids=lambda one: one.key)
-def test_every_resource_has_a_table_for_the_barest_object(resource: Any) -> None:
-    bare: dict[str, Any] = {"metadata": {"name": "x", "resourceVersion": "1"}, "status": {"phase": "Bound"}}
-    made = build_table(resource, [bare], {"resourceVersion": "1"})
-    assert len(made["rows"][0]["cells"]) == len(made["columnDefinitions"])
-    assert "x" in made["rows"][0]["cells"]
+@pytest.mark.parametrize(
+    "resource", [resource for resource in RESOURCES if "list" in resource.verbs], ids=lambda resource: resource.key
+)
+def test_every_resource_builds_table_for_minimal_object(resource: Any) -> None:
+    minimal: dict[str, Any] = {"metadata": {"name": "x", "resourceVersion": "1"}, "status": {"phase": "Bound"}}
+    table = build_table(resource, [minimal], {"resourceVersion": "1"})
+    assert len(table["rows"][0]["cells"]) == len(table["columnDefinitions"])
+    assert "x" in table["rows"][0]["cells"]
 
 
-def test_the_columns_of_a_budget(store: ObjectStore) -> None:
+def test_pdb_columns(store: ObjectStore) -> None:
     columns = [(name, cell) for name, _, cell in COLUMNS["poddisruptionbudgets.policy"]]
     budget = store.get("poddisruptionbudgets.policy", "default", "zk-pdb")
     cells = {name: cell(budget) for name, cell in columns}

@@ -1,4 +1,4 @@
-"""The embedded server answers what a real one answered: the same requests, compared with the recorded replies."""
+"""Tests that replay recorded requests against the demo API server and compare the responses with a real server's."""
 
 from __future__ import annotations
 
@@ -13,11 +13,11 @@ import aiohttp
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.demo.apiserver.vector_differences import ALLOWED, left, used
+from tests.unit.demo.apiserver.vector_differences import ALLOWED_DIFFERENCES, find_unexpected, find_used_allowances
 from tests.unit.demo.conftest import create_client_context
 from tests.vectors import catalogue
-from tests.vectors.client import play
-from tests.vectors.compare import differences
+from tests.vectors.client import run_case
+from tests.vectors.compare import find_differences
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.controllers.nodes import register_node
 from zktui.demo.kubelet.container_runner import KubeletDeps
@@ -31,21 +31,23 @@ from zktui.demo.storage.store import ObjectStore
 
 
 class EmbeddedServer:
-    """The embedded API server as :class:`tests.vectors.client.Server`: no controllers, as when it was recorded."""
+    """An adapter of the demo API server for `tests.vectors.client`. As in the recording, no controllers run."""
 
     def __init__(self, api: ApiServer, store: ObjectStore) -> None:
         self._api, self._store = api, store
-        trust = create_client_context(api.certificate)
-        token = {"Authorization": f"Bearer {api.token}"}
-        self.session = aiohttp.ClientSession(api.url, connector=aiohttp.TCPConnector(ssl=trust), headers=token)
-        self.nobody = aiohttp.ClientSession(api.url, connector=aiohttp.TCPConnector(ssl=trust))
+        ssl_context = create_client_context(api.certificate)
+        auth_headers = {"Authorization": f"Bearer {api.token}"}
+        self.session = aiohttp.ClientSession(
+            api.url, connector=aiohttp.TCPConnector(ssl=ssl_context), headers=auth_headers
+        )
+        self.anonymous_session = aiohttp.ClientSession(api.url, connector=aiohttp.TCPConnector(ssl=ssl_context))
 
     async def close(self) -> None:
         await self.session.close()
-        await self.nobody.close()
+        await self.anonymous_session.close()
 
     @contextmanager
-    def denied(self, verb: str, resource: str) -> Generator[dict[str, str]]:
+    def deny(self, verb: str, resource: str) -> Generator[dict[str, str]]:
         self._api.deny(verb, resource)
         yield {}
         self._api.allow(verb, resource)
@@ -53,14 +55,14 @@ class EmbeddedServer:
     async def compact(self) -> None:
         self._store.history.compact()
 
-    async def kubelet_ready(self) -> None:
+    async def wait_for_kubelet(self) -> None:
         self._store.get("nodes", "", "node-1")
 
 
 @pytest.fixture
-async def embedded(runtime: PodRuntime) -> AsyncIterator[EmbeddedServer]:
+async def embedded_server(runtime: PodRuntime) -> AsyncIterator[EmbeddedServer]:
     store = ObjectStore()
-    # A real server makes these itself.
+    # A real server creates these namespaces itself.
     for name in ("default", "kube-system", "kube-public", "kube-node-lease"):
         store.create("namespaces", {"metadata": {"name": name}})
     api = ApiServer(store, runtime, bookmark_seconds=60)
@@ -72,14 +74,14 @@ async def embedded(runtime: PodRuntime) -> AsyncIterator[EmbeddedServer]:
 
 
 @pytest.fixture
-async def with_node(tmp_path: Path) -> AsyncIterator[EmbeddedServer]:
-    """A server with one node and its kubelet, whose containers are real processes."""
-    store, network, guard = ObjectStore(), ClusterNetwork(tmp_path / "run"), ProcessSupervisor()
+async def server_with_node(tmp_path: Path) -> AsyncIterator[EmbeddedServer]:
+    """Provide a server with one node and its kubelet, whose containers are real processes."""
+    store, network, supervisor = ObjectStore(), ClusterNetwork(tmp_path / "run"), ProcessSupervisor()
     for name in ("default", "kube-node-lease"):
         store.create("namespaces", {"metadata": {"name": name}})
     register_node(store, network, 1, "v1")
     distribution = ZooKeeperDistribution(Path("/bin/false"), "", "3.9.4")
-    kubelet = Kubelet(KubeletDeps(store, EventRecorder(store), network, guard, distribution, tmp_path))
+    kubelet = Kubelet(KubeletDeps(store, EventRecorder(store), network, supervisor, distribution, tmp_path))
     kubelet.start()
     api = ApiServer(store, kubelet)
     await api.start()
@@ -88,42 +90,42 @@ async def with_node(tmp_path: Path) -> AsyncIterator[EmbeddedServer]:
     await server.close()
     await api.stop()
     await kubelet.stop()
-    await guard.close()
+    await supervisor.close()
     network.close()
 
 
-@pytest.mark.parametrize("case", [name for name in catalogue.CASES if name not in catalogue.ON_NODES])
-async def test_the_embedded_server_answers_as_a_real_one(embedded: EmbeddedServer, case: str) -> None:
-    await same(embedded, case)
+@pytest.mark.parametrize("case", [name for name in catalogue.CASES if name not in catalogue.NODE_CASES])
+async def test_api_server_matches_recording(embedded_server: EmbeddedServer, case: str) -> None:
+    await assert_matches_recording(embedded_server, case)
 
 
-@pytest.mark.parametrize("case", list(catalogue.ON_NODES))
-async def test_the_embedded_kubelet_answers_as_a_real_one(with_node: EmbeddedServer, case: str) -> None:
-    await same(with_node, case)
+@pytest.mark.parametrize("case", list(catalogue.NODE_CASES))
+async def test_kubelet_matches_recording(server_with_node: EmbeddedServer, case: str) -> None:
+    await assert_matches_recording(server_with_node, case)
 
 
-def test_the_comparison_sees_what_differs() -> None:
-    real = catalogue.load("eviction-closed")
+def test_comparison_detects_differences() -> None:
+    real = catalogue.load_exchanges("eviction-closed")
 
-    def seen(change: Callable[[Any], object]) -> list[str]:
-        other = copy.deepcopy(real)
-        change(other[0]["reply"])
-        return [found.path for found in differences(real, other, "eviction-closed")]
+    def diff_paths(mutate: Callable[[Any], object]) -> list[str]:
+        mutated = copy.deepcopy(real)
+        mutate(mutated[0]["reply"])
+        return [difference.path for difference in find_differences(real, mutated, "eviction-closed")]
 
-    assert seen(lambda reply: None) == []
-    assert seen(lambda reply: reply.update(status=409)) == ["status"]
-    assert seen(lambda reply: reply["headers"].update({"Retry-After": "0"})) == ["headers.Retry-After"]
-    assert seen(lambda reply: reply["body"].update(code=429.0)) == ["body.code"]
-    assert seen(lambda reply: reply["body"].pop("details")) == ["body.details"]
-    assert seen(lambda reply: reply["body"]["details"]["causes"].append({})) == ["body.details.causes.length"]
+    assert diff_paths(lambda reply: None) == []
+    assert diff_paths(lambda reply: reply.update(status=409)) == ["status"]
+    assert diff_paths(lambda reply: reply["headers"].update({"Retry-After": "0"})) == ["headers.Retry-After"]
+    assert diff_paths(lambda reply: reply["body"].update(code=429.0)) == ["body.code"]
+    assert diff_paths(lambda reply: reply["body"].pop("details")) == ["body.details"]
+    assert diff_paths(lambda reply: reply["body"]["details"]["causes"].append({})) == ["body.details.causes.length"]
     cause = "body.details.causes[0].message"
-    assert seen(lambda reply: reply["body"]["details"]["causes"][0].update(message="x")) == [cause]
+    assert diff_paths(lambda reply: reply["body"]["details"]["causes"][0].update(message="x")) == [cause]
 
 
-async def same(server: EmbeddedServer, case: str) -> None:
+async def assert_matches_recording(server: EmbeddedServer, case: str) -> None:
     async with asyncio.timeout(2 * DEADLINE):
-        exchanges = await play(server, case, catalogue.CASES[case])
-    found = differences(catalogue.load(case), exchanges, case)
-    assert not left(found), "\n".join(map(str, left(found)))
-    needless = {one for one in ALLOWED if one.case == case} - used(found)
-    assert not needless, f"these differences are no more: {needless}"
+        exchanges = await run_case(server, case, catalogue.CASES[case])
+    diffs = find_differences(catalogue.load_exchanges(case), exchanges, case)
+    assert not find_unexpected(diffs), "\n".join(map(str, find_unexpected(diffs)))
+    unused = {allowance for allowance in ALLOWED_DIFFERENCES if allowance.case == case} - find_used_allowances(diffs)
+    assert not unused, f"these differences are no more: {unused}"

@@ -1,4 +1,4 @@
-"""Budgets, endpoints, claims, nodes and garbage."""
+"""Tests of the controllers for PDBs, endpoints, PVCs, nodes and garbage collection."""
 
 from __future__ import annotations
 
@@ -28,10 +28,10 @@ BUDGETS = "poddisruptionbudgets.policy"
 
 @pytest.fixture
 def store() -> ObjectStore:
-    made = ObjectStore()
+    store = ObjectStore()
     for name in ("default", "kube-node-lease"):
-        made.create("namespaces", {"metadata": {"name": name}})
-    return made
+        store.create("namespaces", {"metadata": {"name": name}})
+    return store
 
 
 @pytest.fixture
@@ -39,13 +39,13 @@ def events(store: ObjectStore) -> EventRecorder:
     return EventRecorder(store)
 
 
-def stateful_set(store: ObjectStore, replicas: int = 3) -> dict[str, Any]:
+def create_stateful_set(store: ObjectStore, replicas: int = 3) -> dict[str, Any]:
     template = {"metadata": {"labels": {"app": "zk"}}, "spec": {"containers": [{"name": "c", "image": "zk:1"}]}}
     spec = {"replicas": replicas, "selector": {"matchLabels": {"app": "zk"}}, "template": template}
     return store.create("statefulsets.apps", {"metadata": {"name": "zk"}, "spec": spec})
 
 
-def pod(
+def create_pod(
     store: ObjectStore, name: str, *, ready: bool = True, owner: dict[str, Any] | None = None, ip: str = ""
 ) -> None:
     if store.find("nodes", "", "node-1") is None:
@@ -66,20 +66,20 @@ def pod(
     store.create("pods", {"metadata": metadata, "spec": spec, "status": status})
 
 
-def budget(store: ObjectStore, **spec: Any) -> None:
+def create_pdb(store: ObjectStore, **spec: Any) -> None:
     body = {"selector": {"matchLabels": {"app": "zk"}}, **spec}
     store.create(BUDGETS, {"metadata": {"name": "zk-pdb"}, "spec": body})
 
 
-def figures(store: ObjectStore) -> tuple[int, int, int, int]:
-    """(expected, desired, healthy, allowed)"""
+def get_pdb_counts(store: ObjectStore) -> tuple[int, int, int, int]:
+    """Return the PDB's expected, desired and healthy pod counts, and its allowed disruptions."""
     status = store.get(BUDGETS, "default", "zk-pdb")["status"]
     assert status["observedGeneration"] == store.get(BUDGETS, "default", "zk-pdb")["metadata"]["generation"]
     names = ("expectedPods", "desiredHealthy", "currentHealthy", "disruptionsAllowed")
     return tuple(status[name] for name in names)  # type: ignore[return-value] # four names above
 
 
-# -- budgets -----------------------------------------------------------------------------------------------
+# -- PDBs --
 
 
 @pytest.mark.parametrize(
@@ -96,90 +96,86 @@ def figures(store: ObjectStore) -> tuple[int, int, int, int]:
         ({"minAvailable": "67%"}, 0, (3, 3, 3, 0)),
     ],
 )
-def test_the_budgets_arithmetic(
+def test_pdb_status_counts(
     store: ObjectStore, events: EventRecorder, spec: dict[str, Any], unready: int, expected: tuple[int, ...]
 ):
-    owner = stateful_set(store)
+    owner = create_stateful_set(store)
     for number in range(3):
-        pod(store, f"zk-{number}", ready=number >= unready, owner=owner)
-    budget(store, **spec)
+        create_pod(store, f"zk-{number}", ready=number >= unready, owner=owner)
+    create_pdb(store, **spec)
     DisruptionController(store, events).reconcile()
-    assert figures(store) == expected
+    assert get_pdb_counts(store) == expected
 
 
-def test_max_unavailable_counts_from_the_scale_and_not_from_the_pods_there_are(
-    store: ObjectStore, events: EventRecorder
-):
-    owner = stateful_set(store)
-    pod(store, "zk-0", owner=owner)
-    pod(store, "zk-1", owner=owner)
-    budget(store, maxUnavailable=1)
+def test_max_unavailable_uses_scale_not_existing_pod_count(store: ObjectStore, events: EventRecorder):
+    owner = create_stateful_set(store)
+    create_pod(store, "zk-0", owner=owner)
+    create_pod(store, "zk-1", owner=owner)
+    create_pdb(store, maxUnavailable=1)
     DisruptionController(store, events).reconcile()
-    assert figures(store) == (3, 2, 2, 0)
+    assert get_pdb_counts(store) == (3, 2, 2, 0)
 
 
-def test_a_leaving_pod_is_not_healthy(store: ObjectStore, events: EventRecorder):
-    owner = stateful_set(store)
+def test_terminating_pod_is_not_healthy(store: ObjectStore, events: EventRecorder):
+    owner = create_stateful_set(store)
     for number in range(3):
-        pod(store, f"zk-{number}", owner=owner)
-    budget(store, maxUnavailable=1)
+        create_pod(store, f"zk-{number}", owner=owner)
+    create_pdb(store, maxUnavailable=1)
     store.delete("pods", "default", "zk-1")
     DisruptionController(store, events).reconcile()
-    assert figures(store) == (3, 2, 2, 0)
+    assert get_pdb_counts(store) == (3, 2, 2, 0)
 
 
-def test_an_allowed_eviction_counts_until_its_pod_leaves_or_two_minutes_are_over(
-    store: ObjectStore, events: EventRecorder
-):
-    owner = stateful_set(store)
+def test_disrupted_pod_counts_until_deleted_or_two_minutes_pass(store: ObjectStore, events: EventRecorder):
+    owner = create_stateful_set(store)
     for number in range(3):
-        pod(store, f"zk-{number}", owner=owner)
-    budget(store, maxUnavailable=1)
+        create_pod(store, f"zk-{number}", owner=owner)
+    create_pdb(store, maxUnavailable=1)
     controller = DisruptionController(store, events)
 
     def disrupt(seconds_ago: float) -> None:
-        stamp = (datetime.now(UTC) - timedelta(seconds=seconds_ago)).strftime("%Y-%m-%dT%H:%M:%SZ")
-        change = {"disruptedPods": {"zk-2": stamp}}
+        timestamp = (datetime.now(UTC) - timedelta(seconds=seconds_ago)).strftime("%Y-%m-%dT%H:%M:%SZ")
+        change = {"disruptedPods": {"zk-2": timestamp}}
         store.modify(BUDGETS, "default", "zk-pdb", lambda obj: obj["status"].update(change), status=True)
 
     disrupt(5)
-    again = controller.reconcile()
-    assert figures(store) == (3, 2, 2, 0)
-    assert again is not None and 110 < again <= 116
+    requeue_after = controller.reconcile()
+    assert get_pdb_counts(store) == (3, 2, 2, 0)
+    assert requeue_after is not None and 110 < requeue_after <= 116
     disrupt(121)
     assert controller.reconcile() is None
-    assert figures(store) == (3, 2, 3, 1)
+    assert get_pdb_counts(store) == (3, 2, 3, 1)
     assert "disruptedPods" not in store.get(BUDGETS, "default", "zk-pdb")["status"]
     assert store.list("events", field_selector="reason=NotDeleted")[0]
     disrupt(5)
     store.delete("pods", "default", "zk-2")
     controller.reconcile()
     assert "disruptedPods" not in store.get(BUDGETS, "default", "zk-pdb")["status"]
-    assert figures(store) == (3, 2, 2, 0)
+    assert get_pdb_counts(store) == (3, 2, 2, 0)
 
 
-def test_a_budget_over_nothing_allows_nothing(store: ObjectStore, events: EventRecorder):
-    budget(store, maxUnavailable=1)
+def test_pdb_without_pods_allows_no_disruptions(store: ObjectStore, events: EventRecorder):
+    create_pdb(store, maxUnavailable=1)
     DisruptionController(store, events).reconcile()
-    assert figures(store) == (0, 0, 0, 0)
+    assert get_pdb_counts(store) == (0, 0, 0, 0)
 
 
-def test_a_budget_whose_scale_is_unknown_allows_nothing_and_stays_behind(store: ObjectStore, events: EventRecorder):
-    pod(store, "zk-0", owner={"metadata": {"uid": "of-another-set"}})
-    budget(store, minAvailable=0)
+def test_pdb_with_unknown_scale_allows_no_disruptions_and_stays_stale(store: ObjectStore, events: EventRecorder):
+    create_pod(store, "zk-0", owner={"metadata": {"uid": "of-another-set"}})
+    create_pdb(store, minAvailable=0)
     controller = DisruptionController(store, events)
     controller.reconcile()
-    assert figures(store) == (1, 0, 1, 1)
+    assert get_pdb_counts(store) == (1, 0, 1, 1)
     spec = {"minAvailable": None, "maxUnavailable": 1}
     store.modify(BUDGETS, "default", "zk-pdb", lambda obj: obj["spec"].update(spec))
     controller.reconcile()
     controller.reconcile()
-    found = store.get(BUDGETS, "default", "zk-pdb")
-    assert (found["status"]["currentHealthy"], found["status"]["disruptionsAllowed"]) == (1, 0)
-    assert (found["metadata"]["generation"], found["status"]["observedGeneration"]) == (2, 1)
-    (said,) = found["status"]["conditions"]
-    assert (said["status"], said["reason"]) == ("False", "SyncFailed")
-    assert said["message"] == 'found no controllers for pod "zk-0"'
+    pdb = store.get(BUDGETS, "default", "zk-pdb")
+    assert (pdb["status"]["currentHealthy"], pdb["status"]["disruptionsAllowed"]) == (1, 0)
+    assert (pdb["metadata"]["generation"], pdb["status"]["observedGeneration"]) == (2, 1)
+    (condition,) = pdb["status"]["conditions"]
+    assert (condition["status"], condition["reason"]) == ("False", "SyncFailed")
+    assert condition["message"] == 'found no controllers for pod "zk-0"'
 
 
 @pytest.mark.parametrize(("value", "total", "expected"), [(2, 3, 2), ("50%", 3, 2), ("100%", 3, 3), ("1%", 3, 1)])
@@ -191,7 +187,7 @@ def test_percentages_round_up(value: Any, total: int, expected: int):
 
 
 @pytest.mark.parametrize(("publish", "names"), [(True, ["zk-0", "zk-1"]), (False, ["zk-0"])])
-def test_a_headless_service_publishes_ready_pods_or_all(
+def test_headless_service_honors_publish_not_ready_addresses(
     store: ObjectStore, events: EventRecorder, publish: bool, names: list[str]
 ):
     spec = {
@@ -201,12 +197,12 @@ def test_a_headless_service_publishes_ready_pods_or_all(
         "ports": [{"port": 2888}],
     }
     store.create("services", {"metadata": {"name": "zk-hs"}, "spec": spec})
-    pod(store, "zk-0", ip="127.9.1.2")
-    pod(store, "zk-1", ip="127.9.2.2", ready=False)
-    pod(store, "zk-2")
+    create_pod(store, "zk-0", ip="127.9.1.2")
+    create_pod(store, "zk-1", ip="127.9.2.2", ready=False)
+    create_pod(store, "zk-2")
     EndpointsController(store, events).reconcile()
-    own = {name for _, name in list_dns_records(store)} - {"zk-hs.default.svc.cluster.local"}
-    assert own == {f"{name}.zk-hs.default.svc.cluster.local" for name in names}
+    pod_records = {name for _, name in list_dns_records(store)} - {"zk-hs.default.svc.cluster.local"}
+    assert pod_records == {f"{name}.zk-hs.default.svc.cluster.local" for name in names}
     subsets = store.get("endpoints", "default", "zk-hs")["subsets"][0]
     assert [entry["hostname"] for entry in subsets["addresses"]] == names
     store.delete("pods", "default", "zk-0", grace_seconds=0)
@@ -214,7 +210,7 @@ def test_a_headless_service_publishes_ready_pods_or_all(
     assert "zk-0.zk-hs.default.svc.cluster.local" not in {name for _, name in list_dns_records(store)}
 
 
-def test_a_service_s_port_may_be_called_by_its_name_in_the_pod(store: ObjectStore, events: EventRecorder):
+def test_service_resolves_named_target_port(store: ObjectStore, events: EventRecorder):
     ports = [{"port": 80, "name": "web", "targetPort": "client"}, {"port": 81, "name": "lost", "targetPort": "nowhere"}]
     spec = {"clusterIP": "None", "selector": {"app": "zk"}, "ports": ports}
     store.create("services", {"metadata": {"name": "zk-cs"}, "spec": spec})
@@ -226,10 +222,10 @@ def test_a_service_s_port_may_be_called_by_its_name_in_the_pod(store: ObjectStor
     assert published == [{"name": "web", "port": 2181, "protocol": "TCP"}]
 
 
-# -- claims ------------------------------------------------------------------------------------------------
+# -- PVCs --
 
 
-def test_a_claim_gets_a_disk_keeps_it_while_in_use_and_takes_it_along(
+def test_pvc_is_provisioned_protected_while_in_use_and_reclaimed(
     store: ObjectStore, events: EventRecorder, tmp_path: Path
 ):
     controller = PersistentVolumeController(store, events, tmp_path)
@@ -244,12 +240,12 @@ def test_a_claim_gets_a_disk_keeps_it_while_in_use_and_takes_it_along(
     assert disk.is_dir() and disk.is_relative_to(tmp_path)
     store.delete("persistentvolumes", "", volume["metadata"]["name"])
     controller.reconcile()
-    kept = store.get("persistentvolumes", "", volume["metadata"]["name"])
-    assert "deletionTimestamp" in kept["metadata"], "it goes with its claim and not before"
+    terminating_volume = store.get("persistentvolumes", "", volume["metadata"]["name"])
+    assert "deletionTimestamp" in terminating_volume["metadata"], "it goes with its claim and not before"
     assert disk.is_dir()
-    uses = [{"name": "d", "persistentVolumeClaim": {"claimName": "datadir-zk-0"}}]
+    volumes = [{"name": "d", "persistentVolumeClaim": {"claimName": "datadir-zk-0"}}]
     containers = [{"name": "c", "image": "x:1"}]
-    store.create("pods", {"metadata": {"name": "p"}, "spec": {"containers": containers, "volumes": uses}})
+    store.create("pods", {"metadata": {"name": "p"}, "spec": {"containers": containers, "volumes": volumes}})
     store.delete("persistentvolumeclaims", "default", "datadir-zk-0")
     controller.reconcile()
     assert store.find("persistentvolumeclaims", "default", "datadir-zk-0") is not None
@@ -260,10 +256,10 @@ def test_a_claim_gets_a_disk_keeps_it_while_in_use_and_takes_it_along(
     assert not disk.exists()
 
 
-# -- nodes, garbage ----------------------------------------------------------------------------------------
+# -- nodes and garbage collection --
 
 
-def test_a_cordon_becomes_a_taint_and_its_end_takes_it_away(store: ObjectStore, events: EventRecorder, tmp_path: Path):
+def test_cordon_adds_taint_and_uncordon_removes_it(store: ObjectStore, events: EventRecorder, tmp_path: Path):
     network = ClusterNetwork(tmp_path)
     try:
         register_node(store, network, 1, "v1.37.2")
@@ -282,10 +278,10 @@ def test_a_cordon_becomes_a_taint_and_its_end_takes_it_away(store: ObjectStore, 
     assert "taints" not in store.get("nodes", "", "node-1")["spec"]
 
 
-def test_what_nobody_owns_any_more_goes_and_the_rest_stays(store: ObjectStore, events: EventRecorder):
-    owner = stateful_set(store)
-    pod(store, "owned", owner=owner)
-    pod(store, "free")
+def test_garbage_collector_deletes_only_pods_whose_owner_is_deleted(store: ObjectStore, events: EventRecorder):
+    owner = create_stateful_set(store)
+    create_pod(store, "owned", owner=owner)
+    create_pod(store, "free")
     collector = GarbageCollector(store, events)
     collector.reconcile()
     assert len(store.list("pods")[0]) == 2
@@ -295,8 +291,8 @@ def test_what_nobody_owns_any_more_goes_and_the_rest_stays(store: ObjectStore, e
     assert not get_meta(store.get("pods", "default", "free")).get("deletionTimestamp")
 
 
-def test_pods_of_a_deleted_node_go_at_once(store: ObjectStore, events: EventRecorder):
-    pod(store, "p")
+def test_pods_of_deleted_node_are_removed_immediately(store: ObjectStore, events: EventRecorder):
+    create_pod(store, "p")
     collector = GarbageCollector(store, events)
     collector.reconcile()
     assert store.find("pods", "default", "p") is not None
@@ -305,17 +301,15 @@ def test_pods_of_a_deleted_node_go_at_once(store: ObjectStore, events: EventReco
     assert store.find("pods", "default", "p") is None
 
 
-def test_a_new_owner_of_the_same_name_is_not_the_owner(store: ObjectStore, events: EventRecorder):
-    pod(store, "owned", owner=stateful_set(store))
+def test_recreated_owner_with_same_name_does_not_own_old_pods(store: ObjectStore, events: EventRecorder):
+    create_pod(store, "owned", owner=create_stateful_set(store))
     store.delete("statefulsets.apps", "default", "zk")
-    stateful_set(store)
+    create_stateful_set(store)
     GarbageCollector(store, events).reconcile()
     assert get_meta(store.get("pods", "default", "owned")).get("deletionTimestamp")
 
 
-def test_every_namespace_has_its_service_account_and_a_deleted_one_takes_its_objects_along(
-    store: ObjectStore, events: EventRecorder
-):
+def test_namespace_gets_service_account_and_its_deletion_cascades(store: ObjectStore, events: EventRecorder):
     store.create("namespaces", {"metadata": {"name": "other"}})
     store.create("configmaps", {"metadata": {"name": "c", "namespace": "other"}})
     collector = GarbageCollector(store, events)
@@ -329,39 +323,37 @@ def test_every_namespace_has_its_service_account_and_a_deleted_one_takes_its_obj
     assert store.find("namespaces", "", "other") is None
 
 
-# -- the loop, events --------------------------------------------------------------------------------------
+# -- reconcile loop and events --
 
 
-async def test_a_controller_looks_again_after_a_change_and_survives_a_refusal(
-    store: ObjectStore, events: EventRecorder
-):
-    looks: list[int] = []
-    looked = asyncio.Event()
+async def test_controller_reconciles_on_change_and_survives_api_error(store: ObjectStore, events: EventRecorder):
+    observed_counts: list[int] = []
+    reconciled = asyncio.Event()
 
-    class Watcher(Controller):
+    class ConfigMapController(Controller):
         watched_resources = frozenset({"configmaps"})
 
         def reconcile(self) -> float | None:
-            looks.append(len(self.store.list("configmaps")[0]))
-            looked.set()
-            if len(looks) == 1:
+            observed_counts.append(len(self.store.list("configmaps")[0]))
+            reconciled.set()
+            if len(observed_counts) == 1:
                 raise new_forbidden("configmaps", "c", "no")
             return None
 
-    task = asyncio.ensure_future(Watcher(store, events).run())
+    task = asyncio.ensure_future(ConfigMapController(store, events).run())
     async with asyncio.timeout(DEADLINE):
-        await looked.wait()
-        looked.clear()
+        await reconciled.wait()
+        reconciled.clear()
         store.create("configmaps", {"metadata": {"name": "c"}})
-        await looked.wait()
+        await reconciled.wait()
     task.cancel()
-    assert looks[:2] == [0, 1]
+    assert observed_counts[:2] == [0, 1]
 
 
-def test_the_same_words_are_one_event_with_a_count(store: ObjectStore, events: EventRecorder):
-    pod(store, "zk-0")
-    about = store.get("pods", "default", "zk-0")
+def test_identical_events_are_aggregated(store: ObjectStore, events: EventRecorder):
+    create_pod(store, "zk-0")
+    pod = store.get("pods", "default", "zk-0")
     for _ in range(3):
-        events.record(about, "Warning", "Unhealthy", "no", component="kubelet", host="node-1")
-    found = store.list("events", field_selector="involvedObject.name=zk-0")[0]
-    assert [entry["count"] for entry in found] == [3]
+        events.record(pod, "Warning", "Unhealthy", "no", component="kubelet", host="node-1")
+    recorded = store.list("events", field_selector="involvedObject.name=zk-0")[0]
+    assert [event["count"] for event in recorded] == [3]

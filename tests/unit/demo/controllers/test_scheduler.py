@@ -1,4 +1,4 @@
-"""Where pods go, and the scheduler's words when they can't."""
+"""Tests of pod scheduling, and of the scheduler's messages for unschedulable pods."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from zktui.demo.storage.quantity import parse_quantity
 from zktui.demo.storage.store import ObjectStore
 from zktui.demo.storage.unstructured import JsonObject, find_condition
 
-APART = {
+ANTI_AFFINITY = {
     "podAntiAffinity": {
         "requiredDuringSchedulingIgnoredDuringExecution": [
             {"labelSelector": {"matchLabels": {"app": "zk"}}, "topologyKey": "kubernetes.io/hostname"}
@@ -24,204 +24,206 @@ APART = {
 }
 
 
-class Cluster:
+class SchedulerHarness:
     def __init__(self, nodes: int = 4) -> None:
         self.store = ObjectStore()
         self.store.create("namespaces", {"metadata": {"name": "default"}})
         for number in range(1, nodes + 1):
-            self.node(f"node-{number}")
+            self.add_node(f"node-{number}")
         self.scheduler = Scheduler(self.store, EventRecorder(self.store))
 
-    def node(self, name: str) -> None:
+    def add_node(self, name: str) -> None:
         status = {"allocatable": {"cpu": "4", "memory": "4Gi", "pods": "110"}}
         labels = {"kubernetes.io/hostname": name, "disk": "ssd" if name == "node-2" else "hdd"}
         self.store.create("nodes", {"metadata": {"name": name, "labels": labels}, "spec": {}, "status": status})
 
-    def pod(self, name: str, labels: dict[str, str] | None = None, cpu: str = "0.5", **spec: Any) -> None:
+    def add_pod(self, name: str, labels: dict[str, str] | None = None, cpu: str = "0.5", **spec: Any) -> None:
         container = {"name": "c", "image": "pause:1", "resources": {"requests": {"cpu": cpu, "memory": "1Gi"}}}
         body = {"metadata": {"name": name, "labels": labels or {}}, "spec": {"containers": [container], **spec}}
         self.store.create("pods", body)
 
-    def member(self, number: int) -> None:
-        self.pod(f"zk-{number}", {"app": "zk"}, affinity=APART)
+    def add_member(self, number: int) -> None:
+        self.add_pod(f"zk-{number}", {"app": "zk"}, affinity=ANTI_AFFINITY)
 
     def cordon(self, name: str) -> None:
         self.store.modify("nodes", "", name, lambda node: node["spec"].update(unschedulable=True))
 
-    def place(self, name: str) -> str | None:
+    def schedule(self, name: str) -> str | None:
         self.scheduler.reconcile()
         return self.store.get("pods", "default", name)["spec"].get("nodeName")
 
-    def why(self, name: str) -> str:
-        found = find_condition(self.store.get("pods", "default", name), "PodScheduled")
-        assert found is not None and found["status"] == "False" and found["reason"] == "Unschedulable"
-        return found["message"]
+    def unschedulable_message(self, name: str) -> str:
+        condition = find_condition(self.store.get("pods", "default", name), "PodScheduled")
+        assert condition is not None and condition["status"] == "False" and condition["reason"] == "Unschedulable"
+        return condition["message"]
 
 
-def test_members_spread_and_leave_the_last_node_free():
-    cluster = Cluster()
+def test_members_spread_over_first_three_nodes():
+    cluster = SchedulerHarness()
     for number in range(3):
-        cluster.member(number)
-    assert [cluster.place(f"zk-{number}") for number in range(3)] == ["node-1", "node-2", "node-3"]
+        cluster.add_member(number)
+    assert [cluster.schedule(f"zk-{number}") for number in range(3)] == ["node-1", "node-2", "node-3"]
     event = cluster.store.list("events", field_selector="reason=Scheduled")[0][0]
     assert event["message"] == "Successfully assigned default/zk-0 to node-1"
 
 
-def test_pods_without_wishes_go_where_there_are_fewest():
-    cluster = Cluster(nodes=2)
-    cluster.pod("a")
-    cluster.pod("b", cpu="1")
-    assert [cluster.place(name) for name in "ab"] == ["node-1", "node-2"]
-    cluster.pod("c")
-    assert cluster.place("c") == "node-1", "as many pods on both, but less cpu in use"
+def test_unconstrained_pod_goes_to_least_loaded_node():
+    cluster = SchedulerHarness(nodes=2)
+    cluster.add_pod("a")
+    cluster.add_pod("b", cpu="1")
+    assert [cluster.schedule(name) for name in "ab"] == ["node-1", "node-2"]
+    cluster.add_pod("c")
+    assert cluster.schedule("c") == "node-1", "as many pods on both, but less cpu in use"
 
 
-def test_a_member_with_nowhere_to_go_waits_with_the_schedulers_words_and_goes_when_there_is_room():
-    cluster = Cluster()
+def test_unschedulable_member_reports_reason_and_schedules_after_uncordon():
+    cluster = SchedulerHarness()
     for number in range(3):
-        cluster.member(number)
+        cluster.add_member(number)
     cluster.scheduler.reconcile()
     cluster.cordon("node-4")
-    cluster.member(3)
-    assert cluster.place("zk-3") is None
-    assert cluster.why("zk-3") == (
+    cluster.add_member(3)
+    assert cluster.schedule("zk-3") is None
+    assert cluster.unschedulable_message("zk-3") == (
         "0/4 nodes are available: 1 node(s) were unschedulable, 3 node(s) didn't match pod anti-affinity rules. "
         "preemption: 0/4 nodes are available: 1 Preemption is not helpful for scheduling, "
         "3 No preemption victims found for incoming pod."
     )
     cluster.store.modify("nodes", "", "node-4", lambda node: node["spec"].pop("unschedulable"))
-    assert cluster.place("zk-3") == "node-4"
+    assert cluster.schedule("zk-3") == "node-4"
     scheduled = find_condition(cluster.store.get("pods", "default", "zk-3"), "PodScheduled")
     assert scheduled is not None and scheduled["status"] == "True" and "message" not in scheduled
 
 
-def test_a_failure_is_told_once_and_not_at_every_look():
-    cluster = Cluster(nodes=1)
+def test_scheduling_failure_is_recorded_once():
+    cluster = SchedulerHarness(nodes=1)
     cluster.cordon("node-1")
-    cluster.member(0)
+    cluster.add_member(0)
     cluster.scheduler.reconcile()
     version = cluster.store.version
     cluster.scheduler.reconcile()
     assert cluster.store.version == version
 
 
-def test_a_leaving_pod_holds_its_node_until_it_is_gone():
-    cluster = Cluster(nodes=1)
-    cluster.member(0)
-    assert cluster.place("zk-0") == "node-1"
+def test_terminating_pod_occupies_node_until_deleted():
+    cluster = SchedulerHarness(nodes=1)
+    cluster.add_member(0)
+    assert cluster.schedule("zk-0") == "node-1"
     cluster.store.delete("pods", "default", "zk-0")
-    cluster.member(1)
-    assert cluster.place("zk-1") is None
+    cluster.add_member(1)
+    assert cluster.schedule("zk-1") is None
     cluster.store.finish_deletion("pods", "default", "zk-0")
-    assert cluster.place("zk-1") == "node-1"
+    assert cluster.schedule("zk-1") == "node-1"
 
 
-def test_an_existing_pods_anti_affinity_counts_too():
-    cluster = Cluster(nodes=1)
-    cluster.member(0)
+def test_anti_affinity_of_existing_pod_applies():
+    cluster = SchedulerHarness(nodes=1)
+    cluster.add_member(0)
     cluster.scheduler.reconcile()
-    cluster.pod("stranger", {"app": "zk"})
-    assert cluster.place("stranger") is None
-    assert "1 node(s) didn't satisfy existing pods anti-affinity rules" in cluster.why("stranger")
+    cluster.add_pod("stranger", {"app": "zk"})
+    assert cluster.schedule("stranger") is None
+    assert "1 node(s) didn't satisfy existing pods anti-affinity rules" in cluster.unschedulable_message("stranger")
 
 
-def test_each_pod_that_runs_is_asked_once_whom_it_keeps_away_however_many_nodes(monkeypatch: pytest.MonkeyPatch):
-    """With 1,000 nodes and 10,000 pods the API server would stand still for seconds otherwise."""
-    cluster = Cluster(nodes=20)
+def test_anti_affinity_terms_are_read_once_per_pod_not_per_node(monkeypatch: pytest.MonkeyPatch):
+    """Otherwise the API server would block for seconds with 1,000 nodes and 10,000 pods."""
+    cluster = SchedulerHarness(nodes=20)
     for number in range(10):
-        cluster.pod(f"other-{number}", nodeName="node-1")
-    asked: list[str] = []
+        cluster.add_pod(f"other-{number}", nodeName="node-1")
+    queried: list[str] = []
 
-    def required(pod: JsonObject, kind: str) -> list[JsonObject]:
-        asked.append(pod["metadata"]["name"])
+    def get_required_terms(pod: JsonObject, kind: str) -> list[JsonObject]:
+        queried.append(pod["metadata"]["name"])
         return []
 
-    monkeypatch.setattr(scheduler_filters, "_get_required_terms", required)
-    cluster.pod("zk-0")
-    assert cluster.place("zk-0") == "node-10"
-    assert {asked.count(f"other-{number}") for number in range(10)} == {1}
+    monkeypatch.setattr(scheduler_filters, "_get_required_terms", get_required_terms)
+    cluster.add_pod("zk-0")
+    assert cluster.schedule("zk-0") == "node-10"
+    assert {queried.count(f"other-{number}") for number in range(10)} == {1}
 
 
-def test_requests_taints_and_selectors_are_heeded():
-    cluster = Cluster(nodes=2)
-    cluster.pod("big", cpu="5")
-    assert cluster.place("big") is None
-    assert cluster.why("big").startswith("0/2 nodes are available: 2 Insufficient cpu. ")
-    cluster.pod("picky", nodeSelector={"disk": "ssd"})
-    assert cluster.place("picky") == "node-2"
-    cluster.pod("lost", nodeSelector={"disk": "tape"})
-    assert cluster.place("lost") is None
-    assert "2 node(s) didn't match Pod's node affinity/selector" in cluster.why("lost")
+def test_scheduler_honors_requests_taints_and_selectors():
+    cluster = SchedulerHarness(nodes=2)
+    cluster.add_pod("big", cpu="5")
+    assert cluster.schedule("big") is None
+    assert cluster.unschedulable_message("big").startswith("0/2 nodes are available: 2 Insufficient cpu. ")
+    cluster.add_pod("picky", nodeSelector={"disk": "ssd"})
+    assert cluster.schedule("picky") == "node-2"
+    cluster.add_pod("lost", nodeSelector={"disk": "tape"})
+    assert cluster.schedule("lost") is None
+    assert "2 node(s) didn't match Pod's node affinity/selector" in cluster.unschedulable_message("lost")
     taint = {"key": "maintenance", "effect": "NoSchedule"}
     for name in ("node-1", "node-2"):
         cluster.store.modify("nodes", "", name, lambda node: node["spec"].update(taints=[taint]))
-    cluster.pod("shy")
-    assert cluster.place("shy") is None
-    assert "2 node(s) had untolerated taint {maintenance: }" in cluster.why("shy")
-    cluster.pod("brave", tolerations=[{"key": "maintenance", "operator": "Exists"}])
-    assert cluster.place("brave") == "node-1"
+    cluster.add_pod("shy")
+    assert cluster.schedule("shy") is None
+    assert "2 node(s) had untolerated taint {maintenance: }" in cluster.unschedulable_message("shy")
+    cluster.add_pod("brave", tolerations=[{"key": "maintenance", "operator": "Exists"}])
+    assert cluster.schedule("brave") == "node-1"
 
 
-def test_a_pod_waits_for_its_claim():
-    cluster = Cluster(nodes=1)
+def test_pod_waits_for_bound_pvc():
+    cluster = SchedulerHarness(nodes=1)
     claim = {"name": "d", "persistentVolumeClaim": {"claimName": "datadir"}}
-    cluster.pod("zk-0", volumes=[claim])
-    assert cluster.place("zk-0") is None
-    assert cluster.why("zk-0") == '0/1 nodes are available: persistentvolumeclaim "datadir" not found.'
+    cluster.add_pod("zk-0", volumes=[claim])
+    assert cluster.schedule("zk-0") is None
+    assert (
+        cluster.unschedulable_message("zk-0") == '0/1 nodes are available: persistentvolumeclaim "datadir" not found.'
+    )
     cluster.store.create("persistentvolumeclaims", {"metadata": {"name": "datadir"}, "spec": {}})
-    assert cluster.place("zk-0") is None
+    assert cluster.schedule("zk-0") is None
     cluster.store.modify(
         "persistentvolumeclaims", "default", "datadir", lambda obj: obj["status"].update(phase="Bound"), status=True
     )
-    assert cluster.place("zk-0") == "node-1"
+    assert cluster.schedule("zk-0") == "node-1"
 
 
-def on_nodes(*names: str) -> Any:
-    """A node selector for these names."""
+def make_node_selector(*names: str) -> Any:
+    """Return a node selector that matches the named nodes."""
     expression = {"key": "kubernetes.io/hostname", "operator": "In", "values": list(names)}
     return {"nodeSelectorTerms": [{"matchExpressions": [expression]}]}
 
 
-def test_a_pod_goes_where_its_volume_can_be_reached():
-    cluster = Cluster()
+def test_pod_follows_node_affinity_of_volume():
+    cluster = SchedulerHarness()
     claim = {"name": "d", "persistentVolumeClaim": {"claimName": "datadir"}}
     body = {"metadata": {"name": "datadir"}, "spec": {"volumeName": "local"}, "status": {"phase": "Bound"}}
     cluster.store.create("persistentvolumeclaims", body)
-    cluster.pod("zk-0", volumes=[claim])
-    assert cluster.place("zk-0") is None
-    assert cluster.why("zk-0") == (
+    cluster.add_pod("zk-0", volumes=[claim])
+    assert cluster.schedule("zk-0") is None
+    assert cluster.unschedulable_message("zk-0") == (
         "0/4 nodes are available: 4 node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s). "
         "preemption: 0/4 nodes are available: 4 Preemption is not helpful for scheduling."
     )
     cluster.cordon("node-3")
-    affinity = {"nodeAffinity": {"required": on_nodes("node-3")}}
+    affinity = {"nodeAffinity": {"required": make_node_selector("node-3")}}
     cluster.store.create("persistentvolumes", {"metadata": {"name": "local"}, "spec": affinity})
-    assert cluster.place("zk-0") is None
-    assert cluster.why("zk-0") == (
+    assert cluster.schedule("zk-0") is None
+    assert cluster.unschedulable_message("zk-0") == (
         "0/4 nodes are available: 1 node(s) were unschedulable, 3 node(s) didn't match PersistentVolume's node "
         "affinity. preemption: 0/4 nodes are available: 4 Preemption is not helpful for scheduling."
     )
     cluster.store.modify("nodes", "", "node-3", lambda node: node["spec"].pop("unschedulable"))
-    assert cluster.place("zk-0") == "node-3"
+    assert cluster.schedule("zk-0") == "node-3"
 
 
-TERMS: list[tuple[list[dict[str, Any]], str | None]] = [
+SELECTOR_TERM_CASES: list[tuple[list[dict[str, Any]], str | None]] = [
     ([{"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["node-4"]}]}], "node-4"),
     ([{}], None),
-    ([{}, *on_nodes("node-2")["nodeSelectorTerms"]], "node-2"),
+    ([{}, *make_node_selector("node-2")["nodeSelectorTerms"]], "node-2"),
     ([{"matchExpressions": [{"key": "disk", "operator": "Gt", "values": ["1"]}]}], None),
     ([{"matchExpressions": [{"key": "size", "operator": "Gt", "values": ["1"]}]}], "node-3"),
     ([{"matchExpressions": [{"key": "size", "operator": "Lt", "values": ["1"]}]}], None),
 ]
 
 
-@pytest.mark.parametrize(("terms", "node"), TERMS)
-def test_any_term_of_a_node_selector_is_enough_and_an_empty_one_selects_nothing(terms: Any, node: str | None):
-    cluster = Cluster()
-    cluster.store.modify("nodes", "", "node-3", lambda found: found["metadata"]["labels"].update(size="3"))
+@pytest.mark.parametrize(("terms", "node"), SELECTOR_TERM_CASES)
+def test_node_selector_terms_are_ored_and_empty_term_matches_nothing(terms: Any, node: str | None):
+    cluster = SchedulerHarness()
+    cluster.store.modify("nodes", "", "node-3", lambda obj: obj["metadata"]["labels"].update(size="3"))
     required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
-    cluster.pod("zk-0", affinity={"nodeAffinity": required})
-    assert cluster.place("zk-0") == node
+    cluster.add_pod("zk-0", affinity={"nodeAffinity": required})
+    assert cluster.schedule("zk-0") == node
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The StatefulSet controller, with pods whose readiness the test decides."""
+"""Tests of the StatefulSet controller, with pod readiness set by the test."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from zktui.demo.storage.store import ObjectStore
 from zktui.demo.storage.unstructured import get_labels, get_meta
 
 
-class Set:
-    """A set ``zk`` whose pods are bound and made ready by hand."""
+class StatefulSetHarness:
+    """A StatefulSet `zk` whose pods the test binds and marks as ready."""
 
     def __init__(self, replicas: int = 3, policy: str = "OrderedReady", **spec: Any) -> None:
         self.store = ObjectStore()
@@ -35,278 +35,281 @@ class Set:
         self.sync()
 
     def sync(self) -> list[str]:
-        """Reconcile until nothing changes; the names of the pods."""
+        """Reconcile until nothing changes, and return the pod names."""
         version = -1
         while version != self.store.version:
             version = self.store.version
             self.controller.reconcile()
         return [pod["metadata"]["name"] for pod in self.store.list("pods")[0]]
 
-    def ready(self, *numbers: int, ready: bool = True) -> list[str]:
-        condition = {"type": "Ready", "status": "True" if ready else "False"}
+    def set_ready(self, *ordinals: int, set_ready: bool = True) -> list[str]:
+        condition = {"type": "Ready", "status": "True" if set_ready else "False"}
         status = {"phase": "Running", "conditions": [condition]}
-        for number in numbers:
-            name = f"zk-{number}"
-            if not self.pod(number)["spec"].get("nodeName"):
+        for ordinal in ordinals:
+            name = f"zk-{ordinal}"
+            if not self.get_pod(ordinal)["spec"].get("nodeName"):
                 self.store.modify("pods", "default", name, lambda pod: pod["spec"].update(nodeName="node-1"))
             self.store.modify("pods", "default", name, lambda pod: pod["status"].update(status), status=True)
         return self.sync()
 
-    def pod(self, number: int) -> dict[str, Any]:
-        return self.store.get("pods", "default", f"zk-{number}")
+    def get_pod(self, ordinal: int) -> dict[str, Any]:
+        return self.store.get("pods", "default", f"zk-{ordinal}")
 
-    def leaving(self) -> list[str]:
+    def terminating_pods(self) -> list[str]:
         return [get_meta(pod)["name"] for pod in self.store.list("pods")[0] if get_meta(pod).get("deletionTimestamp")]
 
-    def gone(self, number: int) -> list[str]:
-        self.store.finish_deletion("pods", "default", f"zk-{number}")
+    def finish_deletion(self, ordinal: int) -> list[str]:
+        self.store.finish_deletion("pods", "default", f"zk-{ordinal}")
         return self.sync()
 
-    def change(self, **spec: Any) -> list[str]:
+    def update_spec(self, **spec: Any) -> list[str]:
         self.store.modify("statefulsets.apps", "default", "zk", lambda obj: obj["spec"].update(spec))
         return self.sync()
 
-    def image(self, image: str) -> list[str]:
-        template = {"metadata": {"labels": {"app": "zk"}}, "spec": {"containers": [{"name": "c", "image": image}]}}
-        return self.change(template=template)
+    def set_image(self, set_image: str) -> list[str]:
+        template = {"metadata": {"labels": {"app": "zk"}}, "spec": {"containers": [{"name": "c", "image": set_image}]}}
+        return self.update_spec(template=template)
 
     @property
     def status(self) -> dict[str, Any]:
         return self.store.get("statefulsets.apps", "default", "zk")["status"]
 
 
-def test_ordered_ready_makes_one_pod_after_the_other():
-    members = Set()
-    assert members.sync() == ["zk-0"]
-    assert members.ready(0) == ["zk-0", "zk-1"]
-    assert members.ready(1) == ["zk-0", "zk-1", "zk-2"]
-    assert members.status["readyReplicas"] == 2
-    members.ready(2)
-    assert members.status["readyReplicas"] == 3
-    assert members.status["currentRevision"] == members.status["updateRevision"]
+def test_ordered_ready_creates_pods_one_at_a_time():
+    sts = StatefulSetHarness()
+    assert sts.sync() == ["zk-0"]
+    assert sts.set_ready(0) == ["zk-0", "zk-1"]
+    assert sts.set_ready(1) == ["zk-0", "zk-1", "zk-2"]
+    assert sts.status["readyReplicas"] == 2
+    sts.set_ready(2)
+    assert sts.status["readyReplicas"] == 3
+    assert sts.status["currentRevision"] == sts.status["updateRevision"]
 
 
-def test_parallel_makes_all_at_once():
-    assert Set(policy="Parallel").sync() == ["zk-0", "zk-1", "zk-2"]
+def test_parallel_creates_all_pods_at_once():
+    assert StatefulSetHarness(policy="Parallel").sync() == ["zk-0", "zk-1", "zk-2"]
 
 
-def test_a_pod_has_its_identity_and_its_claim():
-    members = Set(policy="Parallel")
-    pod = members.pod(1)
+def test_pod_has_stable_identity_and_pvc():
+    sts = StatefulSetHarness(policy="Parallel")
+    pod = sts.get_pod(1)
     assert (pod["spec"]["hostname"], pod["spec"]["subdomain"]) == ("zk-1", "zk-hs")
     assert get_labels(pod)["statefulset.kubernetes.io/pod-name"] == "zk-1"
     assert get_labels(pod)["apps.kubernetes.io/pod-index"] == "1"
     claim = {"name": "datadir", "persistentVolumeClaim": {"claimName": "datadir-zk-1"}}
     assert claim in pod["spec"]["volumes"]
-    names = [get_meta(claim)["name"] for claim in members.store.list("persistentvolumeclaims", None, "app=zk")[0]]
+    names = [get_meta(claim)["name"] for claim in sts.store.list("persistentvolumeclaims", None, "app=zk")[0]]
     assert names == ["datadir-zk-0", "datadir-zk-1", "datadir-zk-2"]
 
 
-def test_a_deleted_pod_comes_back_with_a_new_uid_and_the_same_claim_once_it_is_gone():
-    members = Set(policy="Parallel")
-    members.ready(0, 1, 2)
-    uid, claims = get_meta(members.pod(1))["uid"], members.store.list("persistentvolumeclaims")[0]
-    members.store.delete("pods", "default", "zk-1")
-    members.sync()
-    assert get_meta(members.pod(1))["uid"] == uid, "the leaving pod keeps its name"
-    assert members.gone(1) == ["zk-0", "zk-1", "zk-2"]
-    assert get_meta(members.pod(1))["uid"] != uid
-    assert members.store.list("persistentvolumeclaims")[0] == claims
+def test_deleted_pod_is_recreated_with_new_uid_and_same_pvc():
+    sts = StatefulSetHarness(policy="Parallel")
+    sts.set_ready(0, 1, 2)
+    uid, claims = get_meta(sts.get_pod(1))["uid"], sts.store.list("persistentvolumeclaims")[0]
+    sts.store.delete("pods", "default", "zk-1")
+    sts.sync()
+    assert get_meta(sts.get_pod(1))["uid"] == uid, "the leaving pod keeps its name"
+    assert sts.finish_deletion(1) == ["zk-0", "zk-1", "zk-2"]
+    assert get_meta(sts.get_pod(1))["uid"] != uid
+    assert sts.store.list("persistentvolumeclaims")[0] == claims
 
 
-def test_under_ordered_ready_an_evicted_ordinal_waits_for_an_unready_lower_one():
-    members = Set()
-    for number in range(3):
-        members.ready(number)
-    members.ready(0, ready=False)
-    members.store.delete("pods", "default", "zk-2")
-    assert members.gone(2) == ["zk-0", "zk-1"]
-    assert members.ready(0) == ["zk-0", "zk-1", "zk-2"]
+def test_ordered_ready_recreation_waits_for_unready_lower_ordinal():
+    sts = StatefulSetHarness()
+    for ordinal in range(3):
+        sts.set_ready(ordinal)
+    sts.set_ready(0, set_ready=False)
+    sts.store.delete("pods", "default", "zk-2")
+    assert sts.finish_deletion(2) == ["zk-0", "zk-1"]
+    assert sts.set_ready(0) == ["zk-0", "zk-1", "zk-2"]
 
 
-def test_scaling_down_takes_the_highest_first():
-    members = Set()
-    for number in range(3):
-        members.ready(number)
-    members.change(replicas=1)
-    assert members.leaving() == ["zk-2"]
-    members.gone(2)
-    assert members.leaving() == ["zk-1"]
-    assert members.gone(1) == ["zk-0"]
+def test_scale_down_deletes_highest_ordinal_first():
+    sts = StatefulSetHarness()
+    for ordinal in range(3):
+        sts.set_ready(ordinal)
+    sts.update_spec(replicas=1)
+    assert sts.terminating_pods() == ["zk-2"]
+    sts.finish_deletion(2)
+    assert sts.terminating_pods() == ["zk-1"]
+    assert sts.finish_deletion(1) == ["zk-0"]
 
 
-def test_a_pod_counts_once_it_was_ready_for_long_enough():
-    members = Set(minReadySeconds=30)
-    pod = members.pod(0)
+def test_pod_is_available_after_min_ready_seconds():
+    sts = StatefulSetHarness(minReadySeconds=30)
+    pod = sts.get_pod(0)
     ready = {"type": "Ready", "status": "True", "lastTransitionTime": format_now()}
     status = {"phase": "Running", "conditions": [ready]}
-    members.store.modify("pods", "default", "zk-0", lambda pod: pod["status"].update(status), status=True)
-    assert members.sync() == ["zk-0"]
-    assert (members.status["readyReplicas"], members.status["availableReplicas"]) == (1, 0)
-    assert 0 < (members.controller.reconcile() or 0) <= 30
+    sts.store.modify("pods", "default", "zk-0", lambda pod: pod["status"].update(status), status=True)
+    assert sts.sync() == ["zk-0"]
+    assert (sts.status["readyReplicas"], sts.status["availableReplicas"]) == (1, 0)
+    assert 0 < (sts.controller.reconcile() or 0) <= 30
     ready["lastTransitionTime"] = "2026-01-01T00:00:00Z"
-    members.store.modify("pods", "default", "zk-0", lambda pod: pod["status"].update(status), status=True)
-    assert members.sync() == ["zk-0", "zk-1"]
-    assert members.status["availableReplicas"] == 1
-    assert members.pod(0)["metadata"]["uid"] == pod["metadata"]["uid"]
+    sts.store.modify("pods", "default", "zk-0", lambda pod: pod["status"].update(status), status=True)
+    assert sts.sync() == ["zk-0", "zk-1"]
+    assert sts.status["availableReplicas"] == 1
+    assert sts.get_pod(0)["metadata"]["uid"] == pod["metadata"]["uid"]
 
 
-KEPT: list[tuple[dict[str, str], list[list[str]], list[list[str]]]] = [
+RETENTION_CASES: list[tuple[dict[str, str], list[list[str]], list[list[str]]]] = [
     ({}, [[], [], []], [[], []]),
     ({"whenDeleted": "Delete"}, [["zk"], ["zk"], ["zk"]], [["zk"], ["zk"]]),
     ({"whenScaled": "Delete"}, [[], [], []], [[], ["zk-2"]]),
     ({"whenDeleted": "Delete", "whenScaled": "Delete"}, [["zk"], ["zk"], ["zk"]], [["zk"], ["zk-2"]]),
 ]
-"""A retention policy, who owns each member's claim under it, and the last two's owners when the last is to go."""
+"""Each case has a retention policy, the owners of all three PVCs, and the owners of the last two after scaling to 2."""
 
 
-@pytest.mark.parametrize(("policy", "before", "after"), KEPT)
-def test_who_takes_the_claims_along(policy: dict[str, str], before: list[list[str]], after: list[list[str]]):
-    members = Set(policy="Parallel", persistentVolumeClaimRetentionPolicy=policy)
-    members.ready(0, 1, 2)
+@pytest.mark.parametrize(("policy", "before", "after"), RETENTION_CASES)
+def test_retention_policy_sets_pvc_owners(policy: dict[str, str], before: list[list[str]], after: list[list[str]]):
+    sts = StatefulSetHarness(policy="Parallel", persistentVolumeClaimRetentionPolicy=policy)
+    sts.set_ready(0, 1, 2)
 
-    def owners(number: int) -> list[str]:
-        claim = members.store.get("persistentvolumeclaims", "default", f"datadir-zk-{number}")
+    def get_owner_names(ordinal: int) -> list[str]:
+        claim = sts.store.get("persistentvolumeclaims", "default", f"datadir-zk-{ordinal}")
         return [owner["name"] for owner in get_meta(claim).get("ownerReferences", [])]
 
-    assert [owners(number) for number in range(3)] == before
-    members.change(replicas=2)
-    assert [owners(1), owners(2)] == after
-    members.change(replicas=3)
-    assert owners(2) == before[2]
+    assert [get_owner_names(ordinal) for ordinal in range(3)] == before
+    sts.update_spec(replicas=2)
+    assert [get_owner_names(1), get_owner_names(2)] == after
+    sts.update_spec(replicas=3)
+    assert get_owner_names(2) == before[2]
 
 
-def test_a_rolling_update_goes_from_the_highest_down_and_waits_for_each():
-    members = Set(policy="Parallel")
-    members.ready(0, 1, 2)
-    old = members.status["currentRevision"]
-    members.image("zk:2")
-    assert members.leaving() == ["zk-2"]
-    assert members.status["updateRevision"] != old
-    members.gone(2)
-    assert members.leaving() == [], "zk-2 is not ready yet"
-    members.ready(2)
-    assert members.leaving() == ["zk-1"]
-    members.gone(1)
-    members.ready(1)
-    members.gone(0)
-    members.ready(0)
-    assert members.leaving() == []
-    assert members.status["currentRevision"] == members.status["updateRevision"] != old
-    assert {get_labels(members.pod(number))[REVISION_HASH_LABEL] for number in range(3)} == {
-        members.status["updateRevision"]
+def test_rolling_update_replaces_pods_one_at_a_time_from_highest():
+    sts = StatefulSetHarness(policy="Parallel")
+    sts.set_ready(0, 1, 2)
+    old_revision = sts.status["currentRevision"]
+    sts.set_image("zk:2")
+    assert sts.terminating_pods() == ["zk-2"]
+    assert sts.status["updateRevision"] != old_revision
+    sts.finish_deletion(2)
+    assert sts.terminating_pods() == [], "zk-2 is not ready yet"
+    sts.set_ready(2)
+    assert sts.terminating_pods() == ["zk-1"]
+    sts.finish_deletion(1)
+    sts.set_ready(1)
+    sts.finish_deletion(0)
+    sts.set_ready(0)
+    assert sts.terminating_pods() == []
+    assert sts.status["currentRevision"] == sts.status["updateRevision"] != old_revision
+    assert {get_labels(sts.get_pod(ordinal))[REVISION_HASH_LABEL] for ordinal in range(3)} == {
+        sts.status["updateRevision"]
     }
 
 
-def test_under_parallel_an_update_takes_every_old_pod_that_is_not_available_at_once():
-    """Kubernetes 1.37: zk-2 is the one of maxUnavailable; members that its going makes unready follow it."""
-    members = Set(policy="Parallel")
-    members.ready(0, 1, 2)
-    members.image("zk:2")
-    assert members.leaving() == ["zk-2"]
-    members.ready(0, ready=False)
-    assert members.leaving() == ["zk-0", "zk-2"]
-    members.gone(2)
-    members.ready(2)
-    assert members.leaving() == ["zk-0"], "zk-1 is available and waits for its turn"
+def test_parallel_update_deletes_all_unavailable_old_pods_at_once():
+    """In Kubernetes 1.37, zk-2 uses up maxUnavailable, but members that become unready as a result are deleted too."""
+    sts = StatefulSetHarness(policy="Parallel")
+    sts.set_ready(0, 1, 2)
+    sts.set_image("zk:2")
+    assert sts.terminating_pods() == ["zk-2"]
+    sts.set_ready(0, set_ready=False)
+    assert sts.terminating_pods() == ["zk-0", "zk-2"]
+    sts.finish_deletion(2)
+    sts.set_ready(2)
+    assert sts.terminating_pods() == ["zk-0"], "zk-1 is available and waits for its turn"
 
 
-def test_under_ordered_ready_an_update_waits_for_whoever_is_not_available():
-    members = Set()
-    for number in range(3):
-        members.ready(number)
-    members.ready(0, ready=False)
-    members.image("zk:2")
-    assert members.leaving() == []
-    members.ready(0)
-    assert members.leaving() == ["zk-2"]
+def test_ordered_ready_update_waits_for_unavailable_pod():
+    sts = StatefulSetHarness()
+    for ordinal in range(3):
+        sts.set_ready(ordinal)
+    sts.set_ready(0, set_ready=False)
+    sts.set_image("zk:2")
+    assert sts.terminating_pods() == []
+    sts.set_ready(0)
+    assert sts.terminating_pods() == ["zk-2"]
 
 
-@pytest.mark.parametrize(("value", "taken"), [(1, 1), (2, 2), ("50%", 1), ("67%", 2), ("1%", 1), ("100%", 3)])
-def test_max_unavailable_of_an_update(value: int | str, taken: int):
+@pytest.mark.parametrize(("value", "deleted_count"), [(1, 1), (2, 2), ("50%", 1), ("67%", 2), ("1%", 1), ("100%", 3)])
+def test_rolling_update_honors_max_unavailable(value: int | str, deleted_count: int):
     strategy = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": value}}
-    members = Set(policy="Parallel", updateStrategy=strategy)
-    members.ready(0, 1, 2)
-    members.image("zk:2")
-    assert members.leaving() == ["zk-0", "zk-1", "zk-2"][3 - taken :]
+    sts = StatefulSetHarness(policy="Parallel", updateStrategy=strategy)
+    sts.set_ready(0, 1, 2)
+    sts.set_image("zk:2")
+    assert sts.terminating_pods() == ["zk-0", "zk-1", "zk-2"][3 - deleted_count :]
 
 
-def test_going_back_to_an_old_template_takes_its_revision_again_with_a_new_number():
-    members = Set(policy="Parallel")
-    members.ready(0, 1, 2)
-    first = members.status["updateRevision"]
-    members.image("zk:2")
-    members.image("zk:1")
-    assert members.status["updateRevision"] == first
-    revisions = {
-        get_meta(entry)["name"]: entry["revision"] for entry in members.store.list("controllerrevisions.apps")[0]
-    }
+def test_rollback_reuses_revision_with_new_number():
+    sts = StatefulSetHarness(policy="Parallel")
+    sts.set_ready(0, 1, 2)
+    first = sts.status["updateRevision"]
+    sts.set_image("zk:2")
+    sts.set_image("zk:1")
+    assert sts.status["updateRevision"] == first
+    revisions = {get_meta(entry)["name"]: entry["revision"] for entry in sts.store.list("controllerrevisions.apps")[0]}
     assert revisions[first] == 3
     assert sorted(revisions.values()) == [2, 3]
 
 
-def test_under_on_delete_only_a_drain_upgrades():
-    members = Set(policy="Parallel", updateStrategy={"type": "OnDelete"})
-    members.ready(0, 1, 2)
-    members.image("zk:2")
-    assert members.leaving() == []
-    members.store.delete("pods", "default", "zk-0")
-    members.gone(0)
-    assert members.pod(0)["spec"]["containers"][0]["image"] == "zk:2"
-    assert members.pod(1)["spec"]["containers"][0]["image"] == "zk:1"
+def test_on_delete_updates_only_deleted_pods():
+    sts = StatefulSetHarness(policy="Parallel", updateStrategy={"type": "OnDelete"})
+    sts.set_ready(0, 1, 2)
+    sts.set_image("zk:2")
+    assert sts.terminating_pods() == []
+    sts.store.delete("pods", "default", "zk-0")
+    sts.finish_deletion(0)
+    assert sts.get_pod(0)["spec"]["containers"][0]["image"] == "zk:2"
+    assert sts.get_pod(1)["spec"]["containers"][0]["image"] == "zk:1"
 
 
-def test_below_the_partition_a_pod_comes_back_as_it_was():
-    members = Set(policy="Parallel", updateStrategy={"type": "RollingUpdate", "rollingUpdate": {"partition": 2}})
-    members.ready(0, 1, 2)
-    members.image("zk:2")
-    assert members.leaving() == ["zk-2"]
-    members.gone(2)
-    members.ready(2)
-    assert members.leaving() == []
-    members.store.delete("pods", "default", "zk-0")
-    members.gone(0)
-    assert members.pod(0)["spec"]["containers"][0]["image"] == "zk:1"
-    assert members.pod(2)["spec"]["containers"][0]["image"] == "zk:2"
+def test_pod_below_partition_is_recreated_with_old_revision():
+    sts = StatefulSetHarness(
+        policy="Parallel", updateStrategy={"type": "RollingUpdate", "rollingUpdate": {"partition": 2}}
+    )
+    sts.set_ready(0, 1, 2)
+    sts.set_image("zk:2")
+    assert sts.terminating_pods() == ["zk-2"]
+    sts.finish_deletion(2)
+    sts.set_ready(2)
+    assert sts.terminating_pods() == []
+    sts.store.delete("pods", "default", "zk-0")
+    sts.finish_deletion(0)
+    assert sts.get_pod(0)["spec"]["containers"][0]["image"] == "zk:1"
+    assert sts.get_pod(2)["spec"]["containers"][0]["image"] == "zk:2"
 
 
-def test_a_failed_pod_is_made_again():
-    members = Set(policy="Parallel")
-    uid = get_meta(members.pod(0))["uid"]
-    members.store.modify("pods", "default", "zk-0", lambda pod: pod["status"].update(phase="Failed"), status=True)
-    members.sync()
-    assert get_meta(members.pod(0))["uid"] != uid
+def test_failed_pod_is_recreated():
+    sts = StatefulSetHarness(policy="Parallel")
+    uid = get_meta(sts.get_pod(0))["uid"]
+    sts.store.modify("pods", "default", "zk-0", lambda pod: pod["status"].update(phase="Failed"), status=True)
+    sts.sync()
+    assert get_meta(sts.get_pod(0))["uid"] != uid
 
 
-def test_a_stranger_of_the_same_name_is_left_alone():
-    members = Set(policy="Parallel", replicas=0)
+def test_unrelated_pod_with_same_name_is_not_adopted():
+    sts = StatefulSetHarness(policy="Parallel", replicas=0)
     container = {"name": "c", "image": "x:1"}
-    members.store.create("pods", {"metadata": {"name": "zk-0"}, "spec": {"containers": [container]}})
-    members.change(replicas=1)
-    assert "ownerReferences" not in get_meta(members.pod(0))
+    sts.store.create("pods", {"metadata": {"name": "zk-0"}, "spec": {"containers": [container]}})
+    sts.update_spec(replicas=1)
+    assert "ownerReferences" not in get_meta(sts.get_pod(0))
 
 
-def test_a_new_set_adopts_what_another_has_left() -> None:
-    found = Set()
-    found.ready(0)
-    found.ready(1)
-    found.ready(2)
-    before = [get_meta(found.pod(number))["uid"] for number in range(3)]
-    revisions = [entry["metadata"]["name"] for entry in found.store.list("controllerrevisions.apps")[0]]
-    old = found.store.get("statefulsets.apps", "default", "zk")
-    found.store.delete("statefulsets.apps", "default", "zk", propagation="Orphan")
-    assert [get_meta(found.pod(number)).get("ownerReferences") for number in range(3)] == [[], [], []]
+def test_new_stateful_set_adopts_orphaned_pods_and_revisions() -> None:
+    sts = StatefulSetHarness()
+    sts.set_ready(0)
+    sts.set_ready(1)
+    sts.set_ready(2)
+    pod_uids = [get_meta(sts.get_pod(ordinal))["uid"] for ordinal in range(3)]
+    revisions = [entry["metadata"]["name"] for entry in sts.store.list("controllerrevisions.apps")[0]]
+    old_sts = sts.store.get("statefulsets.apps", "default", "zk")
+    sts.store.delete("statefulsets.apps", "default", "zk", propagation="Orphan")
+    assert [get_meta(sts.get_pod(ordinal)).get("ownerReferences") for ordinal in range(3)] == [[], [], []]
     containers = [{"name": "c", "image": "zk:1"}]
     labels = {"app": "other"}
-    stray = {"metadata": {"name": "zk-9", "namespace": "default", "labels": labels}, "spec": {"containers": containers}}
-    found.store.create("pods", stray)
-    found.store.create("statefulsets.apps", {"metadata": {"name": "zk"}, "spec": old["spec"]})
-    found.sync()
-    new = get_meta(found.store.get("statefulsets.apps", "default", "zk"))["uid"]
-    assert new != get_meta(old)["uid"]
-    assert [get_meta(found.pod(number))["uid"] for number in range(3)] == before
-    assert {get_meta(found.pod(number))["ownerReferences"][0]["uid"] for number in range(3)} == {new}
-    assert not get_meta(found.pod(9)).get("ownerReferences")
-    assert [e["metadata"]["name"] for e in found.store.list("controllerrevisions.apps")[0]] == revisions
-    status = found.store.get("statefulsets.apps", "default", "zk")["status"]
+    unrelated_pod = {
+        "metadata": {"name": "zk-9", "namespace": "default", "labels": labels},
+        "spec": {"containers": containers},
+    }
+    sts.store.create("pods", unrelated_pod)
+    sts.store.create("statefulsets.apps", {"metadata": {"name": "zk"}, "spec": old_sts["spec"]})
+    sts.sync()
+    new_uid = get_meta(sts.store.get("statefulsets.apps", "default", "zk"))["uid"]
+    assert new_uid != get_meta(old_sts)["uid"]
+    assert [get_meta(sts.get_pod(ordinal))["uid"] for ordinal in range(3)] == pod_uids
+    assert {get_meta(sts.get_pod(ordinal))["ownerReferences"][0]["uid"] for ordinal in range(3)} == {new_uid}
+    assert not get_meta(sts.get_pod(9)).get("ownerReferences")
+    assert [entry["metadata"]["name"] for entry in sts.store.list("controllerrevisions.apps")[0]] == revisions
+    status = sts.store.get("statefulsets.apps", "default", "zk")["status"]
     assert (status["readyReplicas"], status["currentRevision"]) == (3, revisions[0])

@@ -1,4 +1,4 @@
-"""Deployments, ReplicaSets and pods of custom sets, with pods whose readiness the test decides; and their budgets."""
+"""Tests of Deployments, ReplicaSets, custom sets and their PDBs, with pod readiness set by the test."""
 
 from __future__ import annotations
 
@@ -23,46 +23,48 @@ from zktui.demo.storage.unstructured import (
     is_ready,
 )
 
-DEPLOYMENTS, SETS, BUDGETS = "deployments.apps", "replicasets.apps", "poddisruptionbudgets.policy"
+DEPLOYMENTS, REPLICA_SETS, BUDGETS = "deployments.apps", "replicasets.apps", "poddisruptionbudgets.policy"
 LABELS = {"app": "zoo"}
 
 
-class Cluster:
-    """Controllers over a store, and what a kubelet would do, by hand."""
+class WorkloadHarness:
+    """Controllers over a store, with methods that do the kubelet's work."""
 
     def __init__(self) -> None:
         self.store = ObjectStore()
         self.store.create("namespaces", {"metadata": {"name": "default"}})
-        kinds = (DeploymentController, ReplicaSetController, CustomSetController, DisruptionController)
-        self.controllers: list[Controller] = [kind(self.store, EventRecorder(self.store)) for kind in kinds]
+        controller_types = (DeploymentController, ReplicaSetController, CustomSetController, DisruptionController)
+        self.controllers: list[Controller] = [
+            controller_type(self.store, EventRecorder(self.store)) for controller_type in controller_types
+        ]
 
     def sync(self) -> None:
         """Reconcile until nothing but events is written."""
         changes = [""]
-        undo = self.store.add_listener(lambda _kind, resource, _obj: changes.append(resource))
+        remove_listener = self.store.add_listener(lambda _kind, resource, _obj: changes.append(resource))
         while set(changes) - {"events"}:
             changes.clear()
             for controller in self.controllers:
                 controller.reconcile()
-        undo()
+        remove_listener()
 
-    def pods(self) -> list[JsonObject]:
+    def list_pods(self) -> list[JsonObject]:
         return self.store.list("pods")[0]
 
-    def staying(self) -> list[JsonObject]:
-        return [pod for pod in self.pods() if not get_meta(pod).get("deletionTimestamp")]
+    def list_active_pods(self) -> list[JsonObject]:
+        return [pod for pod in self.list_pods() if not get_meta(pod).get("deletionTimestamp")]
 
-    def run(self, *pods: JsonObject) -> None:
-        """Bind these pods, or all that wait, and make them Ready."""
+    def start_pods(self, *pods: JsonObject) -> None:
+        """Bind the given pods, or else all unready ones, and mark them as Ready."""
         status = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
-        for pod in pods or [pod for pod in self.staying() if not is_ready(pod)]:
-            self.store.modify("pods", "default", get_name(pod), lambda one: one["spec"].update(nodeName="node-1"))
-            self.store.modify("pods", "default", get_name(pod), lambda one: one["status"].update(status), status=True)
+        for pod in pods or [pod for pod in self.list_active_pods() if not is_ready(pod)]:
+            self.store.modify("pods", "default", get_name(pod), lambda obj: obj["spec"].update(nodeName="node-1"))
+            self.store.modify("pods", "default", get_name(pod), lambda obj: obj["status"].update(status), status=True)
         self.sync()
 
-    def gone(self) -> None:
-        """End all pods that leave."""
-        for pod in self.pods():
+    def finish_deletions(self) -> None:
+        """Remove all terminating pods."""
+        for pod in self.list_pods():
             if get_meta(pod).get("deletionTimestamp"):
                 self.store.finish_deletion("pods", "default", get_name(pod))
         self.sync()
@@ -73,14 +75,14 @@ class Cluster:
         if self.store.find(DEPLOYMENTS, "default", "zoo") is None:
             self.store.create(DEPLOYMENTS, {"metadata": {"name": "zoo"}, "spec": body})
         else:
-            self.store.modify(DEPLOYMENTS, "default", "zoo", lambda one: one["spec"].update(body))
+            self.store.modify(DEPLOYMENTS, "default", "zoo", lambda obj: obj["spec"].update(body))
         self.sync()
 
-    def status(self) -> JsonObject:
+    def get_status(self) -> JsonObject:
         return self.store.get(DEPLOYMENTS, "default", "zoo")["status"]
 
-    def budget(self, **spec: Any) -> JsonObject:
-        """The status that the controller gives to a budget over all pods."""
+    def create_pdb(self, **spec: Any) -> JsonObject:
+        """Create a PDB over all pods, and return the status that the controller computes."""
         body = {"metadata": {"name": "b"}, "spec": {"selector": {"matchLabels": LABELS}, **spec}}
         self.store.create(BUDGETS, body)
         self.sync()
@@ -88,142 +90,144 @@ class Cluster:
 
 
 @pytest.fixture
-def cluster() -> Cluster:
-    return Cluster()
+def cluster() -> WorkloadHarness:
+    return WorkloadHarness()
 
 
-def images(pods: list[JsonObject]) -> list[str]:
+def list_images(pods: list[JsonObject]) -> list[str]:
     return sorted(pod["spec"]["containers"][0]["image"] for pod in pods)
 
 
-def test_an_evicted_pod_of_a_deployment_comes_back_under_a_new_name_before_it_is_gone(cluster: Cluster):
+def test_deployment_replaces_terminating_pod_under_new_name(cluster: WorkloadHarness):
     cluster.deploy()
-    cluster.run()
-    (first,) = cluster.pods()
-    (one,) = cluster.store.list(SETS)[0]
-    assert get_labels(first)[TEMPLATE_HASH_LABEL] == get_labels(one)[TEMPLATE_HASH_LABEL]
-    assert get_name(one) == f"zoo-{get_labels(one)[TEMPLATE_HASH_LABEL]}"
-    assert get_name(first).startswith(f"{get_name(one)}-")
-    assert (get_controller_ref(first) or {})["uid"] == get_meta(one)["uid"]
-    assert cluster.status()["availableReplicas"] == 1
+    cluster.start_pods()
+    (first,) = cluster.list_pods()
+    (replica_set,) = cluster.store.list(REPLICA_SETS)[0]
+    assert get_labels(first)[TEMPLATE_HASH_LABEL] == get_labels(replica_set)[TEMPLATE_HASH_LABEL]
+    assert get_name(replica_set) == f"zoo-{get_labels(replica_set)[TEMPLATE_HASH_LABEL]}"
+    assert get_name(first).startswith(f"{get_name(replica_set)}-")
+    assert (get_controller_ref(first) or {})["uid"] == get_meta(replica_set)["uid"]
+    assert cluster.get_status()["availableReplicas"] == 1
 
     cluster.store.delete("pods", "default", get_name(first))
     cluster.sync()
-    assert len(cluster.pods()) == 2
-    (second,) = cluster.staying()
+    assert len(cluster.list_pods()) == 2
+    (second,) = cluster.list_active_pods()
     assert get_name(second) != get_name(first)
-    assert "availableReplicas" not in cluster.status()
+    assert "availableReplicas" not in cluster.get_status()
 
 
-def test_a_rolling_update_never_has_fewer_than_it_may(cluster: Cluster):
+def test_rolling_update_respects_max_surge_and_max_unavailable(cluster: WorkloadHarness):
     cluster.deploy(4)
-    cluster.run()
-    cluster.deploy(4, "zoo:2")  # 25 %: one more, or one less
-    fewest, most = 4, 0
+    cluster.start_pods()
+    cluster.deploy(4, "zoo:2")  # 25% allows one pod more or one pod fewer
+    min_ready, max_pods = 4, 0
     for _ in range(10):
-        fewest = min(fewest, sum(map(is_ready, cluster.staying())))
-        most = max(most, len(cluster.staying()))
-        cluster.gone()
-        waiting = [pod for pod in cluster.staying() if not is_ready(pod)]
+        min_ready = min(min_ready, sum(map(is_ready, cluster.list_active_pods())))
+        max_pods = max(max_pods, len(cluster.list_active_pods()))
+        cluster.finish_deletions()
+        waiting = [pod for pod in cluster.list_active_pods() if not is_ready(pod)]
         if waiting:
-            cluster.run(waiting[0])
-    assert (fewest, most) == (3, 5)
-    assert images(cluster.pods()) == ["zoo:2"] * 4
-    assert cluster.status()["updatedReplicas"] == 4
-    assert [get_map(one, "spec")["replicas"] for one in cluster.store.list(SETS)[0]].count(0) == 1
+            cluster.start_pods(waiting[0])
+    assert (min_ready, max_pods) == (3, 5)
+    assert list_images(cluster.list_pods()) == ["zoo:2"] * 4
+    assert cluster.get_status()["updatedReplicas"] == 4
+    assert [get_map(replica_set, "spec")["replicas"] for replica_set in cluster.store.list(REPLICA_SETS)[0]].count(
+        0
+    ) == 1
 
     old = {"metadata": {"labels": LABELS, "creationTimestamp": None}}  # as `kubectl rollout undo` writes it
     container = {"name": "c", "image": "zoo:1", "resources": {}}
     cluster.deploy(4, template={**old, "spec": {"containers": [container]}})
-    assert len(cluster.store.list(SETS)[0]) == 2, "a template that was there before has its set"
-    revision = get_meta(cluster.store.get(DEPLOYMENTS, "default", "zoo"))["annotations"]
-    assert revision == {"deployment.kubernetes.io/revision": "3"}
+    assert len(cluster.store.list(REPLICA_SETS)[0]) == 2, "a template that was there before has its set"
+    annotations = get_meta(cluster.store.get(DEPLOYMENTS, "default", "zoo"))["annotations"]
+    assert annotations == {"deployment.kubernetes.io/revision": "3"}
 
 
-def test_recreate_waits_until_the_old_pods_are_gone(cluster: Cluster):
+def test_recreate_waits_until_old_pods_are_deleted(cluster: WorkloadHarness):
     cluster.deploy(2, strategy={"type": "Recreate"})
-    cluster.run()
+    cluster.start_pods()
     cluster.deploy(2, "zoo:2", strategy={"type": "Recreate"})
-    assert images(cluster.pods()) == ["zoo:1", "zoo:1"]
-    assert not cluster.staying()
-    cluster.gone()
-    assert images(cluster.pods()) == ["zoo:2", "zoo:2"]
+    assert list_images(cluster.list_pods()) == ["zoo:1", "zoo:1"]
+    assert not cluster.list_active_pods()
+    cluster.finish_deletions()
+    assert list_images(cluster.list_pods()) == ["zoo:2", "zoo:2"]
 
 
-def test_fewer_replicas_let_the_pods_go_that_are_not_ready(cluster: Cluster):
+def test_scale_down_deletes_unready_pods_first(cluster: WorkloadHarness):
     cluster.deploy(3)
-    served = cluster.pods()[1]
-    cluster.run(served)
+    ready_pod = cluster.list_pods()[1]
+    cluster.start_pods(ready_pod)
     cluster.deploy(1)
-    assert [get_name(pod) for pod in cluster.staying()] == [get_name(served)]
+    assert [get_name(pod) for pod in cluster.list_active_pods()] == [get_name(ready_pod)]
 
 
-def test_a_budget_counts_a_deployment_once_while_it_is_rolled(cluster: Cluster):
+def test_pdb_counts_deployment_once_during_rollout(cluster: WorkloadHarness):
     cluster.deploy(4)
-    cluster.run()
+    cluster.start_pods()
     cluster.deploy(4, "zoo:2")
-    assert len({(get_controller_ref(pod) or {})["uid"] for pod in cluster.pods()}) == 2
-    assert cluster.budget(maxUnavailable="50%")["expectedPods"] == 4
+    assert len({(get_controller_ref(pod) or {})["uid"] for pod in cluster.list_pods()}) == 2
+    assert cluster.create_pdb(maxUnavailable="50%")["expectedPods"] == 4
 
 
 # -- custom sets -------------------------------------------------------------------------------------------
 
 
-def owned(cluster: Cluster, name: str) -> JsonObject:
+def create_custom_set_pod(cluster: WorkloadHarness, name: str) -> JsonObject:
     owner = {"apiVersion": "core.strimzi.io/v1beta2", "kind": "StrimziPodSet", "name": "set", "uid": "u"}
     metadata = {"name": name, "labels": LABELS, "ownerReferences": [{**owner, "controller": True}]}
     spec = {"hostname": name, "containers": [{"name": "c", "image": "zoo:1"}]}
     return cluster.store.create("pods", {"metadata": metadata, "spec": spec})
 
 
-def test_a_pod_of_a_custom_set_is_made_again_under_its_name(cluster: Cluster):
-    before = owned(cluster, "set-0")
+def test_custom_set_pod_is_recreated_under_same_name(cluster: WorkloadHarness):
+    before = create_custom_set_pod(cluster, "set-0")
     bare = {"metadata": {"name": "bare"}, "spec": {"containers": [{"name": "c", "image": "zoo:1"}]}}
     cluster.store.create("pods", bare)
-    cluster.run()
+    cluster.start_pods()
     for name in ("set-0", "bare"):
         cluster.store.delete("pods", "default", name)
     cluster.sync()
     assert get_meta(cluster.store.get("pods", "default", "set-0"))["uid"] == get_meta(before)["uid"], (
         "it has not gone yet"
     )
-    cluster.gone()
-    (after,) = cluster.pods()
+    cluster.finish_deletions()
+    (after,) = cluster.list_pods()
     assert (get_name(after), get_meta(after)["ownerReferences"]) == ("set-0", get_meta(before)["ownerReferences"])
     assert get_meta(after)["uid"] != get_meta(before)["uid"]
     assert "nodeName" not in after["spec"]
     assert after["spec"]["hostname"] == "set-0"
 
 
-def test_a_pod_that_its_set_lets_go_stays_away(cluster: Cluster):
-    owned(cluster, "set-0")
+def test_pod_released_by_custom_set_is_not_recreated(cluster: WorkloadHarness):
+    create_custom_set_pod(cluster, "set-0")
     cluster.sync()
     cluster.store.modify("pods", "default", "set-0", lambda pod: get_meta(pod).update(ownerReferences=[]))
     cluster.sync()
     cluster.store.delete("pods", "default", "set-0")
     cluster.sync()
-    assert not cluster.pods()
+    assert not cluster.list_pods()
 
 
-def test_a_custom_set_ends_with_its_namespace(cluster: Cluster):
-    owned(cluster, "set-0")
+def test_custom_set_pod_is_not_recreated_in_deleted_namespace(cluster: WorkloadHarness):
+    create_custom_set_pod(cluster, "set-0")
     cluster.sync()
     cluster.store.delete("namespaces", "", "default")
     cluster.store.delete("pods", "default", "set-0")
     cluster.sync()
-    assert not cluster.pods()
+    assert not cluster.list_pods()
 
 
-def test_a_budget_over_a_custom_set_counts_pods_and_knows_no_share(cluster: Cluster):
+def test_pdb_over_custom_set_supports_only_integer_min_available(cluster: WorkloadHarness):
     for number in range(3):
-        owned(cluster, f"set-{number}")
-    cluster.run()
-    status = cluster.budget(minAvailable=2)
+        create_custom_set_pod(cluster, f"set-{number}")
+    cluster.start_pods()
+    status = cluster.create_pdb(minAvailable=2)
     assert (status["expectedPods"], status["disruptionsAllowed"]) == (3, 1)
     for spec in ({"minAvailable": "50%"}, {"minAvailable": None, "maxUnavailable": 1}):
-        cluster.store.modify(BUDGETS, "default", "b", lambda one, spec=spec: one["spec"].update(spec))
+        cluster.store.modify(BUDGETS, "default", "b", lambda obj, spec=spec: obj["spec"].update(spec))
         cluster.sync()
         status = cluster.store.get(BUDGETS, "default", "b")["status"]
-        (said,) = status["conditions"]
-        assert (status["disruptionsAllowed"], said["reason"]) == (0, "SyncFailed")
-        assert said["message"] == 'no matches for kind "StrimziPodSet" in version "core.strimzi.io/v1beta2"'
+        (condition,) = status["conditions"]
+        assert (status["disruptionsAllowed"], condition["reason"]) == (0, "SyncFailed")
+        assert condition["message"] == 'no matches for kind "StrimziPodSet" in version "core.strimzi.io/v1beta2"'

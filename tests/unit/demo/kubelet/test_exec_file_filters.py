@@ -1,4 +1,4 @@
-"""The pipelines that the demo plays give the same result as this machine's real programs."""
+"""Tests that the demo's emulated pipelines give the same results as this machine's real programs."""
 
 from __future__ import annotations
 
@@ -29,11 +29,11 @@ def container(tmp_path: Path):
         "grep -a -e a missing",
     ],
 )
-def test_a_pipeline_agrees_with_the_real_programs(container, tmp_path: Path, script: str) -> None:
+def test_pipeline_matches_real_programs(container, tmp_path: Path, script: str) -> None:
     argv = ["sh", "-c", script, "sh", "file"]
     real = subprocess.run(argv, cwd=tmp_path, capture_output=True, check=False, timeout=DEADLINE)
-    played = exec_file_filters.run_pipeline(container, argv)
-    assert (played.stdout, played.exit_code, bool(played.stderr)) == (
+    emulated = exec_file_filters.run_pipeline(container, argv)
+    assert (emulated.stdout, emulated.exit_code, bool(emulated.stderr)) == (
         real.stdout.decode(),
         real.returncode,
         bool(real.stderr),
@@ -41,5 +41,5 @@ def test_a_pipeline_agrees_with_the_real_programs(container, tmp_path: Path, scr
 
 
 @pytest.mark.parametrize("script", ["cat file | vim", "grep a file; id", "grep a $(id)", "grep a file > b", "cat a |"])
-def test_other_scripts_are_not_played(container, script: str) -> None:
+def test_unsupported_scripts_are_not_emulated(container, script: str) -> None:
     assert exec_file_filters.run_pipeline(container, ["sh", "-c", script]) is None

@@ -1,4 +1,4 @@
-"""Members map ZooKeeper's classes from an archive instead of loading them, where Java can."""
+"""Tests that members map ZooKeeper's classes from a class data sharing archive, if Java supports it."""
 
 from __future__ import annotations
 
@@ -12,27 +12,36 @@ from zktui.demo.kubelet import jvm_class_archive, zk_distribution
 
 
 @pytest.fixture(scope="module")
-def found() -> zk_distribution.ZooKeeperDistribution:
+def distribution() -> zk_distribution.ZooKeeperDistribution:
     try:
         return zk_distribution.find_distribution(print)
-    except zk_distribution.MissingSoftwareError as why:
-        pytest.skip(str(why))
+    except zk_distribution.MissingSoftwareError as exc:
+        pytest.skip(str(exc))
 
 
-def loaded(found: zk_distribution.ZooKeeperDistribution, classpath: str) -> str:
-    """What a JVM says of each class that it loads, until it finds that it was given no configuration."""
-    command = [found.java, *found.cds_flags, "-Xlog:class+load", "-cp", classpath, jvm_class_archive.MAIN_CLASS]
+def read_class_load_log(distribution: zk_distribution.ZooKeeperDistribution, classpath: str) -> str:
+    """Return the class loading log of a JVM that runs until it finds that it has no configuration."""
+    command = [
+        distribution.java,
+        *distribution.cds_flags,
+        "-Xlog:class+load",
+        "-cp",
+        classpath,
+        jvm_class_archive.MAIN_CLASS,
+    ]
     return subprocess.run(command, capture_output=True, text=True, timeout=2 * DEADLINE, check=False).stdout
 
 
-def test_zookeeper_s_classes_come_from_the_archive(found: zk_distribution.ZooKeeperDistribution):
-    if zk_distribution.read_java_release(found.java) < 13:
-        assert found.cds_flags == ()
+def test_zookeeper_classes_are_loaded_from_archive(distribution: zk_distribution.ZooKeeperDistribution):
+    if zk_distribution.read_java_release(distribution.java) < 13:
+        assert distribution.cds_flags == ()
         return
-    assert f"{jvm_class_archive.MAIN_CLASS} source: shared objects file (top)" in loaded(found, found.classpath)
+    assert f"{jvm_class_archive.MAIN_CLASS} source: shared objects file (top)" in read_class_load_log(
+        distribution, distribution.classpath
+    )
 
 
-def test_another_class_path_is_served_without_a_word(found: zk_distribution.ZooKeeperDistribution, tmp_path: Path):
-    text = loaded(found, f"{tmp_path}:{found.classpath}")
+def test_different_classpath_works_without_warning(distribution: zk_distribution.ZooKeeperDistribution, tmp_path: Path):
+    text = read_class_load_log(distribution, f"{tmp_path}:{distribution.classpath}")
     assert jvm_class_archive.MAIN_CLASS in text
     assert "warning" not in text

@@ -1,4 +1,4 @@
-"""Containers in Linux namespaces, with real processes that are not Java; and what is done where there are none."""
+"""Tests of containers in Linux namespaces, with real processes but no Java, and of the fallback without namespaces."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from zktui.demo.kubelet.process import ChildProcess, ProcessSupervisor, list_chi
 from zktui.demo.kubelet.runtime import ExecStartError
 from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
 
-HEARS = """
+SIGTERM_HANDLER_SCRIPT = """
 import signal, sys, time
 def end(*_):
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
@@ -37,183 +37,192 @@ time.sleep(600)
 
 
 @pytest.fixture
-async def guard() -> AsyncIterator[ProcessSupervisor]:
-    made = ProcessSupervisor()
-    yield made
-    await made.close()
+async def supervisor() -> AsyncIterator[ProcessSupervisor]:
+    supervisor = ProcessSupervisor()
+    yield supervisor
+    await supervisor.close()
 
 
 @pytest.fixture
-async def spaces(guard: ProcessSupervisor, tmp_path: Path) -> NamespaceSandbox:
-    found = await namespaces.detect_sandbox(guard, tmp_path, [Path(sys.executable)])
-    if isinstance(found, str):
-        pytest.skip(f"no namespaces here: {found}")
-    return found
+async def sandbox(supervisor: ProcessSupervisor, tmp_path: Path) -> NamespaceSandbox:
+    result = await namespaces.detect_sandbox(supervisor, tmp_path, [Path(sys.executable)])
+    if isinstance(result, str):
+        pytest.skip(f"no namespaces here: {result}")
+    return result
 
 
-async def contained(guard: ProcessSupervisor, spaces: NamespaceSandbox, *command: str) -> ChildProcess:
-    return await guard.spawn(spaces.wrap_command(command, 1000, 1000), sandboxed=True)
+async def spawn_container(supervisor: ProcessSupervisor, sandbox: NamespaceSandbox, *command: str) -> ChildProcess:
+    return await supervisor.spawn(sandbox.wrap_command(command, 1000, 1000), sandboxed=True)
 
 
-async def inside(
-    guard: ProcessSupervisor, spaces: NamespaceSandbox, child: ChildProcess, *command: str
+async def exec_in_container(
+    supervisor: ProcessSupervisor, sandbox: NamespaceSandbox, child: ChildProcess, *command: str
 ) -> tuple[str, int]:
     assert child.init_pid is not None
-    ran = await guard.spawn(spaces.wrap_exec(child.init_pid, command), env=namespaces.CONTAINER_ENV)
-    out = b"\n".join([line async for line in ran.iter_lines()]).decode()
-    return out, await ran.wait()
+    process = await supervisor.spawn(sandbox.wrap_exec(child.init_pid, command), env=namespaces.CONTAINER_ENV)
+    out = b"\n".join([line async for line in process.iter_lines()]).decode()
+    return out, await process.wait()
 
 
-def state(pid: int) -> str:
-    """The process's state letter; empty when it is gone or only waits to be reaped."""
+def read_process_state(pid: int) -> str:
+    """Return the process's state letter, or "" if the process has exited or is a zombie."""
     try:
-        found = re.search(r"^State:\s+(\S)", Path(f"/proc/{pid}/status").read_text(), re.MULTILINE)
+        match = re.search(r"^State:\s+(\S)", Path(f"/proc/{pid}/status").read_text(), re.MULTILINE)
     except OSError:
         return ""
-    return "" if found is None or found[1] in "ZX" else found[1]
+    return "" if match is None or match[1] in "ZX" else match[1]
 
 
-async def until(met: Callable[[], bool]) -> None:
+async def wait_until(predicate: Callable[[], bool]) -> None:
     async with asyncio.timeout(DEADLINE):
-        while not met():  # noqa: ASYNC110 - processes of the system tell nobody
+        while not predicate():  # noqa: ASYNC110 - process state can only be polled
             await asyncio.sleep(0.02)
 
 
-async def until_gone(*pids: int) -> None:
-    await until(lambda: not any(map(state, pids)))
+async def wait_for_exit(*pids: int) -> None:
+    await wait_until(lambda: not any(map(read_process_state, pids)))
 
 
-async def test_a_container_shows_its_own_processes_under_their_users_name(
-    guard: ProcessSupervisor, spaces: NamespaceSandbox
+async def test_ps_shows_only_container_processes_with_user_name(
+    supervisor: ProcessSupervisor, sandbox: NamespaceSandbox
 ):
-    child = await contained(guard, spaces, "sh", "-c", "echo ready; sleep 600 & wait")
+    child = await spawn_container(supervisor, sandbox, "sh", "-c", "echo ready; sleep 600 & wait")
     assert await anext(child.iter_lines()) == b"ready"
     out, code = "", 0
     deadline = time.monotonic() + DEADLINE
-    while " sleep 600\n" not in out:  # the shell says so before its child has become another program
+    while " sleep 600\n" not in out:  # the shell prints "ready" before its child calls exec
         assert time.monotonic() < deadline, out
-        out, code = await inside(guard, spaces, child, "ps", "-ef")
+        out, code = await exec_in_container(supervisor, sandbox, child, "ps", "-ef")
     rows = [line.split(maxsplit=7) for line in out.splitlines()[1:]]
     assert code == 0
     assert [(row[0], row[1], row[2]) for row in rows[:2]] == [("zookeep+", "1", "0"), ("zookeep+", "2", "1")]
     assert [row[7] for row in rows] == ["sh -c echo ready; sleep 600 & wait", "sleep 600", "ps -ef"]
 
 
-async def test_signals_reach_the_container_and_nothing_else(guard: ProcessSupervisor, spaces: NamespaceSandbox):
-    beside = await guard.spawn(["sleep", "600"])
-    children = [await contained(guard, spaces, "sh", "-c", "echo ready; sleep 600; sleep 1; exit 7") for _ in range(2)]
+async def test_signals_reach_only_own_container(supervisor: ProcessSupervisor, sandbox: NamespaceSandbox):
+    host_process = await supervisor.spawn(["sleep", "600"])
+    children = [
+        await spawn_container(supervisor, sandbox, "sh", "-c", "echo ready; sleep 600; sleep 1; exit 7")
+        for _ in range(2)
+    ]
     for child in children:
         assert await anext(child.iter_lines()) == b"ready"
-    assert (await inside(guard, spaces, children[0], "kill", str(beside.pid)))[1] == 1, "it is not to be seen there"
-    assert (await inside(guard, spaces, children[0], "pkill", "sleep"))[1] == 0
+    assert (await exec_in_container(supervisor, sandbox, children[0], "kill", str(host_process.pid)))[1] == 1, (
+        "it is not to be seen there"
+    )
+    assert (await exec_in_container(supervisor, sandbox, children[0], "pkill", "sleep"))[1] == 0
     assert await children[0].wait() == 7
-    assert children[1].is_running and beside.is_running
+    assert children[1].is_running and host_process.is_running
 
 
-async def test_process_1_hears_only_what_it_listens_to(guard: ProcessSupervisor, spaces: NamespaceSandbox):
-    deaf = await contained(guard, spaces, "sleep", "600")
-    assert await deaf.stop(0.6) == 137
-    hears = await contained(guard, spaces, sys.executable, "-c", HEARS)
-    assert await anext(hears.iter_lines()) == b"ready"
-    assert (await inside(guard, spaces, hears, "kill", "-9", "1"))[1] == 0
-    assert hears.is_running, "the kernel keeps a process 1 from its own SIGKILL"
-    assert (await inside(guard, spaces, hears, "kill", "1"))[1] == 0
-    assert await hears.wait() == 143
+async def test_pid_1_receives_only_signals_it_handles(supervisor: ProcessSupervisor, sandbox: NamespaceSandbox):
+    without_handler = await spawn_container(supervisor, sandbox, "sleep", "600")
+    assert await without_handler.stop(0.6) == 137
+    with_handler = await spawn_container(supervisor, sandbox, sys.executable, "-c", SIGTERM_HANDLER_SCRIPT)
+    assert await anext(with_handler.iter_lines()) == b"ready"
+    assert (await exec_in_container(supervisor, sandbox, with_handler, "kill", "-9", "1"))[1] == 0
+    assert with_handler.is_running, "the kernel keeps a process 1 from its own SIGKILL"
+    assert (await exec_in_container(supervisor, sandbox, with_handler, "kill", "1"))[1] == 0
+    assert await with_handler.wait() == 143
 
 
-async def test_asked_to_end_before_it_listens_it_ends_when_it_does(guard: ProcessSupervisor, spaces: NamespaceSandbox):
-    child = await contained(guard, spaces, sys.executable, "-c", HEARS)
+async def test_stop_delivers_sigterm_once_handler_is_installed(
+    supervisor: ProcessSupervisor, sandbox: NamespaceSandbox
+):
+    child = await spawn_container(supervisor, sandbox, sys.executable, "-c", SIGTERM_HANDLER_SCRIPT)
     assert await child.stop(DEADLINE) == 143
 
 
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGKILL])
-async def test_a_process_1_that_ends_while_it_is_signalled_is_no_fault(
-    guard: ProcessSupervisor, spaces: NamespaceSandbox, monkeypatch: pytest.MonkeyPatch, number: signal.Signals
+@pytest.mark.parametrize("signum", [signal.SIGTERM, signal.SIGKILL])
+async def test_pid_1_exiting_while_being_signaled_is_not_an_error(
+    supervisor: ProcessSupervisor, sandbox: NamespaceSandbox, monkeypatch: pytest.MonkeyPatch, signum: signal.Signals
 ):
-    """It was there when it was looked at, and is gone at the next look."""
-    child = await contained(guard, spaces, "sh", "-c", "echo ready; sleep 600")
+    """PID 1 exists at the first lookup and has exited by the second."""
+    child = await spawn_container(supervisor, sandbox, "sh", "-c", "echo ready; sleep 600")
     assert await anext(child.iter_lines()) == b"ready"
-    looks = iter([child.init_pid])
-    monkeypatch.setattr(ChildProcess, "init_pid", property(lambda _: next(looks, None)))
-    if number is signal.SIGTERM:
+    init_pids = iter([child.init_pid])
+    monkeypatch.setattr(ChildProcess, "init_pid", property(lambda _: next(init_pids, None)))
+    if signum is signal.SIGTERM:
         child.terminate()
     else:
-        child.send_signal(number)
+        child.send_signal(signum)
     monkeypatch.undo()
     assert await child.stop(1.0) == 137
 
 
-async def test_exit_codes_pass_and_what_a_container_left_running_ends_with_it(
-    guard: ProcessSupervisor, spaces: NamespaceSandbox
+async def test_exit_code_propagates_and_background_processes_die_with_container(
+    supervisor: ProcessSupervisor, sandbox: NamespaceSandbox
 ):
-    child = await contained(guard, spaces, "sh", "-c", "setsid sleep 600 & sleep 0.2; echo ready; wait; exit 3")
+    child = await spawn_container(
+        supervisor, sandbox, "sh", "-c", "setsid sleep 600 & sleep 0.2; echo ready; wait; exit 3"
+    )
     assert await anext(child.iter_lines()) == b"ready"
-    first = cast("int", child.init_pid)
-    sleeping = list_child_pids(first)
-    assert sleeping
+    init_pid = cast("int", child.init_pid)
+    child_pids = list_child_pids(init_pid)
+    assert child_pids
     child.send_signal(signal.SIGKILL)
     assert await child.wait() == 137
-    await until_gone(first, *sleeping)
-    assert await (await contained(guard, spaces, "sh", "-c", "exit 3")).wait() == 3
+    await wait_for_exit(init_pid, *child_pids)
+    assert await (await spawn_container(supervisor, sandbox, "sh", "-c", "exit 3")).wait() == 3
 
 
-async def test_nothing_is_run_on_the_machine_in_place_of_a_container_that_has_ended(
-    guard: ProcessSupervisor, spaces: NamespaceSandbox, tmp_path: Path
+async def test_exec_in_stopped_container_does_not_run_on_host(
+    supervisor: ProcessSupervisor, sandbox: NamespaceSandbox, tmp_path: Path
 ):
-    child = await contained(guard, spaces, "sh", "-c", "exit 3")
+    child = await spawn_container(supervisor, sandbox, "sh", "-c", "exit 3")
     assert await child.wait() == 3
-    nothing: Any = None
-    ended = RunningContainer(
-        pod=nothing,
-        spec=nothing,
-        files=nothing,
+    unused: Any = None
+    stopped = RunningContainer(
+        pod=unused,
+        spec=unused,
+        files=unused,
         ip="",
         hosts_file=tmp_path,
         server=None,
         main_process=child,
         started_at=0.0,
-        distribution=nothing,
-        supervisor=guard,
-        sandbox=spaces,
+        distribution=unused,
+        supervisor=supervisor,
+        sandbox=sandbox,
     )
     with pytest.raises(ExecStartError, match="cannot exec in a stopped container"):
-        await ended.spawn(["touch", str(tmp_path / "outside")])
+        await stopped.spawn(["touch", str(tmp_path / "outside")])
     assert not (tmp_path / "outside").exists()
 
 
-async def test_a_container_is_frozen_and_goes_on(guard: ProcessSupervisor, spaces: NamespaceSandbox):
-    child = await contained(guard, spaces, "sh", "-c", "echo ready; sleep 600; exit 7")
+async def test_container_can_be_frozen_and_resumed(supervisor: ProcessSupervisor, sandbox: NamespaceSandbox):
+    child = await spawn_container(supervisor, sandbox, "sh", "-c", "echo ready; sleep 600; exit 7")
     assert await anext(child.iter_lines()) == b"ready"
-    await until(lambda: Path(f"/proc/{child.pid}/comm").read_text() == "sleep\n")
+    await wait_until(lambda: Path(f"/proc/{child.pid}/comm").read_text() == "sleep\n")
     pid = child.pid
     child.send_signal(signal.SIGSTOP)
-    await until(lambda: state(pid) == "T")
+    await wait_until(lambda: read_process_state(pid) == "T")
     child.send_signal(signal.SIGCONT)
-    await until(lambda: state(pid) == "S")
+    await wait_until(lambda: read_process_state(pid) == "S")
 
 
-async def test_a_server_shows_the_command_line_of_its_image(
-    guard: ProcessSupervisor, spaces: NamespaceSandbox, tmp_path: Path
+async def test_ps_shows_server_command_line_of_image(
+    supervisor: ProcessSupervisor, sandbox: NamespaceSandbox, tmp_path: Path
 ):
     java = tmp_path / "java"
     java.write_text('#!/bin/sh\ncat "${1#@}"; sleep 600; exit 143\n')
     java.chmod(0o755)
     title, shell = "java -Xmx512m QuorumPeerMain /conf/zoo.cfg", ["sh", "-c", "start-zookeeper --servers=3"]
     command = [str(java), '-Dword=a "quoted\\one"', "zoo.cfg"]
-    made = spaces.wrap_server(command, title, shell, tmp_path, 1000, 1000)
-    child = await guard.spawn(made, sandboxed=True)
+    argv = sandbox.wrap_server(command, title, shell, tmp_path, 1000, 1000)
+    child = await supervisor.spawn(argv, sandboxed=True)
     lines = child.iter_lines()
     assert [await anext(lines), await anext(lines)] == [b'"-Dword=a \\"quoted\\\\one\\""', b'"zoo.cfg"']
-    out, _ = await inside(guard, spaces, child, "ps", "-efww")
-    first, server, *_ = [line.split(maxsplit=7)[7] for line in out.splitlines()[1:]]
-    assert first == f"sh -c start-zookeeper --servers=3 {tmp_path}/command.sh"
-    # A script's own name is the kernel's affair; a JVM's is the title.
-    assert server.endswith(f"{java} @{tmp_path}/java.args")
-    await inside(guard, spaces, child, "pkill", "sleep")
+    out, _ = await exec_in_container(supervisor, sandbox, child, "ps", "-efww")
+    init_command, server_command, *_ = [line.split(maxsplit=7)[7] for line in out.splitlines()[1:]]
+    assert init_command == f"sh -c start-zookeeper --servers=3 {tmp_path}/command.sh"
+    # The kernel chooses the name of a script's process. A real JVM would show the title.
+    assert server_command.endswith(f"{java} @{tmp_path}/java.args")
+    await exec_in_container(supervisor, sandbox, child, "pkill", "sleep")
     assert await child.wait() == 143, "the shell ends as its server did"
 
 
-PARENT = """
+PARENT_SCRIPT = """
 import asyncio, sys
 from pathlib import Path
 from zktui.demo.kubelet.container import Container
@@ -232,53 +241,53 @@ asyncio.run(main())
 """
 
 
-async def test_a_killed_parent_takes_its_containers_along(spaces: NamespaceSandbox):
-    command = [sys.executable, "-c", PARENT, spaces.unshare, spaces.nsenter, str(spaces.passwd)]
+async def test_containers_die_when_parent_is_killed(sandbox: NamespaceSandbox):
+    command = [sys.executable, "-c", PARENT_SCRIPT, sandbox.unshare, sandbox.nsenter, str(sandbox.passwd)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as parent:  # noqa: ASYNC220 - nothing waits
         assert parent.stdout is not None
         pids = [int(word) for word in parent.stdout.readline().split()]
-        assert len(pids) == 4 and all(map(state, pids))
+        assert len(pids) == 4 and all(map(read_process_state, pids))
         parent.kill()
         parent.wait(DEADLINE)
-    await until_gone(*pids)
+    await wait_for_exit(*pids)
 
 
-# -- where they are not allowed ----------------------------------------------------------------------------
+# -- without permission to create namespaces --
 
 
 @pytest.fixture
-def forbidden(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """An unshare as in a container without the right to it."""
+def forbidden_unshare(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Install an `unshare` that fails as it does in an unprivileged container."""
     tools = tmp_path / "tools"
     tools.mkdir()
     (tools / "unshare").write_text("#!/bin/sh\necho 'unshare: unshare failed: Operation not permitted' >&2\nexit 1\n")
     (tools / "unshare").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tools}:{os.environ['PATH']}")
 
-    def find(_progress: zk_distribution.ProgressCallback) -> ZooKeeperDistribution:
+    def find_distribution(_progress: zk_distribution.ProgressCallback) -> ZooKeeperDistribution:
         return ZooKeeperDistribution(Path("/bin/false"), "", "3.9.4")
 
-    monkeypatch.setattr(zk_distribution, "find_distribution", find)
+    monkeypatch.setattr(zk_distribution, "find_distribution", find_distribution)
 
 
-@pytest.mark.usefixtures("forbidden")
-async def test_what_is_not_allowed_is_told_in_the_systems_words(guard: ProcessSupervisor, tmp_path: Path):
-    found = await namespaces.detect_sandbox(guard, tmp_path, [])
-    assert found == "unshare: unshare failed: Operation not permitted"
+@pytest.mark.usefixtures("forbidden_unshare")
+async def test_detect_sandbox_returns_unshare_error(supervisor: ProcessSupervisor, tmp_path: Path):
+    reason = await namespaces.detect_sandbox(supervisor, tmp_path, [])
+    assert reason == "unshare: unshare failed: Operation not permitted"
 
 
-@pytest.mark.usefixtures("forbidden")
-async def test_a_cluster_without_them_emulates_and_says_so():
-    told: list[str] = []
-    async with DemoCluster(nodes=1, members=0, on_progress=told.append):
-        words = "unshare: unshare failed: Operation not permitted"
-        assert f"pods are contained by emulation of their commands ({words})" in told
+@pytest.mark.usefixtures("forbidden_unshare")
+async def test_cluster_falls_back_to_emulation_unless_namespaces_are_required():
+    messages: list[str] = []
+    async with DemoCluster(nodes=1, members=0, on_progress=messages.append):
+        reason = "unshare: unshare failed: Operation not permitted"
+        assert f"pods are contained by emulation of their commands ({reason})" in messages
     with pytest.raises(IsolationError, match="Operation not permitted"):
         async with DemoCluster(nodes=1, members=0, isolation="namespaces"):
             pass
 
 
-@pytest.mark.usefixtures("spaces")
-async def test_a_user_who_could_not_read_the_programs_is_noticed(guard: ProcessSupervisor, tmp_path: Path):
+@pytest.mark.usefixtures("sandbox")
+async def test_detect_sandbox_reports_unreadable_programs(supervisor: ProcessSupervisor, tmp_path: Path):
     missing = tmp_path / "missing.jar"
-    assert await namespaces.detect_sandbox(guard, tmp_path, [missing]) == f"its user could not read {missing}"
+    assert await namespaces.detect_sandbox(supervisor, tmp_path, [missing]) == f"its user could not read {missing}"

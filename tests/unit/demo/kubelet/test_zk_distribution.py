@@ -1,4 +1,4 @@
-"""Finding Java and ZooKeeper, with programs and jars that only look like them."""
+"""Tests of locating Java and ZooKeeper, with fake programs and jars."""
 
 from __future__ import annotations
 
@@ -19,38 +19,38 @@ from zktui.demo.kubelet.zk_distribution import (
     render_pom,
 )
 
-SERVER = "org/apache/zookeeper/server/quorum/QuorumPeerMain.class"
+SERVER_CLASS_FILE = "org/apache/zookeeper/server/quorum/QuorumPeerMain.class"
 
 
-def program(folder: Path, name: str, script: str) -> Path:
-    folder.mkdir(parents=True, exist_ok=True)
-    path = folder / name
+def write_program(directory: Path, name: str, script: str) -> Path:
+    directory.mkdir(parents=True, exist_ok=True)
+    path = directory / name
     path.write_text(f"#!/bin/sh\n{script}\n")
     path.chmod(0o755)
     return path
 
 
-def java(folder: Path, version: str = "17.0.15") -> Path:
-    return program(folder, "java", f"echo 'openjdk version \"{version}\"' >&2")
+def write_java(directory: Path, version: str = "17.0.15") -> Path:
+    return write_program(directory, "java", f"echo 'openjdk version \"{version}\"' >&2")
 
 
-def jar(path: Path, version: str, *, server: bool = True) -> None:
+def write_jar(path: Path, version: str, *, server: bool = True) -> None:
     path.parent.mkdir(parents=True, exist_ok=True)
     with zipfile.ZipFile(path, "w") as archive:
         archive.writestr("META-INF/MANIFEST.MF", f"Manifest-Version: 1.0\r\nImplementation-Version: {version}-abc\r\n")
         if server:
-            archive.writestr(SERVER, b"")
+            archive.writestr(SERVER_CLASS_FILE, b"")
 
 
-def quiet(_line: str) -> None:
+def ignore_progress(_line: str) -> None:
     pass
 
 
 @pytest.fixture
 def environ(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
-    """A machine with Java and nothing else; no package of its own distribution counts."""
+    """Provide the environment of a machine that has only Java. The system's ZooKeeper packages are hidden."""
     monkeypatch.setattr(zk_distribution, "SYSTEM_INSTALL_DIRS", (tmp_path / "share",))
-    java(tmp_path / "bin")
+    write_java(tmp_path / "bin")
     return {
         "PATH": f"{tmp_path / 'bin'}:/usr/bin:/bin",
         "HOME": str(tmp_path),
@@ -58,20 +58,20 @@ def environ(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
     }
 
 
-def test_java_home_comes_before_the_path(environ: dict[str, str], tmp_path: Path):
+def test_java_home_takes_precedence_over_path(environ: dict[str, str], tmp_path: Path):
     assert find_java(environ) == tmp_path / "bin/java"
-    java(tmp_path / "jdk/bin")
+    write_java(tmp_path / "jdk/bin")
     assert find_java({**environ, "JAVA_HOME": str(tmp_path / "jdk")}) == tmp_path / "jdk/bin/java"
 
 
-@pytest.mark.parametrize("text", ["1.8.0_392", "9.0.1"])
-def test_an_old_java_is_refused_with_what_to_install(environ: dict[str, str], tmp_path: Path, text: str):
-    java(tmp_path / "bin", text)
+@pytest.mark.parametrize("version", ["1.8.0_392", "9.0.1"])
+def test_old_java_is_rejected_with_install_hint(environ: dict[str, str], tmp_path: Path, version: str):
+    write_java(tmp_path / "bin", version)
     with pytest.raises(MissingSoftwareError, match=r"too old\. Install a JDK 11 or later"):
         find_java(environ)
 
 
-def test_no_java_is_told_with_what_to_install(tmp_path: Path):
+def test_missing_java_is_reported_with_install_hint(tmp_path: Path):
     with pytest.raises(MissingSoftwareError, match=r"no java on PATH\. Install a JDK"):
         find_java({"PATH": str(tmp_path)})
     with pytest.raises(MissingSoftwareError, match="holds no bin/java"):
@@ -79,70 +79,73 @@ def test_no_java_is_told_with_what_to_install(tmp_path: Path):
 
 
 def test_zookeeper_home_is_used(environ: dict[str, str], tmp_path: Path):
-    jar(tmp_path / "home/lib/zookeeper-3.9.3.jar", "3.9.3")
-    jar(tmp_path / "home/lib/zookeeper-jute-3.9.3.jar", "3.9.3", server=False)
-    found = find_distribution(quiet, {**environ, "ZOOKEEPER_HOME": str(tmp_path / "home")})
-    assert (found.version, found.classpath) == ("3.9.3", str(tmp_path / "home/lib/*"))
+    write_jar(tmp_path / "home/lib/zookeeper-3.9.3.jar", "3.9.3")
+    write_jar(tmp_path / "home/lib/zookeeper-jute-3.9.3.jar", "3.9.3", server=False)
+    distribution = find_distribution(ignore_progress, {**environ, "ZOOKEEPER_HOME": str(tmp_path / "home")})
+    assert (distribution.version, distribution.classpath) == ("3.9.3", str(tmp_path / "home/lib/*"))
 
 
-def test_a_zookeeper_home_that_is_too_old_or_empty_is_refused_and_not_passed_over(
-    environ: dict[str, str], tmp_path: Path
-):
+def test_old_or_empty_zookeeper_home_is_an_error(environ: dict[str, str], tmp_path: Path):
     environ["ZOOKEEPER_HOME"] = str(tmp_path / "home")
     with pytest.raises(MissingSoftwareError, match=r"holds no ZooKeeper of version 3\.9"):
-        find_distribution(quiet, environ)
-    jar(tmp_path / "home/lib/zookeeper-3.8.4.jar", "3.8.4")
+        find_distribution(ignore_progress, environ)
+    write_jar(tmp_path / "home/lib/zookeeper-3.8.4.jar", "3.8.4")
     with pytest.raises(MissingSoftwareError, match=r"holds no ZooKeeper of version 3\.9"):
-        find_distribution(quiet, environ)
+        find_distribution(ignore_progress, environ)
 
 
-def test_a_package_is_used_when_it_is_new_enough(environ: dict[str, str], tmp_path: Path):
+def test_system_package_is_used_if_new_enough(environ: dict[str, str], tmp_path: Path):
     (tmp_path / "cache/zktui" / f"zookeeper-{ZOOKEEPER_VERSION}" / "lib").mkdir(parents=True)
-    jar(tmp_path / "share/zookeeper.jar", "3.8.0")
-    assert find_distribution(quiet, environ).version == ZOOKEEPER_VERSION
-    jar(tmp_path / "share/zookeeper.jar", "3.10.1")
-    assert find_distribution(quiet, environ).version == "3.10.1"
+    write_jar(tmp_path / "share/zookeeper.jar", "3.8.0")
+    assert find_distribution(ignore_progress, environ).version == ZOOKEEPER_VERSION
+    write_jar(tmp_path / "share/zookeeper.jar", "3.10.1")
+    assert find_distribution(ignore_progress, environ).version == "3.10.1"
 
 
-def test_the_cache_is_filled_through_maven_once(environ: dict[str, str], tmp_path: Path):
+def test_cache_is_filled_through_maven_once(environ: dict[str, str], tmp_path: Path):
     calls = tmp_path / "calls"
     script = (
         f'echo "$@" >> {calls}; for word; do case $word in -DoutputDirectory=*) out=${{word#*=}} ;; esac; done; '
         f"mkdir -p $out; touch $out/zookeeper-{ZOOKEEPER_VERSION}.jar; "
         "echo '[INFO] Downloaded from central: somewhere/zookeeper.jar (1 kB)'"
     )
-    program(tmp_path / "bin", "mvn", script)
-    told: list[str] = []
-    found = find_distribution(told.append, environ)
-    assert found.classpath == str(get_cache_dir(environ) / "lib" / "*")
+    write_program(tmp_path / "bin", "mvn", script)
+    messages: list[str] = []
+    distribution = find_distribution(messages.append, environ)
+    assert distribution.classpath == str(get_cache_dir(environ) / "lib" / "*")
     assert (get_cache_dir(environ) / "lib" / f"zookeeper-{ZOOKEEPER_VERSION}.jar").exists()
-    assert told == [
+    assert messages == [
         f"getting ZooKeeper {ZOOKEEPER_VERSION} through Maven, once, into {get_cache_dir(environ)}",
         "  zookeeper.jar",
     ]
-    find_distribution(told.append, environ)
+    find_distribution(messages.append, environ)
     assert len(calls.read_text().splitlines()) == 1
-    # This java writes no archive of classes: that is remembered by an empty one.
+    # The fake java writes no class archive, and an empty archive file records that.
     archive, cache = sorted((tmp_path / "cache/zktui").iterdir())
-    assert (cache, archive.suffix, archive.stat().st_size, found.cds_flags) == (get_cache_dir(environ), ".jsa", 0, ())
+    assert (cache, archive.suffix, archive.stat().st_size, distribution.cds_flags) == (
+        get_cache_dir(environ),
+        ".jsa",
+        0,
+        (),
+    )
 
 
-def test_a_failure_of_maven_is_told_and_leaves_no_half_cache(environ: dict[str, str], tmp_path: Path):
-    program(tmp_path / "bin", "mvn", "echo '[ERROR] Unknown host'; exit 1")
+def test_maven_failure_is_reported_and_leaves_no_partial_cache(environ: dict[str, str], tmp_path: Path):
+    write_program(tmp_path / "bin", "mvn", "echo '[ERROR] Unknown host'; exit 1")
     with pytest.raises(MissingSoftwareError, match="Unknown host"):
-        find_distribution(quiet, environ)
+        find_distribution(ignore_progress, environ)
     assert list((tmp_path / "cache/zktui").iterdir()) == []
 
 
-def test_neither_zookeeper_nor_maven_is_told_with_both_ways_out(environ: dict[str, str], tmp_path: Path):
+def test_missing_zookeeper_and_maven_error_names_both_remedies(environ: dict[str, str], tmp_path: Path):
     environ["PATH"] = str(tmp_path / "bin")
     with pytest.raises(MissingSoftwareError, match=r"Install\s+Maven .*ZOOKEEPER_HOME"):
-        fill_cache(tmp_path / "cache", quiet, environ)
+        fill_cache(tmp_path / "cache", ignore_progress, environ)
 
 
-def test_versions_are_read_from_the_jar(tmp_path: Path):
-    jar(tmp_path / "a.jar", "3.9.4")
-    jar(tmp_path / "b.jar", "3.9.4", server=False)
+def test_read_jar_version(tmp_path: Path):
+    write_jar(tmp_path / "a.jar", "3.9.4")
+    write_jar(tmp_path / "b.jar", "3.9.4", server=False)
     (tmp_path / "c.jar").write_text("no zip")
     assert [read_jar_version(tmp_path / name) for name in ("a.jar", "b.jar", "c.jar", "d.jar")] == [
         "3.9.4",
@@ -152,7 +155,7 @@ def test_versions_are_read_from_the_jar(tmp_path: Path):
     ]
 
 
-def test_the_project_names_a_server_and_what_it_needs():
+def test_pom_lists_zookeeper_and_its_dependencies():
     text = render_pom()
     for name in ("zookeeper", "snappy-java", "metrics-core", "jetty-server", "jetty-servlet", "commons-cli"):
         assert f"<artifactId>{name}</artifactId>" in text

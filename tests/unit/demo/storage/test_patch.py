@@ -1,4 +1,4 @@
-"""Patches as documents: RFC 6902, RFC 7386 and Kubernetes' strategic merge."""
+"""Tests of JSON Patch (RFC 6902), JSON Merge Patch (RFC 7386) and Kubernetes' strategic merge patch."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.patch import JSON_PATCH, MERGE_PATCH, STRATEGIC_PATCH, apply_patch
 from zktui.demo.storage.resources import RESOURCES_BY_KEY
 
-POD = RESOURCES_BY_KEY["pods"]
+POD_RESOURCE = RESOURCES_BY_KEY["pods"]
 
 
-def pod() -> dict[str, Any]:
+def make_pod() -> dict[str, Any]:
     return {
         "metadata": {"name": "zk-0", "finalizers": ["a"]},
         "spec": {
@@ -37,10 +37,10 @@ def pod() -> dict[str, Any]:
     ],
 )
 def test_json_patch(operation: dict[str, Any], path: tuple[Any, ...], value: Any) -> None:
-    found: Any = apply_patch(POD, pod(), JSON_PATCH, [operation])
+    current: Any = apply_patch(POD_RESOURCE, make_pod(), JSON_PATCH, [operation])
     for step in path:
-        found = found[step]
-    assert found == value
+        current = current[step]
+    assert current == value
 
 
 @pytest.mark.parametrize(
@@ -64,39 +64,41 @@ def test_json_patch(operation: dict[str, Any], path: tuple[Any, ...], value: Any
         None,
     ],
 )
-def test_json_patch_that_fails_changes_nothing(operation: dict[str, Any] | None) -> None:
-    held = pod()
+def test_failed_json_patch_changes_nothing(operation: dict[str, Any] | None) -> None:
+    original = make_pod()
     with pytest.raises(ApiError) as caught:
-        apply_patch(POD, held, JSON_PATCH, [{"op": "remove", "path": "/metadata/finalizers"}, operation])
+        apply_patch(POD_RESOURCE, original, JSON_PATCH, [{"op": "remove", "path": "/metadata/finalizers"}, operation])
     assert caught.value.code == 422
-    assert held == pod()
+    assert original == make_pod()
 
 
 @pytest.mark.parametrize(
     "operation",
     [1, "add", [], {"op": 1, "path": "/spec"}, {"op": "remove", "path": 1}, {"op": "move", "path": "/a", "from": 1}],
 )
-def test_json_patch_with_a_wrong_type_is_a_bad_request(operation: Any) -> None:
+def test_json_patch_with_wrong_type_is_bad_request(operation: Any) -> None:
     with pytest.raises(ApiError) as caught:
-        apply_patch(POD, pod(), JSON_PATCH, [operation])
+        apply_patch(POD_RESOURCE, make_pod(), JSON_PATCH, [operation])
     assert caught.value.code == 400
 
 
 @pytest.mark.parametrize(("stored", "tested"), [(True, 1), (0, False)])
 def test_json_patch_distinguishes_booleans_from_numbers(stored: int, tested: int) -> None:
     with pytest.raises(ApiError) as caught:
-        apply_patch(POD, {"value": stored}, JSON_PATCH, [{"op": "test", "path": "/value", "value": tested}])
+        apply_patch(POD_RESOURCE, {"value": stored}, JSON_PATCH, [{"op": "test", "path": "/value", "value": tested}])
     assert caught.value.code == 422
 
 
 def test_merge_patch_replaces_lists() -> None:
-    patched = apply_patch(POD, pod(), MERGE_PATCH, {"spec": {"containers": []}, "metadata": {"finalizers": None}})
+    patched = apply_patch(
+        POD_RESOURCE, make_pod(), MERGE_PATCH, {"spec": {"containers": []}, "metadata": {"finalizers": None}}
+    )
     assert patched == {"metadata": {"name": "zk-0"}, "spec": {"containers": []}}
 
 
-def test_strategic_merge_joins_lists_by_their_keys() -> None:
+def test_strategic_merge_merges_lists_by_key() -> None:
     patch = {"spec": {"containers": [{"name": "zk", "image": "2", "env": [{"name": "B", "value": "2"}]}]}}
-    containers = apply_patch(POD, pod(), STRATEGIC_PATCH, patch)["spec"]["containers"]
+    containers = apply_patch(POD_RESOURCE, make_pod(), STRATEGIC_PATCH, patch)["spec"]["containers"]
     assert [entry["image"] for entry in containers] == ["2", "1"]
     assert [entry["name"] for entry in containers[0]["env"]] == ["A", "B"]
     assert containers[0]["ports"] == [{"containerPort": 2181}]
@@ -113,7 +115,7 @@ def test_strategic_merge_directives() -> None:
             "$setElementOrder/containers": [{"name": "zk"}],
         },
     }
-    patched = apply_patch(POD, pod(), STRATEGIC_PATCH, patch)
+    patched = apply_patch(POD_RESOURCE, make_pod(), STRATEGIC_PATCH, patch)
     assert patched["metadata"]["finalizers"] == []
     (container,) = patched["spec"]["containers"]
     assert container["ports"] == [{"containerPort": 2181}, {"containerPort": 3888}]
@@ -122,20 +124,20 @@ def test_strategic_merge_directives() -> None:
 
 def test_strategic_merge_adds_to_finalizers_and_replaces_args() -> None:
     patch = {"metadata": {"finalizers": ["b"]}, "spec": {"containers": [{"name": "side", "args": ["z"]}]}}
-    patched = apply_patch(POD, pod(), STRATEGIC_PATCH, patch)
+    patched = apply_patch(POD_RESOURCE, make_pod(), STRATEGIC_PATCH, patch)
     assert patched["metadata"]["finalizers"] == ["a", "b"]
     assert patched["spec"]["containers"][1]["args"] == ["z"]
 
 
-@pytest.mark.parametrize(("media", "body"), [(JSON_PATCH, {}), (MERGE_PATCH, []), (STRATEGIC_PATCH, "x")])
-def test_a_body_of_the_wrong_shape(media: str, body: Any) -> None:
+@pytest.mark.parametrize(("content_type", "body"), [(JSON_PATCH, {}), (MERGE_PATCH, []), (STRATEGIC_PATCH, "x")])
+def test_patch_body_of_wrong_type_is_bad_request(content_type: str, body: Any) -> None:
     with pytest.raises(ApiError) as caught:
-        apply_patch(POD, pod(), media, body)
+        apply_patch(POD_RESOURCE, make_pod(), content_type, body)
     assert caught.value.code == 400
 
 
-def test_a_budget_s_selector_is_replaced_as_a_whole() -> None:
-    held = {"spec": {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "zk", "tier": "a"}}}}
+def test_strategic_merge_replaces_pdb_selector_atomically() -> None:
+    original = {"spec": {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "zk", "tier": "a"}}}}
     patch = {"spec": {"selector": {"matchLabels": {"app": "zk"}}}}
-    found = apply_patch(RESOURCES_BY_KEY["poddisruptionbudgets.policy"], held, STRATEGIC_PATCH, patch)
-    assert found["spec"] == {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "zk"}}}
+    patched = apply_patch(RESOURCES_BY_KEY["poddisruptionbudgets.policy"], original, STRATEGIC_PATCH, patch)
+    assert patched["spec"] == {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "zk"}}}

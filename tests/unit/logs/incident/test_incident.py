@@ -1,3 +1,5 @@
+"""Tests for building an incident timeline from log lines and Kubernetes Events."""
+
 from __future__ import annotations
 
 import random
@@ -13,25 +15,28 @@ from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent
 from zktui.logs.incident.timeline import build_timeline
 from zktui.logs.timestamps import format_log_stamp
 
-T = 1_790_000_000.0
+BASE_TIME = 1_790_000_000.0
 
 
-def line(second: float, text: str, pod: str = "zk-1") -> LogLine:
+def make_line(second: float, text: str, pod: str = "zk-1") -> LogLine:
     return LogLine(
-        pod, f"uid-{pod}", format_log_stamp(T + second), f"2026-09-21 14:13:20,123 [myid:2] - WARN  [x:Y@1] - {text}"
+        pod,
+        f"uid-{pod}",
+        format_log_stamp(BASE_TIME + second),
+        f"2026-09-21 14:13:20,123 [myid:2] - WARN  [x:Y@1] - {text}",
     )
 
 
-def told(*lines: LogLine) -> list[IncidentEvent]:
-    reader = IncidentScanner()
-    reader.feed(lines)
-    return reader.list_events()
+def scan(*lines: LogLine) -> list[IncidentEvent]:
+    scanner = IncidentScanner()
+    scanner.feed(lines)
+    return scanner.list_events()
 
 
 @pytest.mark.parametrize(
-    ("text", "kind", "words"),
+    ("text", "kind", "description"),
     [
-        # As ZooKeeper 3.9.4 writes them.
+        # These lines are as ZooKeeper 3.9.4 logs them.
         ("LEADING - LEADER ELECTION TOOK - 230 MS", "leads", "was elected leader"),
         (
             "Shutdown called. For the reason Not sufficient followers synced, only synced with sids: [ 2 ]",
@@ -62,72 +67,77 @@ def told(*lines: LogLine) -> list[IncidentEvent]:
         ("Cannot open channel to 3 at election address zk-2:3888", "unreachable", "could not reach server 3"),
     ],
 )
-def test_what_a_line_tells(text: str, kind: str, words: str) -> None:
-    (one,) = told(line(0, text))
-    assert (one.kind, one.member, one.text, one.count) == (kind, "zk-1", words, 1)
-    assert one.lines[0].text.endswith(text)
+def test_log_line_is_recognized_as_event(text: str, kind: str, description: str) -> None:
+    (event,) = scan(make_line(0, text))
+    assert (event.kind, event.member, event.text, event.count) == (kind, "zk-1", description, 1)
+    assert event.lines[0].text.endswith(text)
 
 
-def test_the_same_thing_is_told_once_for_as_long_as_it_goes_on() -> None:
-    slow = "fsync-ing the write ahead log in SyncThread:2 took {}ms which will"
-    first = [line(n, slow.format(1000 + n)) for n in range(200)]
-    first_one, other, later = told(*first, line(200, slow.format(9), "zk-2"), line(400, slow.format(2000)))
-    assert (first_one.count, first_one.until - first_one.timestamp) == (200, 199)
-    assert first_one.text.endswith("took 1199 ms")
-    assert len(first_one.lines) == MAX_EVIDENCE_LINES
-    assert first_one.lines[-1] == first[-1]
-    assert (other.member, later.timestamp) == ("zk-2", T + 400)
-
-
-def test_a_lost_leader_names_what_had_happened_to_it() -> None:
-    found = told(
-        line(0, "LEADING - LEADER ELECTION TOOK - 230 MS"),
-        line(50, "fsync-ing the write ahead log in SyncThread:2 took 4210ms which will"),
-        line(55, "Exception when following the leader", "zk-0"),
-        line(56, "LEADING - LEADER ELECTION TOOK - 230 MS", "zk-2"),
+def test_repeated_lines_are_merged_into_one_event() -> None:
+    fsync_template = "fsync-ing the write ahead log in SyncThread:2 took {}ms which will"
+    burst = [make_line(n, fsync_template.format(1000 + n)) for n in range(200)]
+    merged, other, later = scan(
+        *burst, make_line(200, fsync_template.format(9), "zk-2"), make_line(400, fsync_template.format(2000))
     )
-    texts = [one.text for one in build_timeline(found)]
+    assert (merged.count, merged.until - merged.timestamp) == (200, 199)
+    assert merged.text.endswith("took 1199 ms")
+    assert len(merged.lines) == MAX_EVIDENCE_LINES
+    assert merged.lines[-1] == burst[-1]
+    assert (other.member, later.timestamp) == ("zk-2", BASE_TIME + 400)
+
+
+def test_lost_leader_event_names_preceding_cause() -> None:
+    events = scan(
+        make_line(0, "LEADING - LEADER ELECTION TOOK - 230 MS"),
+        make_line(50, "fsync-ing the write ahead log in SyncThread:2 took 4210ms which will"),
+        make_line(55, "Exception when following the leader", "zk-0"),
+        make_line(56, "LEADING - LEADER ELECTION TOOK - 230 MS", "zk-2"),
+    )
+    texts = [event.text for event in build_timeline(events)]
     assert texts[2] == "lost its leader, 5s after zk-1 waited for its disk: an fsync took 4210 ms"
     assert texts[3] == "was elected leader"
 
 
-def event(reason: str, kind: str = "Pod", name: str = "zk-1", second: float = 5, **more: Any) -> dict[str, Any]:
-    about = {"kind": kind, "name": name}
+def make_kube_event(
+    reason: str, kind: str = "Pod", name: str = "zk-1", second: float = 5, **fields: Any
+) -> dict[str, Any]:
+    involved_object = {"kind": kind, "name": name}
     return {
-        "involvedObject": about,
+        "involvedObject": involved_object,
         "reason": reason,
-        "lastTimestamp": format_log_stamp(T + second),
+        "lastTimestamp": format_log_stamp(BASE_TIME + second),
         "message": "m\n x",
-        **more,
+        **fields,
     }
 
 
-def test_events_of_the_members_and_their_nodes() -> None:
+def test_only_relevant_events_of_members_and_nodes_are_converted() -> None:
     documents = [
-        event("Killing"),
-        event("Pulled"),
-        event("Killing", name="web-0"),
-        event("NodeNotReady", "Node", "node-1", type="Warning", count=3),
-        event("Killing", second=-500),
-        event("Killing", lastTimestamp="no time"),
+        make_kube_event("Killing"),
+        make_kube_event("Pulled"),
+        make_kube_event("Killing", name="web-0"),
+        make_kube_event("NodeNotReady", "Node", "node-1", type="Warning", count=3),
+        make_kube_event("Killing", second=-500),
+        make_kube_event("Killing", lastTimestamp="no time"),
         {"involvedObject": 5},
         {},
     ]
-    found = convert_kube_events(documents, {"zk-1"}, {"node-1"}, T, T + 60)
-    assert [(one.member, one.text, one.severe, one.count) for one in found] == [
+    events = convert_kube_events(documents, {"zk-1"}, {"node-1"}, BASE_TIME, BASE_TIME + 60)
+    assert [(event.member, event.text, event.severe, event.count) for event in events] == [
         ("zk-1", "its container was told to stop: m x", True, 1),
         ("", "node-1: the node is not ready: m x", True, 3),
     ]
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_no_log_keeps_it_busy_or_grows_without_bound(seed: int) -> None:
-    chance = random.Random(seed)
+def test_scan_time_and_event_size_are_bounded(seed: int) -> None:
+    rng = random.Random(seed)
     texts = [
-        sign.substring + chance.choice(("", " 1", " took ", "0x")) * chance.choice((1, 30_000)) for sign in SIGNATURES
+        signature.substring + rng.choice(("", " 1", " took ", "0x")) * rng.choice((1, 30_000))
+        for signature in SIGNATURES
     ]
-    began = time.thread_time()
-    found = told(*(line(n / 100, chance.choice(texts)) for n in range(1000)))
-    assert time.thread_time() - began < 3
-    assert sum(one.count for one in found) == 1000
-    assert all(len(one.lines) <= MAX_EVIDENCE_LINES and len(one.text) < 1000 for one in found)
+    start = time.thread_time()
+    events = scan(*(make_line(n / 100, rng.choice(texts)) for n in range(1000)))
+    assert time.thread_time() - start < 3
+    assert sum(event.count for event in events) == 1000
+    assert all(len(event.lines) <= MAX_EVIDENCE_LINES and len(event.text) < 1000 for event in events)

@@ -1,4 +1,4 @@
-"""What the machine does between one eviction and the next: it reads, it heeds refusals, and who goes first."""
+"""Tests of the state machine between evictions: fresh reads, handling of rejections, and eviction order."""
 
 from __future__ import annotations
 
@@ -8,9 +8,15 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.test_state_machine import QUICK, Stage, in_step, once, stage
-from tests.unit.maintenance.schedules.runner import HOLDER, read
-from tests.unit.maintenance.sim.cluster import World
+from tests.unit.maintenance.engine.test_state_machine import (
+    FAST_OPTIONS,
+    Scenario,
+    at_step,
+    make_scenario,
+    trigger_once,
+)
+from tests.unit.maintenance.schedules.runner import HOLDER, read_snapshot
+from tests.unit.maintenance.sim.cluster import SimWorld
 from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause
 from zktui.maintenance.engine.finish import describe_leftovers
 from zktui.maintenance.engine.state_machine import create_state
@@ -19,131 +25,141 @@ from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import Change, EvictPod
 
-WEBHOOK = 'admission webhook "keeper.example" denied the request: the operator moves it itself'
+WEBHOOK_MESSAGE = 'admission webhook "keeper.example" denied the request: the operator moves it itself'
 
 
-def refusing(made: Stage, name: str, refusal: Callable[[], Rejection], times: int) -> list[float]:
-    """The server refuses this pod's first evictions; when they were sent."""
-    real, asked = made.first.act, list[float]()
+def reject_evictions(scenario: Scenario, name: str, make_rejection: Callable[[], Rejection], times: int) -> list[float]:
+    """Make the API server reject the pod's first `times` evictions. Return the list that collects each attempt's
+    time.
+    """
+    apply_change, attempts = scenario.first_engine.apply_change, list[float]()
 
-    def act(change: Change) -> Reply[Any]:
+    def apply_or_reject(change: Change) -> Reply[Any]:
         if isinstance(change, EvictPod) and change.pod.name == name:
-            asked.append(made.now)
-            if len(asked) <= times:
-                return refusal()
-        return real(change)
+            attempts.append(scenario.now)
+            if len(attempts) <= times:
+                return make_rejection()
+        return apply_change(change)
 
-    made.first.act = act
-    return asked
+    scenario.first_engine.apply_change = apply_or_reject
+    return attempts
 
 
-def closed() -> Rejection:
+def make_pdb_rejection() -> Rejection:
     cause = StatusCause("DisruptionBudget", "The disruption budget zk-pdb needs 2 healthy pods and has 2 currently")
     return Rejection(429, "TooManyRequests", "Cannot evict pod", 0.0, (cause,), retry_after=10)
 
 
-def test_everything_is_read_again_right_before_each_eviction_and_after_each_refusal() -> None:
+def test_snapshot_is_fresh_before_each_eviction_and_retry() -> None:
     ages: list[float] = []
 
-    def when(s: Stage) -> None:
-        busy = s.state.pending_effect
-        if isinstance(busy, EvictPod) and s.state.snapshot is not None and s.state.scope is not None:
+    def hook(s: Scenario) -> None:
+        effect = s.state.pending_effect
+        if isinstance(effect, EvictPod) and s.state.snapshot is not None and s.state.scope is not None:
             assert s.state.scope.for_gates
-            facts = s.state.snapshot
-            members = [facts.reports[p.uid].at for p in facts.get_member_pods(s.state.ensembles[0])]
-            budgets = facts.budgets["default"].at
-            ages.append(s.now - min(facts.pods[s.state.ensembles[0].key].at, budgets, *members))
+            snapshot = s.state.snapshot
+            report_times = [snapshot.reports[p.uid].at for p in snapshot.get_member_pods(s.state.ensembles[0])]
+            budgets_read_at = snapshot.budgets["default"].at
+            ages.append(s.now - min(snapshot.pods[s.state.ensembles[0].key].at, budgets_read_at, *report_times))
 
-    made = stage(("node-1",), when)
-    asked = refusing(made, "zk-0", closed, 2)
-    made.play()
-    assert made.state.run.status is RunStatus.DONE
-    assert len(asked) == 3 and max(ages) <= 2.0
+    scenario = make_scenario(("node-1",), hook)
+    attempts = reject_evictions(scenario, "zk-0", make_pdb_rejection, 2)
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert len(attempts) == 3 and max(ages) <= 2.0
 
 
-def test_a_webhook_that_denies_is_named_and_the_pod_that_its_operator_moves_is_done() -> None:
-    """As Strimzi's drain cleaner: no eviction, but its operator makes the pod anew elsewhere."""
+def test_webhook_denial_is_reported_and_externally_moved_pod_counts_as_done() -> None:
+    """Strimzi's drain cleaner denies the eviction, and its operator recreates the pod elsewhere."""
 
-    def moved(s: Stage) -> None:
-        pod = s.world.named("zk-0")
+    def delete_member(s: Scenario) -> None:
+        pod = s.world.find_pod("zk-0")
         assert pod is not None
-        s.world.delete(pod)
+        s.world.delete_pod(pod)
 
-    made = stage(("node-1",), once(lambda s: s.said("denied by keeper.example"), moved))
-    asked = refusing(made, "zk-0", lambda: Rejection(403, "Forbidden", WEBHOOK, 0.0), 99)
-    made.play()
-    assert made.state.run.status is RunStatus.DONE, made.state.run.message
-    assert len(asked) == 1, "denied once, and not asked again for a pod that goes"
-    assert made.world.nodes["node-1"].unschedulable is False
+    scenario = make_scenario(
+        ("node-1",), trigger_once(lambda s: s.has_logged("denied by keeper.example"), delete_member)
+    )
+    attempts = reject_evictions(scenario, "zk-0", lambda: Rejection(403, "Forbidden", WEBHOOK_MESSAGE, 0.0), 99)
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
+    assert len(attempts) == 1, "denied once, and not asked again for a pod that goes"
+    assert scenario.world.nodes["node-1"].unschedulable is False
 
 
-def test_a_namespace_that_terminates_is_told_as_the_server_says_and_the_pod_is_waited_for() -> None:
-    def ends(s: Stage) -> None:
-        pod = s.world.named("zk-0")
+def test_terminating_namespace_is_reported_and_pod_deletion_is_awaited() -> None:
+    def delete_member(s: Scenario) -> None:
+        pod = s.world.find_pod("zk-0")
         assert pod is not None
-        s.world.delete(pod)
+        s.world.delete_pod(pod)
 
     cause = StatusCause("NamespaceTerminating", "namespace default is being terminated")
-    made = stage(("node-1",), once(lambda s: s.said("is being terminated"), ends))
-    asked = refusing(made, "zk-0", lambda: Rejection(403, "Forbidden", "forbidden", 0.0, (cause,)), 99)
-    made.play()
-    assert made.state.run.status is RunStatus.DONE and len(asked) == 1
+    scenario = make_scenario(("node-1",), trigger_once(lambda s: s.has_logged("is being terminated"), delete_member))
+    attempts = reject_evictions(scenario, "zk-0", lambda: Rejection(403, "Forbidden", "forbidden", 0.0, (cause,)), 99)
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.DONE and len(attempts) == 1
 
 
-def test_a_missing_right_ends_the_run_with_verb_and_resource() -> None:
-    made = stage(("node-1",))
-    refusing(made, "zk-0", lambda: Rejection(403, "Forbidden", 'cannot create resource "pods/eviction"', 0.0), 99)
-    made.play()
-    assert made.state.run.status is RunStatus.FAILED
-    assert "not permitted to create pods/eviction" in made.state.run.message
-    assert "kubectl uncordon node-1" in describe_leftovers(made.state.run)
+def test_forbidden_eviction_fails_run_with_verb_and_resource() -> None:
+    scenario = make_scenario(("node-1",))
+    reject_evictions(
+        scenario, "zk-0", lambda: Rejection(403, "Forbidden", 'cannot create resource "pods/eviction"', 0.0), 99
+    )
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.FAILED
+    assert "not permitted to create pods/eviction" in scenario.state.run.message
+    assert "kubectl uncordon node-1" in describe_leftovers(scenario.state.run)
 
 
-def test_a_blocked_member_does_not_keep_another_ensembles_from_going() -> None:
-    """zk-1 may not go while zk-0 is frozen; keeper-1 on the same node has nothing to do with that."""
-    made = stage(("node-2",))
-    world = made.world
-    World(made.rng, 3, ordered=False, beside=world, name="keeper", scatter=False)
-    ensembles = made.ensembles
-    facts = read(world, SnapshotScope(ensembles, tuple(world.nodes), for_gates=True, for_drain_filters=True))
-    made.plan = build_plan(facts, ("node-2",), QUICK, 0, ensembles)
-    made.first.state = create_state("run-1", made.plan, ensembles, HOLDER)
-    frozen = world.named("zk-0")
+def test_blocked_member_does_not_delay_member_of_other_ensemble() -> None:
+    """zk-1 cannot be evicted while zk-0 is frozen, which does not affect keeper-1 on the same node."""
+    scenario = make_scenario(("node-2",))
+    world = scenario.world
+    SimWorld(scenario.rng, 3, ordered=False, parent=world, name="keeper", random_placement=False)
+    ensembles = scenario.ensembles
+    snapshot = read_snapshot(
+        world, SnapshotScope(ensembles, tuple(world.nodes), for_gates=True, for_drain_filters=True)
+    )
+    scenario.plan = build_plan(snapshot, ("node-2",), FAST_OPTIONS, 0, ensembles)
+    scenario.first_engine.state = create_state("run-1", scenario.plan, ensembles, HOLDER)
+    frozen = world.find_pod("zk-0")
     assert frozen is not None
-    made.when = once(in_step(NodeStep.DRAIN), lambda s: s.world.freeze(frozen, 20))
-    made.play()
-    gone = [key.name for key in world.evicted if not key.name.startswith("web")]
-    assert gone == ["keeper-1", "zk-1"]
-    assert made.state.run.status is RunStatus.DONE, made.state.run.message
+    scenario.hook = trigger_once(at_step(NodeStep.DRAIN), lambda s: s.world.freeze(frozen, 20))
+    scenario.run()
+    evicted = [key.name for key in world.evicted if not key.name.startswith("web")]
+    assert evicted == ["keeper-1", "zk-1"]
+    assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
 
 
-@pytest.mark.parametrize(("keep", "words"), [(False, "candidate for removal"), (True, "asked to spare it")])
-def test_in_hold_it_is_said_what_an_autoscaler_may_do(keep: bool, words: str) -> None:
-    told: list[str] = []
+@pytest.mark.parametrize(("keep_node", "expected"), [(False, "candidate for removal"), (True, "asked to spare it")])
+def test_hold_message_describes_autoscaler_risk(keep_node: bool, expected: str) -> None:
+    messages: list[str] = []
 
-    def when(s: Stage) -> None:
+    def hook(s: Scenario) -> None:
         if s.step is NodeStep.HOLD:
-            told.append(s.state.run.message)
+            messages.append(s.state.run.message)
 
-    options = replace(QUICK, keep_node=keep, hold=Hold(HoldKind.SECONDS, 3.0))
-    stage(("node-4",), when, options).play()
-    assert any(words in text for text in told)
+    options = replace(FAST_OPTIONS, keep_node=keep_node, hold=Hold(HoldKind.SECONDS, 3.0))
+    make_scenario(("node-4",), hook, options).run()
+    assert any(expected in text for text in messages)
 
 
-def test_an_eviction_that_was_not_carried_out_is_not_sent_again_once_its_node_is_skipped() -> None:
-    """Its answer was lost, and the server never got it: found out, the pod stays where it is."""
-    made = stage(("node-1",))
-    real, lost = made.first.act, list[Change]()
+def test_lost_eviction_is_not_retried_after_node_is_skipped() -> None:
+    """The API server never received the eviction. Once the run finds that out, the pod stays in place."""
+    scenario = make_scenario(("node-1",))
+    apply_change, lost = scenario.first_engine.apply_change, list[Change]()
 
-    def act(change: Change) -> Reply[Any]:
+    def drop_member_eviction(change: Change) -> Reply[Any]:
         if isinstance(change, EvictPod) and change.pod.name == "zk-0":
             lost.append(change)
-            return NoResponse("connection reset", made.now)
-        return real(change)
+            return NoResponse("connection reset", scenario.now)
+        return apply_change(change)
 
-    made.first.act = act
-    made.when = once(lambda s: bool(lost) and s.said("evict zk-0: no answer"), lambda s: s.order(CommandKind.SKIP))
-    made.play()
-    assert made.state.run.status is RunStatus.DONE, made.state.run.message
+    scenario.first_engine.apply_change = drop_member_eviction
+    scenario.hook = trigger_once(
+        lambda s: bool(lost) and s.has_logged("evict zk-0: no answer"), lambda s: s.send_command(CommandKind.SKIP)
+    )
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
     assert len(lost) == 1, "nothing more is evicted"
-    assert made.state.run.cordoned == ()
+    assert scenario.state.run.cordoned == ()

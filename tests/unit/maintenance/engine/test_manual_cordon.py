@@ -1,4 +1,4 @@
-"""One node cordoned or given back by a key, outside of any run."""
+"""Tests of cordoning and uncordoning a single node manually, outside a run."""
 
 from __future__ import annotations
 
@@ -8,58 +8,66 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.sim.fakes import Bench, bench
+from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.model.errors import ReadOnlyError, RunStartError
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION
 from zktui.maintenance.state.node_annotations import build_cordon_annotations
 
 
-def node(table: Bench, name: str = "node-2") -> Node:
-    return table.world.node(table.world.nodes[name])
+def get_node(harness: Harness, name: str = "node-2") -> Node:
+    return harness.world.to_api_node(harness.world.nodes[name])
 
 
-async def test_cordoned_and_given_back(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    told = await table.finish(table.desk.set_cordon(node(table), unschedulable=True))
-    assert told == "node-2 is cordoned: no new pod goes there, and those that run there stay."
-    assert node(table).unschedulable
-    assert await table.finish(table.desk.set_cordon(node(table), unschedulable=True)) == "node-2 is cordoned already."
-    assert await table.finish(table.desk.set_cordon(node(table), unschedulable=False)) == "node-2 is open again."
-    assert not node(table).unschedulable
-    assert table.cluster.calls == ["cordon node-2", "uncordon node-2"]
+async def test_cordon_and_uncordon_are_applied_and_journaled(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    message = await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=True))
+    assert message == "node-2 is cordoned: no new pod goes there, and those that run there stay."
+    assert get_node(harness).unschedulable
+    assert (
+        await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=True))
+        == "node-2 is cordoned already."
+    )
+    assert (
+        await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=False))
+        == "node-2 is open again."
+    )
+    assert not get_node(harness).unschedulable
+    assert harness.cluster.calls == ["cordon node-2", "uncordon node-2"]
     lines = [json.loads(line) for path in (tmp_path / "acts").iterdir() for line in path.read_text().splitlines()]
     assert {line["text"] for line in lines} == {
-        f"{word} node-2{end}" for word in ("cordon", "uncordon") for end in ("", ": done")
+        f"{verb} node-2{suffix}" for verb in ("cordon", "uncordon") for suffix in ("", ": done")
     }
 
 
-async def test_a_maintenance_s_node_loses_its_mark_with_its_cordon(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    table.world.cordon(
-        node(table), True, build_cordon_annotations(node(table), "20260101-120000-ab12", keep_node=False)
+async def test_uncordon_removes_run_annotation(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    harness.world.cordon(
+        get_node(harness), True, build_cordon_annotations(get_node(harness), "20260101-120000-ab12", keep_node=False)
     )
-    told = await table.finish(table.desk.set_cordon(node(table), unschedulable=False))
-    assert told == "node-2 is open again, which maintenance 20260101-120000-ab12 had cordoned."
-    assert RUN_ANNOTATION not in node(table).annotations
+    message = await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=False))
+    assert message == "node-2 is open again, which maintenance 20260101-120000-ab12 had cordoned."
+    assert RUN_ANNOTATION not in get_node(harness).annotations
 
 
-async def test_no_cordon_while_somebody_moves_members_and_an_uncordon_all_the_same(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    table.world.cordon(node(table, "node-3"), True, None)
-    table.world.leases["default"] = Lease("default", LEASE_NAME, holder="bob@desk/9 (20260101-120000-ab12)")
+async def test_held_lease_blocks_cordon_but_not_uncordon(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    harness.world.cordon(get_node(harness, "node-3"), True, None)
+    harness.world.leases["default"] = Lease("default", LEASE_NAME, holder="bob@desk/9 (20260101-120000-ab12)")
     with pytest.raises(RunStartError, match=r"bob@desk/9 .* holds the lease default/zktui-maintenance\. Nothing was"):
-        await table.finish(table.desk.set_cordon(node(table), unschedulable=True))
-    assert not node(table).unschedulable
-    await table.finish(table.desk.set_cordon(node(table, "node-3"), unschedulable=False))
-    assert not node(table, "node-3").unschedulable
+        await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=True))
+    assert not get_node(harness).unschedulable
+    await harness.run_until_complete(harness.service.set_cordon(get_node(harness, "node-3"), unschedulable=False))
+    assert not get_node(harness, "node-3").unschedulable
 
 
-async def test_another_node_of_its_name_and_read_only(tmp_path: Path) -> None:
-    table = bench(tmp_path)
+async def test_cordon_is_rejected_for_replaced_node_and_in_read_only_mode(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
     with pytest.raises(RunStartError, match="another node of the same name"):
-        await table.finish(table.desk.set_cordon(replace(node(table), uid="before"), unschedulable=True))
-    closed = bench(tmp_path, read_only=True)
+        await harness.run_until_complete(
+            harness.service.set_cordon(replace(get_node(harness), uid="before"), unschedulable=True)
+        )
+    read_only_harness = make_harness(tmp_path, read_only=True)
     with pytest.raises(ReadOnlyError):
-        await closed.desk.set_cordon(node(closed), unschedulable=True)
-    assert table.cluster.calls == closed.cluster.calls == []
+        await read_only_harness.service.set_cordon(get_node(read_only_harness), unschedulable=True)
+    assert harness.cluster.calls == read_only_harness.cluster.calls == []

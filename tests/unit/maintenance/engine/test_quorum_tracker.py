@@ -1,4 +1,4 @@
-"""How many voters may still be lost, since when the run exposes its ensemble, and what the journal keeps of it."""
+"""Tests of the spare voter count, the time since a run degraded its ensemble, and the journal's quorum events."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.maintenance.sim.fakes import Bench, bench
+from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
@@ -15,27 +15,27 @@ from zktui.maintenance.engine.quorum_tracker import describe_quorum
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import Hold, HoldKind, JournalEvent, Options, RunStatus
 
-QUICK = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 5.0))
+FAST_OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 5.0))
 
 
-async def begun(table: Bench, *nodes: str) -> Engine:
-    plan = await table.finish(table.desk.review(nodes, QUICK))
+async def start_run(harness: Harness, *nodes: str) -> Engine:
+    plan = await harness.run_until_complete(harness.service.review(nodes, FAST_OPTIONS))
     assert plan.can_start, plan.stops
-    return table.desk.start(plan)
+    return harness.service.start(plan)
 
 
-async def ended(table: Bench) -> None:
-    assert table.desk.task is not None
-    run = await table.finish(table.desk.task)
+async def wait_for_success(harness: Harness) -> None:
+    assert harness.service.task is not None
+    run = await harness.run_until_complete(harness.service.task)
     assert run.status is RunStatus.DONE, run.message
 
 
-def quorums(engine: Engine) -> list[JournalEvent]:
+def list_quorum_events(engine: Engine) -> list[JournalEvent]:
     return [event for event in engine.journal.events if event.kind == "quorum"]
 
 
 @pytest.mark.parametrize(
-    ("quorum", "told"),
+    ("quorum", "expected"),
     [
         (QuorumStatus(QuorumHealth.QUORUM, 3, 2, "zk-2", 1), "2 of 3 voters serve, zk-2 leads"),
         (
@@ -48,81 +48,83 @@ def quorums(engine: Engine) -> list[JournalEvent]:
         ),
     ],
 )
-def test_a_count_is_told_only_where_it_is_an_answer(quorum: QuorumStatus, told: str) -> None:
-    """Readings that come late on a busy machine are no outage, and the journal may not read like one."""
-    assert describe_quorum(quorum) == told
+def test_describe_quorum_omits_count_when_health_is_unknown(quorum: QuorumStatus, expected: str) -> None:
+    """Late replies on a busy machine are not an outage, and the journal must not suggest one."""
+    assert describe_quorum(quorum) == expected
 
 
-def follower_node(table: Bench) -> str:
-    return next(p.node for p in table.world.members() if p.uid != table.world.leader)
+def find_follower_node(harness: Harness) -> str:
+    return next(p.node for p in harness.world.list_members() if p.uid != harness.world.leader)
 
 
-async def test_exposed_from_the_first_voter_that_our_eviction_took_until_all_serve_again(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    engine = await begun(table, follower_node(table))
-    await table.clock.until(lambda: engine.run.spare is not None)
+async def test_degraded_since_is_set_from_eviction_until_all_voters_serve(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, find_follower_node(harness))
+    await harness.clock.advance_until(lambda: engine.run.spare is not None)
     assert (engine.run.spare, engine.run.degraded_since) == (1, None)
-    await table.clock.until(lambda: engine.run.degraded_since is not None)
+    await harness.clock.advance_until(lambda: engine.run.degraded_since is not None)
     since = engine.run.degraded_since
     assert engine.run.spare == 0
-    assert table.world.deleted_by_us
-    await table.clock.until(lambda: engine.run.spare == 1)
-    assert since is not None and since < table.clock.now()
+    assert harness.world.disruption_targets
+    await harness.clock.advance_until(lambda: engine.run.spare == 1)
+    assert since is not None and since < harness.clock.now()
     assert engine.run.degraded_since is None
-    await ended(table)
+    await wait_for_success(harness)
 
 
-async def test_a_member_that_others_took_down_spares_one_less_and_is_no_exposure_of_ours(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    engine = await begun(table, "node-4")
-    await table.clock.until(lambda: engine.run.spare == 1)
-    victim = next(p for p in table.world.members() if p.uid != table.world.leader)
-    table.world.freeze(victim, 3.0)
-    await table.clock.until(lambda: engine.run.spare == 0)
+async def test_external_failure_reduces_spare_without_setting_degraded_since(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, "node-4")
+    await harness.clock.advance_until(lambda: engine.run.spare == 1)
+    victim = next(p for p in harness.world.list_members() if p.uid != harness.world.leader)
+    harness.world.freeze(victim, 3.0)
+    await harness.clock.advance_until(lambda: engine.run.spare == 0)
     assert engine.run.degraded_since is None
-    await ended(table)
+    await wait_for_success(harness)
 
 
-async def test_without_a_leader_there_is_nothing_to_spare(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    engine = await begun(table, table.world.pods[table.world.leader].node)
-    await table.clock.until(lambda: engine.run.spare is not None and engine.run.spare < 0)
-    await table.clock.until(lambda: engine.run.spare == 1)
-    await ended(table)
-    healths = [event.data["health"] for event in quorums(engine)]
+async def test_spare_is_negative_without_leader(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, harness.world.pods[harness.world.leader].node)
+    await harness.clock.advance_until(lambda: engine.run.spare is not None and engine.run.spare < 0)
+    await harness.clock.advance_until(lambda: engine.run.spare == 1)
+    await wait_for_success(harness)
+    healths = [event.data["health"] for event in list_quorum_events(engine)]
     assert healths[0] == healths[-1] == "quorum"
     assert "no quorum" in healths
 
 
-async def test_what_is_not_read_is_not_known(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    table = bench(tmp_path)
-    engine = await begun(table, "node-4")
-    await table.clock.until(lambda: engine.run.spare == 1)
+async def test_spare_is_unknown_while_pods_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, "node-4")
+    await harness.clock.advance_until(lambda: engine.run.spare == 1)
 
-    async def broken(namespace: str, selector: str = "", *, allow_cached: bool = False) -> Reply[tuple[Pod, ...]]:
-        await table.clock.sleep(0.01)
-        return NoResponse("connection refused", table.clock.now())
+    async def fail_list_pods(
+        namespace: str, selector: str = "", *, allow_cached: bool = False
+    ) -> Reply[tuple[Pod, ...]]:
+        await harness.clock.sleep(0.01)
+        return NoResponse("connection refused", harness.clock.now())
 
     with monkeypatch.context() as patch:
-        patch.setattr(table.cluster, "list_pods", broken)
-        await table.clock.until(lambda: engine.run.spare is None)
+        patch.setattr(harness.cluster, "list_pods", fail_list_pods)
+        await harness.clock.advance_until(lambda: engine.run.spare is None)
         assert engine.run.degraded_since is None, "nothing of ours is away"
-    await table.clock.until(lambda: engine.run.spare == 1)
-    await ended(table)
-    assert "unknown" in [event.data["health"] for event in quorums(engine)]
+    await harness.clock.advance_until(lambda: engine.run.spare == 1)
+    await wait_for_success(harness)
+    assert "unknown" in [event.data["health"] for event in list_quorum_events(engine)]
 
 
-async def test_the_journal_keeps_each_change_with_the_readings_around_it(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    engine = await begun(table, follower_node(table))
-    await ended(table)
-    found = quorums(engine)
-    states = [(e.data["health"], e.data["serving"], e.data["leader"]) for e in found]
+async def test_journal_records_each_quorum_change_with_read_times(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, find_follower_node(harness))
+    await wait_for_success(harness)
+    events = list_quorum_events(engine)
+    states = [(e.data["health"], e.data["serving"], e.data["leader"]) for e in events]
     assert all(a != b for a, b in pairwise(states)), "only what has changed is told"
-    assert found[0].data["before"] is None
-    for event in found[1:]:
-        reading, before = event.data["reading"], event.data["before"]
-        assert isinstance(reading, list) and isinstance(before, list)
-        times = [float(str(t)) for t in (*before, *reading)]
+    assert events[0].data["before"] is None
+    for event in events[1:]:
+        read_times, previous_times = event.data["reading"], event.data["before"]
+        assert isinstance(read_times, list) and isinstance(previous_times, list)
+        times = [float(str(t)) for t in (*previous_times, *read_times)]
         assert times == sorted(times)
         assert times[2] - times[1] <= 2.1, "and it was looked at least as often as the run promises"

@@ -1,4 +1,4 @@
-"""A repair that replaces a member passes the same gates as an eviction."""
+"""Tests that a remediation that replaces a member passes the same gates as an eviction."""
 
 from __future__ import annotations
 
@@ -6,30 +6,32 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.maintenance.gates.test_remediations import discard, widowed
-from tests.unit.maintenance.sim.fakes import Bench
+from tests.unit.maintenance.gates.test_remediations import get_discard_action, make_stranded_member_world
+from tests.unit.maintenance.sim.fakes import Harness
 from zktui.core.interfaces import Reply, Success
 from zktui.core.kube.objects import PersistentVolume, VolumeClaim
 from zktui.maintenance.model.errors import RunStartError
 
 
-async def test_a_member_is_not_discarded_while_another_is_being_disrupted(
+async def test_member_is_not_discarded_while_another_is_disrupted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    bench = Bench(widowed(), tmp_path)
-    offer = discard(bench.world)
+    harness = Harness(make_stranded_member_world(), tmp_path)
+    action = get_discard_action(harness.world)
 
     async def list_claims(_: str) -> Reply[tuple[VolumeClaim, ...]]:
-        return Success(bench.world.claims(), bench.clock.now())
+        return Success(harness.world.list_claims(), harness.clock.now())
 
     async def list_volumes() -> Reply[tuple[PersistentVolume, ...]]:
-        return Success(bench.world.volumes(), bench.clock.now())
+        return Success(harness.world.list_volumes(), harness.clock.now())
 
-    monkeypatch.setattr(bench.cluster, "list_claims", list_claims)
-    monkeypatch.setattr(bench.cluster, "list_volumes", list_volumes)
-    bench.world.deleted_by_us.add(bench.world.leader)
+    monkeypatch.setattr(harness.cluster, "list_claims", list_claims)
+    monkeypatch.setattr(harness.cluster, "list_volumes", list_volumes)
+    harness.world.disruption_targets.add(harness.world.leader)
     with pytest.raises(RunStartError, match="The alone gate is closed"):
-        await bench.finish(bench.desk.remediate(offer, offer.confirmation))
-    assert not any(call.startswith("delete") for call in bench.cluster.calls)
-    bench.world.deleted_by_us.clear()
-    assert (await bench.finish(bench.desk.remediate(offer, offer.confirmation))).startswith("Done: delete claim")
+        await harness.run_until_complete(harness.service.remediate(action, action.confirmation))
+    assert not any(call.startswith("delete") for call in harness.cluster.calls)
+    harness.world.disruption_targets.clear()
+    assert (await harness.run_until_complete(harness.service.remediate(action, action.confirmation))).startswith(
+        "Done: delete claim"
+    )

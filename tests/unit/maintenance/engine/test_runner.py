@@ -1,4 +1,4 @@
-"""The engine and the desk in virtual time, from review to the end of a run."""
+"""Tests of the engine and the maintenance service in virtual time, from the review to the end of a run."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.cluster import NAMESPACE
-from tests.unit.maintenance.sim.fakes import Bench, bench
+from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, StatusCause
 from zktui.core.kube.objects import Lease, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
@@ -35,400 +35,410 @@ from zktui.maintenance.snapshot.collect import discover_ensembles, read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.journal import read_journal
 
-QUICK = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 1.0))
-ALL = ("node-1", "node-2", "node-3", "node-4")
+FAST_OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 1.0))
+ALL_NODES = ("node-1", "node-2", "node-3", "node-4")
 
 
-async def begun(table: Bench, nodes: tuple[str, ...], options: Options = QUICK) -> Engine:
-    plan = await table.finish(table.desk.review(nodes, options))
+async def start_run(harness: Harness, nodes: tuple[str, ...], options: Options = FAST_OPTIONS) -> Engine:
+    plan = await harness.run_until_complete(harness.service.review(nodes, options))
     assert plan.can_start, plan.stops
-    return table.desk.start(plan)
+    return harness.service.start(plan)
 
 
-async def ended(table: Bench, limit: float = 600) -> Run:
-    assert table.desk.task is not None
-    return await table.finish(table.desk.task, limit)
+async def wait_for_run_end(harness: Harness, timeout: float = 600) -> Run:
+    assert harness.service.task is not None
+    return await harness.run_until_complete(harness.service.task, timeout)
 
 
-async def test_rolling_maintenance_of_all_nodes_costs_three_evictions_and_one_election(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    engine = await begun(table, ALL)
-    run = await ended(table)
+async def test_maintaining_all_nodes_takes_three_evictions_and_one_election(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, ALL_NODES)
+    run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE, run.message
-    assert [c for c in table.cluster.calls if c.startswith("evict zk")].__len__() == 3
-    assert table.world.elections == 1
-    assert not any(node.unschedulable for node in table.world.nodes.values())
+    assert [c for c in harness.cluster.calls if c.startswith("evict zk")].__len__() == 3
+    assert harness.world.elections == 1
+    assert not any(node.unschedulable for node in harness.world.nodes.values())
     assert all(node.step is NodeStep.VERIFIED for node in run.nodes)
-    assert table.world.leases[NAMESPACE].holder == "", "the lease is released"
+    assert harness.world.leases[NAMESPACE].holder == "", "the lease is released"
     assert engine.timeline and {s.allowed for s in engine.timeline} == {0, 1}
     assert {m.pod.name for m in engine.members} == {"zk-0", "zk-1", "zk-2"}
 
 
-async def test_the_leaders_node_goes_last_and_empty_nodes_first(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    leader = table.world.pods[table.world.leader].node
-    plan = await table.finish(table.desk.review(ALL, QUICK))
+async def test_plan_puts_empty_nodes_first_and_leader_node_last(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    leader = harness.world.pods[harness.world.leader].node
+    plan = await harness.run_until_complete(harness.service.review(ALL_NODES, FAST_OPTIONS))
     assert (plan.nodes[0].name, plan.nodes[-1].name) == ("node-4", leader)
     assert (plan.evictions, plan.elections) == (3, 1)
 
 
-async def test_every_change_is_on_disk_before_it_is_made(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    engine = await begun(table, ("node-1",))
+async def test_each_eviction_is_journaled_on_disk_before_it_is_sent(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, ("node-1",))
     path = next((tmp_path / "runs").glob("*.jsonl"))
-    at_eviction: list[str] = []
+    journaled_pods: list[str] = []
 
-    def look(pod: PodKey) -> Reply[EvictionReceipt] | None:
-        at_eviction.append([e.pod for e in read_journal(path) if e.kind == "evict"][-1])
-        assert pod.name == at_eviction[-1]
+    def check_journal(pod: PodKey) -> Reply[EvictionReceipt] | None:
+        journaled_pods.append([e.pod for e in read_journal(path) if e.kind == "evict"][-1])
+        assert pod.name == journaled_pods[-1]
         return None
 
-    table.cluster.on_evict = look
-    await ended(table)
-    assert "zk-0" in at_eviction
+    harness.cluster.on_evict = check_journal
+    await wait_for_run_end(harness)
+    assert "zk-0" in journaled_pods
     assert read_journal(path) == engine.journal.events
     assert oct(path.stat().st_mode & 0o777) == "0o600"
 
 
-async def test_a_full_disk_stops_the_run_before_the_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    table = bench(tmp_path)
-    engine = await begun(table, ("node-1",))
-    await table.clock.until(lambda: any(e.kind == "reply" and "cordon" in e.text for e in engine.journal.events))
+async def test_full_disk_stops_run_before_next_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, ("node-1",))
+    await harness.clock.advance_until(
+        lambda: any(e.kind == "reply" and "cordon" in e.text for e in engine.journal.events)
+    )
 
-    def full(fd: int, data: bytes) -> int:
+    def fail_write(fd: int, data: bytes) -> int:
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    monkeypatch.setattr(os, "write", full)
-    calls = list(table.cluster.calls)
-    run = await ended(table)
+    monkeypatch.setattr(os, "write", fail_write)
+    calls = list(harness.cluster.calls)
+    run = await wait_for_run_end(harness)
     assert run.status is RunStatus.FAILED
     assert "No space left" in run.message and "Still cordoned: node-1." in run.message
-    assert table.cluster.calls == calls
+    assert harness.cluster.calls == calls
 
 
-async def test_pause_is_acknowledged_at_once_and_what_is_in_flight_is_told(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    table.cluster.evict_delay = 3.0
-    engine = await begun(table, ("node-1",))
-    await table.clock.until(lambda: engine.run.in_flight.startswith("evict zk-0"))
+async def test_pause_is_acknowledged_at_once_and_reports_change_in_flight(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    harness.cluster.evict_delay = 3.0
+    engine = await start_run(harness, ("node-1",))
+    await harness.clock.advance_until(lambda: engine.run.in_flight.startswith("evict zk-0"))
     engine.send_command(RunCommand(CommandKind.PAUSE))
     assert engine.run.pausing and "evict zk-0" in engine.run.message
-    await table.clock.until(lambda: engine.run.status is RunStatus.PAUSED)
+    await harness.clock.advance_until(lambda: engine.run.status is RunStatus.PAUSED)
     assert any(e.kind == "reply" and "evict zk-0: 201" in e.text for e in engine.journal.events)
-    calls = list(table.cluster.calls)
-    await table.clock.until(lambda: table.clock.now() > 60)
-    assert table.cluster.calls == calls, "nothing is changed while paused"
+    calls = list(harness.cluster.calls)
+    await harness.clock.advance_until(lambda: harness.clock.now() > 60)
+    assert harness.cluster.calls == calls, "nothing is changed while paused"
     engine.send_command(RunCommand(CommandKind.RESUME))
     assert engine.run.status is RunStatus.RUNNING
-    assert (await ended(table)).status is RunStatus.DONE
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
-async def test_abort_waits_for_what_is_in_flight_and_names_what_is_cordoned(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    table.cluster.evict_delay = 3.0
-    engine = await begun(table, ("node-1",))
-    await table.clock.until(lambda: engine.run.in_flight.startswith("evict zk-0"))
+async def test_abort_awaits_change_in_flight_and_reports_cordoned_nodes(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    harness.cluster.evict_delay = 3.0
+    engine = await start_run(harness, ("node-1",))
+    await harness.clock.advance_until(lambda: engine.run.in_flight.startswith("evict zk-0"))
     engine.send_command(RunCommand(CommandKind.ABORT))
     assert engine.run.aborting
-    run = await ended(table)
+    run = await wait_for_run_end(harness)
     assert run.status is RunStatus.ABORTED
-    # The command stands last and alone: it is copied from there.
     assert run.cordoned == ("node-1",)
     assert run.message.endswith("Not back yet: zk-0."), run.message
-    assert table.world.nodes["node-1"].unschedulable, "an abort undoes nothing"
-    assert table.world.leases[NAMESPACE].holder == ""
+    assert harness.world.nodes["node-1"].unschedulable, "an abort undoes nothing"
+    assert harness.world.leases[NAMESPACE].holder == ""
 
 
-async def test_hold_waits_for_the_operator(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    engine = await begun(table, ("node-1",), replace(QUICK, hold=Hold(HoldKind.ASK)))
-    await table.clock.until(lambda: engine.run.nodes[0].step is NodeStep.HOLD)
-    held = table.clock.now()
-    await table.clock.until(lambda: table.clock.now() > held + 120)
+async def test_ask_hold_waits_for_user(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, ("node-1",), replace(FAST_OPTIONS, hold=Hold(HoldKind.ASK)))
+    await harness.clock.advance_until(lambda: engine.run.nodes[0].step is NodeStep.HOLD)
+    held_at = harness.clock.now()
+    await harness.clock.advance_until(lambda: harness.clock.now() > held_at + 120)
     assert engine.run.nodes[0].step is NodeStep.HOLD
-    assert table.world.leases[NAMESPACE].renewed_at is not None
-    assert not table.world.leases[NAMESPACE].is_expired(table.clock.timestamp()), "the lease is kept while holding"
+    assert harness.world.leases[NAMESPACE].renewed_at is not None
+    assert not harness.world.leases[NAMESPACE].is_expired(harness.clock.timestamp()), "the lease is kept while holding"
     engine.send_command(RunCommand(CommandKind.UNCORDON))
-    assert (await ended(table)).status is RunStatus.DONE
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
-async def test_leave_ends_with_the_node_cordoned_and_says_so(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    await begun(table, ("node-1",), replace(QUICK, hold=Hold(HoldKind.LEAVE)))
-    run = await ended(table)
+async def test_leave_hold_ends_with_node_cordoned_and_reports_it(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    await start_run(harness, ("node-1",), replace(FAST_OPTIONS, hold=Hold(HoldKind.LEAVE)))
+    run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE and run.nodes[0].step is NodeStep.LEFT_CORDONED
     assert "Still cordoned: node-1" in run.message
 
 
-async def test_a_member_with_nowhere_to_land_waits_for_the_uncordon_and_rejoins(tmp_path: Path) -> None:
-    table = bench(tmp_path, spare=0)
-    engine = await begun(table, ("node-2",))
+async def test_unschedulable_member_rejoins_after_uncordon(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path, spare_nodes=0)
+    engine = await start_run(harness, ("node-2",))
     assert engine.run.plan.nodes[0].members[0].placement.needs_uncordon
-    await table.clock.until(lambda: engine.run.nodes[0].step is NodeStep.HOLD)
+    await harness.clock.advance_until(lambda: engine.run.nodes[0].step is NodeStep.HOLD)
     assert engine.run.nodes[0].pods[-1].step is PodStep.UNSCHEDULABLE
-    run = await ended(table)
+    run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE
     assert run.nodes[0].pods[-1].successor_node == "node-2"
 
 
-async def test_a_blocked_gate_offers_the_uncordon_that_opens_it(tmp_path: Path) -> None:
-    """The tutorial's third drain: zk-1 is Pending since node-2 was left cordoned, so zk-2 may not go."""
-    table = bench(tmp_path, spare=0, ordered=False)
-    world = table.world
+async def test_blocked_quorum_gate_offers_uncordon_that_opens_it(tmp_path: Path) -> None:
+    """The tutorial's third drain: zk-1 is Pending because node-2 was left cordoned, so zk-2 cannot be evicted."""
+    harness = make_harness(tmp_path, spare_nodes=0, ordered=False)
+    world = harness.world
     world.nodes["node-2"].unschedulable = True
-    zk1 = world.named("zk-1")
+    zk1 = world.find_pod("zk-1")
     assert zk1 is not None
-    world.delete(zk1)
+    world.delete_pod(zk1)
     world.advance(10)
-    assert world.quorum()
-    table.clock._now = 10.0  # pyright: ignore[reportPrivateUsage] - the world's own time has passed
-    engine = await begun(table, ("node-3",), replace(QUICK, hold=Hold(HoldKind.SECONDS, 1)))
-    await table.clock.until(lambda: bool(engine.run.blocked_gates))
+    assert world.has_quorum()
+    harness.clock._now = 10.0  # pyright: ignore[reportPrivateUsage] - match the world's time
+    engine = await start_run(harness, ("node-3",), replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 1)))
+    await harness.clock.advance_until(lambda: bool(engine.run.blocked_gates))
     gate = next(g for g in engine.run.blocked_gates if g.name is GateName.QUORUM)
     assert gate.action is not None and gate.action.target == "node-2"
     assert "so that zk-1 can schedule" in gate.action.text
-    assert not any(c.startswith("cordon") for c in table.cluster.calls), "no cordon before the first gate has passed"
+    assert not any(c.startswith("cordon") for c in harness.cluster.calls), "no cordon before the first gate has passed"
     engine.send_command(RunCommand(CommandKind.UNCORDON, node="node-2"))
     assert "type its name" in engine.run.message, "someone else's cordon is not undone by a key alone"
     engine.send_command(RunCommand(CommandKind.UNCORDON, node="node-2", confirmation="node-2"))
-    run = await ended(table)
+    run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE
     assert any(e.kind == "uncordon" and "operator typed node-2" in e.text for e in engine.journal.events)
 
 
-async def test_another_runs_lease_blocks_and_is_named(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    now = table.clock.timestamp()
-    table.world.put_lease(
+async def test_lease_of_another_run_blocks_and_names_holder(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    now = harness.clock.timestamp()
+    harness.world.put_lease(
         Lease(NAMESPACE, "zktui-maintenance", holder="bob@desk", duration=30, renewed_at=now), create=True
     )
-    engine = await begun(table, ("node-1",))
-    await table.clock.until(lambda: bool(engine.run.blocked_gates))
+    engine = await start_run(harness, ("node-1",))
+    await harness.clock.advance_until(lambda: bool(engine.run.blocked_gates))
     alone = next(g for g in engine.run.gates if g.name is GateName.ALONE)
     assert alone.status is GateStatus.BLOCKED and "bob@desk" in alone.evidence
-    assert table.cluster.calls == []
-    await table.clock.until(lambda: bool(table.cluster.calls), 200)
-    assert table.clock.now() > 30, "an expired lease is taken, once it was also seen unchanged for its duration"
-    assert (await ended(table)).status is RunStatus.DONE
+    assert harness.cluster.calls == []
+    await harness.clock.advance_until(lambda: bool(harness.cluster.calls), 200)
+    assert harness.clock.now() > 30, "an expired lease is taken, once it was also seen unchanged for its duration"
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
-async def test_a_budgets_refusal_shows_the_servers_words_and_the_change_of_the_budget_wakes(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    refused: list[float] = []
+async def test_pdb_rejection_shows_server_message_and_retries_on_pdb_change(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    rejected_at: list[float] = []
 
-    def closed(pod: PodKey) -> Reply[EvictionReceipt] | None:
-        if pod.name != "zk-0" or len(refused) > 1:
+    def reject_by_pdb(pod: PodKey) -> Reply[EvictionReceipt] | None:
+        if pod.name != "zk-0" or len(rejected_at) > 1:
             return None
-        refused.append(table.clock.now())
+        rejected_at.append(harness.clock.now())
         cause = StatusCause("DisruptionBudget", "The disruption budget zk-pdb needs 2 healthy pods and has 2 currently")
-        return Rejection(429, "TooManyRequests", "Cannot evict pod", table.clock.now(), (cause,), retry_after=10)
+        return Rejection(429, "TooManyRequests", "Cannot evict pod", harness.clock.now(), (cause,), retry_after=10)
 
-    table.cluster.on_evict = closed
-    engine = await begun(table, ("node-1",))
-    await table.clock.until(lambda: len(refused) == 1 and engine.run.status is RunStatus.RUNNING)
-    await table.clock.until(lambda: "needs 2 healthy" in (engine.run.gates[0].evidence if engine.run.gates else ""))
-    table.world.budget_version += 1
-    await table.clock.until(lambda: len(refused) == 2)
-    assert refused[1] - refused[0] < 3, "woken by the budget's change, not by the hint of 10 s"
-    await ended(table)
+    harness.cluster.on_evict = reject_by_pdb
+    engine = await start_run(harness, ("node-1",))
+    await harness.clock.advance_until(lambda: len(rejected_at) == 1 and engine.run.status is RunStatus.RUNNING)
+    await harness.clock.advance_until(
+        lambda: "needs 2 healthy" in (engine.run.gates[0].evidence if engine.run.gates else "")
+    )
+    harness.world.budget_version += 1
+    await harness.clock.advance_until(lambda: len(rejected_at) == 2)
+    assert rejected_at[1] - rejected_at[0] < 3, "woken by the budget's change, not by the hint of 10 s"
+    await wait_for_run_end(harness)
 
 
-@pytest.mark.parametrize("acted", [True, False])
-async def test_a_lost_answer_is_read_before_anything_is_sent_again(tmp_path: Path, acted: bool) -> None:
-    table = bench(tmp_path)
+@pytest.mark.parametrize("applied", [True, False])
+async def test_lost_eviction_reply_is_resolved_by_read_before_retry(tmp_path: Path, applied: bool) -> None:
+    harness = make_harness(tmp_path)
     lost: list[str] = []
 
-    def lose(pod: PodKey) -> Reply[EvictionReceipt] | None:
+    def lose_reply(pod: PodKey) -> Reply[EvictionReceipt] | None:
         if pod.name != "zk-0" or lost:
             return None
         lost.append(pod.uid)
-        if acted:
-            table.world.evict(pod)
-        return NoResponse("connection reset", table.clock.now())
+        if applied:
+            harness.world.evict(pod)
+        return NoResponse("connection reset", harness.clock.now())
 
-    table.cluster.on_evict = lose
-    await begun(table, ("node-1",))
-    run = await ended(table)
+    harness.cluster.on_evict = lose_reply
+    await start_run(harness, ("node-1",))
+    run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE
-    assert table.cluster.calls.count("evict zk-0") == (1 if acted else 2)
+    assert harness.cluster.calls.count("evict zk-0") == (1 if applied else 2)
 
 
-async def test_the_leader_is_asked_before_the_others(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    await table.finish(table.desk.review(("node-1",), QUICK))
-    leader = table.world.pods[table.world.leader].name
-    first, *others = table.members.order[-3:]
+async def test_leader_is_polled_before_followers(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    await harness.run_until_complete(harness.service.review(("node-1",), FAST_OPTIONS))
+    leader = harness.world.pods[harness.world.leader].name
+    first, *others = harness.members.polls[-3:]
     assert first[1] == leader and all(at > first[0] for at, _ in others)
 
 
-async def test_members_come_back_to_a_leader_that_only_its_followers_tell_of(
+async def test_members_rejoin_when_only_followers_report_leader(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It serves no clients (leaderServes=no), and has no AdminServer: nobody knows its zxid."""
-    table = bench(tmp_path)
-    poll = table.members.poll
+    """The leader serves no clients (leaderServes=no) and has no AdminServer, so its zxid is unknown."""
+    harness = make_harness(tmp_path)
+    poll = harness.members.poll
 
-    async def told(ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
+    async def poll_hiding_leader(
+        ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True
+    ) -> MemberReport:
         report = await poll(ensemble, pod, timeout, detail=detail)
         if report.mode is ServerMode.LEADER:
             return replace(report, mode=ServerMode.LOOKING, zxid=None)
         return replace(report, leader_synced_at=report.at) if report.mode is ServerMode.FOLLOWER else report
 
-    monkeypatch.setattr(table.members, "poll", told)
-    await begun(table, ALL)
-    assert (await ended(table)).status is RunStatus.DONE
-    assert len([call for call in table.cluster.calls if call.startswith("evict zk")]) == 3
+    monkeypatch.setattr(harness.members, "poll", poll_hiding_leader)
+    await start_run(harness, ALL_NODES)
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
+    assert len([call for call in harness.cluster.calls if call.startswith("evict zk")]) == 3
 
 
 @pytest.mark.parametrize(
-    ("mode", "stop"), [(ServerMode.UNKNOWN, "quorum-unknown"), (ServerMode.UNREACHABLE, "no-quorum")]
+    ("mode", "stop_code"), [(ServerMode.UNKNOWN, "quorum-unknown"), (ServerMode.UNREACHABLE, "no-quorum")]
 )
-async def test_a_leader_that_was_slow_once_stops_no_plan(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, mode: ServerMode, stop: str
+async def test_one_leader_timeout_does_not_block_plan(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, mode: ServerMode, stop_code: str
 ) -> None:
-    table = bench(tmp_path)
-    leader, poll = table.world.pods[table.world.leader].name, table.members.poll
-    slow = 1
+    harness = make_harness(tmp_path)
+    leader, poll = harness.world.pods[harness.world.leader].name, harness.members.poll
+    timeouts_left = 1
 
-    async def slowly(ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
-        nonlocal slow
+    async def poll_with_timeouts(
+        ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True
+    ) -> MemberReport:
+        nonlocal timeouts_left
         report = await poll(ensemble, pod, timeout, detail=detail)
-        if pod.name != leader or not slow:
+        if pod.name != leader or not timeouts_left:
             return report
-        slow -= 1
+        timeouts_left -= 1
         return MemberReport(pod.key, report.at, mode, error="no answer in time", duration=timeout)
 
-    monkeypatch.setattr(table.members, "poll", slowly)
-    assert (await table.finish(table.desk.review(("node-1",), QUICK))).can_start
-    slow = 9
-    stopped = await table.finish(table.desk.review(("node-1",), QUICK))
-    assert [f.code for f in stopped.stops] == [stop]
-    assert slow == 7, "nor is it asked for ever"
+    monkeypatch.setattr(harness.members, "poll", poll_with_timeouts)
+    assert (await harness.run_until_complete(harness.service.review(("node-1",), FAST_OPTIONS))).can_start
+    timeouts_left = 9
+    blocked_plan = await harness.run_until_complete(harness.service.review(("node-1",), FAST_OPTIONS))
+    assert [f.code for f in blocked_plan.stops] == [stop_code]
+    assert timeouts_left == 7, "nor is it asked for ever"
 
 
-async def test_members_that_have_not_told_yet_whom_they_count_stop_no_plan(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    table = bench(tmp_path)
-    config, asked = table.members.read_config, 0
+async def test_review_retries_pending_voter_list_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = make_harness(tmp_path)
+    read_config, call_count = harness.members.read_config, 0
 
-    async def late(ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
-        nonlocal asked
-        asked += 1
+    async def read_config_late(ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
+        nonlocal call_count
+        call_count += 1
         return (
-            NoResponse("zk-0: no answer yet", table.clock.now(), pending=True)
-            if asked == 1
-            else await config(ensemble, pods)
+            NoResponse("zk-0: no answer yet", harness.clock.now(), pending=True)
+            if call_count == 1
+            else await read_config(ensemble, pods)
         )
 
-    monkeypatch.setattr(table.members, "read_config", late)
-    assert (await table.finish(table.desk.review(("node-1",), QUICK))).can_start
-    assert asked == 2
+    monkeypatch.setattr(harness.members, "read_config", read_config_late)
+    assert (await harness.run_until_complete(harness.service.review(("node-1",), FAST_OPTIONS))).can_start
+    assert call_count == 2
 
 
-async def test_a_review_changes_nothing_and_raises_nothing(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    plan = await table.finish(table.desk.review(("node-9",), QUICK))
+async def test_review_of_missing_node_returns_blocked_plan_and_changes_nothing(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    plan = await harness.run_until_complete(harness.service.review(("node-9",), FAST_OPTIONS))
     assert [f.code for f in plan.stops] == ["node-not-found"]
-    assert table.cluster.calls == [] and not table.world.leases
+    assert harness.cluster.calls == [] and not harness.world.leases
     with pytest.raises(PlanBlockedError):
-        table.desk.start(plan)
+        harness.service.start(plan)
 
 
-async def test_read_only_begins_nothing(tmp_path: Path) -> None:
-    table = bench(tmp_path, read_only=True)
-    plan = await table.finish(table.desk.review(("node-1",), QUICK))
+async def test_read_only_service_does_not_start_run(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path, read_only=True)
+    plan = await harness.run_until_complete(harness.service.review(("node-1",), FAST_OPTIONS))
     with pytest.raises(ReadOnlyError):
-        table.desk.start(plan)
+        harness.service.start(plan)
     assert not (tmp_path / "runs").exists()
 
 
-async def test_one_run_at_a_time(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    engine = await begun(table, ("node-1",))
+async def test_second_concurrent_run_is_rejected(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, ("node-1",))
     with pytest.raises(RunInProgressError):
-        table.desk.start(engine.run.plan)
+        harness.service.start(engine.run.plan)
     engine.send_command(RunCommand(CommandKind.ABORT))
-    await ended(table)
+    await wait_for_run_end(harness)
 
 
-async def test_missing_permission_is_found_in_review(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    table.cluster.denied = frozenset({"create pods"})
-    plan = await table.finish(table.desk.review(("node-1",), QUICK))
+async def test_review_detects_missing_permission(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    harness.cluster.denied = frozenset({"create pods"})
+    plan = await harness.run_until_complete(harness.service.review(("node-1",), FAST_OPTIONS))
     assert [f.text for f in plan.stops] == ["not permitted: create pods/eviction in default"]
 
 
-async def test_readers_are_woken_and_may_leave(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    engine = await begun(table, ("node-1",))
+async def test_subscribers_are_notified_and_can_unsubscribe(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    engine = await start_run(harness, ("node-1",))
     async with engine.subscribe() as event:
-        await table.clock.until(event.is_set)
-    assert (await ended(table)).status is RunStatus.DONE, "a run does not depend on its readers"
+        await harness.clock.advance_until(event.is_set)
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE, "a run does not depend on its readers"
 
 
-async def test_a_cancelled_drive_awaits_the_change_in_flight(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    table.cluster.evict_delay = 3.0
-    engine = await begun(table, ("node-1",))
-    await table.clock.until(lambda: engine.run.in_flight.startswith("evict zk-0"))
-    assert table.desk.task is not None
-    table.desk.task.cancel()
+async def test_cancelled_run_task_awaits_change_in_flight(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    harness.cluster.evict_delay = 3.0
+    engine = await start_run(harness, ("node-1",))
+    await harness.clock.advance_until(lambda: engine.run.in_flight.startswith("evict zk-0"))
+    assert harness.service.task is not None
+    harness.service.task.cancel()
     with pytest.raises(asyncio.CancelledError):
-        await ended(table)
-    told = [e.text for e in engine.journal.events]
-    assert "evict zk-0: 201" in told and "unattended" in told[-1] and "node-1" in told[-1]
+        await wait_for_run_end(harness)
+    messages = [e.text for e in engine.journal.events]
+    assert "evict zk-0: 201" in messages and "unattended" in messages[-1] and "node-1" in messages[-1]
 
 
-async def test_a_silent_leader_keeps_everybody_where_they_are(tmp_path: Path) -> None:
-    """Followers go on saying `follower` for seconds after the leader froze: that is no quorum."""
-    table = bench(tmp_path)
-    plan = await table.finish(table.desk.review(("node-1", "node-2", "node-3"), QUICK))
-    leader = table.world.pods[table.world.leader]
-    table.world.freeze(leader, 6)
-    engine = table.desk.start(plan)
-    await table.clock.until(lambda: bool(engine.run.gates))
+async def test_frozen_leader_blocks_cordons_and_evictions(tmp_path: Path) -> None:
+    """Followers report `follower` for seconds after the leader freezes, which is not a quorum."""
+    harness = make_harness(tmp_path)
+    plan = await harness.run_until_complete(harness.service.review(("node-1", "node-2", "node-3"), FAST_OPTIONS))
+    leader = harness.world.pods[harness.world.leader]
+    harness.world.freeze(leader, 6)
+    engine = harness.service.start(plan)
+    await harness.clock.advance_until(lambda: bool(engine.run.gates))
     quorum = next(g for g in engine.run.gates if g.name is GateName.QUORUM)
     assert quorum.status is GateStatus.WAITING
-    modes = {table.world.mode(p) for p in table.world.members() if p is not leader}
+    modes = {harness.world.get_mode(p) for p in harness.world.list_members() if p is not leader}
     assert modes == {ServerMode.FOLLOWER}, "they still claim to follow"
-    assert not any(c.startswith(("evict", "cordon")) for c in table.cluster.calls)
-    assert (await ended(table)).status is RunStatus.DONE
+    assert not any(c.startswith(("evict", "cordon")) for c in harness.cluster.calls)
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
-async def test_a_review_finds_an_ensemble_that_no_watch_has_seen_yet(tmp_path):
-    table = bench(tmp_path)
-    listed = table.cluster.list_statefulsets
+async def test_review_finds_ensemble_missing_from_watch_cache(tmp_path):
+    harness = make_harness(tmp_path)
+    list_statefulsets = harness.cluster.list_statefulsets
 
-    async def behind(namespace, *, allow_cached=False):
-        reply = await listed(namespace)
+    async def list_from_stale_cache(namespace, *, allow_cached=False):
+        reply = await list_statefulsets(namespace)
         return replace(reply, value=()) if allow_cached else reply
 
-    table.cluster.list_statefulsets = behind
-    facts = await table.finish(
-        read_snapshot(table.cluster, table.members, table.clock, SnapshotScope((), ("node-1",), for_drain_filters=True))
+    harness.cluster.list_statefulsets = list_from_stale_cache
+    snapshot = await harness.run_until_complete(
+        read_snapshot(
+            harness.cluster, harness.members, harness.clock, SnapshotScope((), ("node-1",), for_drain_filters=True)
+        )
     )
-    assert [ensemble.name for ensemble in discover_ensembles(facts)] == ["zk"]
+    assert [ensemble.name for ensemble in discover_ensembles(snapshot)] == ["zk"]
 
 
-async def test_questions_about_sessions_do_not_let_the_evidence_expire(tmp_path: Path) -> None:
-    """On a slow line: one connection stands to each member, and the next takes 2.4 s."""
-    table = bench(tmp_path)
-    used = set()
+async def test_slow_session_reads_do_not_expire_evidence(tmp_path: Path) -> None:
+    """On a slow network, one connection to each member is open and the next takes 2.4 s."""
+    harness = make_harness(tmp_path)
+    connected_uids = set()
 
-    def far(question):
-        async def ask(ensemble, pod, *args, **options):
-            if pod.uid in used:
-                await table.clock.sleep(2.4)
-            used.add(pod.uid)
-            return await question(ensemble, pod, *args, **options)
+    def add_connect_delay(request):
+        async def delayed_request(ensemble, pod, *args, **options):
+            if pod.uid in connected_uids:
+                await harness.clock.sleep(2.4)
+            connected_uids.add(pod.uid)
+            return await request(ensemble, pod, *args, **options)
 
-        return ask
+        return delayed_request
 
-    table.members.poll, table.members.read_sessions = far(table.members.poll), far(table.members.read_sessions)
-    (shown,) = table.view().ensembles
-    leaders = frozenset(m.pod.uid for m in shown.members if m.pod.name == shown.quorum.leader)
-    scope = SnapshotScope((shown.ensemble,), for_gates=True, sessions=True, leaders=leaders)
-    facts = await table.finish(read_snapshot(table.cluster, table.members, table.clock, scope))
-    newest = max(report.at for report in facts.reports.values())
-    assert facts.evaluate_quorum(shown.ensemble, newest).serving == len(facts.sessions) == 3
+    harness.members.poll, harness.members.read_sessions = (
+        add_connect_delay(harness.members.poll),
+        add_connect_delay(harness.members.read_sessions),
+    )
+    (ensemble_view,) = harness.build_view().ensembles
+    leaders = frozenset(m.pod.uid for m in ensemble_view.members if m.pod.name == ensemble_view.quorum.leader)
+    scope = SnapshotScope((ensemble_view.ensemble,), for_gates=True, sessions=True, leaders=leaders)
+    snapshot = await harness.run_until_complete(read_snapshot(harness.cluster, harness.members, harness.clock, scope))
+    newest = max(report.at for report in snapshot.reports.values())
+    assert snapshot.evaluate_quorum(ensemble_view.ensemble, newest).serving == len(snapshot.sessions) == 3

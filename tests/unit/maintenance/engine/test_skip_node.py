@@ -1,4 +1,4 @@
-"""The operator leaves a node as it is: nothing more is evicted, and what this run cordoned is given back."""
+"""Tests of skipping a node: nothing more is evicted from it, and the run's own cordon is removed."""
 
 from __future__ import annotations
 
@@ -7,173 +7,173 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from tests.unit.maintenance.schedules.operators import Operator
-from tests.unit.maintenance.sim.killed_runs import QUICK, Relay, played
+from tests.unit.maintenance.schedules.operators import SimEngine
+from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, run_schedule
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.effects import CordonNode, EvictPod, Input
 
 
 @dataclass
-class Skipping(Relay):
-    """A run in which the operator says skip, once, when `when` is true of it."""
+class SkipSchedule(KillSchedule):
+    """A schedule in which the user sends one skip command as soon as `condition` holds."""
 
-    when: Callable[[Skipping], bool] = lambda _: False
+    condition: Callable[[SkipSchedule], bool] = lambda _: False
     kind: CommandKind = CommandKind.SKIP
-    said: list[str] = field(default_factory=list[str])
+    messages: list[str] = field(default_factory=list[str])
 
-    def deliver(self, operator: Operator, event: Input) -> None:
-        super().deliver(operator, event)
-        if operator is self.first and not self.said and not operator.over and self.when(self):
-            self.said.append("skip")
-            operator.tell(self.kind)
-            self.said.append(operator.state.run.message)
+    def deliver(self, engine: SimEngine, event: Input) -> None:
+        super().deliver(engine, event)
+        if engine is self.first_engine and not self.messages and not engine.is_finished and self.condition(self):
+            self.messages.append("skip")
+            engine.send_command(self.kind)
+            self.messages.append(engine.state.run.message)
 
     @property
     def step(self) -> NodeStep | None:
         node = self.state.run.node
         return node.step if node is not None else None
 
-    def evicted(self) -> list[str]:
+    def list_evicted_names(self) -> list[str]:
         return [key.name for key in self.world.evicted]
 
 
-def skipped(when: Callable[[Skipping], bool], **given: object) -> Skipping:
-    made = Skipping(11, options=QUICK, horizon=500, **given)  # pyright: ignore[reportArgumentType]  # fields by name
-    made.when = when
-    played(made)
-    assert made.said, "nothing was skipped"
-    return made
+def run_with_skip(condition: Callable[[SkipSchedule], bool], **fields: object) -> SkipSchedule:
+    schedule = SkipSchedule(11, options=FAST_OPTIONS, horizon=500, **fields)  # pyright: ignore[reportArgumentType]
+    schedule.condition = condition
+    run_schedule(schedule)
+    assert schedule.messages, "nothing was skipped"
+    return schedule
 
 
-def at(step: NodeStep, node: str = "node-1") -> Callable[[Skipping], bool]:
-    def there(made: Skipping) -> bool:
-        now = made.state.run.node
-        return now is not None and now.name == node and now.step is step
+def at_step(step: NodeStep, node: str = "node-1") -> Callable[[SkipSchedule], bool]:
+    def is_at_step(schedule: SkipSchedule) -> bool:
+        current = schedule.state.run.node
+        return current is not None and current.name == node and current.step is step
 
-    return there
+    return is_at_step
 
 
-def evicting(name: str) -> Callable[[Skipping], bool]:
+def while_evicting(name: str) -> Callable[[SkipSchedule], bool]:
     return lambda s: isinstance(s.state.pending_effect, EvictPod) and s.state.pending_effect.pod.name == name
 
 
-def ended_well(made: Skipping) -> None:
-    """Nothing is left behind, and the second node was done as ever."""
-    run = made.state.run
+def assert_first_node_skipped(schedule: SkipSchedule) -> None:
+    """Assert that nothing is left cordoned and that the second node was maintained normally."""
+    run = schedule.state.run
     assert run.status is RunStatus.DONE, run.message
-    assert not [n.name for n in made.world.nodes.values() if n.unschedulable]
+    assert not [n.name for n in schedule.world.nodes.values() if n.unschedulable]
     assert [n.step for n in run.nodes] == [NodeStep.SKIPPED, NodeStep.VERIFIED]
-    told = f"Done: every node of the plan but {run.nodes[0].name}, skipped. Nothing is left cordoned"
-    assert run.message.startswith(told), run.message
-    assert made.world.quorum() and len(made.world.members()) == 3
+    expected = f"Done: every node of the plan but {run.nodes[0].name}, skipped. Nothing is left cordoned"
+    assert run.message.startswith(expected), run.message
+    assert schedule.world.has_quorum() and len(schedule.world.list_members()) == 3
 
 
 @pytest.mark.parametrize("step", [NodeStep.PENDING, NodeStep.ACQUIRE])
-def test_not_begun_it_is_passed_over(step: NodeStep) -> None:
-    made = skipped(at(step))
-    ended_well(made)
-    assert "zk-0" not in made.evicted() and "web-1" not in made.evicted()
-    assert not any("cordon node-1" in line for line in made.log)
+def test_skip_before_cordon_leaves_node_untouched(step: NodeStep) -> None:
+    schedule = run_with_skip(at_step(step))
+    assert_first_node_skipped(schedule)
+    assert "zk-0" not in schedule.list_evicted_names() and "web-1" not in schedule.list_evicted_names()
+    assert not any("cordon node-1" in line for line in schedule.log)
 
 
-def test_while_it_is_cordoned_it_is_uncordoned_at_once() -> None:
-    made = skipped(lambda s: isinstance(s.state.pending_effect, CordonNode))
-    ended_well(made)
-    assert "web-1" not in made.evicted()
-    assert any("uncordon node-1" in line for line in made.log)
+def test_skip_during_cordon_uncordons_at_once() -> None:
+    schedule = run_with_skip(lambda s: isinstance(s.state.pending_effect, CordonNode))
+    assert_first_node_skipped(schedule)
+    assert "web-1" not in schedule.list_evicted_names()
+    assert any("uncordon node-1" in line for line in schedule.log)
 
 
-def test_in_mid_drain_nothing_more_goes_and_who_is_on_the_way_is_awaited() -> None:
-    """web-1 has gone, zk-0 has not."""
-    made = skipped(lambda s: at(NodeStep.DRAIN)(s) and "web-1" in s.evicted())
-    ended_well(made)
-    assert made.evicted() == ["web-1", "web-2", "zk-1"]
-    zk0 = next(p for p in made.state.run.nodes[0].pods if p.pod.name == "zk-0")
+def test_skip_during_drain_evicts_no_more_pods_from_node() -> None:
+    """web-1 has been evicted, and zk-0 has not."""
+    schedule = run_with_skip(lambda s: at_step(NodeStep.DRAIN)(s) and "web-1" in s.list_evicted_names())
+    assert_first_node_skipped(schedule)
+    assert schedule.list_evicted_names() == ["web-1", "web-2", "zk-1"]
+    zk0 = next(p for p in schedule.state.run.nodes[0].pods if p.pod.name == "zk-0")
     assert zk0.step is PodStep.SKIPPED
 
 
-def test_an_eviction_that_was_sent_is_found_out_first() -> None:
-    made = skipped(evicting("zk-0"))
-    ended_well(made)
-    assert made.evicted().count("zk-0") == 1
-    uncordoned = next(i for i, line in enumerate(made.log) if "uncordon node-1" in line)
-    rejoined = next(i for i, line in enumerate(made.log) if "zk-0 is Ready" in line)
-    next_node = next(i for i, line in enumerate(made.log) if "node-2 is next" in line)
+def test_skip_during_eviction_awaits_its_outcome_and_rejoin() -> None:
+    schedule = run_with_skip(while_evicting("zk-0"))
+    assert_first_node_skipped(schedule)
+    assert schedule.list_evicted_names().count("zk-0") == 1
+    uncordoned = next(i for i, line in enumerate(schedule.log) if "uncordon node-1" in line)
+    rejoined = next(i for i, line in enumerate(schedule.log) if "zk-0 is Ready" in line)
+    next_node = next(i for i, line in enumerate(schedule.log) if "node-2 is next" in line)
     assert uncordoned < rejoined < next_node, "it is given back, its member is awaited, then the next one's turn comes"
 
 
-def test_in_hold_it_is_what_uncordon_is() -> None:
-    made = skipped(at(NodeStep.HOLD))
-    ended_well(made)
-    assert "zk-0" in made.evicted()
+def test_skip_during_hold_uncordons_node() -> None:
+    schedule = run_with_skip(at_step(NodeStep.HOLD))
+    assert_first_node_skipped(schedule)
+    assert "zk-0" in schedule.list_evicted_names()
 
 
 @pytest.mark.parametrize("step", [NodeStep.UNCORDON, NodeStep.REJOIN])
-def test_what_is_being_given_back_is_not_skipped_again(step: NodeStep) -> None:
-    made = skipped(at(step), spare=0)
-    assert made.said[1] == "node-1 is being uncordoned already"
-    assert [n.step for n in made.state.run.nodes] == [NodeStep.VERIFIED, NodeStep.VERIFIED]
+def test_skip_is_rejected_once_uncordon_has_started(step: NodeStep) -> None:
+    schedule = run_with_skip(at_step(step), spare_nodes=0)
+    assert schedule.messages[1] == "node-1 is being uncordoned already"
+    assert [n.step for n in schedule.state.run.nodes] == [NodeStep.VERIFIED, NodeStep.VERIFIED]
 
 
-def test_it_is_acknowledged_at_once() -> None:
-    made = skipped(at(NodeStep.DRAIN))
-    assert made.said[1] == "Skipping node-1: nothing more is evicted, and it is uncordoned"
+def test_skip_is_acknowledged_at_once() -> None:
+    schedule = run_with_skip(at_step(NodeStep.DRAIN))
+    assert schedule.messages[1] == "Skipping node-1: nothing more is evicted, and it is uncordoned"
 
 
-def test_the_last_node_skipped_ends_the_run() -> None:
-    made = skipped(at(NodeStep.ACQUIRE, "node-2"))
-    assert made.state.run.status is RunStatus.DONE
-    assert [n.step for n in made.state.run.nodes] == [NodeStep.VERIFIED, NodeStep.SKIPPED]
+def test_skipping_last_node_ends_run() -> None:
+    schedule = run_with_skip(at_step(NodeStep.ACQUIRE, "node-2"))
+    assert schedule.state.run.status is RunStatus.DONE
+    assert [n.step for n in schedule.state.run.nodes] == [NodeStep.VERIFIED, NodeStep.SKIPPED]
 
 
-def test_a_paused_run_skips_once_it_goes_on() -> None:
-    made = Skipping(11, options=QUICK, horizon=500)
-    told: list[str] = []
+def test_skip_in_paused_run_takes_effect_on_resume() -> None:
+    schedule = SkipSchedule(11, options=FAST_OPTIONS, horizon=500)
+    messages: list[str] = []
 
-    def orders(s: Skipping) -> bool:
-        if at(NodeStep.DRAIN)(s) and not told:
-            told.append("pause")
-            s.first.tell(CommandKind.PAUSE)
-            s.first.tell(CommandKind.SKIP)
-            told.append(s.state.run.message)
-            s.at(s.now + 5, lambda: s.first.tell(CommandKind.RESUME))
+    def send_commands(s: SkipSchedule) -> bool:
+        if at_step(NodeStep.DRAIN)(s) and not messages:
+            messages.append("pause")
+            s.first_engine.send_command(CommandKind.PAUSE)
+            s.first_engine.send_command(CommandKind.SKIP)
+            messages.append(s.state.run.message)
+            s.call_at(s.now + 5, lambda: s.first_engine.send_command(CommandKind.RESUME))
         return False
 
-    made.when = orders
-    played(made)
-    ended_well(made)
-    assert told[1].startswith("Skipping node-1 once the run is resumed")
-    paused_at = next(float(line.split()[0]) for line in made.log if "pauses the run" in line)
-    uncordoned = next(float(line.split()[0]) for line in made.log if " uncordon  uncordon node-1" in line)
-    assert uncordoned - paused_at >= 5, "nothing is changed while paused"
+    schedule.condition = send_commands
+    run_schedule(schedule)
+    assert_first_node_skipped(schedule)
+    assert messages[1].startswith("Skipping node-1 once the run is resumed")
+    paused_at = next(float(line.split()[0]) for line in schedule.log if "pauses the run" in line)
+    uncordoned_at = next(float(line.split()[0]) for line in schedule.log if " uncordon  uncordon node-1" in line)
+    assert uncordoned_at - paused_at >= 5, "nothing is changed while paused"
 
 
-def test_killed_while_a_node_is_skipped_its_heir_goes_on_skipping() -> None:
-    """The lease says that it was skipped."""
-    asked = skipped(at(NodeStep.DRAIN))
-    number = asked.inputs
-    for kill_at in range(12, number, 5):
-        made = Skipping(11, options=QUICK, horizon=500, kill_at=kill_at)
-        made.when = at(NodeStep.DRAIN)
-        played(made)
-        last = made.operators[-1]
+def test_run_killed_during_skip_completes_after_resume() -> None:
+    """The skip is recorded in the Lease."""
+    baseline = run_with_skip(at_step(NodeStep.DRAIN))
+    input_count = baseline.input_count
+    for kill_at in range(12, input_count, 5):
+        schedule = SkipSchedule(11, options=FAST_OPTIONS, horizon=500, kill_at=kill_at)
+        schedule.condition = at_step(NodeStep.DRAIN)
+        run_schedule(schedule)
+        last = schedule.engines[-1]
         assert last.state.run.status is RunStatus.DONE, last.state.run.message
-        assert not [n.name for n in made.world.nodes.values() if n.unschedulable]
+        assert not [n.name for n in schedule.world.nodes.values() if n.unschedulable]
 
 
-def test_a_note_is_kept_and_told() -> None:
-    made = Skipping(11, options=QUICK, horizon=500)
+def test_note_is_stored_in_run_and_journal() -> None:
+    schedule = SkipSchedule(11, options=FAST_OPTIONS, horizon=500)
     done: list[bool] = []
 
-    def orders(s: Skipping) -> bool:
-        if at(NodeStep.HOLD)(s) and not done:
+    def send_note(s: SkipSchedule) -> bool:
+        if at_step(NodeStep.HOLD)(s) and not done:
             done.append(True)
-            s.first.tell(CommandKind.NOTE, text="the fan is loud\x1b[2J")
+            s.first_engine.send_command(CommandKind.NOTE, text="the fan is loud\x1b[2J")
             assert s.state.run.note == "the fan is loud\x1b[2J"
         return False
 
-    made.when = orders
-    played(made)
-    (event,) = [e for e in made.first.journal if e.data.get("note")]
+    schedule.condition = send_note
+    run_schedule(schedule)
+    (event,) = [e for e in schedule.first_engine.journal if e.data.get("note")]
     assert event.kind == "note" and event.data["note"] == "the fan is loud\x1b[2J"
-    assert made.state.run.note
+    assert schedule.state.run.note

@@ -1,4 +1,4 @@
-"""Transitions of the machine, one situation at a time, driven without asyncio."""
+"""Tests of the state machine's transitions, one scenario at a time, driven without asyncio."""
 
 from __future__ import annotations
 
@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.schedules.operators import Operator
-from tests.unit.maintenance.schedules.runner import HOLDER, Faults, Schedule, read
+from tests.unit.maintenance.schedules.operators import SimEngine
+from tests.unit.maintenance.schedules.runner import HOLDER, FaultProfile, Schedule, read_snapshot
 from tests.unit.maintenance.sim.cluster import NAMESPACE, SimPod
 from zktui.core.interfaces import Rejection, Reply
 from zktui.core.kube.objects import Pod
@@ -43,651 +43,689 @@ from zktui.maintenance.state.effects import (
     UpdateLease,
 )
 
-QUICK = Options(ignore_daemonsets=True, hold=Hold(HoldKind.SECONDS, 1.0), dwell=2.0)
+FAST_OPTIONS = Options(ignore_daemonsets=True, hold=Hold(HoldKind.SECONDS, 1.0), dwell=2.0)
 
 
-class Stage(Schedule):
-    """A calm schedule on which a test lets things happen: `when` is asked after each input."""
+class Scenario(Schedule):
+    """A fault-free schedule that calls `hook` after each input, so that a test can inject events."""
 
-    when: Callable[[Stage], None]
-    readings: int = 0
+    hook: Callable[[Scenario], None]
+    snapshot_count: int = 0
 
-    def deliver(self, operator: Operator, event: Input) -> None:
-        self.readings += isinstance(event, SnapshotInput)
-        super().deliver(operator, event)
-        self.when(self)
+    def deliver(self, engine: SimEngine, event: Input) -> None:
+        self.snapshot_count += isinstance(event, SnapshotInput)
+        super().deliver(engine, event)
+        self.hook(self)
 
     @property
     def step(self) -> NodeStep:
         node = self.state.run.node
         return node.step if node is not None else NodeStep.PENDING
 
-    def said(self, text: str) -> bool:
+    def has_logged(self, text: str) -> bool:
         return any(text in line for line in self.log)
 
-    def order(self, kind: CommandKind, gate: GateName | None = None, typed: str = "") -> None:
-        super().deliver(self.first, CommandInput(RunCommand(kind, gate, typed)))
+    def send_command(self, kind: CommandKind, gate: GateName | None = None, confirmation: str = "") -> None:
+        super().deliver(self.first_engine, CommandInput(RunCommand(kind, gate, confirmation)))
 
-    def tell_uncordon(self, node: str) -> None:
-        super().deliver(self.first, CommandInput(RunCommand(CommandKind.UNCORDON, node=node)))
+    def send_uncordon(self, node: str) -> None:
+        super().deliver(self.first_engine, CommandInput(RunCommand(CommandKind.UNCORDON, node=node)))
 
 
-def once(condition: Callable[[Stage], bool], act: Callable[[Stage], None]) -> Callable[[Stage], None]:
+def trigger_once(
+    condition: Callable[[Scenario], bool], action: Callable[[Scenario], None]
+) -> Callable[[Scenario], None]:
     done: list[bool] = []
 
-    def when(stage: Stage) -> None:
-        if not done and condition(stage):
+    def hook(scenario: Scenario) -> None:
+        if not done and condition(scenario):
             done.append(True)
-            act(stage)
+            action(scenario)
 
-    return when
-
-
-def stage(
-    names: tuple[str, ...],
-    when: Callable[[Stage], None] = lambda _: None,
-    options: Options = QUICK,
-    kind: type[Stage] = Stage,
-) -> Stage:
-    made = kind(5, Faults(), nodes=len(names), options=options, horizon=200)
-    scope = SnapshotScope((made.world.ensemble(),), tuple(made.world.nodes), for_gates=True, for_drain_filters=True)
-    made.plan = build_plan(read(made.world, scope), names, options, 0, (made.world.ensemble(),))
-    made.state = create_state("run-1", made.plan, (made.world.ensemble(),), HOLDER)
-    made.when = when
-    return made
+    return hook
 
 
-def in_step(step: NodeStep) -> Callable[[Stage], bool]:
+def make_scenario(
+    node_names: tuple[str, ...],
+    hook: Callable[[Scenario], None] = lambda _: None,
+    options: Options = FAST_OPTIONS,
+    scenario_class: type[Scenario] = Scenario,
+) -> Scenario:
+    scenario = scenario_class(5, FaultProfile(), node_count=len(node_names), options=options, horizon=200)
+    scope = SnapshotScope(
+        (scenario.world.get_ensemble(),), tuple(scenario.world.nodes), for_gates=True, for_drain_filters=True
+    )
+    scenario.plan = build_plan(
+        read_snapshot(scenario.world, scope), node_names, options, 0, (scenario.world.get_ensemble(),)
+    )
+    scenario.state = create_state("run-1", scenario.plan, (scenario.world.get_ensemble(),), HOLDER)
+    scenario.hook = hook
+    return scenario
+
+
+def at_step(step: NodeStep) -> Callable[[Scenario], bool]:
     return lambda s: s.step is step
 
 
-def both(*acts: Callable[[Stage], None]) -> Callable[[Stage], None]:
-    def when(stage: Stage) -> None:
-        for act in acts:
-            act(stage)
+def combine_hooks(*hooks: Callable[[Scenario], None]) -> Callable[[Scenario], None]:
+    def run_hooks(scenario: Scenario) -> None:
+        for hook in hooks:
+            hook(scenario)
 
-    return when
-
-
-def resuming() -> Callable[[Stage], None]:
-    """Resume whenever the run has paused by itself."""
-
-    def when(stage: Stage) -> None:
-        if stage.state.run.status is RunStatus.PAUSED:
-            stage.order(CommandKind.RESUME)
-
-    return when
+    return run_hooks
 
 
-def claiming(s: Stage) -> bool:
+def auto_resume() -> Callable[[Scenario], None]:
+    """Return a hook that resumes the run whenever it is paused."""
+
+    def hook(scenario: Scenario) -> None:
+        if scenario.state.run.status is RunStatus.PAUSED:
+            scenario.send_command(CommandKind.RESUME)
+
+    return hook
+
+
+def is_creating_lease(s: Scenario) -> bool:
     return isinstance(s.state.pending_effect, CreateLease)
 
 
-def evicting(s: Stage, name: str = "zk-") -> bool:
-    return isinstance(s.state.pending_effect, EvictPod) and s.state.pending_effect.pod.name.startswith(name)
+def is_evicting(s: Scenario, prefix: str = "zk-") -> bool:
+    return isinstance(s.state.pending_effect, EvictPod) and s.state.pending_effect.pod.name.startswith(prefix)
 
 
-def test_others_go_first_and_members_last() -> None:
-    played = stage(("node-1",)).play()
-    evicted = [k.name for k in played.world.evicted]
+def test_other_pods_are_evicted_before_members() -> None:
+    scenario = make_scenario(("node-1",)).run()
+    evicted = [k.name for k in scenario.world.evicted]
     assert evicted == ["web-1", "zk-0"]
 
 
-def test_a_node_replaced_under_its_name_is_never_touched() -> None:
-    played = stage(("node-1",), once(in_step(NodeStep.HOLD), lambda s: s.lose_node("node-1", replaced=True))).play()
-    assert played.state.run.status is RunStatus.DONE
-    assert not played.said("uncordon node-1")
-    assert played.world.nodes["node-1"].version == 99
+def test_replaced_node_with_same_name_is_not_modified() -> None:
+    scenario = make_scenario(
+        ("node-1",), trigger_once(at_step(NodeStep.HOLD), lambda s: s.delete_node("node-1", replaced=True))
+    ).run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert not scenario.has_logged("uncordon node-1")
+    assert scenario.world.nodes["node-1"].version == 99
 
 
-def test_a_deleted_node_is_nothing_to_uncordon_and_a_success() -> None:
-    played = stage(("node-1",), once(in_step(NodeStep.HOLD), lambda s: s.lose_node("node-1", replaced=False))).play()
-    assert played.state.run.status is RunStatus.DONE
-    assert played.said("node-1 was deleted: nothing to uncordon")
+def test_node_deleted_during_hold_needs_no_uncordon_and_run_succeeds() -> None:
+    scenario = make_scenario(
+        ("node-1",), trigger_once(at_step(NodeStep.HOLD), lambda s: s.delete_node("node-1", replaced=False))
+    ).run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert scenario.has_logged("node-1 was deleted: nothing to uncordon")
 
 
-def test_a_node_deleted_before_its_turn_is_nobodys_skip() -> None:
-    """It was told as skipped by the operator, who had skipped nothing."""
-    lost = once(in_step(NodeStep.HOLD), lambda s: s.lose_node("node-2", replaced=False))
-    played = stage(("node-4", "node-2"), lost).play()
-    assert played.state.run.status is RunStatus.DONE
-    assert played.said("node-2 was deleted: nothing to drain")
-    assert "every node of the plan but node-2, skipped." in played.state.run.message
-    assert "operator" not in played.state.run.message
+def test_node_deleted_before_drain_is_not_reported_as_skipped_by_user() -> None:
+    delete_node = trigger_once(at_step(NodeStep.HOLD), lambda s: s.delete_node("node-2", replaced=False))
+    scenario = make_scenario(("node-4", "node-2"), delete_node).run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert scenario.has_logged("node-2 was deleted: nothing to drain")
+    assert "every node of the plan but node-2, skipped." in scenario.state.run.message
+    assert "operator" not in scenario.state.run.message
 
 
-def test_a_node_deleted_while_it_is_drained_is_not_called_yours() -> None:
-    """It was said to be cordoned and empty, and a candidate for removal, when it had been removed."""
-    lost = once(lambda s: evicting(s, "web-1"), lambda s: s.lose_node("node-1", replaced=False))
-    played = stage(("node-1",), lost).play()
-    assert played.state.run.status is RunStatus.DONE
-    assert played.said("hold      node-1 was deleted: nothing is there to hold")
-    assert not played.said("is yours") and not played.said("candidate for removal")
+def test_node_deleted_during_drain_is_not_reported_as_held() -> None:
+    """A deleted node must not be described as cordoned, empty and a candidate for removal."""
+    delete_node = trigger_once(lambda s: is_evicting(s, "web-1"), lambda s: s.delete_node("node-1", replaced=False))
+    scenario = make_scenario(("node-1",), delete_node).run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert scenario.has_logged("hold      node-1 was deleted: nothing is there to hold")
+    assert not scenario.has_logged("is yours") and not scenario.has_logged("candidate for removal")
 
 
-def test_a_node_not_ready_when_we_come_to_it_ends_the_run() -> None:
-    def lost(s: Stage) -> None:
+def test_run_fails_when_next_node_is_not_ready() -> None:
+    def mark_not_ready(s: Scenario) -> None:
         s.world.nodes["node-2"].ready = False
 
-    played = stage(("node-4", "node-2"), once(in_step(NodeStep.HOLD), lost)).play()
-    assert played.state.run.status is RunStatus.FAILED
-    assert "node-2 is not Ready" in played.state.run.message
+    scenario = make_scenario(("node-4", "node-2"), trigger_once(at_step(NodeStep.HOLD), mark_not_ready)).run()
+    assert scenario.state.run.status is RunStatus.FAILED
+    assert "node-2 is not Ready" in scenario.state.run.message
 
 
-def test_someone_elses_cordon_is_never_undone() -> None:
-    def cordon(s: Stage) -> None:
+def test_external_cordon_is_never_undone() -> None:
+    def cordon(s: Scenario) -> None:
         s.world.nodes["node-4"].unschedulable = True
         s.world.nodes["node-4"].version += 1
 
-    first, then = once(claiming, cordon), resuming()
-    played = stage(("node-4",), both(first, then)).play()
-    assert played.said("pause     node-4 was cordoned by someone else")
-    assert played.state.run.status is RunStatus.DONE
-    assert played.world.nodes["node-4"].unschedulable
-    assert not played.said("uncordon node-4")
+    cordon_hook, resume_hook = trigger_once(is_creating_lease, cordon), auto_resume()
+    scenario = make_scenario(("node-4",), combine_hooks(cordon_hook, resume_hook)).run()
+    assert scenario.has_logged("pause     node-4 was cordoned by someone else")
+    assert scenario.state.run.status is RunStatus.DONE
+    assert scenario.world.nodes["node-4"].unschedulable
+    assert not scenario.has_logged("uncordon node-4")
 
 
-def test_a_refused_cordon_ends_the_run() -> None:
-    made = stage(("node-1",))
-    real = made.first.act
+def test_rejected_cordon_fails_run() -> None:
+    scenario = make_scenario(("node-1",))
+    apply_change = scenario.first_engine.apply_change
 
-    def act(change: Change) -> Reply[Any]:
+    def reject_cordon(change: Change) -> Reply[Any]:
         if isinstance(change, CordonNode):
-            return Rejection(403, "Forbidden", 'cannot patch resource "nodes"', made.now)
-        return real(change)
+            return Rejection(403, "Forbidden", 'cannot patch resource "nodes"', scenario.now)
+        return apply_change(change)
 
-    made.first.act = act
-    made.play()
-    assert made.state.run.status is RunStatus.FAILED
-    assert "could not be cordoned" in made.state.run.message and "Nothing is left cordoned" in made.state.run.message
+    scenario.first_engine.apply_change = reject_cordon
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.FAILED
+    assert (
+        "could not be cordoned" in scenario.state.run.message
+        and "Nothing is left cordoned" in scenario.state.run.message
+    )
 
 
-def test_an_exhausted_timeout_ends_the_run_and_names_what_is_cordoned() -> None:
-    def broken(s: Stage) -> None:
-        s.world.never_up.add("zk-0")
+def test_timeout_fails_run_and_reports_cordoned_nodes() -> None:
+    def break_next_start(s: Scenario) -> None:
+        s.world.never_starting.add("zk-0")
 
-    played = stage(("node-1",), once(in_step(NodeStep.DRAIN), broken), replace(QUICK, timeout=20)).play()
-    run = played.state.run
+    scenario = make_scenario(
+        ("node-1",), trigger_once(at_step(NodeStep.DRAIN), break_next_start), replace(FAST_OPTIONS, timeout=20)
+    ).run()
+    run = scenario.state.run
     assert run.status is RunStatus.FAILED and "did not come back" in run.message
     assert "kubectl uncordon node-1" in describe_leftovers(run) and "kubectl" not in run.message
-    assert played.world.nodes["node-1"].unschedulable, "nothing is undone after a failure"
+    assert scenario.world.nodes["node-1"].unschedulable, "nothing is undone after a failure"
 
 
 @pytest.mark.parametrize("step", [NodeStep.PENDING, NodeStep.DRAIN])
-def test_a_node_that_can_not_be_read_is_waited_for_no_longer_than_asked(step: NodeStep) -> None:
-    class Blind(Stage):
-        blind = False
+def test_wait_for_unreadable_node_is_limited_by_timeout(step: NodeStep) -> None:
+    class UnreadableNodeScenario(Scenario):
+        unreadable = False
 
-        def deliver(self, operator: Operator, event: Input) -> None:
-            self.blind = self.blind or self.step is step
-            if self.blind and isinstance(event, SnapshotInput):
-                unread = Observation[Any](event.snapshot.at, None, "the API server did not answer in time")
-                facts = replace(event.snapshot, target_nodes=dict.fromkeys(event.snapshot.target_nodes, unread))
-                event = replace(event, snapshot=facts)
-            super().deliver(operator, event)
+        def deliver(self, engine: SimEngine, event: Input) -> None:
+            self.unreadable = self.unreadable or self.step is step
+            if self.unreadable and isinstance(event, SnapshotInput):
+                failed_read = Observation[Any](event.snapshot.at, None, "the API server did not answer in time")
+                snapshot = replace(event.snapshot, target_nodes=dict.fromkeys(event.snapshot.target_nodes, failed_read))
+                event = replace(event, snapshot=snapshot)
+            super().deliver(engine, event)
 
-    played = stage(("node-1",), options=replace(QUICK, timeout=20), kind=Blind).play()
-    assert played.state.run.status is RunStatus.FAILED
-    assert "longer than --timeout 20 s" in played.state.run.message
-    assert "did not answer in time" in played.state.run.message
+    scenario = make_scenario(
+        ("node-1",), options=replace(FAST_OPTIONS, timeout=20), scenario_class=UnreadableNodeScenario
+    ).run()
+    assert scenario.state.run.status is RunStatus.FAILED
+    assert "longer than --timeout 20 s" in scenario.state.run.message
+    assert "did not answer in time" in scenario.state.run.message
 
 
-def test_a_pod_that_terminates_already_is_not_evicted() -> None:
-    def condemn(s: Stage) -> None:
-        pod = s.world.named("zk-0")
+def test_terminating_pod_is_not_evicted() -> None:
+    def delete_member(s: Scenario) -> None:
+        pod = s.world.find_pod("zk-0")
         assert pod is not None
-        s.world.delete(pod)
+        s.world.delete_pod(pod)
 
-    played = stage(("node-1",), once(in_step(NodeStep.CORDON), condemn)).play()
-    assert played.state.run.status is RunStatus.DONE
-    assert all(k.name != "zk-0" for k in played.world.evicted)
-    assert played.said("zk-0 is terminating: no eviction is needed") or played.said("zk-0 is gone, though not by")
+    scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.CORDON), delete_member)).run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert all(k.name != "zk-0" for k in scenario.world.evicted)
+    assert scenario.has_logged("zk-0 is terminating: no eviction is needed") or scenario.has_logged(
+        "zk-0 is gone, though not by"
+    )
 
 
-def test_an_overdue_pod_is_told_and_never_deleted_by_force() -> None:
+def test_overdue_pod_is_reported_and_never_force_deleted() -> None:
     overdue: list[str] = []
 
-    def stick(s: Stage) -> None:
-        pod = s.world.named("zk-0")
+    def delay_termination(s: Scenario) -> None:
+        pod = s.world.find_pod("zk-0")
         assert pod is not None
-        pod.gone_at = s.now + 60
+        pod.deleted_at = s.now + 60
 
-    def when(s: Stage) -> None:
-        leaving = [p for n in s.state.run.nodes for p in n.pods if p.step is PodStep.TERMINATING and p.member]
-        if leaving and not overdue:
-            first(s)
+    def hook(s: Scenario) -> None:
+        terminating = [p for n in s.state.run.nodes for p in n.pods if p.step is PodStep.TERMINATING and p.member]
+        if terminating and not overdue:
+            delay_once(s)
         if s.state.run.blocked_gates:
             overdue.append(s.state.run.blocked_gates[0].evidence)
 
-    first = once(lambda s: True, stick)
-    played = stage(("node-1",), when).play()
+    delay_once = trigger_once(lambda s: True, delay_termination)
+    scenario = make_scenario(("node-1",), hook).run()
     assert overdue and "zk-0 terminates for 4" in overdue[0] and "had 10 s" in overdue[0]
-    assert played.state.run.status is RunStatus.DONE
+    assert scenario.state.run.status is RunStatus.DONE
 
 
 @pytest.mark.parametrize(("name", "waited"), [("web-1", False), ("zk-0", True)])
-def test_what_does_not_end_is_not_waited_for_as_asked_but_for_a_member(name: str, waited: bool) -> None:
-    """kubectl drain stops waiting for such a pod too; a member that may still write is another matter."""
+def test_skip_wait_for_delete_timeout_does_not_apply_to_members(name: str, waited: bool) -> None:
+    """kubectl drain also stops waiting for such a pod, but a member might still be writing."""
 
-    def stick(s: Stage) -> None:
-        pod = s.world.named(name)
+    def delay_termination(s: Scenario) -> None:
+        pod = s.world.find_pod(name)
         assert pod is not None
-        pod.gone_at = s.now + 60
+        pod.deleted_at = s.now + 60
 
-    when = once(lambda s: any(k.name == name for k in s.world.evicted), stick)
-    played = stage(("node-1",), when, replace(QUICK, skip_wait_for_delete_timeout=5)).play()
-    assert played.state.run.status is RunStatus.DONE
-    assert played.said("not waited for") is not waited
-    assert (played.now > 60) is waited
-
-
-def test_a_uid_that_moved_on_is_planned_anew_and_its_new_pod_is_not_taken_for_the_old() -> None:
-    """409: the pod was reborn elsewhere between the reading and the eviction."""
-    made = stage(("node-1",))
-    real = made.first.act
-    moved_on: list[str] = []
-
-    def act(change: Change) -> Reply[Any]:
-        pod = made.world.named("zk-0")
-        if isinstance(change, EvictPod) and change.pod.name == "zk-0" and pod is not None and not moved_on:
-            moved_on.append(pod.uid)
-            pod.gone_at = made.now
-            made.world.advance(made.now + 2)
-        return real(change)
-
-    made.first.act = act
-    made.play()
-    assert made.state.run.status is RunStatus.DONE
-    assert made.said("evict zk-0: 409") or made.said("evict zk-0: 201, ") or made.said("evict zk-0: 404")
-    assert all(key.name != "zk-0" for key in made.world.evicted), "the reborn pod was not evicted"
+    hook = trigger_once(lambda s: any(k.name == name for k in s.world.evicted), delay_termination)
+    scenario = make_scenario(("node-1",), hook, replace(FAST_OPTIONS, skip_wait_for_delete_timeout=5)).run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert scenario.has_logged("not waited for") is not waited
+    assert (scenario.now > 60) is waited
 
 
-def test_the_order_is_made_anew_when_the_leader_moves() -> None:
-    def elect(s: Stage) -> None:
-        old = s.world.leader
-        target = s.world.named("zk-1")
+def test_uid_conflict_replans_without_evicting_successor() -> None:
+    """The pod is recreated elsewhere between the snapshot and the eviction, which gives a 409."""
+    scenario = make_scenario(("node-1",))
+    apply_change = scenario.first_engine.apply_change
+    replaced_uids: list[str] = []
+
+    def recreate_then_apply(change: Change) -> Reply[Any]:
+        pod = scenario.world.find_pod("zk-0")
+        if isinstance(change, EvictPod) and change.pod.name == "zk-0" and pod is not None and not replaced_uids:
+            replaced_uids.append(pod.uid)
+            pod.deleted_at = scenario.now
+            scenario.world.advance(scenario.now + 2)
+        return apply_change(change)
+
+    scenario.first_engine.apply_change = recreate_then_apply
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert (
+        scenario.has_logged("evict zk-0: 409")
+        or scenario.has_logged("evict zk-0: 201, ")
+        or scenario.has_logged("evict zk-0: 404")
+    )
+    assert all(key.name != "zk-0" for key in scenario.world.evicted), "the reborn pod was not evicted"
+
+
+def test_nodes_are_reordered_when_leader_changes() -> None:
+    def elect(s: Scenario) -> None:
+        old_leader = s.world.leader
+        target = s.world.find_pod("zk-1")
         assert target is not None
         s.world.leader = target.uid
-        assert old != target.uid
+        assert old_leader != target.uid
 
-    made = stage(("node-4", "node-2", "node-3"))
-    made.world.leader = next(p.uid for p in made.world.members() if p.name == "zk-2")
-    made = stage(("node-4", "node-2", "node-3"), once(in_step(NodeStep.HOLD), elect))
-    assert made.plan.nodes[0].name == "node-4"
-    made.play()
-    order = [n.name for n in made.state.run.nodes]
+    scenario = make_scenario(("node-4", "node-2", "node-3"))
+    scenario.world.leader = next(p.uid for p in scenario.world.list_members() if p.name == "zk-2")
+    scenario = make_scenario(("node-4", "node-2", "node-3"), trigger_once(at_step(NodeStep.HOLD), elect))
+    assert scenario.plan.nodes[0].name == "node-4"
+    scenario.run()
+    order = [n.name for n in scenario.state.run.nodes]
     assert order == ["node-4", "node-3", "node-2"], "zk-1 on node-2 leads now"
 
 
-@pytest.mark.parametrize("waits", ["moves", "was not heard"])
-def test_a_leader_found_on_a_node_that_waits_for_its_gates_lets_the_others_go_first(waits: str) -> None:
-    """Else it goes first, and whoever is elected then has to go as well: one election too many."""
-    made = stage(("node-1", "node-2", "node-3"))
-    first = "zk-2" if waits == "moves" else "zk-0"
-    made.world.leader = next(p.uid for p in made.world.members() if p.name == first)
-    real = made.world.report
+@pytest.mark.parametrize("leader_case", ["moves", "was not heard"])
+def test_node_found_to_host_leader_while_gated_is_moved_last(leader_case: str) -> None:
+    """Otherwise the leader is evicted first and its successor must be evicted too, which costs an extra election."""
+    scenario = make_scenario(("node-1", "node-2", "node-3"))
+    initial_leader = "zk-2" if leader_case == "moves" else "zk-0"
+    scenario.world.leader = next(p.uid for p in scenario.world.list_members() if p.name == initial_leader)
+    get_report = scenario.world.get_report
 
-    def report(pod: SimPod) -> MemberReport:
-        told = real(pod)
-        unheard = pod.name == ("zk-1" if waits == "moves" else "zk-0") and made.now < 6
-        return replace(told, mode=ServerMode.UNREACHABLE) if unheard else told
+    def get_patched_report(pod: SimPod) -> MemberReport:
+        report = get_report(pod)
+        unresponsive = pod.name == ("zk-1" if leader_case == "moves" else "zk-0") and scenario.now < 6
+        return replace(report, mode=ServerMode.UNREACHABLE) if unresponsive else report
 
-    def elect(s: Stage) -> None:
-        target = s.world.named("zk-0")
+    def elect(s: Scenario) -> None:
+        target = s.world.find_pod("zk-0")
         assert target is not None
         s.world.leader = target.uid
 
-    made.world.report = report
-    made.plan = replace(made.plan, nodes=tuple(sorted(made.plan.nodes, key=lambda node: node.name)))
-    made.state = create_state("run-1", made.plan, (made.world.ensemble(),), HOLDER)
-    made.when = once(lambda s: s.now > 3 and s.step is NodeStep.ACQUIRE, elect)
-    made.play()
-    assert made.state.run.status is RunStatus.DONE, made.state.run.message
-    assert [key.name for key in made.world.evicted if key.name.startswith("zk-")][-1] == "zk-0"
-    assert made.state.run.nodes[-1].name == "node-1"
-    assert sum(event.kind == "cordon" for event in made.first.journal) == 3, "nothing was cordoned before it could go"
+    scenario.world.get_report = get_patched_report
+    scenario.plan = replace(scenario.plan, nodes=tuple(sorted(scenario.plan.nodes, key=lambda node: node.name)))
+    scenario.state = create_state("run-1", scenario.plan, (scenario.world.get_ensemble(),), HOLDER)
+    scenario.hook = trigger_once(lambda s: s.now > 3 and s.step is NodeStep.ACQUIRE, elect)
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
+    assert [key.name for key in scenario.world.evicted if key.name.startswith("zk-")][-1] == "zk-0"
+    assert scenario.state.run.nodes[-1].name == "node-1"
+    assert sum(event.kind == "cordon" for event in scenario.first_engine.journal) == 3, (
+        "nothing was cordoned before it could go"
+    )
 
 
-def test_a_disruption_by_others_pauses_the_run_once() -> None:
-    def condemn(s: Stage) -> None:
-        pod = s.world.named("zk-2")
+def test_external_disruption_pauses_run_once() -> None:
+    def mark_disrupted(s: Scenario) -> None:
+        pod = s.world.find_pod("zk-2")
         assert pod is not None
-        s.world.deleted_by_us.add(pod.uid)
+        s.world.disruption_targets.add(pod.uid)
 
-    made = stage(("node-1",), once(claiming, condemn))
-    made.horizon = 40
-    made.play()
-    assert made.state.run.status is RunStatus.ABORTED
-    assert made.said("pause     zk-2 is being disrupted by someone else")
-    assert all(not k.name.startswith("zk-") for k in made.world.evicted)
+    scenario = make_scenario(("node-1",), trigger_once(is_creating_lease, mark_disrupted))
+    scenario.horizon = 40
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.ABORTED
+    assert scenario.has_logged("pause     zk-2 is being disrupted by someone else")
+    assert all(not k.name.startswith("zk-") for k in scenario.world.evicted)
 
 
-def test_an_override_wants_the_pods_name_and_opens_one_gate_for_one_pod() -> None:
-    words: list[str] = []
+def test_override_requires_pod_name_and_opens_one_gate_for_one_pod() -> None:
+    messages: list[str] = []
 
-    def when(s: Stage) -> None:
+    def hook(s: Scenario) -> None:
         blocked = [g.name for g in s.state.run.blocked_gates]
-        if GateName.PLACEMENT in blocked and not words:
-            s.order(CommandKind.OVERRIDE, gate=GateName.PLACEMENT, typed="yes")
-            words.append(s.state.run.message)
-            s.order(CommandKind.OVERRIDE, gate=GateName.ALONE, typed="zk-0")
-            words.append(s.state.run.message)
-            s.order(CommandKind.OVERRIDE, gate=GateName.PLACEMENT, typed="zk-0")
+        if GateName.PLACEMENT in blocked and not messages:
+            s.send_command(CommandKind.OVERRIDE, gate=GateName.PLACEMENT, confirmation="yes")
+            messages.append(s.state.run.message)
+            s.send_command(CommandKind.OVERRIDE, gate=GateName.ALONE, confirmation="zk-0")
+            messages.append(s.state.run.message)
+            s.send_command(CommandKind.OVERRIDE, gate=GateName.PLACEMENT, confirmation="zk-0")
 
-    made = stage(("node-1",), when)
-    made.world.nodes["node-4"].unschedulable = True
-    made.play()
-    assert words == ["Not overridden: type zk-0, the pod's own name", "There is no such closed gate to override"]
-    assert made.said("override  landing overridden for zk-0: nowhere to land now")
-    assert made.state.run.status is RunStatus.DONE
-
-
-def test_losing_the_lease_stops_the_run() -> None:
-    played = stage(("node-1",), once(in_step(NodeStep.DRAIN), lambda s: s.steal())).play()
-    assert played.state.run.status is RunStatus.FAILED
-    assert "was lost to bob" in played.state.run.message
-    assert played.world.leases[NAMESPACE].holder == "bob", "another's lease is not released"
+    scenario = make_scenario(("node-1",), hook)
+    scenario.world.nodes["node-4"].unschedulable = True
+    scenario.run()
+    assert messages == ["Not overridden: type zk-0, the pod's own name", "There is no such closed gate to override"]
+    assert scenario.has_logged("override  landing overridden for zk-0: nowhere to land now")
+    assert scenario.state.run.status is RunStatus.DONE
 
 
-def test_an_uncordon_by_someone_else_during_the_drain_pauses() -> None:
-    def bare(s: Stage) -> None:
+def test_lease_loss_fails_run() -> None:
+    scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.DRAIN), lambda s: s.steal_lease())).run()
+    assert scenario.state.run.status is RunStatus.FAILED
+    assert "was lost to bob" in scenario.state.run.message
+    assert scenario.world.leases[NAMESPACE].holder == "bob", "another's lease is not released"
+
+
+def test_external_uncordon_during_drain_pauses_run() -> None:
+    def uncordon_externally(s: Scenario) -> None:
         s.world.nodes["node-1"].unschedulable = False
         s.world.nodes["node-1"].version += 1
 
-    made = stage(("node-1",), once(lambda s: evicting(s, "web"), bare))
-    made.horizon = 30
-    made.play()
-    assert made.said("someone uncordoned node-1")
-    assert all(not k.name.startswith("zk-") for k in made.world.evicted)
+    scenario = make_scenario(("node-1",), trigger_once(lambda s: is_evicting(s, "web"), uncordon_externally))
+    scenario.horizon = 30
+    scenario.run()
+    assert scenario.has_logged("someone uncordoned node-1")
+    assert all(not k.name.startswith("zk-") for k in scenario.world.evicted)
 
 
 @pytest.mark.parametrize("kind", [CommandKind.PAUSE, CommandKind.ABORT])
-def test_a_command_is_acknowledged_in_the_very_state_whatever_is_under_way(kind: CommandKind) -> None:
-    seen: list[bool] = []
+def test_pause_and_abort_are_acknowledged_immediately_at_any_time(kind: CommandKind) -> None:
+    acknowledged: list[bool] = []
 
-    def when(s: Stage) -> None:
-        if s.now > len(seen) and not s.state.run.status.has_ended and s.state.closing is None and not seen:
-            s.order(kind)
+    def hook(s: Scenario) -> None:
+        if (
+            s.now > len(acknowledged)
+            and not s.state.run.status.has_ended
+            and s.state.closing is None
+            and not acknowledged
+        ):
+            s.send_command(kind)
             run = s.state.run
-            seen.append(run.aborting or run.pausing or run.status is RunStatus.PAUSED)
+            acknowledged.append(run.aborting or run.pausing or run.status is RunStatus.PAUSED)
 
     for moment in (0.0, 1.0, 3.0, 6.0, 9.0):
-        seen.clear()
-        made = stage(("node-1",), lambda s, m=moment: when(s) if s.now >= m else None)
-        made.horizon = 30
-        made.play()
-        assert seen == [True]
+        acknowledged.clear()
+        scenario = make_scenario(("node-1",), lambda s, m=moment: hook(s) if s.now >= m else None)
+        scenario.horizon = 30
+        scenario.run()
+        assert acknowledged == [True]
 
 
-def test_an_abort_is_heard_while_a_run_ends_already_and_changes_nothing() -> None:
-    heard: list[bool] = []
+def test_abort_while_closing_is_acknowledged_and_has_no_effect() -> None:
+    acknowledged: list[bool] = []
 
-    def when(s: Stage) -> None:
+    def hook(s: Scenario) -> None:
         if s.state.closing is not None and not s.state.run.status.has_ended:
-            s.order(CommandKind.ABORT)
-            heard.append(s.state.run.aborting)
+            s.send_command(CommandKind.ABORT)
+            acknowledged.append(s.state.run.aborting)
 
-    made = stage(("node-1",), when)
-    made.play()
-    assert heard and all(heard)
-    assert made.state.run.status is RunStatus.DONE
-    assert not made.said("the operator aborts")
+    scenario = make_scenario(("node-1",), hook)
+    scenario.run()
+    assert acknowledged and all(acknowledged)
+    assert scenario.state.run.status is RunStatus.DONE
+    assert not scenario.has_logged("the operator aborts")
 
 
-def test_a_cordoned_node_under_the_old_name_is_not_uncordoned() -> None:
-    def replace_it(s: Stage) -> None:
-        s.lose_node("node-1", replaced=True)
+def test_cordoned_replacement_node_is_not_uncordoned() -> None:
+    def replace_with_cordoned_node(s: Scenario) -> None:
+        s.delete_node("node-1", replaced=True)
         s.world.nodes["node-1"].unschedulable = True
 
-    played = stage(("node-1",), once(in_step(NodeStep.HOLD), replace_it)).play()
-    assert played.state.run.status is RunStatus.DONE
-    assert played.world.nodes["node-1"].unschedulable and played.world.nodes["node-1"].version == 99
+    scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.HOLD), replace_with_cordoned_node)).run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert scenario.world.nodes["node-1"].unschedulable and scenario.world.nodes["node-1"].version == 99
 
 
-def test_a_cordon_that_came_after_ours_was_undone_is_theirs() -> None:
-    def bare(s: Stage) -> None:
+def test_external_cordon_after_external_uncordon_is_left_in_place() -> None:
+    def uncordon_externally(s: Scenario) -> None:
         node = s.world.nodes["node-1"]
         node.unschedulable, node.cordoned_by_engine, node.version = False, False, node.version + 1
 
-    def theirs(s: Stage) -> None:
+    def cordon_externally(s: Scenario) -> None:
         node = s.world.nodes["node-1"]
         node.unschedulable, node.version = True, node.version + 1
 
-    first, second = once(in_step(NodeStep.HOLD), bare), once(lambda s: s.said("uncordoned by someone else"), theirs)
+    first, second = (
+        trigger_once(at_step(NodeStep.HOLD), uncordon_externally),
+        trigger_once(lambda s: s.has_logged("uncordoned by someone else"), cordon_externally),
+    )
 
-    def when(s: Stage) -> None:
+    def hook(s: Scenario) -> None:
         first(s)
         second(s)
 
-    played = stage(("node-1",), when, replace(QUICK, hold=Hold(HoldKind.SECONDS, 10))).play()
-    assert played.state.run.status is RunStatus.DONE
-    assert played.world.nodes["node-1"].unschedulable
-    assert played.state.run.cordoned == ()
+    scenario = make_scenario(("node-1",), hook, replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 10))).run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert scenario.world.nodes["node-1"].unschedulable
+    assert scenario.state.run.cordoned == ()
 
 
-def test_a_member_is_back_only_after_it_served_for_the_dwell() -> None:
-    served: dict[str, float] = {}
+def test_member_rejoins_only_after_stabilization_period() -> None:
+    times: dict[str, float] = {}
 
-    def when(s: Stage) -> None:
-        pod = s.world.named("zk-0")
-        if pod is not None and pod.created > 0 and pod.joined:
-            served.setdefault("since", s.now)
+    def hook(s: Scenario) -> None:
+        pod = s.world.find_pod("zk-0")
+        if pod is not None and pod.created_at > 0 and pod.joined:
+            times.setdefault("since", s.now)
         rejoined = [p for n in s.state.run.nodes for p in n.pods if p.step is PodStep.REJOINED]
         if rejoined:
-            served.setdefault("rejoined", s.now)
+            times.setdefault("rejoined", s.now)
 
-    stage(("node-1",), when, replace(QUICK, dwell=7)).play()
-    assert served["rejoined"] - served["since"] >= 7
-
-
-def test_a_member_is_back_only_once_it_has_caught_up() -> None:
-    """It follows, and its zxid stays behind its leader's of the same epoch: Ready and serving are not enough."""
-    made = stage(("node-1",))
-    made.world.leader = next(p.uid for p in made.world.members() if p.name == "zk-2")
-    real = made.world.report
-
-    def report(pod: SimPod) -> MemberReport:
-        told = real(pod)
-        behind = pod.name == "zk-0" and pod.created > 0 and told.mode.is_serving
-        return replace(told, zxid=Zxid(made.world.epoch << 32 | 1)) if behind else told
-
-    made.world.report = report
-    made.world.syncs = False
-    made.horizon = 40
-    made.play()
-    assert made.state.run.status is RunStatus.ABORTED
-    assert not made.said("rejoined ")
-    assert any("not caught up" in p.note for n in made.state.run.nodes for p in n.pods)
+    make_scenario(("node-1",), hook, replace(FAST_OPTIONS, dwell=7)).run()
+    assert times["rejoined"] - times["since"] >= 7
 
 
-def _ready(made: Stage, ready: Callable[[float], bool]) -> None:
-    """What the kubelet says of zk-0's successor, by how long that has served."""
-    real, served = made.world.pod, list[float]()
+def test_member_rejoins_only_once_caught_up() -> None:
+    """The member follows, but its zxid stays behind the leader's in the same epoch. Ready and serving are not
+    enough.
+    """
+    scenario = make_scenario(("node-1",))
+    scenario.world.leader = next(p.uid for p in scenario.world.list_members() if p.name == "zk-2")
+    get_report = scenario.world.get_report
 
-    def told_of(pod: SimPod) -> Pod:
-        told = real(pod)
-        if pod.name != "zk-0" or pod.created <= 0 or not pod.joined:
-            return told
-        served.append(made.now)
-        return replace(told, ready=ready(made.now - served[0]))
+    def get_lagging_report(pod: SimPod) -> MemberReport:
+        report = get_report(pod)
+        behind = pod.name == "zk-0" and pod.created_at > 0 and report.mode.is_serving
+        return replace(report, zxid=Zxid(scenario.world.epoch << 32 | 1)) if behind else report
 
-    made.world.pod = told_of
+    scenario.world.get_report = get_lagging_report
+    scenario.world.sync_succeeds = False
+    scenario.horizon = 40
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.ABORTED
+    assert not scenario.has_logged("rejoined ")
+    assert any("not caught up" in p.note for n in scenario.state.run.nodes for p in n.pods)
 
 
-def _rejoined_after(made: Stage) -> float:
-    """Seconds from its first answer as a follower until it counts as back."""
-    seen: dict[str, float] = {}
+def _patch_readiness(scenario: Scenario, is_ready: Callable[[float], bool]) -> None:
+    """Make the readiness of zk-0's successor a function of how long it has been serving."""
+    to_api_pod, serving_times = scenario.world.to_api_pod, list[float]()
 
-    def when(s: Stage) -> None:
-        pod = s.world.named("zk-0")
-        if pod is not None and pod.created > 0 and pod.joined:
-            seen.setdefault("serves", s.now)
+    def to_patched_pod(pod: SimPod) -> Pod:
+        api_pod = to_api_pod(pod)
+        if pod.name != "zk-0" or pod.created_at <= 0 or not pod.joined:
+            return api_pod
+        serving_times.append(scenario.now)
+        return replace(api_pod, ready=is_ready(scenario.now - serving_times[0]))
+
+    scenario.world.to_api_pod = to_patched_pod
+
+
+def _measure_rejoin_delay(scenario: Scenario) -> float:
+    """Run the scenario, and return the seconds from when zk-0's successor starts serving until it has rejoined."""
+    times: dict[str, float] = {}
+
+    def hook(s: Scenario) -> None:
+        pod = s.world.find_pod("zk-0")
+        if pod is not None and pod.created_at > 0 and pod.joined:
+            times.setdefault("serves", s.now)
         if any(p.step is PodStep.REJOINED for n in s.state.run.nodes for p in n.pods):
-            seen.setdefault("rejoined", s.now)
+            times.setdefault("rejoined", s.now)
 
-    made.when = when
-    made.play()
-    assert made.state.run.status is RunStatus.DONE
-    return seen["rejoined"] - seen["serves"]
-
-
-def test_the_dwell_counts_from_serving_and_readiness_may_follow_in_it() -> None:
-    """A probe says two seconds later what `srvr` says itself; these are no seconds more."""
-    made = stage(("node-1",), options=replace(QUICK, dwell=7))
-    _ready(made, lambda served: served >= 3)
-    assert 7 <= _rejoined_after(made) < 8
+    scenario.hook = hook
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.DONE
+    return times["rejoined"] - times["serves"]
 
 
-def test_a_member_is_not_back_before_it_is_ready_however_long_it_serves() -> None:
-    made = stage(("node-1",), options=replace(QUICK, dwell=7))
-    _ready(made, lambda served: served >= 15)
-    assert 15 <= _rejoined_after(made) < 16
+def test_stabilization_starts_at_serving_and_overlaps_readiness_delay() -> None:
+    """The readiness probe reports two seconds later what `srvr` already shows, which must not add to the wait."""
+    scenario = make_scenario(("node-1",), options=replace(FAST_OPTIONS, dwell=7))
+    _patch_readiness(scenario, lambda seconds: seconds >= 3)
+    assert 7 <= _measure_rejoin_delay(scenario) < 8
 
 
-def test_readiness_that_is_taken_back_begins_the_dwell_anew() -> None:
-    made = stage(("node-1",), options=replace(QUICK, dwell=7))
-    _ready(made, lambda served: not 4 <= served < 6)
-    assert 11 <= _rejoined_after(made) < 12.5
+def test_member_does_not_rejoin_until_ready() -> None:
+    scenario = make_scenario(("node-1",), options=replace(FAST_OPTIONS, dwell=7))
+    _patch_readiness(scenario, lambda seconds: seconds >= 15)
+    assert 15 <= _measure_rejoin_delay(scenario) < 16
 
 
-@pytest.mark.parametrize(("unheard", "least", "most"), [(0.6, 7.0, 8.0), (4.0, 14.0, 16.0)])
-def test_one_answer_that_did_not_come_is_no_break_and_silence_is(unheard: float, least: float, most: float) -> None:
-    """What it said before is evidence for 2 s, and after that nobody knows."""
-    made = stage(("node-1",), options=replace(QUICK, dwell=7))
-    served: list[float] = []
-    real = made.world.report
-
-    def report(pod: SimPod) -> MemberReport:
-        told = real(pod)
-        if pod.name != "zk-0" or pod.created <= 0 or not pod.joined:
-            return told
-        served.append(made.now)
-        silent = 3.0 <= made.now - served[0] < 3.0 + unheard
-        return replace(told, mode=ServerMode.UNREACHABLE) if silent else told
-
-    made.world.report = report
-    assert least - unheard <= _rejoined_after(made) < most
+def test_lost_readiness_restarts_stabilization() -> None:
+    scenario = make_scenario(("node-1",), options=replace(FAST_OPTIONS, dwell=7))
+    _patch_readiness(scenario, lambda seconds: not 4 <= seconds < 6)
+    assert 11 <= _measure_rejoin_delay(scenario) < 12.5
 
 
-def test_from_a_member_that_is_back_to_the_next_cordon_it_reads_once_more() -> None:
-    """Each reading is time in which nothing else happens; the first one says that it is back."""
-    readings: dict[str, int] = {}
+@pytest.mark.parametrize(("gap", "min_delay", "max_delay"), [(0.6, 7.0, 8.0), (4.0, 14.0, 16.0)])
+def test_only_sustained_unresponsiveness_restarts_stabilization(gap: float, min_delay: float, max_delay: float) -> None:
+    """The previous reply counts as evidence for 2 s. After that, the member's state is unknown."""
+    scenario = make_scenario(("node-1",), options=replace(FAST_OPTIONS, dwell=7))
+    serving_times: list[float] = []
+    get_report = scenario.world.get_report
 
-    def when(s: Stage) -> None:
-        if s.said("zk-0 is Ready"):
-            readings.setdefault("back", s.readings)
+    def get_patched_report(pod: SimPod) -> MemberReport:
+        report = get_report(pod)
+        if pod.name != "zk-0" or pod.created_at <= 0 or not pod.joined:
+            return report
+        serving_times.append(scenario.now)
+        unresponsive = 3.0 <= scenario.now - serving_times[0] < 3.0 + gap
+        return replace(report, mode=ServerMode.UNREACHABLE) if unresponsive else report
+
+    scenario.world.get_report = get_patched_report
+    assert min_delay - gap <= _measure_rejoin_delay(scenario) < max_delay
+
+
+def test_one_snapshot_between_rejoin_and_next_cordon() -> None:
+    """Every snapshot delays the run. The snapshot that shows the rejoin is not counted."""
+    snapshot_counts: dict[str, int] = {}
+
+    def hook(s: Scenario) -> None:
+        if s.has_logged("zk-0 is Ready"):
+            snapshot_counts.setdefault("back", s.snapshot_count)
         if isinstance(s.state.pending_effect, CordonNode) and s.state.pending_effect.node.name == "node-2":
-            readings.setdefault("next", s.readings)
+            snapshot_counts.setdefault("next", s.snapshot_count)
 
-    played = stage(("node-1", "node-2"), when, replace(QUICK, hold=Hold(HoldKind.SECONDS, 0.0))).play()
-    assert played.state.run.status is RunStatus.DONE
-    assert readings["next"] - readings["back"] == 1
+    scenario = make_scenario(("node-1", "node-2"), hook, replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 0.0))).run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert snapshot_counts["next"] - snapshot_counts["back"] == 1
 
 
 @pytest.mark.parametrize("age", [0.5, 1.7, 9.0])
-def test_a_node_that_is_uncordoned_by_override_waits_for_no_reading(age: float) -> None:
-    """From the key to the change there is the Lease's renewal alone: the node's version goes with the request."""
-    readings: list[int] = []
+def test_uncordon_override_waits_for_no_snapshot(age: float) -> None:
+    """Only the Lease renewal precedes the uncordon, because the request carries the node's resourceVersion."""
+    snapshot_counts: list[int] = []
 
-    def when(s: Stage) -> None:
-        s.world.nodes["node-1"].off_since = 0.0
-        if s.state.run.awaiting_node and s.state.pending_effect is None and not readings:
+    def hook(s: Scenario) -> None:
+        s.world.nodes["node-1"].powered_off_at = 0.0
+        if s.state.run.awaiting_node and s.state.pending_effect is None and not snapshot_counts:
             assert s.state.snapshot is not None
-            s.first.base += s.state.snapshot.at + age - s.first.clock  # so much later
-            readings.append(s.readings)
-            s.order(CommandKind.UNCORDON, typed="node-1")
+            s.first_engine.clock_offset += s.state.snapshot.at + age - s.first_engine.now  # age the snapshot
+            snapshot_counts.append(s.snapshot_count)
+            s.send_command(CommandKind.UNCORDON, confirmation="node-1")
             assert isinstance(s.state.pending_effect, UpdateLease)
         if (
             isinstance(s.state.pending_effect, CordonNode)
             and not s.state.pending_effect.unschedulable
-            and len(readings) == 1
+            and len(snapshot_counts) == 1
         ):
-            readings.append(s.readings)
+            snapshot_counts.append(s.snapshot_count)
 
-    played = stage(("node-1",), when).play()
-    assert played.state.run.status is RunStatus.DONE
-    assert readings[1] == readings[0]
-
-
-def test_a_hold_that_was_just_written_down_is_not_read_after_at_once() -> None:
-    """A person who saw it and presses the key would wait for that reading."""
-    seen: list[bool] = []
-
-    def when(s: Stage) -> None:
-        told = s.state.renewed_at and s.state.stored_record and not isinstance(s.state.pending_effect, UpdateLease)
-        if s.step is NodeStep.HOLD and '"step":"hold"' in s.state.stored_record and told and not seen:
-            seen.append(isinstance(s.state.pending_effect, ReadSnapshot))
-
-    stage(("node-1",), when).play()
-    assert seen == [False]
+    scenario = make_scenario(("node-1",), hook).run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert snapshot_counts[1] == snapshot_counts[0]
 
 
-def test_an_eviction_rests_on_a_reading_after_its_lease() -> None:
-    """Budget, pod and members are read again right before each of them, whatever came before."""
-    last: list[str] = []
-    order: list[list[str]] = []
+def test_no_snapshot_is_read_right_after_hold_is_stored() -> None:
+    """A user who sees the hold and presses the key would have to wait for that snapshot."""
+    read_pending: list[bool] = []
 
-    def when(s: Stage) -> None:
-        busy = s.state.pending_effect
-        if busy is not None and (not last or last[-1] != type(busy).__name__):
-            last.append(type(busy).__name__)
-        if isinstance(busy, EvictPod):
-            order.append(last[-2:])
+    def hook(s: Scenario) -> None:
+        stored = s.state.renewed_at and s.state.stored_record and not isinstance(s.state.pending_effect, UpdateLease)
+        if s.step is NodeStep.HOLD and '"step":"hold"' in s.state.stored_record and stored and not read_pending:
+            read_pending.append(isinstance(s.state.pending_effect, ReadSnapshot))
 
-    stage(("node-1", "node-2"), when).play()
-    assert order and all(two == ["Survey", "EvictPod"] for two in order), order
+    make_scenario(("node-1",), hook).run()
+    assert read_pending == [False]
 
 
-def test_a_run_that_is_done_looks_until_it_sees_who_serves() -> None:
-    """Else the report's last word would be that nobody knows, of an ensemble that has long been well."""
+def test_eviction_directly_follows_snapshot_read() -> None:
+    """The PDB, the pod and the members are read again right before each eviction, even after a Lease renewal."""
+    effect_names: list[str] = []
+    last_pairs: list[list[str]] = []
 
-    def freeze(s: Stage) -> None:
+    def hook(s: Scenario) -> None:
+        effect = s.state.pending_effect
+        if effect is not None and (not effect_names or effect_names[-1] != type(effect).__name__):
+            effect_names.append(type(effect).__name__)
+        if isinstance(effect, EvictPod):
+            last_pairs.append(effect_names[-2:])
+
+    make_scenario(("node-1", "node-2"), hook).run()
+    assert last_pairs and all(pair == ["Survey", "EvictPod"] for pair in last_pairs), last_pairs
+
+
+def test_finished_run_keeps_reading_until_quorum_is_observed() -> None:
+    """Otherwise the report would end with an unknown state for an ensemble that has long recovered."""
+
+    def freeze(s: Scenario) -> None:
         s.world.freeze(s.world.pods[s.world.leader], 4.0)
 
-    made = stage(("node-1",), once(in_step(NodeStep.HOLD), freeze), replace(QUICK, hold=Hold(HoldKind.SECONDS, 3.0)))
-    made.play()
-    assert made.state.run.status is RunStatus.DONE
-    told = [event for event in made.first.journal if event.kind == "quorum"]
-    assert any(event.data["health"] != "quorum" for event in told), "it was seen"
-    assert told[-1].data["health"] == "quorum"
-    assert not [outage for outage in build_report(made.first.journal).outages if not outage.has_ended]
+    scenario = make_scenario(
+        ("node-1",),
+        trigger_once(at_step(NodeStep.HOLD), freeze),
+        replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 3.0)),
+    )
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.DONE
+    quorum_events = [event for event in scenario.first_engine.journal if event.kind == "quorum"]
+    assert any(event.data["health"] != "quorum" for event in quorum_events), "it was seen"
+    assert quorum_events[-1].data["health"] == "quorum"
+    assert not [outage for outage in build_report(scenario.first_engine.journal).outages if not outage.has_ended]
 
 
-def test_an_ensemble_that_stays_ill_does_not_keep_a_run_from_its_end() -> None:
-    def freeze(s: Stage) -> None:
-        for pod in s.world.members():
+def test_run_ends_although_ensemble_stays_unhealthy() -> None:
+    def freeze(s: Scenario) -> None:
+        for pod in s.world.list_members():
             if pod.uid != s.world.leader:
                 s.world.freeze(pod, 100.0)
 
-    made = stage(("node-1",), once(in_step(NodeStep.HOLD), freeze))
-    made.play()
-    assert made.state.run.status is RunStatus.DONE
-    assert any(not outage.has_ended for outage in build_report(made.first.journal).outages)
+    scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.HOLD), freeze))
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert any(not outage.has_ended for outage in build_report(scenario.first_engine.journal).outages)
 
 
-def test_a_run_is_done_once_no_member_looks_for_a_leader() -> None:
-    """One election may be over for the others, and not for it: it joined too late, and asks again after a while."""
+def test_run_ends_only_once_no_member_is_looking() -> None:
+    """A member that joins an election too late stays in LOOKING after the others finish, and retries later."""
     left_at: list[float] = []
 
-    def late(s: Stage) -> None:
-        other = s.world.named("zk-1")
+    def delay_join(s: Scenario) -> None:
+        other = s.world.find_pod("zk-1")
         assert other is not None and other.uid != s.world.leader
         other.joined, other.join_delay, other.up_at = False, 30.0, s.now
         left_at.append(s.now)
 
-    made = stage(("node-1",), once(in_step(NodeStep.HOLD), late))
-    made.play()
-    assert made.state.run.status is RunStatus.DONE
-    assert made.state.run.ended_at is not None and left_at
-    assert made.state.run.ended_at >= left_at[0] + 30.0
+    scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.HOLD), delay_join))
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.DONE
+    assert scenario.state.run.ended_at is not None and left_at
+    assert scenario.state.run.ended_at >= left_at[0] + 30.0
 
 
-def test_a_run_does_not_wait_for_ever_for_one_that_finds_no_leader() -> None:
-    def never(s: Stage) -> None:
-        other = s.world.named("zk-1")
+def test_run_does_not_wait_forever_for_looking_member() -> None:
+    def prevent_join(s: Scenario) -> None:
+        other = s.world.find_pod("zk-1")
         assert other is not None and other.uid != s.world.leader
         other.joined, other.join_delay = False, 1e6
 
-    made = stage(("node-1",), once(in_step(NodeStep.HOLD), never))
-    made.play()
-    assert made.state.run.status is RunStatus.DONE
+    scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.HOLD), prevent_join))
+    scenario.run()
+    assert scenario.state.run.status is RunStatus.DONE

@@ -1,4 +1,4 @@
-"""What only gives capacity back rests on no quorum: its own cordon, the same node, the lease, and nothing else."""
+"""Tests that an uncordon needs no quorum. It requires only the run's own cordon, the same node and the Lease."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.cluster import NAMESPACE
-from tests.unit.maintenance.sim.fakes import Bench, FakeMembers, bench
+from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness, make_harness
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Lease, Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
@@ -29,174 +29,180 @@ from zktui.maintenance.model.run import (
 )
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 
-HELD = 14.0
-SOON = 5.7
-"""Seconds: two rounds of questions to silent members, one more for the node's heartbeat, and the lease."""
-OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, HELD))
+HOLD_SECONDS = 14.0
+UNCORDON_TIMEOUT = 5.7
+"""The seconds for two rounds of polls of unresponsive members, one more for the node's heartbeat, and the Lease."""
+OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, HOLD_SECONDS))
 
 
-class Wordless(FakeMembers):
-    """As real ones: a session without a quorum takes all the time that it gets, and is not had."""
+class FakeQuorumBoundMemberClient(FakeMemberClient):
+    """A client whose configuration read times out without a quorum, because no real session can be opened then."""
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
-        if self.world.quorum():
+        if self.world.has_quorum():
             return await super().read_config(ensemble, pods)
         at = self.clock.now()
         await self.clock.sleep(5.0)
         return NoResponse("no configuration in 5 s", at)
 
 
-async def held(folder: Path, options: Options = OPTIONS) -> tuple[Bench, Engine]:
-    """node-2 is held, and its member waits for it: no other node can take it."""
-    table = bench(folder, spare=0, ordered=False)
-    table.members = Wordless(table.world, table.clock)
-    table.desk._members = table.members  # pyright: ignore[reportPrivateUsage]  # the bench made it
-    plan = await table.finish(table.desk.review(("node-2",), options))
+async def start_held_run(state_dir: Path, options: Options = OPTIONS) -> tuple[Harness, Engine]:
+    """Run until node-2 is held. Its member waits for the uncordon, because no other node can take it."""
+    harness = make_harness(state_dir, spare_nodes=0, ordered=False)
+    harness.members = FakeQuorumBoundMemberClient(harness.world, harness.clock)
+    harness.service._members = harness.members  # pyright: ignore[reportPrivateUsage]  # set by the harness
+    plan = await harness.run_until_complete(harness.service.review(("node-2",), options))
     assert plan.can_start, plan.stops
-    engine = table.desk.start(plan)
-    await table.clock.until(at(engine, NodeStep.HOLD))
-    return table, engine
+    engine = harness.service.start(plan)
+    await harness.clock.advance_until(at_step(engine, NodeStep.HOLD))
+    return harness, engine
 
 
-def at(engine: Engine, step: NodeStep) -> Callable[[], bool]:
+def at_step(engine: Engine, step: NodeStep) -> Callable[[], bool]:
     return lambda: engine.run.node is not None and engine.run.node.step is step
 
 
-def cut(table: Bench, seconds: float = 600.0) -> None:
-    """One of the two members that are left does not answer: the quorum is lost."""
-    silent = next(p for p in table.world.members() if p.node and p.uid != table.world.leader)
-    table.world.freeze(silent, seconds)
+def break_quorum(harness: Harness, seconds: float = 600.0) -> None:
+    """Freeze one of the two remaining members, so that the quorum is lost."""
+    follower = next(p for p in harness.world.list_members() if p.node and p.uid != harness.world.leader)
+    harness.world.freeze(follower, seconds)
 
 
-async def test_without_a_quorum_a_held_node_is_uncordoned_when_its_hold_ends(tmp_path: Path) -> None:
-    """It waited for a configuration that nobody can read then, and the quorum for its member."""
-    table, engine = await held(tmp_path)
-    begun = table.clock.now()
-    cut(table)
-    await table.clock.until(lambda: not table.world.nodes["node-2"].unschedulable, limit=60)
-    assert HELD <= table.clock.now() - begun < HELD + SOON
-    await table.clock.until(table.world.quorum, limit=30)
-    assert table.desk.task is not None
-    assert (await table.finish(table.desk.task)).status is RunStatus.DONE, engine.run.message
+async def test_held_node_is_uncordoned_after_hold_without_quorum(tmp_path: Path) -> None:
+    """Waiting for the configuration would deadlock: reading it needs the quorum, which needs this node's member."""
+    harness, engine = await start_held_run(tmp_path)
+    held_at = harness.clock.now()
+    break_quorum(harness)
+    await harness.clock.advance_until(lambda: not harness.world.nodes["node-2"].unschedulable, timeout=60)
+    assert HOLD_SECONDS <= harness.clock.now() - held_at < HOLD_SECONDS + UNCORDON_TIMEOUT
+    await harness.clock.advance_until(harness.world.has_quorum, timeout=30)
+    assert harness.service.task is not None
+    assert (await harness.run_until_complete(harness.service.task)).status is RunStatus.DONE, engine.run.message
 
 
-async def uncordoned(table: Bench, node: str = "node-2", within: float = SOON) -> None:
-    await table.clock.until(lambda: not table.world.nodes[node].unschedulable, limit=within)
+async def wait_for_uncordon(harness: Harness, node: str = "node-2", timeout: float = UNCORDON_TIMEOUT) -> None:
+    await harness.clock.advance_until(lambda: not harness.world.nodes[node].unschedulable, timeout=timeout)
 
 
-async def test_without_a_quorum_the_operators_key_gives_a_node_back(tmp_path: Path) -> None:
-    table, engine = await held(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
-    cut(table)
-    await table.clock.until(lambda: engine.run.spare is None or engine.run.spare < 0)
+async def test_user_can_uncordon_held_node_without_quorum(tmp_path: Path) -> None:
+    harness, engine = await start_held_run(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
+    break_quorum(harness)
+    await harness.clock.advance_until(lambda: engine.run.spare is None or engine.run.spare < 0)
     engine.send_command(RunCommand(CommandKind.UNCORDON))
-    await uncordoned(table)
+    await wait_for_uncordon(harness)
 
 
-async def test_without_a_quorum_a_lease_whose_renewal_was_lost_is_ours_again(tmp_path: Path) -> None:
-    """Whose it is tells a reading, which took longer than evidence holds."""
-    table, engine = await held(tmp_path)
-    cut(table)
-    real, lost = table.cluster.update_lease, list[str]()
+async def test_lost_lease_renewal_is_resolved_without_quorum(tmp_path: Path) -> None:
+    """A snapshot shows who holds the Lease, so reading it must not take longer than its evidence stays fresh."""
+    harness, engine = await start_held_run(tmp_path)
+    break_quorum(harness)
+    update_lease, lost = harness.cluster.update_lease, list[str]()
 
-    async def update(lease: Lease) -> Reply[Lease]:
-        reply = await real(lease)
+    async def update_and_lose_reply(lease: Lease) -> Reply[Lease]:
+        reply = await update_lease(lease)
         if lost:
             return reply
         lost.append(lease.holder)
-        return NoResponse("timed out", table.clock.now())
+        return NoResponse("timed out", harness.clock.now())
 
-    table.cluster.update_lease = update
-    await table.clock.until(lambda: bool(lost), limit=HELD)
-    await uncordoned(table, within=HELD + SOON)
+    harness.cluster.update_lease = update_and_lose_reply
+    await harness.clock.advance_until(lambda: bool(lost), timeout=HOLD_SECONDS)
+    await wait_for_uncordon(harness, timeout=HOLD_SECONDS + UNCORDON_TIMEOUT)
     assert engine.run.status is RunStatus.RUNNING
 
 
-async def test_without_a_quorum_a_skipped_node_is_given_back(tmp_path: Path) -> None:
-    table, engine = await held(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
-    cut(table)
+async def test_skipped_node_is_uncordoned_without_quorum(tmp_path: Path) -> None:
+    harness, engine = await start_held_run(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
+    break_quorum(harness)
     engine.send_command(RunCommand(CommandKind.SKIP))
-    await uncordoned(table)
+    await wait_for_uncordon(harness)
 
 
-async def test_without_a_quorum_another_node_that_the_operator_names_is_uncordoned(tmp_path: Path) -> None:
-    table, engine = await held(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
-    table.world.nodes["node-3"].unschedulable = True
-    cut(table)
-    await table.clock.until(lambda: engine.run.spare is None or engine.run.spare < 0)
+async def test_user_can_uncordon_other_node_without_quorum(tmp_path: Path) -> None:
+    harness, engine = await start_held_run(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
+    harness.world.nodes["node-3"].unschedulable = True
+    break_quorum(harness)
+    await harness.clock.advance_until(lambda: engine.run.spare is None or engine.run.spare < 0)
     engine.send_command(RunCommand(CommandKind.UNCORDON, node="node-3", confirmation="node-3"))
-    await uncordoned(table, "node-3", 2 * SOON)
-    assert table.world.nodes["node-2"].unschedulable, "that one is held"
+    await wait_for_uncordon(harness, "node-3", 2 * UNCORDON_TIMEOUT)
+    assert harness.world.nodes["node-2"].unschedulable, "that one is held"
 
 
-async def test_without_a_quorum_a_dead_node_is_taken_out_of_service_by_the_run(tmp_path: Path) -> None:
-    """Missing the configuration took longer than a renewed lease serves for a change: it was renewed for ever."""
-    table, engine = await held(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
-    cut(table)
-    await table.clock.until(lambda: engine.run.spare is None or engine.run.spare < 0)
-    table.world.nodes["node-3"].ready = False
+async def test_run_takes_dead_node_out_of_service_without_quorum(tmp_path: Path) -> None:
+    """A configuration read that times out outlasts a Lease renewal, so waiting for it would renew the Lease forever."""
+    harness, engine = await start_held_run(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.ASK)))
+    break_quorum(harness)
+    await harness.clock.advance_until(lambda: engine.run.spare is None or engine.run.spare < 0)
+    harness.world.nodes["node-3"].ready = False
     engine.send_command(
         RunCommand(
             CommandKind.REMEDIATE, action=build_out_of_service_action("node-3"), confirmation=POWERED_OFF_CONFIRMATION
         )
     )
-    await table.clock.until(lambda: any(call.startswith("taint node-3") for call in table.cluster.calls), 2 * SOON)
+    await harness.clock.advance_until(
+        lambda: any(call.startswith("taint node-3") for call in harness.cluster.calls), 2 * UNCORDON_TIMEOUT
+    )
 
 
-async def test_without_a_quorum_a_dead_node_is_taken_out_of_service_at_once(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    table.members = Wordless(table.world, table.clock)
-    table.desk._members = table.members  # pyright: ignore[reportPrivateUsage]  # the bench made it
-    for pod in table.world.members():
-        table.world.freeze(pod, 600)
-    table.world.nodes["node-2"].ready = False
-    await table.finish(table.desk.remediate(build_out_of_service_action("node-2"), POWERED_OFF_CONFIRMATION), 2 * SOON)
-    assert table.cluster.calls == ["taint node-2 node.kubernetes.io/out-of-service"]
+async def test_service_takes_dead_node_out_of_service_without_quorum(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    harness.members = FakeQuorumBoundMemberClient(harness.world, harness.clock)
+    harness.service._members = harness.members  # pyright: ignore[reportPrivateUsage]  # set by the harness
+    for pod in harness.world.list_members():
+        harness.world.freeze(pod, 600)
+    harness.world.nodes["node-2"].ready = False
+    await harness.run_until_complete(
+        harness.service.remediate(build_out_of_service_action("node-2"), POWERED_OFF_CONFIRMATION), 2 * UNCORDON_TIMEOUT
+    )
+    assert harness.cluster.calls == ["taint node-2 node.kubernetes.io/out-of-service"]
 
 
-@pytest.mark.parametrize("told", [True, False], ids=["lease says hold", "lease says drain"])
-async def test_without_a_quorum_a_resumed_run_gives_back_what_it_holds(tmp_path: Path, *, told: bool) -> None:
-    table, _ = await held(tmp_path)
-    if told:
-        await table.clock.until(lambda: '"step":"hold"' in table.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
-    cut(table)
-    await table.finish(table.desk.detach())
-    found = await table.finish(table.desk.list_unfinished())
-    assert (found[0].nodes[0].step is NodeStep.HOLD) is told
-    engine = await table.finish(table.desk.resume(found[0]))
+@pytest.mark.parametrize("hold_stored", [True, False], ids=["lease says hold", "lease says drain"])
+async def test_resumed_run_uncordons_held_node_without_quorum(tmp_path: Path, *, hold_stored: bool) -> None:
+    harness, _ = await start_held_run(tmp_path)
+    if hold_stored:
+        await harness.clock.advance_until(
+            lambda: '"step":"hold"' in harness.world.leases[NAMESPACE].annotations[STATE_ANNOTATION]
+        )
+    break_quorum(harness)
+    await harness.run_until_complete(harness.service.detach())
+    unfinished = await harness.run_until_complete(harness.service.list_unfinished())
+    assert (unfinished[0].nodes[0].step is NodeStep.HOLD) is hold_stored
+    engine = await harness.run_until_complete(harness.service.resume(unfinished[0]))
     assert engine.run.status is RunStatus.RUNNING
-    # Its first two readings each wait for the silent member, and then for the configuration.
-    await uncordoned(table, within=2 * (POLL_TIMEOUT + 5.0) + HELD + SOON)
+    # Each of its first two snapshots waits for the unresponsive member, and then for the configuration.
+    await wait_for_uncordon(harness, timeout=2 * (POLL_TIMEOUT + 5.0) + HOLD_SECONDS + UNCORDON_TIMEOUT)
 
 
-async def test_a_node_is_not_given_back_while_another_holds_the_lease(tmp_path: Path) -> None:
-    table, _ = await held(tmp_path)
-    cut(table)
-    lease = table.world.leases[NAMESPACE]
-    table.world.leases[NAMESPACE] = replace(lease, holder="bob", resource_version="taken", annotations={})
-    assert table.desk.task is not None
-    run = await table.finish(table.desk.task, 3 * HELD)
+async def test_node_is_not_uncordoned_after_lease_is_lost(tmp_path: Path) -> None:
+    harness, _ = await start_held_run(tmp_path)
+    break_quorum(harness)
+    lease = harness.world.leases[NAMESPACE]
+    harness.world.leases[NAMESPACE] = replace(lease, holder="bob", resource_version="taken", annotations={})
+    assert harness.service.task is not None
+    run = await harness.run_until_complete(harness.service.task, 3 * HOLD_SECONDS)
     assert run.status is RunStatus.FAILED and "was lost to bob" in run.message
-    assert table.world.nodes["node-2"].unschedulable
+    assert harness.world.nodes["node-2"].unschedulable
 
 
-async def test_a_cordon_that_another_run_has_made_since_stays(tmp_path: Path) -> None:
-    """Between two readings somebody has opened the node, and another run has cordoned it."""
-    table, engine = await held(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.SECONDS, 3.0)))
-    node = table.world.nodes["node-2"]
+async def test_newer_cordon_by_another_run_is_left_in_place(tmp_path: Path) -> None:
+    """Between two snapshots, the node is uncordoned externally and then cordoned by another run."""
+    harness, engine = await start_held_run(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.SECONDS, 3.0)))
+    node = harness.world.nodes["node-2"]
     node.annotations[RUN_ANNOTATION], node.version = "run-of-bob", node.version + 1
-    await table.clock.until(
+    await harness.clock.advance_until(
         lambda: engine.journal.events[-1].text == "node-2: nothing to undo, its cordon is someone else's", 9
     )
     assert node.unschedulable and node.annotations[RUN_ANNOTATION] == "run-of-bob"
     assert engine.run.cordoned == ()
 
 
-async def test_what_others_do_elsewhere_does_not_keep_a_node_from_its_members(tmp_path: Path) -> None:
-    """The run stops for it, but not before it has given back what it holds."""
-    table, engine = await held(tmp_path)
-    other = next(p for p in table.world.members() if p.node == "node-3")
-    await table.clock.until(lambda: table.clock.now() > 10)
-    table.world.deleted_by_us.add(other.uid)
-    await uncordoned(table, within=HELD + SOON)
-    await table.clock.until(lambda: engine.run.status is RunStatus.PAUSED, limit=SOON)
+async def test_external_disruption_does_not_delay_uncordon(tmp_path: Path) -> None:
+    """The run pauses for the disruption, but only after it has uncordoned the held node."""
+    harness, engine = await start_held_run(tmp_path)
+    other = next(p for p in harness.world.list_members() if p.node == "node-3")
+    await harness.clock.advance_until(lambda: harness.clock.now() > 10)
+    harness.world.disruption_targets.add(other.uid)
+    await wait_for_uncordon(harness, timeout=HOLD_SECONDS + UNCORDON_TIMEOUT)
+    await harness.clock.advance_until(lambda: engine.run.status is RunStatus.PAUSED, timeout=UNCORDON_TIMEOUT)
     assert "disrupted by someone else" in engine.run.message

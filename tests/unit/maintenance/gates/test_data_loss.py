@@ -1,15 +1,17 @@
-"""The only copy of the data is never given up without its own acknowledgement, and its loss is reported."""
+"""Tests that the only copy of the data is never discarded without its own acknowledgment, and that a loss is
+reported.
+"""
 
 import random
 
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.test_runner import QUICK, begun, ended
-from tests.unit.maintenance.plans import DRAIN, planned, pods, world
-from tests.unit.maintenance.sim.cluster import SPEC, World
-from tests.unit.maintenance.sim.fakes import Bench, FakeMembers
-from tests.unit.maintenance.sim.snapshots import read
+from tests.unit.maintenance.engine.test_runner import FAST_OPTIONS, start_run, wait_for_run_end
+from tests.unit.maintenance.plans import PLAN_OPTIONS, edit_members, make_drain_plan, make_world
+from tests.unit.maintenance.sim.cluster import POD_SPEC, SimWorld
+from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness
+from tests.unit.maintenance.sim.snapshots import read_snapshot
 from zktui.cli.handlers.maintain import get_exit_code
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.zookeeper.data_watermark import Watermark, compare_watermarks
@@ -18,87 +20,94 @@ from zktui.maintenance.gates.data_loss import is_loss_accepted
 from zktui.maintenance.model.run import FindingLevel, GateName, PodStep
 from zktui.maintenance.snapshot.scope import SnapshotScope
 
-CODE = "data-loss:default/zk-0"
-OUTAGE = replace(DRAIN, accept_outage=True)
-ACCEPTED = replace(OUTAGE, acknowledged=frozenset({CODE}))
-ON_CLAIM = replace(SPEC, mounts=(("data", "/data"),), durable_volumes=("data",))
-ON_HOST = replace(ON_CLAIM, host_paths=("data",))
-LOG_OUTSIDE = DataDirs("/data", "/txn")
-ALL_INSIDE = DataDirs("/data", "/data")
+DATA_LOSS_CODE = "data-loss:default/zk-0"
+OUTAGE_OPTIONS = replace(PLAN_OPTIONS, accept_outage=True)
+ACKNOWLEDGED_OPTIONS = replace(OUTAGE_OPTIONS, acknowledged=frozenset({DATA_LOSS_CODE}))
+PVC_SPEC = replace(POD_SPEC, mounts=(("data", "/data"),), durable_volumes=("data",))
+HOST_PATH_SPEC = replace(PVC_SPEC, host_paths=("data",))
+LOG_OFF_VOLUME = DataDirs("/data", "/txn")
+ALL_ON_VOLUME = DataDirs("/data", "/data")
 
 
-def review(cluster, spec, dirs, options=OUTAGE, edit=lambda facts: facts):
-    def apply(facts):
-        facts = pods(cluster, lambda pod: replace(pod, spec=spec))(facts)
-        return edit(replace(facts, data_dirs=dict.fromkeys(facts.reports, dirs)))
+def make_plan_with_storage(world, spec, dirs, options=OUTAGE_OPTIONS, edit=lambda snapshot: snapshot):
+    def apply_edits(snapshot):
+        snapshot = edit_members(world, lambda pod: replace(pod, spec=spec))(snapshot)
+        return edit(replace(snapshot, data_dirs=dict.fromkeys(snapshot.reports, dirs)))
 
-    return planned(cluster, ("node-1",), options, apply)
+    return make_drain_plan(world, ("node-1",), options, apply_edits)
 
 
-def landing_gate(plan):
+def get_placement_gate(plan):
     return next(gate for gate in plan.nodes[0].members[0].gates if gate.name is GateName.PLACEMENT)
 
 
 @pytest.mark.parametrize(
     ("spec", "dirs", "reason"),
-    [(ON_CLAIM, LOG_OUTSIDE, "/txn is on no volume"), (ON_HOST, ALL_INSIDE, "/data is on the hostPath data")],
+    [
+        (PVC_SPEC, LOG_OFF_VOLUME, "/txn is on no volume"),
+        (HOST_PATH_SPEC, ALL_ON_VOLUME, "/data is on the hostPath data"),
+    ],
 )
 @pytest.mark.parametrize("observers", [0, 1])
-def test_the_only_voter_is_a_stop_until_its_code_is_acknowledged(spec, dirs, reason, observers):
-    cluster = world(replicas=1 + observers, observers=observers)
-    plan = review(cluster, spec, dirs)
+def test_data_loss_on_only_voter_blocks_plan_until_acknowledged(spec, dirs, reason, observers):
+    world = make_world(replicas=1 + observers, observers=observers)
+    plan = make_plan_with_storage(world, spec, dirs)
     (stop,) = plan.stops
-    assert (stop.code, stop.needs_acknowledgment) == (CODE, True)
+    assert (stop.code, stop.needs_acknowledgment) == (DATA_LOSS_CODE, True)
     assert reason in stop.text
-    assert not landing_gate(plan).is_open
-    assert landing_gate(plan).final
-    plan = review(cluster, spec, dirs, ACCEPTED)
+    assert not get_placement_gate(plan).is_open
+    assert get_placement_gate(plan).final
+    plan = make_plan_with_storage(world, spec, dirs, ACKNOWLEDGED_OPTIONS)
     assert plan.can_start
-    assert landing_gate(plan).is_open
+    assert get_placement_gate(plan).is_open
 
 
-def test_data_that_follows_the_pod_is_no_stop():
-    assert review(world(replicas=1), ON_CLAIM, ALL_INSIDE).can_start
-    assert review(world(replicas=1, spare=0), ON_HOST, ALL_INSIDE).can_start, "it can only come back to the same node"
+def test_data_that_follows_pod_does_not_block_plan():
+    assert make_plan_with_storage(make_world(replicas=1), PVC_SPEC, ALL_ON_VOLUME).can_start
+    assert make_plan_with_storage(make_world(replicas=1, spare_nodes=0), HOST_PATH_SPEC, ALL_ON_VOLUME).can_start, (
+        "it can only come back to the same node"
+    )
 
 
-def test_unknown_directories_of_the_only_voter_are_a_warning():
-    plan = review(world(replicas=1), replace(ON_CLAIM, mounts=(("data", "/zk"),)), DataDirs())
+def test_unknown_data_dirs_of_only_voter_warn():
+    plan = make_plan_with_storage(make_world(replicas=1), replace(PVC_SPEC, mounts=(("data", "/zk"),)), DataDirs())
     assert [f.level for f in plan.list_findings() if f.code == "data-dirs-unknown"] == [FindingLevel.WARN]
 
 
-def test_with_other_voters_all_of_them_must_be_up():
-    assert landing_gate(review(world(), ON_CLAIM, LOG_OUTSIDE)).is_open
-    cluster = world(replicas=5, ordered=False)
-    cluster.forget(cluster.named("zk-4"))
-    gate = landing_gate(review(cluster, ON_CLAIM, LOG_OUTSIDE))
+def test_losing_one_replica_requires_all_other_voters_up():
+    assert get_placement_gate(make_plan_with_storage(make_world(), PVC_SPEC, LOG_OFF_VOLUME)).is_open
+    world = make_world(replicas=5, ordered=False)
+    world.remove_pod(world.find_pod("zk-4"))
+    gate = get_placement_gate(make_plan_with_storage(world, PVC_SPEC, LOG_OFF_VOLUME))
     assert not gate.is_open
     assert "zk-4" in gate.remedy, "a voter without a pod is not up"
 
 
-def test_a_standalone_member_of_an_ensemble_is_a_stop():
-    cluster = world()
-    uid = cluster.named("zk-0").uid
-    cluster.leader = cluster.named("zk-1").uid
+def test_standalone_member_of_ensemble_blocks_plan():
+    world = make_world()
+    uid = world.find_pod("zk-0").uid
+    world.leader = world.find_pod("zk-1").uid
 
-    def split(facts):
-        return replace(facts, reports={**facts.reports, uid: replace(facts.reports[uid], mode=ServerMode.STANDALONE)})
+    def make_standalone(snapshot):
+        return replace(
+            snapshot, reports={**snapshot.reports, uid: replace(snapshot.reports[uid], mode=ServerMode.STANDALONE)}
+        )
 
-    (stop,) = review(cluster, ON_CLAIM, ALL_INSIDE, edit=split).stops
-    assert stop.code == CODE
+    (stop,) = make_plan_with_storage(world, PVC_SPEC, ALL_ON_VOLUME, edit=make_standalone).stops
+    assert stop.code == DATA_LOSS_CODE
     assert "separate data" in stop.text
 
 
-def test_delete_emptydir_data_still_accepts_an_emptydir_outside_statefulsets():
-    cluster = world(replicas=1, scratch=True)
-    ensemble = cluster.ensemble()
-    facts = read(cluster, SnapshotScope((ensemble,)))
-    (pod,) = facts.get_member_pods(ensemble)
+def test_delete_emptydir_data_accepts_loss_only_outside_statefulsets():
+    world = make_world(replicas=1, data_on_empty_dir=True)
+    ensemble = world.get_ensemble()
+    snapshot = read_snapshot(world, SnapshotScope((ensemble,)))
+    (pod,) = snapshot.get_member_pods(ensemble)
     deployment = replace(ensemble, controller=OwnerReference("Deployment", "zk", "uid"))
-    options = replace(OUTAGE, delete_emptydir_data=True)
-    assert is_loss_accepted(facts, deployment, pod, options)
-    assert not is_loss_accepted(facts, deployment, pod, OUTAGE)
-    assert not is_loss_accepted(facts, ensemble, pod, options)
+    options = replace(OUTAGE_OPTIONS, delete_emptydir_data=True)
+    assert is_loss_accepted(snapshot, deployment, pod, options)
+    assert not is_loss_accepted(snapshot, deployment, pod, OUTAGE_OPTIONS)
+    assert not is_loss_accepted(snapshot, ensemble, pod, options)
 
 
 @pytest.mark.parametrize(
@@ -116,49 +125,57 @@ def test_compare_watermarks(before, after, loss, warning):
     assert (bool(result.loss), bool(result.warning)) == (loss, warning)
 
 
-def single_server(folder, zxid, znodes):
-    """A server with 55 persistent and 3 ephemeral znodes, whose replacement has this zxid and these znodes."""
-    table = Bench(World(random.Random(1), 1), folder)
-    first = table.world.named("zk-0").uid
+def make_single_server_harness(state_dir, zxid, znodes):
+    """Return a harness whose server has 55 persistent and 3 ephemeral znodes, and whose successor has the given
+    values.
+    """
+    harness = Harness(SimWorld(random.Random(1), 1), state_dir)
+    original_uid = harness.world.find_pod("zk-0").uid
 
-    class Members(FakeMembers):
+    class FakeWatermarkMemberClient(FakeMemberClient):
         async def poll(self, ensemble, pod, timeout=1.5, *, detail=True):
             report = await super().poll(ensemble, pod, timeout)
-            if pod.uid == first:
-                now, counts = 1 << 32 | 50, MemberDetail(znodes=58, ephemerals=3)
+            if pod.uid == original_uid:
+                current_zxid, counts = 1 << 32 | 50, MemberDetail(znodes=58, ephemerals=3)
             else:
-                now, counts = zxid, MemberDetail(znodes=znodes, ephemerals=0)
-            return replace(report, zxid=Zxid(now), detail=counts if detail else None)
+                current_zxid, counts = zxid, MemberDetail(znodes=znodes, ephemerals=0)
+            return replace(report, zxid=Zxid(current_zxid), detail=counts if detail else None)
 
-    table.desk._members = table.desk._loader._members = Members(table.world, table.clock)
-    return table
+    harness.service._members = harness.service._loader._members = FakeWatermarkMemberClient(
+        harness.world, harness.clock
+    )
+    return harness
 
 
 @pytest.mark.parametrize(
-    ("zxid", "znodes", "acknowledged", "code", "text"),
+    ("zxid", "znodes", "acknowledged", "exit_code", "text"),
     [
         (1 << 32, 5, (), 1, "Data loss on zk-0: its zxid went back"),
         (2 << 32, 5, (), 1, "it has 5 non-ephemeral znodes, and had 55"),
-        (2 << 32, 5, (CODE,), 0, "lost data, as acknowledged"),
+        (2 << 32, 5, (DATA_LOSS_CODE,), 0, "lost data, as acknowledged"),
         (2 << 32, None, (), 0, "could not be checked for data loss"),
         (2 << 32, 55, (), 0, "has caught up"),
     ],
 )
-async def test_the_replacement_is_compared_with_what_left(tmp_path, zxid, znodes, acknowledged, code, text):
-    table = single_server(tmp_path, zxid, znodes)
-    engine = await begun(table, ("node-1",), replace(QUICK, accept_outage=True, acknowledged=frozenset(acknowledged)))
-    assert get_exit_code(await ended(table)) == code
+async def test_successor_data_is_compared_with_evicted_member(tmp_path, zxid, znodes, acknowledged, exit_code, text):
+    harness = make_single_server_harness(tmp_path, zxid, znodes)
+    engine = await start_run(
+        harness, ("node-1",), replace(FAST_OPTIONS, accept_outage=True, acknowledged=frozenset(acknowledged))
+    )
+    assert get_exit_code(await wait_for_run_end(harness)) == exit_code
     journal = "\n".join(event.text for event in engine.journal.events)
     assert text in journal
-    assert ("has caught up" in journal) == (code == 0)
+    assert ("has caught up" in journal) == (exit_code == 0)
 
 
-async def test_a_resumed_run_still_detects_the_loss(tmp_path):
-    table = single_server(tmp_path, 1 << 32, 5)
-    engine = await begun(table, ("node-1",), replace(QUICK, accept_outage=True))
-    await table.clock.until(lambda: any(p.member and p.step is PodStep.TERMINATING for p in engine.run.node.pods))
-    await table.finish(table.desk.detach())
-    await table.finish(table.clock.sleep(30))
-    (unfinished,) = await table.finish(table.desk.list_unfinished())
-    await table.finish(table.desk.resume(unfinished))
-    assert "Data loss on zk-0" in (await ended(table)).message
+async def test_resumed_run_still_detects_data_loss(tmp_path):
+    harness = make_single_server_harness(tmp_path, 1 << 32, 5)
+    engine = await start_run(harness, ("node-1",), replace(FAST_OPTIONS, accept_outage=True))
+    await harness.clock.advance_until(
+        lambda: any(p.member and p.step is PodStep.TERMINATING for p in engine.run.node.pods)
+    )
+    await harness.run_until_complete(harness.service.detach())
+    await harness.run_until_complete(harness.clock.sleep(30))
+    (unfinished,) = await harness.run_until_complete(harness.service.list_unfinished())
+    await harness.run_until_complete(harness.service.resume(unfinished))
+    assert "Data loss on zk-0" in (await wait_for_run_end(harness)).message

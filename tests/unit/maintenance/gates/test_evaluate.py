@@ -1,4 +1,4 @@
-"""The six gates, one rule at a time."""
+"""Tests of the six gates, one rule at a time."""
 
 from __future__ import annotations
 
@@ -9,8 +9,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.schedules.runner import HOLDER, read
-from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, World
+from tests.unit.maintenance.schedules.runner import HOLDER, read_snapshot
+from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from zktui.core.kube.objects import Container, Lease, PodSpec, StatefulSet, Taint
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, Server, ServerMode, ServerRole, Zxid
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates
@@ -22,79 +22,83 @@ LEASE = Lease(NAMESPACE, "zktui-maintenance", "u", "7", HOLDER, 40, EPOCH, EPOCH
 OK, WAITING, BLOCKED = GateStatus.OK, GateStatus.WAITING, GateStatus.BLOCKED
 
 
-class Case:
-    """A healthy ensemble seen as of now, with our lease held; tests change one thing."""
+class GateCase:
+    """A fresh snapshot of a healthy ensemble whose Lease the run holds. Each test changes one thing."""
 
-    def __init__(self, *, replicas: int = 3, ordered: bool = True, spare: int = 1) -> None:
-        self.world = World(random.Random(1), replicas, ordered=ordered, spare=spare)
-        self.world.leader = next(p.uid for p in self.world.members() if p.name == "zk-1")
+    def __init__(self, *, replicas: int = 3, ordered: bool = True, spare_nodes: int = 1) -> None:
+        self.world = SimWorld(random.Random(1), replicas, ordered=ordered, spare_nodes=spare_nodes)
+        self.world.leader = next(p.uid for p in self.world.list_members() if p.name == "zk-1")
         self.world.leases[NAMESPACE] = LEASE
         self.options = Options(dwell=10)
-        self.fields: dict[str, Any] = {}
-        self.edit: Callable[[ClusterSnapshot], ClusterSnapshot] = lambda facts: facts
-        self.later = 0.0
-        """Seconds between the reading and the judgement."""
+        self.input_fields: dict[str, Any] = {}
+        self.edit: Callable[[ClusterSnapshot], ClusterSnapshot] = lambda snapshot: snapshot
+        self.snapshot_age = 0.0
+        """The seconds between reading the snapshot and evaluating the gates."""
 
-    def facts(self) -> ClusterSnapshot:
-        ensemble = self.world.ensemble()
-        return self.edit(read(self.world, SnapshotScope((ensemble,), ("node-1",), for_gates=True)))
+    def read_snapshot(self) -> ClusterSnapshot:
+        ensemble = self.world.get_ensemble()
+        return self.edit(read_snapshot(self.world, SnapshotScope((ensemble,), ("node-1",), for_gates=True)))
 
-    def gate(self, name: GateName, pod: str = "zk-0") -> Gate:
-        facts = self.facts()
-        ensemble = self.world.ensemble()
-        mine = next(p for p in facts.pods[ensemble.key].value or () if p.name == pod)
-        fields: dict[str, Any] = {"leases": {NAMESPACE: LEASE}, **self.fields}
-        asked = GateInput(ensemble, mine.key, mine.node, self.options, HOLDER, **fields)
-        return next(g for g in evaluate_gates(facts, asked, self.world.now + self.later) if g.name is name)
+    def evaluate(self, name: GateName, pod: str = "zk-0") -> Gate:
+        snapshot = self.read_snapshot()
+        ensemble = self.world.get_ensemble()
+        member_pod = next(p for p in snapshot.pods[ensemble.key].value or () if p.name == pod)
+        fields: dict[str, Any] = {"leases": {NAMESPACE: LEASE}, **self.input_fields}
+        gate_input = GateInput(ensemble, member_pod.key, member_pod.node, self.options, HOLDER, **fields)
+        return next(
+            g for g in evaluate_gates(snapshot, gate_input, self.world.now + self.snapshot_age) if g.name is name
+        )
 
-    def named(self, name: str) -> Any:
-        pod = self.world.named(name)
+    def get_pod(self, name: str) -> Any:
+        pod = self.world.find_pod(name)
         assert pod is not None
         return pod
 
-    def report(self, name: str, mode: ServerMode, zxid: int | None = None) -> None:
-        uid = self.named(name).uid
+    def set_report(self, name: str, mode: ServerMode, zxid: int | None = None) -> None:
+        uid = self.get_pod(name).uid
 
-        def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-            old = facts.reports[uid]
+        def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+            old = snapshot.reports[uid]
             new = replace(old, mode=mode, zxid=None if zxid is None else Zxid(zxid))
-            return replace(facts, reports={**facts.reports, uid: new})
+            return replace(snapshot, reports={**snapshot.reports, uid: new})
 
         self.edit = edit
 
-    def owner(self, **fields: Any) -> None:
-        def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-            changed: StatefulSet = replace(self.world.statefulset(), **fields)
-            return replace(facts, statefulsets={NAMESPACE: Observation(facts.at, (changed,), "")})
+    def set_statefulset(self, **fields: Any) -> None:
+        def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+            changed: StatefulSet = replace(self.world.get_statefulset(), **fields)
+            return replace(snapshot, statefulsets={NAMESPACE: Observation(snapshot.at, (changed,), "")})
 
         self.edit = edit
 
-    def config(self, config: EnsembleConfig | None, why: str = "") -> None:
-        def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-            return replace(facts, configs={self.world.ensemble().key: Observation(facts.at, config, why)})
+    def set_config(self, set_config: EnsembleConfig | None, reason: str = "") -> None:
+        def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+            return replace(
+                snapshot, configs={self.world.get_ensemble().key: Observation(snapshot.at, set_config, reason)}
+            )
 
         self.edit = edit
 
-    def specs(self, spec: PodSpec) -> None:
-        def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-            key = self.world.ensemble().key
-            pods = tuple(replace(p, spec=spec) for p in facts.pods[key].value or ())
-            return replace(facts, pods={key: Observation(facts.at, pods, "")})
+    def set_pod_spec(self, spec: PodSpec) -> None:
+        def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+            key = self.world.get_ensemble().key
+            pods = tuple(replace(p, spec=spec) for p in snapshot.pods[key].value or ())
+            return replace(snapshot, pods={key: Observation(snapshot.at, pods, "")})
 
         self.edit = edit
 
 
 @pytest.mark.parametrize("name", list(GateName))
-def test_all_gates_are_open_on_a_healthy_ensemble(name: GateName) -> None:
-    gate = Case().gate(name)
+def test_all_gates_are_open_on_healthy_ensemble(name: GateName) -> None:
+    gate = GateCase().evaluate(name)
     assert gate.status is OK and gate.evidence
 
 
 @pytest.mark.parametrize("name", list(GateName))
-def test_evidence_older_than_two_seconds_is_unknown_and_unknown_is_no(name: GateName) -> None:
-    case = Case()
-    case.later = 2.5
-    assert case.gate(name).status is WAITING
+def test_gate_waits_when_evidence_is_older_than_two_seconds(name: GateName) -> None:
+    case = GateCase()
+    case.snapshot_age = 2.5
+    assert case.evaluate(name).status is WAITING
 
 
 @pytest.mark.parametrize(
@@ -106,293 +110,291 @@ def test_evidence_older_than_two_seconds_is_unknown_and_unknown_is_no(name: Gate
         (GateName.ALONE, "leases"),
     ],
 )
-def test_what_could_not_be_read_is_no(name: GateName, field: str) -> None:
-    case = Case()
+def test_gate_waits_when_read_failed(name: GateName, field: str) -> None:
+    case = GateCase()
 
-    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-        keys = getattr(facts, field)
-        return replace(facts, **{field: {key: Observation(facts.at, None, "timed out") for key in keys}})
+    def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        keys = getattr(snapshot, field)
+        return replace(snapshot, **{field: {key: Observation(snapshot.at, None, "timed out") for key in keys}})
 
     case.edit = edit
-    gate = case.gate(name)
+    gate = case.evaluate(name)
     assert gate.status is WAITING and "timed out" in gate.evidence
 
 
-def test_budget_closed_waits_with_its_figures() -> None:
-    case = Case()
-    case.world.allowed, case.world.current = 0, 2
-    gate = case.gate(GateName.BUDGET)
+def test_budget_gate_waits_and_shows_counts_when_no_disruptions_allowed() -> None:
+    case = GateCase()
+    case.world.disruptions_allowed, case.world.current_healthy = 0, 2
+    gate = case.evaluate(GateName.BUDGET)
     assert gate.status is WAITING and "allows 0: needs 2 healthy, has 2" in gate.evidence
 
 
-def test_budget_of_an_unready_pod_opens_when_the_others_are_healthy() -> None:
-    case = Case()
-    case.named("zk-0").run_at = case.world.now
-    case.world.allowed, case.world.current = 0, 2
-    assert case.gate(GateName.BUDGET).status is OK
+def test_budget_gate_opens_for_unready_pod_when_others_are_healthy() -> None:
+    case = GateCase()
+    case.get_pod("zk-0").running_at = case.world.now
+    case.world.disruptions_allowed, case.world.current_healthy = 0, 2
+    assert case.evaluate(GateName.BUDGET).status is OK
 
 
-def test_budget_says_how_long_our_refused_eviction_holds_it() -> None:
-    """An eviction refused by its UID has spent the budget for two minutes (seen on Kubernetes 1.37)."""
-    case = Case()
-    case.world.allowed = 0
-    case.world.disrupted["zk-0"] = case.world.wall - 4
-    gate = case.gate(GateName.BUDGET)
+def test_budget_gate_reports_how_long_rejected_eviction_holds_pdb() -> None:
+    """An eviction that fails its UID precondition consumes the PDB for two minutes (observed on Kubernetes 1.37)."""
+    case = GateCase()
+    case.world.disruptions_allowed = 0
+    case.world.disrupted_pods["zk-0"] = case.world.timestamp - 4
+    gate = case.evaluate(GateName.BUDGET)
     assert gate.status is WAITING and "held by our refused eviction for up to 116 s" in gate.evidence
 
 
-def test_budget_that_never_allows_is_blocked() -> None:
-    case = Case()
+def test_budget_gate_blocks_when_pdb_never_allows_disruption() -> None:
+    case = GateCase()
     case.world.max_unavailable = 0
-    case.world.allowed = 0
-    assert case.gate(GateName.BUDGET).status is BLOCKED
+    case.world.disruptions_allowed = 0
+    assert case.evaluate(GateName.BUDGET).status is BLOCKED
 
 
-def test_quorum_counts_the_others() -> None:
-    case = Case()
-    gate = case.gate(GateName.QUORUM)
+def test_quorum_gate_counts_remaining_voters() -> None:
+    case = GateCase()
+    gate = case.evaluate(GateName.QUORUM)
     assert "2 of 3 serve without zk-0, majority is 2" in gate.evidence
-    case.report("zk-2", ServerMode.LOOKING)
-    gate = case.gate(GateName.QUORUM)
+    case.set_report("zk-2", ServerMode.LOOKING)
+    gate = case.evaluate(GateName.QUORUM)
     assert gate.status is WAITING and "zk-2 looking" in gate.evidence
 
 
-def test_a_broken_members_node_can_be_drained() -> None:
-    case = Case()
-    case.report("zk-0", ServerMode.UNREACHABLE)
-    assert case.gate(GateName.QUORUM).status is OK
+def test_quorum_gate_opens_for_member_that_is_down() -> None:
+    case = GateCase()
+    case.set_report("zk-0", ServerMode.UNREACHABLE)
+    assert case.evaluate(GateName.QUORUM).status is OK
 
 
-def test_read_only_is_not_serving() -> None:
-    case = Case()
-    case.report("zk-2", ServerMode.READ_ONLY)
-    assert case.gate(GateName.QUORUM).status is WAITING
+def test_read_only_member_does_not_count_as_serving() -> None:
+    case = GateCase()
+    case.set_report("zk-2", ServerMode.READ_ONLY)
+    assert case.evaluate(GateName.QUORUM).status is WAITING
 
 
-def test_two_leaders_are_no_quorum() -> None:
-    case = Case()
-    case.report("zk-2", ServerMode.LEADER, 5)
-    assert case.gate(GateName.QUORUM).status is WAITING
+def test_two_leaders_are_not_a_quorum() -> None:
+    case = GateCase()
+    case.set_report("zk-2", ServerMode.LEADER, 5)
+    assert case.evaluate(GateName.QUORUM).status is WAITING
 
 
-def test_a_terminating_voter_does_not_count() -> None:
-    case = Case()
-    case.named("zk-2").deleting = case.world.wall
-    assert case.gate(GateName.QUORUM).status is WAITING
+def test_terminating_voter_does_not_count() -> None:
+    case = GateCase()
+    case.get_pod("zk-2").deletion_timestamp = case.world.timestamp
+    assert case.evaluate(GateName.QUORUM).status is WAITING
 
 
-def test_a_voter_whose_eviction_was_granted_does_not_count() -> None:
-    case = Case()
-    case.world.disrupted["zk-2"] = case.world.wall
-    assert case.gate(GateName.QUORUM).status is WAITING
+def test_voter_with_granted_eviction_does_not_count() -> None:
+    case = GateCase()
+    case.world.disrupted_pods["zk-2"] = case.world.timestamp
+    assert case.evaluate(GateName.QUORUM).status is WAITING
 
 
-def test_a_member_that_only_we_can_not_hear_is_not_broken() -> None:
-    """One lost answer of its own must not give up the voter to spare: its pod is Ready."""
-    case = Case(replicas=5)
-    case.world.freeze(case.named("zk-4"), 99)
-    case.report("zk-0", ServerMode.UNREACHABLE)
-    assert case.gate(GateName.QUORUM).status is not OK
-    case.named("zk-0").unready_until = case.world.now + 9
-    assert case.gate(GateName.QUORUM).status is OK, "it is broken, and costs nothing"
-    case.named("zk-0").unready_until = 0
-    case.report("zk-0", ServerMode.LOOKING)
-    assert case.gate(GateName.QUORUM).status is OK, "it says itself that it does not serve"
+def test_unreachable_but_ready_member_is_not_treated_as_down() -> None:
+    """One lost reply from a member whose pod is Ready must not waive the spare voter."""
+    case = GateCase(replicas=5)
+    case.world.freeze(case.get_pod("zk-4"), 99)
+    case.set_report("zk-0", ServerMode.UNREACHABLE)
+    assert case.evaluate(GateName.QUORUM).status is not OK
+    case.get_pod("zk-0").unready_until = case.world.now + 9
+    assert case.evaluate(GateName.QUORUM).status is OK, "it is broken, and costs nothing"
+    case.get_pod("zk-0").unready_until = 0
+    case.set_report("zk-0", ServerMode.LOOKING)
+    assert case.evaluate(GateName.QUORUM).status is OK, "it says itself that it does not serve"
 
 
-def test_five_voters_keep_one_to_spare() -> None:
-    case = Case(replicas=5)
-    assert case.gate(GateName.QUORUM).status is OK
-    case.report("zk-4", ServerMode.UNREACHABLE)
-    gate = case.gate(GateName.QUORUM)
+def test_five_voters_require_one_spare() -> None:
+    case = GateCase(replicas=5)
+    assert case.evaluate(GateName.QUORUM).status is OK
+    case.set_report("zk-4", ServerMode.UNREACHABLE)
+    gate = case.evaluate(GateName.QUORUM)
     assert gate.status is WAITING and "3 of 5 serve without zk-0, majority is 3 and 1 to spare" in gate.evidence
-    assert case.gate(GateName.QUORUM, "zk-4").status is OK, "four others serve"
+    assert case.evaluate(GateName.QUORUM, "zk-4").status is OK, "four others serve"
     case.options = replace(case.options, spare=0)
-    assert case.gate(GateName.QUORUM).status is OK
+    assert case.evaluate(GateName.QUORUM).status is OK
 
 
-def test_voters_outside_the_cluster_count_as_not_serving() -> None:
-    case = Case()
-    servers = case.world.config().servers
-    case.config(EnsembleConfig((*servers, Server(9, "elsewhere.example"), Server(10, "far.example")), at=0))
-    gate = case.gate(GateName.QUORUM)
+def test_external_voters_count_as_not_serving() -> None:
+    case = GateCase()
+    servers = case.world.get_config().servers
+    case.set_config(EnsembleConfig((*servers, Server(9, "elsewhere.example"), Server(10, "far.example")), at=0))
+    gate = case.evaluate(GateName.QUORUM)
     assert gate.status is not OK
     assert gate.evidence.endswith(": elsewhere.example has no pod here, far.example has no pod here")
 
 
-@pytest.mark.parametrize(("synced", "standing"), [(None, OK), (1, WAITING), (2, OK), (9, OK), (-1, OK)])
-def test_synced_followers_are_only_a_veto(synced: int | None, standing: GateStatus) -> None:
-    case = Case()
-    uid = case.named("zk-1").uid
+@pytest.mark.parametrize(("synced", "status"), [(None, OK), (1, WAITING), (2, OK), (9, OK), (-1, OK)])
+def test_synced_follower_count_is_only_a_veto(synced: int | None, status: GateStatus) -> None:
+    case = GateCase()
+    uid = case.get_pod("zk-1").uid
 
-    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-        told = replace(facts.reports[uid], detail=MemberDetail(synced_followers=synced))
-        return replace(facts, reports={**facts.reports, uid: told})
+    def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        report = replace(snapshot.reports[uid], detail=MemberDetail(synced_followers=synced))
+        return replace(snapshot, reports={**snapshot.reports, uid: report})
 
     case.edit = edit
-    gate = case.gate(GateName.QUORUM)
-    assert gate.status is standing
-    assert ("zk-1 counts 1 of 2 followers as synced" in gate.evidence) is (standing is WAITING)
+    gate = case.evaluate(GateName.QUORUM)
+    assert gate.status is status
+    assert ("zk-1 counts 1 of 2 followers as synced" in gate.evidence) is (status is WAITING)
 
 
-def test_a_dead_kubelet_closes_the_way_and_offers_the_way_out() -> None:
-    case = Case()
+def test_not_ready_node_blocks_recovery_gate_and_offers_out_of_service() -> None:
+    case = GateCase()
     case.world.nodes["node-1"].ready = False
-    gate = case.gate(GateName.RECOVERY)
+    gate = case.evaluate(GateName.RECOVERY)
     assert gate.status is BLOCKED and "node-1 is not Ready" in gate.evidence
     assert gate.action is not None and gate.action.kind is ActionKind.OUT_OF_SERVICE
 
 
-def test_observers_never_count() -> None:
-    case = Case()
-    first, second, third = case.world.config().servers
+def test_observers_do_not_count_toward_quorum() -> None:
+    case = GateCase()
+    first, second, third = case.world.get_config().servers
     observer = replace(third, role=ServerRole.OBSERVER)
     fourth = Server(4, "gone.example")
-    case.config(EnsembleConfig((first, second, observer, fourth), at=0))
-    assert "1 of 3 serve without zk-0" in case.gate(GateName.QUORUM).evidence
+    case.set_config(EnsembleConfig((first, second, observer, fourth), at=0))
+    assert "1 of 3 serve without zk-0" in case.evaluate(GateName.QUORUM).evidence
 
 
-def weighing(case: Case, *weights: int, silent: str = "") -> None:
-    """One group with these weights."""
-    config = case.world.config()
+def set_weights(case: GateCase, *weights: int, unreachable: str = "") -> None:
+    """Put the voters in one group with these weights, and optionally make one member unreachable."""
+    config = case.world.get_config()
     servers = tuple(replace(s, group=1, weight=w) for s, w in zip(config.servers, weights, strict=True))
-    case.config(EnsembleConfig(servers, at=0))
-    if silent:
-        heard, weighed = case.edit, case.named(silent).uid
+    case.set_config(EnsembleConfig(servers, at=0))
+    if unreachable:
+        config_edit, uid = case.edit, case.get_pod(unreachable).uid
 
-        def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-            silenced = replace(facts.reports[weighed], mode=ServerMode.UNREACHABLE)
-            return heard(replace(facts, reports={**facts.reports, weighed: silenced}))
+        def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+            report = replace(snapshot.reports[uid], mode=ServerMode.UNREACHABLE)
+            return config_edit(replace(snapshot, reports={**snapshot.reports, uid: report}))
 
         case.edit = edit
 
 
-def test_by_weight_one_voter_is_an_outage_and_the_others_are_not() -> None:
-    case = Case()
-    weighing(case, 10, 1, 1)
-    heavy, light = (case.gate(GateName.QUORUM, name) for name in ("zk-0", "zk-2"))
+def test_evicting_heavy_voter_is_outage_but_light_voter_is_not() -> None:
+    case = GateCase()
+    set_weights(case, 10, 1, 1)
+    heavy, light = (case.evaluate(GateName.QUORUM, name) for name in ("zk-0", "zk-2"))
     assert (heavy.status, heavy.remedy) == (BLOCKED, "--accept-outage")
     assert "no quorum without zk-0 by groups and weights" in heavy.evidence
     assert (light.status, light.evidence) == (OK, "2 of 3 serve without zk-2, a quorum by groups and weights")
     case.options = replace(case.options, accept_outage=True)
-    assert case.gate(GateName.QUORUM, "zk-0").status is OK
+    assert case.evaluate(GateName.QUORUM, "zk-0").status is OK
 
 
 @pytest.mark.parametrize("accept", [False, True])
-def test_an_accepted_outage_opens_nothing_for_a_voter_that_could_be_spared(accept: bool) -> None:
-    case = Case()
-    weighing(case, 2, 2, 1, silent="zk-1")
+def test_accept_outage_does_not_open_gate_for_dispensable_voter(accept: bool) -> None:
+    case = GateCase()
+    set_weights(case, 2, 2, 1, unreachable="zk-1")
     case.options = replace(case.options, accept_outage=accept)
-    gate = case.gate(GateName.QUORUM, "zk-0")
+    gate = case.evaluate(GateName.QUORUM, "zk-0")
     assert gate.status is not OK and "1 of 3 serve without zk-0, no quorum by groups and weights" in gate.evidence
 
 
 @pytest.mark.parametrize(
-    ("weights", "spare", "told"),
+    ("weights", "spare", "suffix"),
     [
         ((1, 1, 1, 1, 1), None, ", 1 to spare, 1 wanted"),
         ((1, 1, 1, 1, 1), 2, ", 1 to spare, 1 wanted"),
         ((6, 2, 1, 1, 1), None, ""),
     ],
 )
-def test_one_to_spare_is_wanted_only_where_the_whole_ensemble_could_give_it(
-    weights: tuple[int, ...], spare: int | None, told: str
+def test_spare_voter_is_required_only_if_full_ensemble_can_provide_it(
+    weights: tuple[int, ...], spare: int | None, suffix: str
 ) -> None:
-    case = Case(replicas=5)
-    weighing(case, *weights)
+    case = GateCase(replicas=5)
+    set_weights(case, *weights)
     case.options = replace(case.options, spare=spare)
-    gate = case.gate(GateName.QUORUM, "zk-4")
-    assert (gate.status, gate.evidence) == (OK, f"4 of 5 serve without zk-4, a quorum by groups and weights{told}")
+    gate = case.evaluate(GateName.QUORUM, "zk-4")
+    assert (gate.status, gate.evidence) == (OK, f"4 of 5 serve without zk-4, a quorum by groups and weights{suffix}")
 
 
-def test_two_voters_need_an_accepted_outage() -> None:
-    case = Case(replicas=2)
-    assert case.gate(GateName.QUORUM).status is BLOCKED
+def test_two_voters_require_accept_outage() -> None:
+    case = GateCase(replicas=2)
+    assert case.evaluate(GateName.QUORUM).status is BLOCKED
     case.options = replace(case.options, accept_outage=True)
-    assert case.gate(GateName.QUORUM).status is OK
+    assert case.evaluate(GateName.QUORUM).status is OK
 
 
-def test_a_rolling_update_closes_the_way_back() -> None:
-    case = Case()
-    case.owner(updated_replicas=1, update_revision="zk-2")
-    assert case.gate(GateName.RECOVERY).status is WAITING
+def test_recovery_gate_waits_during_rolling_update() -> None:
+    case = GateCase()
+    case.set_statefulset(updated_replicas=1, update_revision="zk-2")
+    assert case.evaluate(GateName.RECOVERY).status is WAITING
 
 
-def test_a_drain_that_also_upgrades_wants_a_typed_word() -> None:
-    case = Case()
-    case.owner(update_strategy="OnDelete", update_revision="zk-2")
-    gate = case.gate(GateName.RECOVERY)
+def test_eviction_that_changes_revision_requires_override() -> None:
+    case = GateCase()
+    case.set_statefulset(update_strategy="OnDelete", update_revision="zk-2")
+    gate = case.evaluate(GateName.RECOVERY)
     assert gate.status is BLOCKED and gate.action is not None
     assert gate.action.kind is ActionKind.OVERRIDE and gate.action.target == "zk-0"
 
 
-def test_below_a_partition_the_member_comes_back_as_it_was() -> None:
-    case = Case()
-    case.owner(partition=3, update_revision="zk-2")
-    assert case.gate(GateName.RECOVERY).status is OK
+def test_recovery_gate_opens_for_member_below_partition() -> None:
+    case = GateCase()
+    case.set_statefulset(partition=3, update_revision="zk-2")
+    assert case.evaluate(GateName.RECOVERY).status is OK
 
 
-@pytest.mark.parametrize(("ordered", "standing"), [(True, BLOCKED), (False, OK)])
-def test_under_ordered_ready_an_unready_lower_ordinal_keeps_the_higher_ones(
-    ordered: bool, standing: GateStatus
-) -> None:
-    case = Case(ordered=ordered)
-    case.named("zk-0").run_at = case.world.now
-    assert case.gate(GateName.RECOVERY, "zk-2").status is standing
-    assert case.gate(GateName.RECOVERY, "zk-0").status is OK
+@pytest.mark.parametrize(("ordered", "status"), [(True, BLOCKED), (False, OK)])
+def test_unready_lower_ordinal_blocks_higher_ones_under_ordered_ready(ordered: bool, status: GateStatus) -> None:
+    case = GateCase(ordered=ordered)
+    case.get_pod("zk-0").running_at = case.world.now
+    assert case.evaluate(GateName.RECOVERY, "zk-2").status is status
+    assert case.evaluate(GateName.RECOVERY, "zk-0").status is OK
 
 
-def test_landing_names_the_node() -> None:
-    gate = Case().gate(GateName.PLACEMENT)
+def test_placement_gate_names_target_node() -> None:
+    gate = GateCase().evaluate(GateName.PLACEMENT)
     assert gate.evidence == "node-4 can take it"
 
 
-def test_landing_lost_since_the_review_offers_the_uncordon() -> None:
-    case = Case()
+def test_placement_lost_since_review_offers_uncordon() -> None:
+    case = GateCase()
     case.world.nodes["node-4"].unschedulable = True
-    gate = case.gate(GateName.PLACEMENT)
+    gate = case.evaluate(GateName.PLACEMENT)
     assert gate.status is BLOCKED and gate.action is not None
     assert (gate.action.kind, gate.action.target) == (ActionKind.UNCORDON, "node-4")
 
 
-def test_data_on_an_empty_dir_wants_a_typed_word_and_only_while_all_others_serve() -> None:
-    case = Case()
+def test_empty_dir_data_requires_override_and_all_others_serving() -> None:
+    case = GateCase()
     container = Container("zk", command=("start-zookeeper --data_dir=/var/lib/zookeeper/data",))
     spec = PodSpec(containers=(container,), empty_dirs=("datadir",), mounts=(("datadir", "/var/lib/zookeeper"),))
-    case.specs(spec)
-    gate = case.gate(GateName.PLACEMENT)
+    case.set_pod_spec(spec)
+    gate = case.evaluate(GateName.PLACEMENT)
     assert gate.status is BLOCKED and not gate.final and gate.action is not None
-    case.named("zk-2").frozen_until = 99
-    gate = case.gate(GateName.PLACEMENT)
+    case.get_pod("zk-2").frozen_until = 99
+    gate = case.evaluate(GateName.PLACEMENT)
     assert gate.final and "zk-2 serve: only while all others do" in gate.remedy
 
 
-def test_settled_waits_for_the_member_moved_last() -> None:
-    case = Case()
-    uid = case.named("zk-2").uid
+def test_settled_gate_waits_for_last_moved_member() -> None:
+    case = GateCase()
+    uid = case.get_pod("zk-2").uid
     moved = MovedMember("zk-2", "sts-zk", PodStep.SCHEDULED, uid)
-    case.fields = {"moved": (moved,), "stable_since": {uid: case.world.now - 4}}
-    gate = case.gate(GateName.SETTLED)
+    case.input_fields = {"moved": (moved,), "stable_since": {uid: case.world.now - 4}}
+    gate = case.evaluate(GateName.SETTLED)
     assert gate.status is WAITING and gate.progress == (4, 10)
-    case.fields = {"moved": (moved,)}
-    case.report("zk-2", ServerMode.FOLLOWER, 1)
-    gate = case.gate(GateName.SETTLED)
+    case.input_fields = {"moved": (moved,)}
+    case.set_report("zk-2", ServerMode.FOLLOWER, 1)
+    gate = case.evaluate(GateName.SETTLED)
     assert gate.status is WAITING and "not caught up" in gate.evidence
-    case.fields = {"moved": (replace(moved, step=PodStep.REJOINED),)}
-    assert case.gate(GateName.SETTLED).status is OK
+    case.input_fields = {"moved": (replace(moved, step=PodStep.REJOINED),)}
+    assert case.evaluate(GateName.SETTLED).status is OK
 
 
-def test_settled_waits_for_one_that_started_by_itself_lately() -> None:
-    case = Case()
+def test_settled_gate_waits_for_recently_restarted_member() -> None:
+    case = GateCase()
     case.world.advance(20)
-    pod = case.named("zk-2")
-    pod.run_at = pod.up_at = 5.0
-    case.fields = {"stable_since": {pod.uid: case.world.now - 3}}
-    assert case.gate(GateName.SETTLED).status is WAITING
+    pod = case.get_pod("zk-2")
+    pod.running_at = pod.up_at = 5.0
+    case.input_fields = {"stable_since": {pod.uid: case.world.now - 3}}
+    assert case.evaluate(GateName.SETTLED).status is WAITING
 
 
 @pytest.mark.parametrize(
-    ("lease", "standing"),
+    ("lease", "status"),
     [
         (replace(LEASE, holder="bob"), BLOCKED),
         (replace(LEASE, holder="bob", renewed_at=EPOCH - 100), WAITING),
@@ -400,31 +402,31 @@ def test_settled_waits_for_one_that_started_by_itself_lately() -> None:
         (None, WAITING),
     ],
 )
-def test_alone_is_our_own_lease_and_nothing_less(lease: Lease | None, standing: GateStatus) -> None:
-    case = Case()
+def test_alone_gate_requires_own_lease(lease: Lease | None, status: GateStatus) -> None:
+    case = GateCase()
     case.world.leases = {NAMESPACE: lease} if lease else {}
-    gate = case.gate(GateName.ALONE)
-    assert gate.status is standing and gate.final
+    gate = case.evaluate(GateName.ALONE)
+    assert gate.status is status and gate.final
 
 
-def test_alone_sees_what_others_disrupt() -> None:
-    case = Case()
-    case.world.deleted_by_us.add(case.named("zk-2").uid)
-    gate = case.gate(GateName.ALONE)
+def test_alone_gate_detects_external_disruption() -> None:
+    case = GateCase()
+    case.world.disruption_targets.add(case.get_pod("zk-2").uid)
+    gate = case.evaluate(GateName.ALONE)
     assert gate.status is BLOCKED and "zk-2 is being disrupted by someone else" in gate.evidence
-    case.fields = {"evicted": frozenset({case.named("zk-2").uid})}
-    assert case.gate(GateName.ALONE).status is OK
+    case.input_fields = {"evicted": frozenset({case.get_pod("zk-2").uid})}
+    assert case.evaluate(GateName.ALONE).status is OK
 
-    def taint(facts: ClusterSnapshot) -> ClusterSnapshot:
-        node = facts.target_nodes["node-1"].value
+    def taint(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        node = snapshot.target_nodes["node-1"].value
         assert node is not None
         tainted = replace(node, taints=(Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule"),))
-        return replace(facts, target_nodes={"node-1": Observation(facts.at, tainted, "")})
+        return replace(snapshot, target_nodes={"node-1": Observation(snapshot.at, tainted, "")})
 
     case.edit = taint
-    assert "ToBeDeletedByClusterAutoscaler" in case.gate(GateName.ALONE).evidence
+    assert "ToBeDeletedByClusterAutoscaler" in case.evaluate(GateName.ALONE).evidence
 
 
-def test_the_leader_may_go_when_the_others_serve() -> None:
-    """Leader last is a preference of the plan, not a gate."""
-    assert Case().gate(GateName.QUORUM, "zk-1").status is OK
+def test_quorum_gate_opens_for_leader_when_others_serve() -> None:
+    """Evicting the leader last is a preference of the plan, not a gate."""
+    assert GateCase().evaluate(GateName.QUORUM, "zk-1").status is OK

@@ -1,15 +1,15 @@
-"""Under OrderedReady a pod is made again only while all lower ordinals are Ready."""
+"""Tests that under OrderedReady a pod is recreated only while all lower ordinals are Ready."""
 
 from __future__ import annotations
 
 import pytest
 
-from tests.unit.core.builders import pod, statefulset
+from tests.unit.core.builders import make_pod, make_statefulset
 from zktui.maintenance.gates.recovery import unready_ordinals_reason
 
 
 @pytest.mark.parametrize(
-    ("first", "there", "unready"),
+    ("first_ordinal", "present", "unready"),
     [
         (0, (0, 1, 2), ""),
         (0, (1, 2), "zk-0"),
@@ -18,8 +18,12 @@ from zktui.maintenance.gates.recovery import unready_ordinals_reason
         (5, (7,), "zk-5, zk-6"),
     ],
 )
-def test_which_pods_are_awaited_first(first: int, there: tuple[int, ...], unready: str) -> None:
-    owner = statefulset(pod_management="OrderedReady", first_ordinal=first)
-    found = unready_ordinals_reason(owner, tuple(pod(f"zk-{n}") for n in there), pod(f"zk-{first + 2}"))
-    assert found.partition(" not Ready")[0] == unready
-    assert unready_ordinals_reason(statefulset(pod_management="Parallel"), (), pod("zk-2")) == ""
+def test_unready_ordinals_reason_lists_missing_lower_ordinals(
+    first_ordinal: int, present: tuple[int, ...], unready: str
+) -> None:
+    owner = make_statefulset(pod_management="OrderedReady", first_ordinal=first_ordinal)
+    reason = unready_ordinals_reason(
+        owner, tuple(make_pod(f"zk-{n}") for n in present), make_pod(f"zk-{first_ordinal + 2}")
+    )
+    assert reason.partition(" not Ready")[0] == unready
+    assert unready_ordinals_reason(make_statefulset(pod_management="Parallel"), (), make_pod("zk-2")) == ""

@@ -1,4 +1,4 @@
-"""The plan: its order, what it simulates, and every reason to refuse."""
+"""Tests for building a plan: its node order, its simulation and its findings."""
 
 from __future__ import annotations
 
@@ -8,8 +8,18 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.plans import ALL, DRAIN, Edit, budgets, codes, planned, pods, same, world
-from tests.unit.maintenance.sim.cluster import APART, EPOCH, NAMESPACE, SPEC, World
+from tests.unit.maintenance.plans import (
+    ALL_NODES,
+    PLAN_OPTIONS,
+    SnapshotEdit,
+    edit_budgets,
+    edit_members,
+    get_finding_codes,
+    make_drain_plan,
+    make_world,
+    no_edit,
+)
+from tests.unit.maintenance.sim.cluster import ANTI_AFFINITY, EPOCH, NAMESPACE, POD_SPEC, SimWorld
 from zktui.core.kube.labels import Requirement, Selector
 from zktui.core.kube.objects import AffinityTerm, Container, Lease, OwnerReference, PodSpec
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, ServerMode
@@ -17,325 +27,365 @@ from zktui.maintenance.model.run import DrainAction, FindingLevel, GateName, Hol
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, OwnerKey
 
 
-def test_empty_nodes_first_the_leaders_last_and_members_move_once() -> None:
-    found = planned(world(), ALL)
-    assert [n.name for n in found.nodes] == ["node-4", "node-2", "node-3", "node-1"]
-    assert (found.can_start, found.evictions, found.elections) == (True, 3, 1)
-    landings = [m.placement.nodes for n in found.nodes for m in n.members]
-    assert landings == [("node-4",), ("node-2",), ("node-3",)]
-    assert [m.allowed_before for n in found.nodes for m in n.members] == [1, 1, 1]
-    assert any("node-4 first" in reason for reason in found.order_reasons)
+def test_plan_drains_empty_nodes_first_and_leader_node_last() -> None:
+    plan = make_drain_plan(make_world(), ALL_NODES)
+    assert [n.name for n in plan.nodes] == ["node-4", "node-2", "node-3", "node-1"]
+    assert (plan.can_start, plan.evictions, plan.elections) == (True, 3, 1)
+    placements = [m.placement.nodes for n in plan.nodes for m in n.members]
+    assert placements == [("node-4",), ("node-2",), ("node-3",)]
+    assert [m.allowed_before for n in plan.nodes for m in n.members] == [1, 1, 1]
+    assert any("node-4 first" in reason for reason in plan.order_reasons)
 
 
-def test_members_that_may_land_where_they_must_go_again_are_told() -> None:
-    loose = PodSpec(containers=SPEC.containers)
-    table = world(spare=0)
-    careless = replace(DRAIN, cordon_ahead=False)
-    found = planned(table, ("node-1", "node-2"), careless, pods(table, lambda p: replace(p, spec=loose)))
-    assert "may-move-twice" in codes(found, FindingLevel.WARN), (
+def test_member_that_may_move_twice_warns() -> None:
+    unconstrained = PodSpec(containers=POD_SPEC.containers)
+    cluster = make_world(spare_nodes=0)
+    no_cordon_ahead = replace(PLAN_OPTIONS, cordon_ahead=False)
+    plan = make_drain_plan(
+        cluster, ("node-1", "node-2"), no_cordon_ahead, edit_members(cluster, lambda p: replace(p, spec=unconstrained))
+    )
+    assert "may-move-twice" in get_finding_codes(plan, FindingLevel.WARN), (
         "node-3 is free too, but the scheduler may choose node-1"
     )
-    found = planned(table, ("node-1", "node-2", "node-3"), edit=pods(table, lambda p: replace(p, spec=loose)))
-    assert "moves-twice" in codes(found, FindingLevel.WARN) and found.evictions > 3
+    plan = make_drain_plan(
+        cluster, ("node-1", "node-2", "node-3"), edit=edit_members(cluster, lambda p: replace(p, spec=unconstrained))
+    )
+    assert "moves-twice" in get_finding_codes(plan, FindingLevel.WARN) and plan.evictions > 3
 
 
-def test_nowhere_to_land_is_a_warning_that_names_the_way_back() -> None:
-    found = planned(world(spare=0), ("node-1",))
-    member = found.nodes[0].members[0]
-    assert found.can_start and member.placement.needs_uncordon
+def test_member_with_no_other_node_warns_and_waits_for_uncordon() -> None:
+    plan = make_drain_plan(make_world(spare_nodes=0), ("node-1",))
+    member = plan.nodes[0].members[0]
+    assert plan.can_start and member.placement.needs_uncordon
     assert any(f.code == "no-landing" and "until node-1 is uncordoned" in f.text for f in member.findings)
 
 
-def test_room_that_rests_on_an_unread_limit_is_a_warning() -> None:
-    table = world(tied=True)
+def test_placement_warns_when_attach_limits_are_unreadable() -> None:
+    cluster = make_world(local_volumes=True)
 
-    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-        attached = tuple(replace(v, node_affinity=None, driver="x.example") for v in facts.volumes.value or ())
+    def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        attached = tuple(replace(v, node_affinity=None, driver="x.example") for v in snapshot.volumes.value or ())
         denied: Observation[Any] = Observation(0, None, "CSINodes can't be read: forbidden", denied=True)
-        return replace(facts, volumes=Observation(0, attached, ""), attach_limits=denied)
+        return replace(snapshot, volumes=Observation(0, attached, ""), attach_limits=denied)
 
-    found = planned(table, ("node-1",), edit=edit)
-    member = found.nodes[0].members[0]
-    assert found.can_start and member.placement.nodes == ("node-4",)
+    plan = make_drain_plan(cluster, ("node-1",), edit=edit)
+    member = plan.nodes[0].members[0]
+    assert plan.can_start and member.placement.nodes == ("node-4",)
     assert any(f.code == "landing-unsure" and "forbidden" in f.text for f in member.findings)
     (gate,) = (g for g in member.gates if g.name is GateName.PLACEMENT)
     assert "forbidden" in gate.evidence
 
 
-def test_two_on_one_node_with_nowhere_to_go_can_not_be_drained() -> None:
-    table = world(spare=0)
-    both = {"zk-1": "node-1"}
-    moved = pods(table, lambda p: replace(p, node=both.get(p.name, p.node)))
+def test_two_unplaceable_members_on_one_node_stop_plan() -> None:
+    cluster = make_world(spare_nodes=0)
+    node_overrides = {"zk-1": "node-1"}
+    move_member = edit_members(cluster, lambda p: replace(p, node=node_overrides.get(p.name, p.node)))
 
-    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-        facts = moved(facts)
-        everyone = [p for listed in facts.pods_by_node.values() for p in listed.value or ()]
-        by_node = {n: Observation(0, tuple(p for p in everyone if p.node == n), "") for n in facts.pods_by_node}
-        nodes = tuple(replace(n, unschedulable=n.name == "node-2") for n in facts.nodes.value or ())
-        return replace(facts, pods_by_node=by_node, nodes=Observation(0, nodes, ""))
+    def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        snapshot = move_member(snapshot)
+        all_pods = [p for observation in snapshot.pods_by_node.values() for p in observation.value or ()]
+        by_node = {n: Observation(0, tuple(p for p in all_pods if p.node == n), "") for n in snapshot.pods_by_node}
+        nodes = tuple(replace(n, unschedulable=n.name == "node-2") for n in snapshot.nodes.value or ())
+        return replace(snapshot, pods_by_node=by_node, nodes=Observation(0, nodes, ""))
 
-    found = planned(table, ("node-1",), edit=edit)
-    (stop,) = (f for f in found.stops if f.code == "two-waiting")
+    plan = make_drain_plan(cluster, ("node-1",), edit=edit)
+    (stop,) = (f for f in plan.stops if f.code == "two-waiting")
     assert stop.text == "zk-1 and zk-0 are both on node-1 and have nowhere to go: it cannot be drained"
 
 
 @pytest.mark.parametrize(
     ("code", "names", "options"),
     [
-        ("node-not-found", ("node-9",), DRAIN),
-        ("no-node", (), DRAIN),
-        ("not-ready", ("node-4",), DRAIN),
+        ("node-not-found", ("node-9",), PLAN_OPTIONS),
+        ("no-node", (), PLAN_OPTIONS),
+        ("not-ready", ("node-4",), PLAN_OPTIONS),
         ("daemonset", ("node-1",), Options()),
-        ("selector", ("node-1",), replace(DRAIN, pod_selector="a=b=c")),
+        ("selector", ("node-1",), replace(PLAN_OPTIONS, pod_selector="a=b=c")),
     ],
 )
-def test_refusals_of_the_node(code: str, names: tuple[str, ...], options: Options) -> None:
-    table = world()
-    table.nodes["node-4"].ready = False
-    assert code in {f.code for f in planned(table, names, options).stops}
+def test_node_problems_stop_plan(code: str, names: tuple[str, ...], options: Options) -> None:
+    cluster = make_world()
+    cluster.nodes["node-4"].ready = False
+    assert code in {f.code for f in make_drain_plan(cluster, names, options).stops}
 
 
-def _mode(name: str, mode: ServerMode) -> Callable[[World], Edit]:
-    def build(table: World) -> Edit:
-        uid = next(p.uid for p in table.members() if p.name == name)
+def _override_mode(name: str, mode: ServerMode) -> Callable[[SimWorld], SnapshotEdit]:
+    def make_edit(cluster: SimWorld) -> SnapshotEdit:
+        uid = next(p.uid for p in cluster.list_members() if p.name == name)
 
-        def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-            return replace(facts, reports={**facts.reports, uid: replace(facts.reports[uid], mode=mode)})
+        def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+            return replace(snapshot, reports={**snapshot.reports, uid: replace(snapshot.reports[uid], mode=mode)})
 
         return edit
 
-    return build
+    return make_edit
 
 
-def _config(change: Callable[[EnsembleConfig], EnsembleConfig | None]) -> Callable[[World], Edit]:
-    def build(table: World) -> Edit:
-        key = table.ensemble().key
-        return lambda facts: replace(facts, configs={key: Observation(0, change(table.config()), "no member tells it")})
+def _override_config(
+    transform: Callable[[EnsembleConfig], EnsembleConfig | None],
+) -> Callable[[SimWorld], SnapshotEdit]:
+    def make_edit(cluster: SimWorld) -> SnapshotEdit:
+        key = cluster.get_ensemble().key
+        return lambda snapshot: replace(
+            snapshot, configs={key: Observation(0, transform(cluster.get_config()), "no member tells it")}
+        )
 
-    return build
+    return make_edit
 
 
-def _sets(**fields: Any) -> Callable[[World], Edit]:
-    def build(table: World) -> Edit:
-        changed = replace(table.statefulset(), **fields)
-        return lambda facts: replace(facts, statefulsets={NAMESPACE: Observation(0, (changed,), "")})
+def _override_statefulset(**fields: Any) -> Callable[[SimWorld], SnapshotEdit]:
+    def make_edit(cluster: SimWorld) -> SnapshotEdit:
+        changed = replace(cluster.get_statefulset(), **fields)
+        return lambda snapshot: replace(snapshot, statefulsets={NAMESPACE: Observation(0, (changed,), "")})
 
-    return build
+    return make_edit
 
 
 @pytest.mark.parametrize(
-    ("code", "level", "build"),
+    ("code", "level", "make_edit"),
     [
-        ("no-quorum", FindingLevel.STOP, _mode("zk-0", ServerMode.LOOKING)),
-        ("quorum-unknown", FindingLevel.STOP, _mode("zk-1", ServerMode.LEADER)),
-        ("quorum-unknown", FindingLevel.STOP, _config(lambda _: None)),
-        ("outage", FindingLevel.STOP, _config(lambda c: replace(c, servers=c.servers[:2]))),
-        ("degraded", FindingLevel.WARN, _mode("zk-2", ServerMode.LOOKING)),
-        ("updating", FindingLevel.STOP, _sets(updated_replicas=1, update_revision="zk-2")),
-        ("upgrade", FindingLevel.WARN, _sets(update_strategy="OnDelete", update_revision="zk-2")),
-        ("two-budgets", FindingLevel.STOP, budgets(lambda b: b, lambda b: replace(b, name="other", uid="other"))),
-        ("no-budget", FindingLevel.WARN, budgets()),
-        ("budget-closed", FindingLevel.STOP, budgets(lambda b: replace(b, desired_healthy=3))),
-        ("always-allow", FindingLevel.WARN, budgets(lambda b: replace(b, unhealthy_policy="AlwaysAllow"))),
+        ("no-quorum", FindingLevel.STOP, _override_mode("zk-0", ServerMode.LOOKING)),
+        ("quorum-unknown", FindingLevel.STOP, _override_mode("zk-1", ServerMode.LEADER)),
+        ("quorum-unknown", FindingLevel.STOP, _override_config(lambda _: None)),
+        ("outage", FindingLevel.STOP, _override_config(lambda c: replace(c, servers=c.servers[:2]))),
+        ("degraded", FindingLevel.WARN, _override_mode("zk-2", ServerMode.LOOKING)),
+        ("updating", FindingLevel.STOP, _override_statefulset(updated_replicas=1, update_revision="zk-2")),
+        ("upgrade", FindingLevel.WARN, _override_statefulset(update_strategy="OnDelete", update_revision="zk-2")),
+        ("two-budgets", FindingLevel.STOP, edit_budgets(lambda b: b, lambda b: replace(b, name="other", uid="other"))),
+        ("no-budget", FindingLevel.WARN, edit_budgets()),
+        ("budget-closed", FindingLevel.STOP, edit_budgets(lambda b: replace(b, desired_healthy=3))),
+        ("always-allow", FindingLevel.WARN, edit_budgets(lambda b: replace(b, unhealthy_policy="AlwaysAllow"))),
     ],
 )
-def test_findings_of_the_ensemble(code: str, level: FindingLevel, build: Callable[[World], Edit]) -> None:
-    table = world()
-    found = planned(table, ("node-2",), edit=build(table))
-    assert code in codes(found, level)
-    assert found.can_start is (level is not FindingLevel.STOP)
+def test_ensemble_problems_produce_findings(
+    code: str, level: FindingLevel, make_edit: Callable[[SimWorld], SnapshotEdit]
+) -> None:
+    cluster = make_world()
+    plan = make_drain_plan(cluster, ("node-2",), edit=make_edit(cluster))
+    assert code in get_finding_codes(plan, level)
+    assert plan.can_start is (level is not FindingLevel.STOP)
 
 
-def test_an_accepted_outage_is_a_warning() -> None:
-    table = world()
-    edit = _config(lambda c: replace(c, servers=c.servers[:2]))(table)
-    assert planned(table, ("node-2",), replace(DRAIN, accept_outage=True), edit).can_start
+def test_accepted_outage_does_not_stop_plan() -> None:
+    cluster = make_world()
+    edit = _override_config(lambda c: replace(c, servers=c.servers[:2]))(cluster)
+    assert make_drain_plan(cluster, ("node-2",), replace(PLAN_OPTIONS, accept_outage=True), edit).can_start
 
 
-def test_by_weight_only_one_node_is_an_outage() -> None:
-    table = world()
+def test_only_node_of_heaviest_voter_is_outage_under_weighted_quorum() -> None:
+    cluster = make_world()
 
-    def weighed(config: EnsembleConfig) -> EnsembleConfig:
+    def with_weights(config: EnsembleConfig) -> EnsembleConfig:
         return replace(config, servers=tuple(replace(s, group=1, weight=10 // s.myid**3 or 1) for s in config.servers))
 
-    edit = _config(weighed)(table)
-    assert planned(table, ("node-2", "node-3"), edit=edit).can_start
-    found = planned(table, ALL, edit=edit)
-    (stop,) = found.stops
+    edit = _override_config(with_weights)(cluster)
+    assert make_drain_plan(cluster, ("node-2", "node-3"), edit=edit).can_start
+    plan = make_drain_plan(cluster, ALL_NODES, edit=edit)
+    (stop,) = plan.stops
     assert (stop.code, stop.remedy) == ("outage", "--accept-outage") and "zk-0" in stop.text
-    assert {s.pod: s.quorum_summary for s in found.steps if s.member and s.kind is PlanStepKind.EVICT} == {
+    assert {s.pod: s.quorum_summary for s in plan.steps if s.member and s.kind is PlanStepKind.EVICT} == {
         "zk-0": "2, no quorum",
         "zk-1": "2, quorum, 0 to spare",
         "zk-2": "2, quorum, 0 to spare",
     }
-    assert planned(table, ALL, replace(DRAIN, accept_outage=True), edit).can_start
+    assert make_drain_plan(cluster, ALL_NODES, replace(PLAN_OPTIONS, accept_outage=True), edit).can_start
 
 
-def test_anti_affinity_that_does_not_match_its_own_pods_is_told() -> None:
+def test_anti_affinity_that_misses_own_pods_warns() -> None:
     """The published manifest labels its pods differently from what its anti-affinity selects."""
-    table = world()
-    wrong = AffinityTerm(APART.topology_key, Selector.from_labels({"app.kubernetes.io/name": "zk"}))
-    found = planned(
-        table, ("node-2",), edit=pods(table, lambda p: replace(p, spec=replace(SPEC, anti_affinity=(wrong,))))
+    cluster = make_world()
+    mismatched_term = AffinityTerm(ANTI_AFFINITY.topology_key, Selector.from_labels({"app.kubernetes.io/name": "zk"}))
+    plan = make_drain_plan(
+        cluster,
+        ("node-2",),
+        edit=edit_members(cluster, lambda p: replace(p, spec=replace(POD_SPEC, anti_affinity=(mismatched_term,)))),
     )
-    assert "anti-affinity" in codes(found, FindingLevel.WARN)
+    assert "anti-affinity" in get_finding_codes(plan, FindingLevel.WARN)
 
 
-def test_under_ordered_ready_an_unready_lower_ordinal_is_told() -> None:
-    table = world()
-    found = planned(table, ("node-3",), edit=pods(table, lambda p: replace(p, ready=p.name != "zk-1")))
-    assert "ordered" in codes(found, FindingLevel.WARN)
+def test_unready_lower_ordinal_warns_under_ordered_ready() -> None:
+    cluster = make_world()
+    plan = make_drain_plan(
+        cluster, ("node-3",), edit=edit_members(cluster, lambda p: replace(p, ready=p.name != "zk-1"))
+    )
+    assert "ordered" in get_finding_codes(plan, FindingLevel.WARN)
 
 
-@pytest.mark.parametrize(("size", "told"), [(10_000_000, False), (99_000_000, False), (101_000_000, True)])
-def test_data_too_large_for_init_limit_is_told(size: int, told: bool) -> None:
-    """initLimit 10 x tickTime 0.5 s: five seconds for a whole snapshot."""
-    table = world()
-    uid = next(p.uid for p in table.members() if p.name == "zk-1")
+@pytest.mark.parametrize(("size", "warns"), [(10_000_000, False), (99_000_000, False), (101_000_000, True)])
+def test_data_too_large_for_init_limit_warns(size: int, warns: bool) -> None:
+    """An initLimit of 10 and a tickTime of 0.5 s allow five seconds for a full snapshot."""
+    cluster = make_world()
+    uid = next(p.uid for p in cluster.list_members() if p.name == "zk-1")
 
-    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-        report = replace(facts.reports[uid], detail=MemberDetail(data_bytes=size))
-        return replace(facts, reports={**facts.reports, uid: report})
+    def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        report = replace(snapshot.reports[uid], detail=MemberDetail(data_bytes=size))
+        return replace(snapshot, reports={**snapshot.reports, uid: report})
 
-    assert ("init-limit" in codes(planned(table, ("node-2",), edit=edit), FindingLevel.WARN)) is told
+    assert (
+        "init-limit" in get_finding_codes(make_drain_plan(cluster, ("node-2",), edit=edit), FindingLevel.WARN)
+    ) is warns
 
 
-def test_data_on_an_empty_dir_is_told() -> None:
-    table = world()
-    spec = replace(SPEC, empty_dirs=("data",), mounts=(("data", "/var/lib/zookeeper"),))
-    options = replace(DRAIN, delete_emptydir_data=True)
-    found = planned(table, ("node-2",), options, pods(table, lambda p: replace(p, spec=spec)))
-    assert found.can_start and "emptydir-data" in codes(found, FindingLevel.WARN)
+def test_data_on_empty_dir_needs_option_and_warns() -> None:
+    cluster = make_world()
+    spec = replace(POD_SPEC, empty_dirs=("data",), mounts=(("data", "/var/lib/zookeeper"),))
+    options = replace(PLAN_OPTIONS, delete_emptydir_data=True)
+    plan = make_drain_plan(cluster, ("node-2",), options, edit_members(cluster, lambda p: replace(p, spec=spec)))
+    assert plan.can_start and "emptydir-data" in get_finding_codes(plan, FindingLevel.WARN)
     assert "emptydir" in {
-        f.code for f in planned(table, ("node-2",), DRAIN, pods(table, lambda p: replace(p, spec=spec))).stops
+        f.code
+        for f in make_drain_plan(
+            cluster, ("node-2",), PLAN_OPTIONS, edit_members(cluster, lambda p: replace(p, spec=spec))
+        ).stops
     }
 
 
-def test_a_plan_tells_of_data_on_no_volume_and_needs_no_option_for_it() -> None:
-    """kubectl asks for one where there is an emptyDir."""
-    table = world()
-    found = planned(
-        table, ("node-2",), DRAIN, pods(table, lambda p: replace(p, spec=replace(SPEC, durable_volumes=())))
+def test_data_on_no_volume_warns_without_needing_option() -> None:
+    """kubectl requires an option only for an emptyDir."""
+    cluster = make_world()
+    plan = make_drain_plan(
+        cluster,
+        ("node-2",),
+        PLAN_OPTIONS,
+        edit_members(cluster, lambda p: replace(p, spec=replace(POD_SPEC, durable_volumes=()))),
     )
-    (told,) = (f for f in found.nodes[0].members[0].findings if f.code == "emptydir-data")
-    assert found.can_start
-    assert (told.level, told.text, told.remedy) == (
+    (finding,) = (f for f in plan.nodes[0].members[0].findings if f.code == "emptydir-data")
+    assert plan.can_start
+    assert (finding.level, finding.text, finding.remedy) == (
         FindingLevel.WARN,
         "its dataDir is on no volume: its data is lost with the pod",
         "it is evicted only while all others serve",
     )
 
 
-def test_a_held_lease_is_told() -> None:
-    table = world()
-    table.leases[NAMESPACE] = Lease(NAMESPACE, "zktui-maintenance", holder="bob", duration=30, renewed_at=EPOCH)
-    assert "lease" in codes(planned(table, ("node-2",)), FindingLevel.WARN)
+def test_held_lease_warns() -> None:
+    cluster = make_world()
+    cluster.leases[NAMESPACE] = Lease(NAMESPACE, "zktui-maintenance", holder="bob", duration=30, renewed_at=EPOCH)
+    assert "lease" in get_finding_codes(make_drain_plan(cluster, ("node-2",)), FindingLevel.WARN)
 
 
-def test_only_the_last_node_can_be_left_cordoned() -> None:
-    found = planned(world(), ("node-1", "node-4"), replace(DRAIN, hold=Hold(HoldKind.LEAVE)))
-    assert found.can_start and "hold-leave" in codes(found, FindingLevel.INFO)
+def test_leave_cordoned_with_several_nodes_adds_note() -> None:
+    plan = make_drain_plan(make_world(), ("node-1", "node-4"), replace(PLAN_OPTIONS, hold=Hold(HoldKind.LEAVE)))
+    assert plan.can_start and "hold-leave" in get_finding_codes(plan, FindingLevel.INFO)
 
 
-def test_a_node_cordoned_by_someone_else_stays_theirs() -> None:
-    table = world()
-    table.nodes["node-4"].unschedulable = True
-    found = planned(table, ("node-4",))
-    assert found.nodes[0].was_cordoned and "was-cordoned" in codes(found, FindingLevel.WARN)
+def test_already_cordoned_node_is_recorded_and_warns() -> None:
+    cluster = make_world()
+    cluster.nodes["node-4"].unschedulable = True
+    plan = make_drain_plan(cluster, ("node-4",))
+    assert plan.nodes[0].was_cordoned and "was-cordoned" in get_finding_codes(plan, FindingLevel.WARN)
 
 
-# -- kubectl drain's filters --
+# The pod filters of kubectl drain
 
 
-def _verdict(table: World, name: str, options: Options = DRAIN, edit: Edit = same) -> tuple[DrainAction, set[str]]:
-    found = planned(table, ("node-1",), options, edit)
-    verdict = next(o for o in found.nodes[0].others if o.pod.name == name)
-    return verdict.action, {f.code for f in verdict.findings}
+def _classify_pod(
+    cluster: SimWorld, name: str, options: Options = PLAN_OPTIONS, edit: SnapshotEdit = no_edit
+) -> tuple[DrainAction, set[str]]:
+    plan = make_drain_plan(cluster, ("node-1",), options, edit)
+    decision = next(o for o in plan.nodes[0].others if o.pod.name == name)
+    return decision.action, {f.code for f in decision.findings}
 
 
-def _web(**fields: Any) -> Edit:
-    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-        listed = facts.pods_by_node["node-1"]
-        value = tuple(replace(p, **fields) if p.name == "web-1" else p for p in listed.value or ())
-        return replace(facts, pods_by_node={**facts.pods_by_node, "node-1": Observation(listed.at, value, "")})
+def _override_web_pod(**fields: Any) -> SnapshotEdit:
+    def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        observation = snapshot.pods_by_node["node-1"]
+        node_pods = tuple(replace(p, **fields) if p.name == "web-1" else p for p in observation.value or ())
+        return replace(
+            snapshot, pods_by_node={**snapshot.pods_by_node, "node-1": Observation(observation.at, node_pods, "")}
+        )
 
     return edit
 
 
-DIRTY = PodSpec(containers=(Container("web"),), empty_dirs=("cache",))
-GONE_BAD: dict[str, Any] = {"owner": None, "spec": DIRTY, "deleting_since": EPOCH - 100}
+EMPTY_DIR_SPEC = PodSpec(containers=(Container("web"),), empty_dirs=("cache",))
+TERMINATING_UNMANAGED_FIELDS: dict[str, Any] = {"owner": None, "spec": EMPTY_DIR_SPEC, "deleting_since": EPOCH - 100}
 
 
 @pytest.mark.parametrize(
-    ("fields", "options", "verdict", "code"),
+    ("fields", "options", "expected", "code"),
     [
-        ({}, DRAIN, DrainAction.EVICT, ""),
-        ({"mirror": True}, DRAIN, DrainAction.SKIP, "mirror"),
-        ({"owner": None}, DRAIN, DrainAction.REFUSE, "unmanaged"),
-        ({"owner": None}, replace(DRAIN, force=True), DrainAction.EVICT, "unmanaged"),
-        ({"owner": None, "phase": "Succeeded"}, DRAIN, DrainAction.EVICT, "finished"),
-        ({"spec": DIRTY}, DRAIN, DrainAction.REFUSE, "emptydir"),
-        ({"spec": DIRTY}, replace(DRAIN, delete_emptydir_data=True), DrainAction.EVICT, "emptydir"),
-        ({"spec": DIRTY, "phase": "Failed"}, DRAIN, DrainAction.EVICT, "finished"),
+        ({}, PLAN_OPTIONS, DrainAction.EVICT, ""),
+        ({"mirror": True}, PLAN_OPTIONS, DrainAction.SKIP, "mirror"),
+        ({"owner": None}, PLAN_OPTIONS, DrainAction.REFUSE, "unmanaged"),
+        ({"owner": None}, replace(PLAN_OPTIONS, force=True), DrainAction.EVICT, "unmanaged"),
+        ({"owner": None, "phase": "Succeeded"}, PLAN_OPTIONS, DrainAction.EVICT, "finished"),
+        ({"spec": EMPTY_DIR_SPEC}, PLAN_OPTIONS, DrainAction.REFUSE, "emptydir"),
+        ({"spec": EMPTY_DIR_SPEC}, replace(PLAN_OPTIONS, delete_emptydir_data=True), DrainAction.EVICT, "emptydir"),
+        ({"spec": EMPTY_DIR_SPEC, "phase": "Failed"}, PLAN_OPTIONS, DrainAction.EVICT, "finished"),
         (
             {"deleting_since": EPOCH - 100},
-            replace(DRAIN, skip_wait_for_delete_timeout=60),
+            replace(PLAN_OPTIONS, skip_wait_for_delete_timeout=60),
             DrainAction.SKIP,
             "terminating",
         ),
-        ({"deleting_since": EPOCH - 100}, DRAIN, DrainAction.EVICT, "terminating"),
-        # In whole seconds: 60.9 s past the deletionTimestamp is not more than 60.
-        ({"deleting_since": EPOCH - 60.9}, replace(DRAIN, skip_wait_for_delete_timeout=60), DrainAction.EVICT, ""),
+        ({"deleting_since": EPOCH - 100}, PLAN_OPTIONS, DrainAction.EVICT, "terminating"),
+        # The comparison is in whole seconds, so 60.9 s past the deletionTimestamp is not more than 60.
+        (
+            {"deleting_since": EPOCH - 60.9},
+            replace(PLAN_OPTIONS, skip_wait_for_delete_timeout=60),
+            DrainAction.EVICT,
+            "",
+        ),
         (
             {"deleting_since": EPOCH - 61},
-            replace(DRAIN, skip_wait_for_delete_timeout=60),
+            replace(PLAN_OPTIONS, skip_wait_for_delete_timeout=60),
             DrainAction.SKIP,
             "terminating",
         ),
-        # By the phase alone, also while it terminates.
-        ({**GONE_BAD, "phase": "Failed"}, DRAIN, DrainAction.EVICT, "terminating"),
-        ({**GONE_BAD, "phase": "Running"}, DRAIN, DrainAction.REFUSE, "unmanaged"),
-        ({"owner": OwnerReference("DaemonSet", "d", "u", "apps.kruise.io/v1alpha1")}, DRAIN, DrainAction.EVICT, ""),
-        ({}, replace(DRAIN, pod_selector="app>1"), DrainAction.SKIP, "not-selected"),
-        ({}, replace(DRAIN, pod_selector="app!=web"), DrainAction.SKIP, "not-selected"),
-        ({}, replace(DRAIN, pod_selector="app in (web, x), !old"), DrainAction.EVICT, ""),
+        # Only the phase decides whether a pod has finished, even while it is terminating.
+        ({**TERMINATING_UNMANAGED_FIELDS, "phase": "Failed"}, PLAN_OPTIONS, DrainAction.EVICT, "terminating"),
+        ({**TERMINATING_UNMANAGED_FIELDS, "phase": "Running"}, PLAN_OPTIONS, DrainAction.REFUSE, "unmanaged"),
+        (
+            {"owner": OwnerReference("DaemonSet", "d", "u", "apps.kruise.io/v1alpha1")},
+            PLAN_OPTIONS,
+            DrainAction.EVICT,
+            "",
+        ),
+        ({}, replace(PLAN_OPTIONS, pod_selector="app>1"), DrainAction.SKIP, "not-selected"),
+        ({}, replace(PLAN_OPTIONS, pod_selector="app!=web"), DrainAction.SKIP, "not-selected"),
+        ({}, replace(PLAN_OPTIONS, pod_selector="app in (web, x), !old"), DrainAction.EVICT, ""),
     ],
 )
-def test_kubectls_filters(fields: dict[str, Any], options: Options, verdict: DrainAction, code: str) -> None:
-    got, found = _verdict(world(), "web-1", options, _web(**fields))
-    assert got is verdict
-    assert not code or code in found
+def test_pod_filters_match_kubectl_drain(
+    fields: dict[str, Any], options: Options, expected: DrainAction, code: str
+) -> None:
+    action, finding_codes = _classify_pod(make_world(), "web-1", options, _override_web_pod(**fields))
+    assert action is expected
+    assert not code or code in finding_codes
 
 
-def test_every_finding_is_kept() -> None:
-    _, found = _verdict(world(), "web-1", DRAIN, _web(owner=None, spec=DIRTY))
-    assert found == {"unmanaged", "emptydir"}
+def test_pod_keeps_findings_of_every_filter() -> None:
+    _, finding_codes = _classify_pod(
+        make_world(), "web-1", PLAN_OPTIONS, _override_web_pod(owner=None, spec=EMPTY_DIR_SPEC)
+    )
+    assert finding_codes == {"unmanaged", "emptydir"}
 
 
-@pytest.mark.parametrize(("allowed", "told"), [(None, False), (1, False), (0, True)])
-def test_another_pod_whose_budget_is_closed_is_told(allowed: int | None, told: bool) -> None:
-    """The members of its node would wait for it, for as long as the timeout lets them."""
-    table = world(web_budget=allowed)
-    found = planned(table, ("node-1",), replace(DRAIN, timeout=60.0))
-    (web,) = (o for o in found.nodes[0].others if o.pod.name == "web-1")
-    assert found.can_start and not found.unacknowledged and web.action is DrainAction.EVICT
-    words = [f.text for f in web.findings if f.code == "budget-waits"]
-    why = "web-pdb allows 0: needs 4 healthy, has 4: the members of its node wait until it can be evicted"
-    assert words == ([why] if told else [])
+@pytest.mark.parametrize(("allowed", "reported"), [(None, False), (1, False), (0, True)])
+def test_other_pod_blocked_by_pdb_is_reported(allowed: int | None, reported: bool) -> None:
+    """The members on its node would wait for that pod until the timeout."""
+    cluster = make_world(web_budget=allowed)
+    plan = make_drain_plan(cluster, ("node-1",), replace(PLAN_OPTIONS, timeout=60.0))
+    (web,) = (o for o in plan.nodes[0].others if o.pod.name == "web-1")
+    assert plan.can_start and not plan.unacknowledged and web.action is DrainAction.EVICT
+    messages = [f.text for f in web.findings if f.code == "budget-waits"]
+    expected = "web-pdb allows 0: needs 4 healthy, has 4: the members of its node wait until it can be evicted"
+    assert messages == ([expected] if reported else [])
 
 
-def test_a_budget_that_can_never_open_is_to_be_accepted() -> None:
-    """Without a timeout the run would wait for ever."""
-    table = world(web_budget=0)
-    (asked,) = planned(table, ("node-1",)).unacknowledged
-    assert asked.code == "budget-never"
-    assert asked.text == ("web-pdb never allows a disruption (needs 4 of 4): web-1 stays, and the run waits for it")
-    accepted = planned(table, ("node-1",), replace(DRAIN, acknowledged=frozenset({"budget-never"})))
+def test_pdb_that_never_allows_disruption_needs_acknowledgment() -> None:
+    """Without a timeout, the run would wait forever."""
+    cluster = make_world(web_budget=0)
+    (finding,) = make_drain_plan(cluster, ("node-1",)).unacknowledged
+    assert finding.code == "budget-never"
+    assert finding.text == ("web-pdb never allows a disruption (needs 4 of 4): web-1 stays, and the run waits for it")
+    accepted = make_drain_plan(cluster, ("node-1",), replace(PLAN_OPTIONS, acknowledged=frozenset({"budget-never"})))
     assert accepted.can_start and not accepted.unacknowledged
 
 
 @pytest.mark.parametrize(
-    ("exists", "force", "verdict"),
+    ("exists", "force", "expected"),
     [
         (True, False, DrainAction.SKIP),
         (False, False, DrainAction.REFUSE),
@@ -343,23 +393,23 @@ def test_a_budget_that_can_never_open_is_to_be_accepted() -> None:
         (None, True, DrainAction.REFUSE),
     ],
 )
-def test_a_daemonsets_pod_stays_only_while_its_daemonset_exists(
-    exists: bool | None, force: bool, verdict: DrainAction
+def test_daemonset_pod_is_skipped_only_while_daemonset_exists(
+    exists: bool | None, force: bool, expected: DrainAction
 ) -> None:
-    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
+    def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
         return replace(
-            facts, owners={OwnerKey(NAMESPACE, "DaemonSet", "daemon-1"): Observation(0, exists, "timed out")}
+            snapshot, owners={OwnerKey(NAMESPACE, "DaemonSet", "daemon-1"): Observation(0, exists, "timed out")}
         )
 
-    got, _ = _verdict(world(), "daemon-1", replace(DRAIN, force=force), edit)
-    assert got is verdict
+    action, _ = _classify_pod(make_world(), "daemon-1", replace(PLAN_OPTIONS, force=force), edit)
+    assert action is expected
 
 
-def test_a_pod_selector_is_understood_as_kubectl_does() -> None:
+def test_parse_selector_matches_kubectl_syntax() -> None:
     from zktui.core.kube.labels import parse_selector
 
-    found = parse_selector("a=b,c!=d,e in (f,g),h notin (i),j,!k/l,m>3,n < 4")
-    assert found.requirements == (
+    selector = parse_selector("a=b,c!=d,e in (f,g),h notin (i),j,!k/l,m>3,n < 4")
+    assert selector.requirements == (
         Requirement("a", "In", ("b",)),
         Requirement("c", "NotIn", ("d",)),
         Requirement("e", "In", ("f", "g")),

@@ -1,4 +1,4 @@
-"""Nodes by label, and nodes by the ensemble that they carry."""
+"""Tests for selecting nodes by label and by the ensemble members that they host."""
 
 from __future__ import annotations
 
@@ -6,84 +6,92 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.maintenance.sim.fakes import Bench, bench
+from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.interfaces import Rejection, Reply
 from zktui.core.kube.objects import Node, Taint
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.errors import NoNodesError
 
 
-async def nodes_for(table: Bench, selector: str = "", *, ensemble_nodes: bool = False) -> tuple[str, ...]:
-    return await table.finish(table.desk.select_nodes(selector, ensemble_nodes=ensemble_nodes))
+async def select_nodes(harness: Harness, selector: str = "", *, ensemble_nodes: bool = False) -> tuple[str, ...]:
+    return await harness.run_until_complete(harness.service.select_nodes(selector, ensemble_nodes=ensemble_nodes))
 
 
-async def test_nodes_are_found_by_label_in_the_order_of_their_numbers(tmp_path: Path) -> None:
-    table = bench(tmp_path, spare=8)
-    found = await nodes_for(table, "kubernetes.io/hostname in (node-10,node-2)")
-    assert found == ("node-2", "node-10")
+async def test_nodes_selected_by_label_are_in_natural_order(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path, spare_nodes=8)
+    names = await select_nodes(harness, "kubernetes.io/hostname in (node-10,node-2)")
+    assert names == ("node-2", "node-10")
 
 
 @pytest.mark.parametrize("spare", [0, 2, 8])
-async def test_every_node_that_carries_a_member_is_found_and_none_that_only_could(tmp_path: Path, spare: int) -> None:
-    assert await nodes_for(bench(tmp_path, spare=spare), ensemble_nodes=True) == ("node-1", "node-2", "node-3")
+async def test_ensemble_nodes_include_member_nodes_but_not_optional_spares(tmp_path: Path, spare: int) -> None:
+    assert await select_nodes(make_harness(tmp_path, spare_nodes=spare), ensemble_nodes=True) == (
+        "node-1",
+        "node-2",
+        "node-3",
+    )
 
 
-async def test_an_empty_node_that_has_to_take_a_member_is_among_them(tmp_path: Path) -> None:
-    """Else a member would be left on the one node that was not maintained."""
-    assert await nodes_for(bench(tmp_path), ensemble_nodes=True) == ("node-1", "node-2", "node-3", "node-4")
+async def test_ensemble_nodes_include_empty_node_that_must_take_member(tmp_path: Path) -> None:
+    """Otherwise a member would end up on the only node that was not maintained."""
+    assert await select_nodes(make_harness(tmp_path), ensemble_nodes=True) == ("node-1", "node-2", "node-3", "node-4")
 
 
-@pytest.mark.parametrize("which", ["cordoned", "not ready", "of another pool"])
-async def test_an_empty_node_that_can_take_no_member_is_not_among_them(tmp_path: Path, which: str) -> None:
-    table = bench(tmp_path)
-    node = table.world.nodes["node-4"]
-    match which:
+@pytest.mark.parametrize("problem", ["cordoned", "not ready", "of another pool"])
+async def test_ensemble_nodes_exclude_empty_node_that_cannot_take_member(tmp_path: Path, problem: str) -> None:
+    harness = make_harness(tmp_path)
+    node = harness.world.nodes["node-4"]
+    match problem:
         case "cordoned":
             node.unschedulable = True
         case "not ready":
             node.ready = False
         case _:
             node.taints = (Taint("example.com/pool", "NoSchedule"),)
-    assert await nodes_for(table, ensemble_nodes=True) == ("node-1", "node-2", "node-3")
+    assert await select_nodes(harness, ensemble_nodes=True) == ("node-1", "node-2", "node-3")
 
 
-async def test_both_are_joined(tmp_path: Path) -> None:
-    found = await nodes_for(bench(tmp_path, spare=2), "kubernetes.io/hostname=node-5", ensemble_nodes=True)
-    assert found == ("node-1", "node-2", "node-3", "node-5")
+async def test_selector_and_ensemble_nodes_are_combined(tmp_path: Path) -> None:
+    names = await select_nodes(
+        make_harness(tmp_path, spare_nodes=2), "kubernetes.io/hostname=node-5", ensemble_nodes=True
+    )
+    assert names == ("node-1", "node-2", "node-3", "node-5")
 
 
 @pytest.mark.parametrize(
-    ("selector", "why"), [("a=b=c", "not a label selector"), ("zone=moon", "No node has the labels zone=moon")]
+    ("selector", "reason"), [("a=b=c", "not a label selector"), ("zone=moon", "No node has the labels zone=moon")]
 )
-async def test_none_is_an_error_that_says_why(tmp_path: Path, selector: str, why: str) -> None:
-    with pytest.raises(NoNodesError, match=why):
-        await nodes_for(bench(tmp_path), selector)
+async def test_empty_selection_raises_with_reason(tmp_path: Path, selector: str, reason: str) -> None:
+    with pytest.raises(NoNodesError, match=reason):
+        await select_nodes(make_harness(tmp_path), selector)
 
 
-async def test_nodes_that_can_not_be_read_are_not_left_out_unseen(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    table = bench(tmp_path)
+async def test_unreadable_node_list_raises(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = make_harness(tmp_path)
 
-    async def refused() -> Reply[tuple[Node, ...]]:
-        return Rejection(403, "Forbidden", "nodes is forbidden", table.clock.now())
+    async def deny_list_nodes() -> Reply[tuple[Node, ...]]:
+        return Rejection(403, "Forbidden", "nodes is forbidden", harness.clock.now())
 
-    monkeypatch.setattr(table.cluster, "list_nodes", refused)
+    monkeypatch.setattr(harness.cluster, "list_nodes", deny_list_nodes)
     with pytest.raises(NoNodesError, match=r"Which nodes have to take a member is not known: .*nodes is forbidden"):
-        await nodes_for(table, ensemble_nodes=True)
+        await select_nodes(harness, ensemble_nodes=True)
 
 
-async def test_an_ensemble_without_pods_carries_no_node(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    for pod in list(table.world.members()):
-        table.world.forget(pod)
+async def test_ensemble_without_pods_selects_no_nodes(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    for pod in list(harness.world.list_members()):
+        harness.world.remove_pod(pod)
     with pytest.raises(NoNodesError, match="No node carries a member"):
-        await nodes_for(table, ensemble_nodes=True)
+        await select_nodes(harness, ensemble_nodes=True)
 
 
-async def test_the_nodes_of_one_ensemble_are_found_where_it_is_named(tmp_path: Path) -> None:
-    table = bench(tmp_path)
-    named = await table.finish(table.desk.select_nodes(ensemble_nodes=True, ensemble=table.world.ensemble().key))
-    assert named == ("node-1", "node-2", "node-3", "node-4")
+async def test_ensemble_nodes_can_be_limited_to_named_ensemble(tmp_path: Path) -> None:
+    harness = make_harness(tmp_path)
+    names = await harness.run_until_complete(
+        harness.service.select_nodes(ensemble_nodes=True, ensemble=harness.world.get_ensemble().key)
+    )
+    assert names == ("node-1", "node-2", "node-3", "node-4")
     with pytest.raises(NoNodesError, match="No node carries a member"):
-        await table.finish(table.desk.select_nodes(ensemble_nodes=True, ensemble=EnsembleKey("other", "zk", "")))
+        await harness.run_until_complete(
+            harness.service.select_nodes(ensemble_nodes=True, ensemble=EnsembleKey("other", "zk", ""))
+        )

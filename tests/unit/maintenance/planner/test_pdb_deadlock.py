@@ -1,21 +1,21 @@
-"""The review stops a drain whose other pods would use up their PDB and never come back."""
+"""Tests that the review stops a drain whose other pods would exhaust their PDB and never be rescheduled."""
 
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.plans import DRAIN, planned, world
+from tests.unit.maintenance.plans import PLAN_OPTIONS, make_drain_plan, make_world
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import HOSTNAME_TOPOLOGY, DisruptionBudget, OwnerReference, Pod, PodSpec
 from zktui.maintenance.model.run import FindingLevel
 
-CODE = "pdb-deadlock:default/broker"
+DEADLOCK_CODE = "pdb-deadlock:default/broker"
 LABELS = {"app": "broker"}
-MOVABLE = PodSpec()
-PINNED = PodSpec(node_selector={HOSTNAME_TOPOLOGY: "node-1"})
-LARGE = PodSpec(cpu=3000)
+MOVABLE_SPEC = PodSpec()
+PINNED_SPEC = PodSpec(node_selector={HOSTNAME_TOPOLOGY: "node-1"})
+LARGE_SPEC = PodSpec(cpu=3000)
 
 
-def review(*specs, allowed=1, options=DRAIN, cpus=(8000, 0, 0, 0)):
+def plan_with_brokers(*specs, allowed=1, options=PLAN_OPTIONS, cpus=(8000, 0, 0, 0)):
     owner = OwnerReference("ReplicaSet", "broker", "broker")
     brokers = tuple(
         Pod("default", f"b-{n}", f"b-{n}", "", "node-1", "Running", True, labels=LABELS, owner=owner, spec=spec)
@@ -30,46 +30,50 @@ def review(*specs, allowed=1, options=DRAIN, cpus=(8000, 0, 0, 0)):
     }
     budget = DisruptionBudget("default", "broker", "broker", selector=Selector.from_labels(LABELS), **counts)
 
-    def add(facts):
-        on_node, budgets = facts.pods_by_node["node-1"], facts.budgets["default"]
-        nodes = tuple(replace(node, cpu=cpu) for node, cpu in zip(facts.nodes.value, cpus, strict=True))
+    def add_brokers(snapshot):
+        on_node, budgets = snapshot.pods_by_node["node-1"], snapshot.budgets["default"]
+        nodes = tuple(replace(node, cpu=cpu) for node, cpu in zip(snapshot.nodes.value, cpus, strict=True))
         return replace(
-            facts,
-            nodes=replace(facts.nodes, value=nodes),
-            pods_by_node={**facts.pods_by_node, "node-1": replace(on_node, value=(*on_node.value, *brokers))},
+            snapshot,
+            nodes=replace(snapshot.nodes, value=nodes),
+            pods_by_node={**snapshot.pods_by_node, "node-1": replace(on_node, value=(*on_node.value, *brokers))},
             budgets={"default": replace(budgets, value=(*budgets.value, budget))},
         )
 
-    return planned(world(), ("node-1",), options, add)
+    return make_drain_plan(make_world(), ("node-1",), options, add_brokers)
 
 
 @pytest.mark.parametrize(
     ("specs", "allowed", "deadlocks"),
     [
-        ((PINNED, PINNED), 1, True),
-        ((PINNED, PINNED), 2, False),
-        ((PINNED, PINNED, PINNED), 2, True),
-        ((PINNED,), 1, False),
-        ((MOVABLE, MOVABLE), 1, False),
-        ((MOVABLE, PINNED), 1, False),
-        ((PINNED, MOVABLE), 1, True),
+        ((PINNED_SPEC, PINNED_SPEC), 1, True),
+        ((PINNED_SPEC, PINNED_SPEC), 2, False),
+        ((PINNED_SPEC, PINNED_SPEC, PINNED_SPEC), 2, True),
+        ((PINNED_SPEC,), 1, False),
+        ((MOVABLE_SPEC, MOVABLE_SPEC), 1, False),
+        ((MOVABLE_SPEC, PINNED_SPEC), 1, False),
+        ((PINNED_SPEC, MOVABLE_SPEC), 1, True),
     ],
 )
-def test_pods_with_nowhere_to_go_are_counted_in_the_order_of_their_eviction(specs, allowed, deadlocks):
-    assert [stop.code for stop in review(*specs, allowed=allowed).stops] == [CODE] * deadlocks
+def test_unplaceable_pods_are_counted_in_eviction_order(specs, allowed, deadlocks):
+    assert [stop.code for stop in plan_with_brokers(*specs, allowed=allowed).stops] == [DEADLOCK_CODE] * deadlocks
 
 
-def test_pods_that_move_take_up_room():
-    assert not review(LARGE, LARGE, LARGE, cpus=(9000, 3000, 1000, 1000)).can_start
-    assert review(LARGE, LARGE, LARGE, cpus=(9000, 3000, 3000, 1000)).can_start
+def test_moved_pods_consume_node_capacity():
+    assert not plan_with_brokers(LARGE_SPEC, LARGE_SPEC, LARGE_SPEC, cpus=(9000, 3000, 1000, 1000)).can_start
+    assert plan_with_brokers(LARGE_SPEC, LARGE_SPEC, LARGE_SPEC, cpus=(9000, 3000, 3000, 1000)).can_start
 
 
-def test_only_its_own_code_accepts_it():
-    (stop,) = review(PINNED, PINNED, options=replace(DRAIN, acknowledged=frozenset({"budget-never"}))).stops
+def test_deadlock_is_acknowledged_only_by_its_own_code():
+    (stop,) = plan_with_brokers(
+        PINNED_SPEC, PINNED_SPEC, options=replace(PLAN_OPTIONS, acknowledged=frozenset({"budget-never"}))
+    ).stops
     assert "b-0 and b-1 cannot run on another node, and PDB default/broker allows only 1" in stop.text
-    assert review(PINNED, PINNED, options=replace(DRAIN, acknowledged=frozenset({CODE}))).can_start
+    assert plan_with_brokers(
+        PINNED_SPEC, PINNED_SPEC, options=replace(PLAN_OPTIONS, acknowledged=frozenset({DEADLOCK_CODE}))
+    ).can_start
 
 
-def test_unknown_storage_is_a_warning():
-    plan = review(PodSpec(claims=("unread-0",)), PodSpec(claims=("unread-1",)))
-    assert [finding.level for finding in plan.list_findings() if finding.code == CODE] == [FindingLevel.WARN]
+def test_unknown_storage_only_warns():
+    plan = plan_with_brokers(PodSpec(claims=("unread-0",)), PodSpec(claims=("unread-1",)))
+    assert [finding.level for finding in plan.list_findings() if finding.code == DEADLOCK_CODE] == [FindingLevel.WARN]

@@ -1,4 +1,4 @@
-"""What the journals of this machine tell of runs whose leases can't: they may be of any cluster."""
+"""Tests for finding unfinished runs from local journals, which may be of any cluster, when Leases do not show them."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.maintenance.resume.test_from_leases import killed, table_of
+from tests.unit.maintenance.resume.test_from_leases import make_resume_harness, start_and_kill_run
 from tests.unit.maintenance.sim.cluster import NAMESPACE
-from tests.unit.maintenance.sim.fakes import Bench
+from tests.unit.maintenance.sim.fakes import Harness
 from zktui.core.command_hints import ConnectionFlags, use_cluster
 from zktui.core.interfaces import ClusterContext, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
@@ -22,132 +22,132 @@ from zktui.maintenance.state.journal_header import context_to_json, find_context
 
 PROD = ClusterContext("prod", "c1", "https://prod.example:6443", "ann", NAMESPACE, "/home/ann/.kube/prod")
 STAGING = ClusterContext("staging", "c2", "https://staging.example:6443", "ann", NAMESPACE, "/home/ann/.kube/staging")
-STORED = Path(__file__).parents[1] / "stored"
-"""Journals as zktui 0.1 has written them, which name no cluster."""
+STORED_JOURNALS_DIR = Path(__file__).parents[1] / "stored"
+"""Journals written by zktui 0.1, which do not record their cluster."""
 
 
-async def cut_off(folder: Path, place: ClusterContext | None = PROD) -> Bench:
-    """A run in `place` that was killed while it drained, with its journal below `folder`."""
-    table = table_of(folder / "written")
-    engine = await killed(table)
-    journal = FileJournal(get_journal_path(folder, engine.run.id), place)
+async def make_interrupted_run(folder: Path, context: ClusterContext | None = PROD) -> Harness:
+    """Kill a run in `context` during its drain, leave its journal under `folder`, and return the harness."""
+    harness = make_resume_harness(folder / "written")
+    engine = await start_and_kill_run(harness)
+    journal = FileJournal(get_journal_path(folder, engine.run.id), context)
     for event in read_journal(get_journal_path(folder / "written", engine.run.id)):
         journal.append(event)
     journal.close()
-    return table
+    return harness
 
 
-def another_cluster(folder: Path) -> Bench:
-    table = table_of(folder)
-    for node in table.world.nodes.values():
+def make_other_cluster(folder: Path) -> Harness:
+    harness = make_resume_harness(folder)
+    for node in harness.world.nodes.values():
         node.uid = f"another-{node.uid}"
-    return table
+    return harness
 
 
-async def seen(table: Bench, folder: Path, place: ClusterContext | None = PROD) -> LeaseScan:
-    lookout = LeaseObserver(table.cluster, table.clock, folder, "ann@laptop/2", place)
-    return await table.finish(lookout.scan({NAMESPACE}))
+async def scan_leases(harness: Harness, folder: Path, context: ClusterContext | None = PROD) -> LeaseScan:
+    observer = LeaseObserver(harness.cluster, harness.clock, folder, "ann@laptop/2", context)
+    return await harness.run_until_complete(observer.scan({NAMESPACE}))
 
 
-async def test_a_lease_that_may_not_be_read_is_no_sign_of_an_end(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    table = await cut_off(tmp_path)
+async def test_denied_lease_read_does_not_mean_run_ended(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = await make_interrupted_run(tmp_path)
 
-    async def refused(namespace: str, name: str) -> Reply[Lease]:
-        return Rejection(403, "Forbidden", 'cannot get resource "leases"', table.clock.now())
+    async def deny_get_lease(namespace: str, name: str) -> Reply[Lease]:
+        return Rejection(403, "Forbidden", 'cannot get resource "leases"', harness.clock.now())
 
-    monkeypatch.setattr(table.cluster, "get_lease", refused)
-    sight = await seen(table, tmp_path)
-    assert sight.runs == ()
-    (unread,) = sight.read_failures
-    assert (unread.denied, unread.resource) == (True, "the lease default/zktui-maintenance")
-    assert "cannot get" in str(unread)
-    (run,) = sight.journaled_runs
+    monkeypatch.setattr(harness.cluster, "get_lease", deny_get_lease)
+    scan = await scan_leases(harness, tmp_path)
+    assert scan.runs == ()
+    (failure,) = scan.read_failures
+    assert (failure.denied, failure.resource) == (True, "the lease default/zktui-maintenance")
+    assert "cannot get" in str(failure)
+    (run,) = scan.journaled_runs
     assert run.in_this_cluster and run.cordoned == ("node-2",)
-    nowhere = await seen(table, tmp_path / "empty")
-    assert nowhere.journaled_runs == () and nowhere.read_failures, "without a journal it is not known, and that is said"
+    scan_without_journal = await scan_leases(harness, tmp_path / "empty")
+    assert scan_without_journal.journaled_runs == () and scan_without_journal.read_failures, (
+        "without a journal it is not known, and that is said"
+    )
 
 
-async def test_nodes_that_may_not_be_read_are_not_none(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    table = await cut_off(tmp_path)
+async def test_denied_node_list_is_unknown_rather_than_empty(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = await make_interrupted_run(tmp_path)
 
-    async def refused() -> Reply[tuple[Node, ...]]:
-        return Rejection(403, "Forbidden", "nodes is forbidden", table.clock.now())
+    async def deny_list_nodes() -> Reply[tuple[Node, ...]]:
+        return Rejection(403, "Forbidden", "nodes is forbidden", harness.clock.now())
 
-    monkeypatch.setattr(table.cluster, "list_nodes", refused)
-    sight = await seen(table, tmp_path)
-    assert sight.nodes is None and [each.resource for each in sight.read_failures] == ["nodes"]
-    assert len(sight.runs) == 1
+    monkeypatch.setattr(harness.cluster, "list_nodes", deny_list_nodes)
+    scan = await scan_leases(harness, tmp_path)
+    assert scan.nodes is None and [failure.resource for failure in scan.read_failures] == ["nodes"]
+    assert len(scan.runs) == 1
 
 
-async def test_a_run_of_another_context_is_named_with_the_way_there(tmp_path: Path) -> None:
-    await cut_off(tmp_path)
-    sight = await seen(another_cluster(tmp_path / "other"), tmp_path, STAGING)
-    assert (sight.runs, sight.read_failures) == ((), ())
-    (run,) = sight.journaled_runs
+async def test_run_in_other_context_is_listed_with_connection_flags(tmp_path: Path) -> None:
+    await make_interrupted_run(tmp_path)
+    scan = await scan_leases(make_other_cluster(tmp_path / "other"), tmp_path, STAGING)
+    assert (scan.runs, scan.read_failures) == ((), ())
+    (run,) = scan.journaled_runs
     assert (run.in_this_cluster, run.in_progress, run.context and run.context.server) == (False, False, PROD.server)
     assert run.connection_flags.format_zktui("where", namespace=run.namespace) == (
         "zktui --kubeconfig /home/ann/.kube/prod --context prod -n default where"
     )
 
 
-async def test_a_rehearsal_cluster_ends_with_its_program(tmp_path: Path) -> None:
+async def test_demo_cluster_run_is_not_listed_after_its_process_ends(tmp_path: Path) -> None:
     demo = ClusterContext("zktui-demo", "c", "https://127.0.0.1:1", "ann", NAMESPACE, demo=True)
-    await cut_off(tmp_path, demo)
-    sight = await seen(another_cluster(tmp_path / "other"), tmp_path, STAGING)
-    assert sight.journaled_runs == ()
+    await make_interrupted_run(tmp_path, demo)
+    scan = await scan_leases(make_other_cluster(tmp_path / "other"), tmp_path, STAGING)
+    assert scan.journaled_runs == ()
 
 
-async def test_what_was_seen_to_be_over_is_not_brought_up_again(tmp_path: Path) -> None:
-    """It was gone on with on another machine: the journal here never hears of its end."""
-    table = await cut_off(tmp_path)
-    other = another_cluster(tmp_path / "other")
-    assert len((await seen(other, tmp_path, STAGING)).journaled_runs) == 1
-    assert len((await seen(table, tmp_path)).runs) == 1, "its lease tells of it, and it is not over"
-    assert len((await seen(other, tmp_path, STAGING)).journaled_runs) == 1
-    for node in table.world.nodes.values():
+async def test_run_observed_to_have_ended_is_not_listed_again(tmp_path: Path) -> None:
+    """The run was resumed on another machine, so the local journal never records its end."""
+    harness = await make_interrupted_run(tmp_path)
+    other = make_other_cluster(tmp_path / "other")
+    assert len((await scan_leases(other, tmp_path, STAGING)).journaled_runs) == 1
+    assert len((await scan_leases(harness, tmp_path)).runs) == 1, "its lease tells of it, and it is not over"
+    assert len((await scan_leases(other, tmp_path, STAGING)).journaled_runs) == 1
+    for node in harness.world.nodes.values():
         node.unschedulable = False
-    table.world.leases.clear()
-    for node in table.world.nodes.values():
+    harness.world.leases.clear()
+    for node in harness.world.nodes.values():
         node.uid = f"replaced-{node.uid}"
-    sight = await seen(table, tmp_path)
-    assert (sight.runs, sight.journaled_runs) == ((), ())
-    assert (await seen(other, tmp_path, STAGING)).journaled_runs == ()
+    scan = await scan_leases(harness, tmp_path)
+    assert (scan.runs, scan.journaled_runs) == ((), ())
+    assert (await scan_leases(other, tmp_path, STAGING)).journaled_runs == ()
 
 
 @pytest.mark.parametrize("server", ["https://prod.example:6443", "https://ann:secret@prod.example:6443?token=secret"])
-async def test_a_journal_names_its_cluster_and_no_secret(tmp_path: Path, server: str) -> None:
-    place = ClusterContext("prod", "c1", server, "ann", "zoo", "/home/ann/.kube/prod")
-    assert context_to_json(place) == {
+async def test_journal_records_cluster_without_secrets(tmp_path: Path, server: str) -> None:
+    context = ClusterContext("prod", "c1", server, "ann", "zoo", "/home/ann/.kube/prod")
+    assert context_to_json(context) == {
         "context": "prod",
         "server": "https://prod.example:6443",
         "namespace": "zoo",
         "kubeconfig": "/home/ann/.kube/prod",
     }
-    await cut_off(tmp_path, place)
+    await make_interrupted_run(tmp_path, context)
     (path,) = iter_journals(tmp_path)
-    found = find_context(read_journal(path))
-    assert found is not None and (found.context, found.namespace) == ("prod", "zoo")
+    recorded = find_context(read_journal(path))
+    assert recorded is not None and (recorded.context, recorded.namespace) == ("prod", "zoo")
     assert b"secret" not in path.read_bytes()
 
 
-def test_every_journal_that_is_begun_names_the_cluster_at_hand(tmp_path: Path) -> None:
+def test_new_journal_records_current_cluster_in_first_event(tmp_path: Path) -> None:
     with use_cluster(ConnectionFlags("prod"), PROD):
         journal = FileJournal(tmp_path / "act.jsonl")
     journal.append(JournalEvent(0, 1.0, "taint", "take node-1 out of service"))
     journal.append(JournalEvent(0, 2.0, "reply", "done"))
     first, second = read_journal(journal.path)
-    found = find_context([first])
-    assert found is not None and found.context == "prod" and find_context([second]) is None
+    recorded = find_context([first])
+    assert recorded is not None and recorded.context == "prod" and find_context([second]) is None
 
 
-async def test_journals_of_0_1_open_and_name_no_cluster(tmp_path: Path) -> None:
-    shutil.copytree(STORED, tmp_path / "runs")
+async def test_journals_from_0_1_open_without_cluster(tmp_path: Path) -> None:
+    shutil.copytree(STORED_JOURNALS_DIR, tmp_path / "runs")
     assert [build_report(read_journal(path)).status for path in iter_journals(tmp_path)] == ["done", "unattended"]
     (run,) = list_journaled_runs(tmp_path)
     assert (run.run_id, run.context, run.cordoned) == ("20261217-213859-b5c0", None, ("node-2",))
-    (still,) = (await seen(another_cluster(tmp_path / "other"), tmp_path, STAGING)).journaled_runs
-    assert still.connection_flags.format_zktui("where").startswith("zktui --context CONTEXT")
-    still.ended_marker.touch()
+    (listed_run,) = (await scan_leases(make_other_cluster(tmp_path / "other"), tmp_path, STAGING)).journaled_runs
+    assert listed_run.connection_flags.format_zktui("where").startswith("zktui --context CONTEXT")
+    listed_run.ended_marker.touch()
     assert list_journaled_runs(tmp_path) == ()

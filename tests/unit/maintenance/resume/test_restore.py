@@ -1,4 +1,4 @@
-"""A run survives SIGKILL: whatever it was at, what its Lease says is enough to go on, here or on another machine."""
+"""Tests that a run killed at any point can be resumed from its Lease, on the same machine or on another."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ import functools
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.schedules.runner import Faults
+from tests.unit.maintenance.schedules.runner import FaultProfile
 from tests.unit.maintenance.sim.cluster import NAMESPACE
-from tests.unit.maintenance.sim.killed_runs import QUICK, Relay, played, relay
+from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, make_kill_schedule, run_schedule
 from zktui.maintenance.model.run import STATE_ANNOTATION, Hold, HoldKind, NodeStep, PodStep, RunStatus
 from zktui.maintenance.resume.restore import IN_DOUBT_TIMEOUT
 from zktui.maintenance.state.effects import CordonNode, EvictPod
@@ -17,222 +17,232 @@ from zktui.maintenance.state.lease_payload import decode_record
 
 
 @functools.cache
-def unharmed() -> Relay:
-    """The run as it goes when nobody kills it."""
-    made = played(relay(0))
-    made.all_is_well()
-    return made
+def run_baseline() -> KillSchedule:
+    """Return the simulation of a run that is never killed."""
+    sim = run_schedule(make_kill_schedule(0))
+    sim.assert_completed()
+    return sim
 
 
-def every_input() -> list[int]:
-    return list(range(1, unharmed().inputs + 1))
+def list_kill_points() -> list[int]:
+    return list(range(1, run_baseline().input_count + 1))
 
 
-def changes() -> list[int]:
-    return unharmed().changed
+def list_change_points() -> list[int]:
+    return run_baseline().change_inputs
 
 
 @functools.cache
-def cramped() -> Relay:
-    """The same where no node has room: each member waits for the uncordon of its own, and is awaited after it."""
-    made = played(relay(0, spare=0))
-    made.all_is_well()
-    return made
+def run_baseline_without_spare() -> KillSchedule:
+    """Return the baseline without a spare node, in which each member rejoins only after its own node is uncordoned."""
+    sim = run_schedule(make_kill_schedule(0, spare_nodes=0))
+    sim.assert_completed()
+    return sim
 
 
-def test_the_runs_that_are_killed_pass_through_every_state() -> None:
-    """The two lists above are what they are meant to be: all steps are among them, and every change."""
-    seen = {step for made in (unharmed(), cramped()) for _, step, _ in made.steps}
-    assert seen >= set(NodeStep) - {NodeStep.LEFT_CORDONED, NodeStep.SKIPPED, NodeStep.STOPPED, NodeStep.VERIFIED}
-    members = set[PodStep]().union(*(steps for _, _, steps in unharmed().steps))
-    assert members >= {PodStep.PENDING, PodStep.EVICT, PodStep.TERMINATING, PodStep.SCHEDULED, PodStep.REJOINED}
-    assert len(changes()) == 8, "two cordons, two uncordons, four evictions"
+def test_baselines_cover_every_step_and_change() -> None:
+    """The kill points that the other tests use include every step and every change."""
+    node_steps = {step for sim in (run_baseline(), run_baseline_without_spare()) for _, step, _ in sim.steps}
+    assert node_steps >= set(NodeStep) - {NodeStep.LEFT_CORDONED, NodeStep.SKIPPED, NodeStep.STOPPED, NodeStep.VERIFIED}
+    pod_steps = set[PodStep]().union(*(steps for _, _, steps in run_baseline().steps))
+    assert pod_steps >= {PodStep.PENDING, PodStep.EVICT, PodStep.TERMINATING, PodStep.SCHEDULED, PodStep.REJOINED}
+    assert len(list_change_points()) == 8, "two cordons, two uncordons, four evictions"
 
 
-@pytest.mark.parametrize("share", range(10))
+@pytest.mark.parametrize("shard", range(10))
 @pytest.mark.slow
-def test_killed_after_any_input_it_is_resumed_here_and_nobody_goes_twice(share: int) -> None:
-    """What it had sent last arrives, and with the journal that is known."""
-    for kill_at in every_input()[share::10]:
-        played(relay(kill_at, here=True)).all_is_well()
+def test_run_killed_at_any_input_resumes_locally_without_double_eviction(shard: int) -> None:
+    """The last request arrives at the API server, and the journal shows that it was sent."""
+    for kill_at in list_kill_points()[shard::10]:
+        run_schedule(make_kill_schedule(kill_at, same_machine=True)).assert_completed()
 
 
-@pytest.mark.parametrize("here", [True, False], ids=["here", "elsewhere"])
+@pytest.mark.parametrize("local", [True, False], ids=["here", "elsewhere"])
 @pytest.mark.slow
-def test_killed_while_a_member_waits_and_comes_back(here: bool) -> None:
-    steps = [at for at, step, _ in cramped().steps if step in (NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN)]
-    assert len(steps) > 8
-    for kill_at in steps[::3]:
-        played(relay(kill_at, here=here, spare=0)).all_is_well()
+def test_run_killed_while_member_waits_for_uncordon_resumes(local: bool) -> None:
+    kill_points = [
+        at
+        for at, step, _ in run_baseline_without_spare().steps
+        if step in (NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN)
+    ]
+    assert len(kill_points) > 8
+    for kill_at in kill_points[::3]:
+        run_schedule(make_kill_schedule(kill_at, same_machine=local, spare_nodes=0)).assert_completed()
 
 
-@pytest.mark.parametrize("share", range(4))
-def test_killed_after_any_input_it_is_resumed_elsewhere_and_nobody_goes_twice(share: int) -> None:
-    """Of what it had sent only what the lease says is known, on a machine with other clocks."""
-    for kill_at in every_input()[share::12]:
-        played(relay(kill_at, here=False)).all_is_well()
+@pytest.mark.parametrize("shard", range(4))
+def test_run_killed_at_any_input_resumes_remotely_without_double_eviction(shard: int) -> None:
+    """The other machine has different clocks, and only the Lease shows what was sent."""
+    for kill_at in list_kill_points()[shard::12]:
+        run_schedule(make_kill_schedule(kill_at, same_machine=False)).assert_completed()
 
 
-@pytest.mark.parametrize("here", [True, False], ids=["here", "elsewhere"])
+@pytest.mark.parametrize("local", [True, False], ids=["here", "elsewhere"])
 @pytest.mark.parametrize("wire", ["lost", "late"])
 @pytest.mark.slow
-def test_killed_while_it_sends_any_change(wire: str, here: bool) -> None:
-    """The lease says what it was about to send; whether it was, and whether it will arrive yet, nobody knows."""
-    for kill_at in changes():
-        played(relay(kill_at, wire=wire, here=here)).all_is_well()
+def test_run_killed_while_sending_any_change_resumes(wire: str, local: bool) -> None:
+    """The Lease records the intended change, but not whether it was sent or may still arrive."""
+    for kill_at in list_change_points():
+        run_schedule(make_kill_schedule(kill_at, delivery=wire, same_machine=local)).assert_completed()
 
 
-def test_while_an_eviction_is_in_doubt_no_other_pod_goes() -> None:
-    member = next(at for at, _, steps in unharmed().steps if PodStep.EVICT in steps)
-    made = played(relay(member, wire="lost", here=False))
-    made.all_is_well()
-    heir = made.operators[-1]
-    sent = [(event.timestamp, event) for event in heir.journal if event.kind == "evict"]
+def test_no_pod_is_evicted_while_eviction_is_in_doubt() -> None:
+    kill_at = next(at for at, _, steps in run_baseline().steps if PodStep.EVICT in steps)
+    sim = run_schedule(make_kill_schedule(kill_at, delivery="lost", same_machine=False))
+    sim.assert_completed()
+    successor = sim.engines[-1]
+    sent = [(event.timestamp, event) for event in successor.journal if event.kind == "evict"]
     assert sent, "it was evicted after all, once"
-    killed_at = float(next(line for line in made.log if "is killed" in line).split()[0])
-    first = float(
-        next(line for line in made.log[made.log.index(_line(made, "taken up")) :] if " evict " in line).split()[0]
+    killed_at = float(next(line for line in sim.log if "is killed" in line).split()[0])
+    first_eviction_at = float(
+        next(line for line in sim.log[sim.log.index(_find_log_line(sim, "taken up")) :] if " evict " in line).split()[0]
     )
-    assert first - killed_at >= IN_DOUBT_TIMEOUT, "not before the API server must have given up on the first try"
+    assert first_eviction_at - killed_at >= IN_DOUBT_TIMEOUT, (
+        "not before the API server must have given up on the first try"
+    )
 
 
-def _line(made: Relay, text: str) -> str:
-    return next(line for line in made.log if text in line)
+def _find_log_line(sim: KillSchedule, text: str) -> str:
+    return next(line for line in sim.log if text in line)
 
 
-def test_with_the_journal_what_was_never_announced_needs_no_waiting() -> None:
-    """Killed between the lease's intent and the journal's line: the eviction was not sent, and that is known here."""
-    announced = next(at for at, _, steps in unharmed().steps if PodStep.EVICT in steps)
-    made = played(relay(announced - 1, here=True))
-    made.all_is_well()
-    assert made.now < unharmed().now + IN_DOUBT_TIMEOUT
+def test_local_resume_does_not_wait_for_unjournaled_eviction() -> None:
+    """The kill comes after the Lease's intent and before the journal entry, so the journal proves nothing was sent."""
+    journaled_at = next(at for at, _, steps in run_baseline().steps if PodStep.EVICT in steps)
+    sim = run_schedule(make_kill_schedule(journaled_at - 1, same_machine=True))
+    sim.assert_completed()
+    assert sim.now < run_baseline().now + IN_DOUBT_TIMEOUT
 
 
-@pytest.mark.parametrize("here", [True, False], ids=["here", "elsewhere"])
-def test_killed_in_hold_the_node_is_still_held(here: bool) -> None:
-    holding = next(at for at, step, _ in unharmed().steps if step is NodeStep.HOLD)
-    made = relay(holding, here=here, options=replace(QUICK, hold=Hold(HoldKind.SECONDS, 120.0)))
-    played(made).all_is_well()
-    held = float(_line(made, "is yours" if here else "taken up").split()[0])
-    uncordoned = float(_line(made, "uncordon node-1").split()[0])
-    # By a clock that may be minutes off nothing is told: the hold begins anew.
-    assert 118 <= uncordoned - held <= 125, "the hold goes on from when it began"
-
-
-@pytest.mark.slow
-def test_killed_twice_and_a_third_time() -> None:
-    """Each heir writes its own record, so that the next one can go on from there."""
-    most = 0
-    for kill_at in every_input()[5::9]:
-        made = played(relay(kill_at, here=False, deaths=3))
-        made.all_is_well()
-        most = max(most, sum(op.dead for op in made.operators))
-    assert most == 3, "no run was killed three times"
+@pytest.mark.parametrize("local", [True, False], ids=["here", "elsewhere"])
+def test_run_killed_during_hold_keeps_holding_node(local: bool) -> None:
+    kill_at = next(at for at, step, _ in run_baseline().steps if step is NodeStep.HOLD)
+    sim = make_kill_schedule(
+        kill_at, same_machine=local, options=replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 120.0))
+    )
+    run_schedule(sim).assert_completed()
+    hold_started_at = float(_find_log_line(sim, "is yours" if local else "taken up").split()[0])
+    uncordoned_at = float(_find_log_line(sim, "uncordon node-1").split()[0])
+    # Another machine's clock may be minutes off, so the hold restarts there.
+    assert 118 <= uncordoned_at - hold_started_at <= 125, "the hold goes on from when it began"
 
 
 @pytest.mark.slow
-def test_with_two_ensembles_in_two_namespaces_there_are_two_leases() -> None:
-    whole = played(relay(0, company=True))
-    whole.all_is_well()
-    assert set(whole.world.leases) == {"default", "other"}
-    for kill_at in range(3, whole.inputs, 11):
-        for here in (True, False):
-            played(relay(kill_at, here=here, company=True)).all_is_well()
-
-
-@pytest.mark.parametrize("share", range(4))
-@pytest.mark.slow
-def test_killed_in_bad_weather(share: int) -> None:
-    """Answers that are lost or refused before and after a death, on the lease as well: every promise holds."""
-    weather, ends = Faults(lose=0.12, refuse=0.08, unread=0.05, slow=0.05), set[str]()
-    for seed in range(share, 28, 4):
-        made = played(relay(10 + seed, here=seed % 2 == 0, seed=seed, faults=weather, deaths=2))
-        ends.add(made.operators[-1].state.run.status)
-        assert all(count == 1 for count in made.arrivals.values()), (seed, made.arrivals)
-    assert RunStatus.DONE in ends
+def test_run_survives_three_kills() -> None:
+    """Each successor writes its own record, from which the next one can resume."""
+    max_kills = 0
+    for kill_at in list_kill_points()[5::9]:
+        sim = run_schedule(make_kill_schedule(kill_at, same_machine=False, kill_count=3))
+        sim.assert_completed()
+        max_kills = max(max_kills, sum(op.dead for op in sim.engines))
+    assert max_kills == 3, "no run was killed three times"
 
 
 @pytest.mark.slow
-def test_two_operators_take_it_up_at_once_and_one_goes_on() -> None:
-    for kill_at in every_input()[6::6]:
-        made = played(relay(kill_at, here=False, takers=2))
-        if len(made.operators) < 3:
+def test_run_with_leases_in_two_namespaces_resumes() -> None:
+    baseline = run_schedule(make_kill_schedule(0, second_ensemble=True))
+    baseline.assert_completed()
+    assert set(baseline.world.leases) == {"default", "other"}
+    for kill_at in range(3, baseline.input_count, 11):
+        for local in (True, False):
+            run_schedule(make_kill_schedule(kill_at, same_machine=local, second_ensemble=True)).assert_completed()
+
+
+@pytest.mark.parametrize("shard", range(4))
+@pytest.mark.slow
+def test_run_killed_under_api_faults_keeps_invariants(shard: int) -> None:
+    """Replies are lost or rejected before and after each kill, including replies for the Lease."""
+    faults, statuses = FaultProfile(loss_rate=0.12, reject_rate=0.08, read_error_rate=0.05, slow_rate=0.05), set[str]()
+    for seed in range(shard, 28, 4):
+        sim = run_schedule(
+            make_kill_schedule(10 + seed, same_machine=seed % 2 == 0, seed=seed, faults=faults, kill_count=2)
+        )
+        statuses.add(sim.engines[-1].state.run.status)
+        assert all(count == 1 for count in sim.granted_evictions.values()), (seed, sim.granted_evictions)
+    assert RunStatus.DONE in statuses
+
+
+@pytest.mark.slow
+def test_only_one_of_two_concurrent_resumes_continues() -> None:
+    for kill_at in list_kill_points()[6::6]:
+        sim = run_schedule(make_kill_schedule(kill_at, same_machine=False, resumer_count=2))
+        if len(sim.engines) < 3:
             continue
-        ends = sorted(op.state.run.status for op in made.operators[1:])
-        assert ends == [RunStatus.DONE, RunStatus.FAILED], [op.state.run.message for op in made.operators]
-        loser = next(op for op in made.operators[1:] if op.state.run.status is RunStatus.FAILED)
+        statuses = sorted(op.state.run.status for op in sim.engines[1:])
+        assert statuses == [RunStatus.DONE, RunStatus.FAILED], [op.state.run.message for op in sim.engines]
+        loser = next(op for op in sim.engines[1:] if op.state.run.status is RunStatus.FAILED)
         sent = [e for e in loser.journal if e.kind in ("evict", "cordon", "uncordon") and e.text.startswith(e.kind)]
         assert not sent, "who has not the lease changes nothing"
         assert "lease" in loser.state.run.message
 
 
 @pytest.mark.parametrize("replaced", [False, True], ids=["deleted", "replaced"])
-def test_the_node_vanished_meanwhile(replaced: bool) -> None:
-    """Nothing to uncordon, and another node of that name is never touched."""
+def test_resume_succeeds_when_node_was_deleted_or_replaced(replaced: bool) -> None:
+    """There is nothing to uncordon, and a new node of the same name is never modified."""
     for step in (NodeStep.DRAIN, NodeStep.HOLD, NodeStep.UNCORDON):
-        at = next(at for at, found, _ in unharmed().steps if found is step)
-        made = relay(at)
+        at = next(at for at, node_step, _ in run_baseline().steps if node_step is step)
+        sim = make_kill_schedule(at)
 
-        def killed(operator: object, made: Relay = made) -> None:
-            Relay.kill(made, operator)  # pyright: ignore[reportArgumentType]  # as it is called
-            made.lose_node("node-1", replaced=replaced)
+        def kill_and_delete_node(operator: object, sim: KillSchedule = sim) -> None:
+            KillSchedule.kill(sim, operator)  # pyright: ignore[reportArgumentType]  # typed as object
+            sim.delete_node("node-1", replaced=replaced)
 
-        made.kill = killed
-        played(made)
-        heir = made.operators[-1]
-        assert heir.state.run.status is RunStatus.DONE, heir.state.run.message
-        assert not heir.state.run.cordoned
+        sim.kill = kill_and_delete_node
+        run_schedule(sim)
+        successor = sim.engines[-1]
+        assert successor.state.run.status is RunStatus.DONE, successor.state.run.message
+        assert not successor.state.run.cordoned
         if replaced:
-            assert made.world.nodes["node-1"].version == 99, "it was changed"
+            assert sim.world.nodes["node-1"].version == 99, "it was changed"
 
 
-def test_ended_instead_of_resumed_names_what_it_leaves_and_changes_nothing() -> None:
-    for kill_at in every_input()[4::5]:
-        made = played(relay(kill_at, ending=True))
-        if len(made.operators) < 2:
+def test_abandon_reports_cordoned_nodes_and_changes_nothing() -> None:
+    for kill_at in list_kill_points()[4::5]:
+        sim = run_schedule(make_kill_schedule(kill_at, abandoning=True))
+        if len(sim.engines) < 2:
             continue
-        heir = made.operators[-1]
-        assert heir.state.run.status is RunStatus.ABORTED, heir.state.run.message
-        left = {n.name for n in made.world.nodes.values() if n.unschedulable}
-        assert set(heir.state.run.cordoned) == left
-        assert all(name in heir.state.run.message for name in left)
-        lease = made.world.leases[NAMESPACE]
+        successor = sim.engines[-1]
+        assert successor.state.run.status is RunStatus.ABORTED, successor.state.run.message
+        cordoned = {n.name for n in sim.world.nodes.values() if n.unschedulable}
+        assert set(successor.state.run.cordoned) == cordoned
+        assert all(name in successor.state.run.message for name in cordoned)
+        lease = sim.world.leases[NAMESPACE]
         assert lease.holder == "" and decode_record(lease.annotations[STATE_ANNOTATION]).status is RunStatus.ABORTED
 
 
-def test_someone_uncordoned_it_meanwhile_and_cordoned_it_again() -> None:
-    """A cordon without our mark on it is not ours, and stays."""
-    holding = next(at for at, step, _ in unharmed().steps if step is NodeStep.HOLD)
-    made = relay(holding)
+def test_resume_leaves_node_recordoned_by_someone_else() -> None:
+    """A cordon without the run's annotation belongs to someone else and remains."""
+    kill_at = next(at for at, step, _ in run_baseline().steps if step is NodeStep.HOLD)
+    sim = make_kill_schedule(kill_at)
 
-    def killed(operator: object) -> None:
-        Relay.kill(made, operator)  # pyright: ignore[reportArgumentType]  # as it is called
-        node = made.world.nodes["node-1"]
+    def kill_and_recordon(operator: object) -> None:
+        KillSchedule.kill(sim, operator)  # pyright: ignore[reportArgumentType]  # typed as object
+        node = sim.world.nodes["node-1"]
         node.annotations.clear()
         node.version += 1
         node.cordoned_by_engine = False
 
-    made.kill = killed
-    played(made)
-    assert made.operators[-1].state.run.status is RunStatus.DONE
-    assert made.world.nodes["node-1"].unschedulable
-    assert not any(e.text == "uncordon node-1" for op in made.operators for e in op.journal)
+    sim.kill = kill_and_recordon
+    run_schedule(sim)
+    assert sim.engines[-1].state.run.status is RunStatus.DONE
+    assert sim.world.nodes["node-1"].unschedulable
+    assert not any(e.text == "uncordon node-1" for op in sim.engines for e in op.journal)
 
 
-def test_every_change_stands_in_the_lease_before_it_is_sent() -> None:
-    made = relay(0)
-    said: list[tuple[str, str]] = []
-    post = made.posted
+def test_every_change_is_recorded_in_lease_before_it_is_sent() -> None:
+    sim = make_kill_schedule(0)
+    intents: list[tuple[str, str]] = []
+    original_hook = sim.on_sent
 
-    def posted(operator: object, change: object) -> None:
-        post(operator, change)  # pyright: ignore[reportArgumentType]  # as it is called
+    def check_intent(operator: object, change: object) -> None:
+        original_hook(operator, change)  # pyright: ignore[reportArgumentType]  # typed as object
         if isinstance(change, EvictPod | CordonNode):
-            record = decode_record(made.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
+            record = decode_record(sim.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
             assert record.intent is not None
-            said.append(record.intent)
-            whom = change.pod.uid if isinstance(change, EvictPod) else change.node.name
-            assert record.intent[1] == whom
+            intents.append(record.intent)
+            target = change.pod.uid if isinstance(change, EvictPod) else change.node.name
+            assert record.intent[1] == target
 
-    made.posted = posted
-    played(made).all_is_well()
-    assert [what for what, _ in said] == ["cordon", "evict", "evict", "uncordon"] * 2
+    sim.on_sent = check_intent
+    run_schedule(sim).assert_completed()
+    assert [action for action, _ in intents] == ["cordon", "evict", "evict", "uncordon"] * 2

@@ -1,6 +1,7 @@
-"""What schedules have reached: steps with inputs, replies, gates, journal lines, ends. What is missing is told by name.
+"""Coverage of the random schedules: the inputs, replies, gates, transitions and final statuses that they reach.
 
-A generator that never brings a run into a state proves nothing about it.
+A generator that never brings a run into a state proves nothing about that state, so missing points are reported by
+name.
 """
 
 from __future__ import annotations
@@ -17,10 +18,10 @@ from zktui.maintenance.state.effects import CommandInput, CordonNode, EvictPod, 
 from zktui.maintenance.state.run_state import MachineState
 
 if TYPE_CHECKING:
-    from tests.unit.maintenance.schedules.operators import Operator
+    from tests.unit.maintenance.schedules.operators import SimEngine
 
-Reached = tuple[str, ...]
-WORKING = (
+CoveragePoint = tuple[str, ...]
+ACTIVE_STEPS = (
     NodeStep.ACQUIRE,
     NodeStep.CORDON,
     NodeStep.DRAIN,
@@ -29,97 +30,99 @@ WORKING = (
     NodeStep.UNCORDON,
     NodeStep.REJOIN,
 )
-"""Steps in which a run waits or works, so that anything may come in between."""
+"""The steps in which a run waits or works, so that any input can arrive."""
 
 
 @dataclass
-class Tally:
-    seen: Counter[Reached] = field(default_factory=Counter[Reached])
-    ends: Counter[RunStatus] = field(default_factory=Counter[RunStatus])
+class Coverage:
+    hits: Counter[CoveragePoint] = field(default_factory=Counter[CoveragePoint])
+    final_statuses: Counter[RunStatus] = field(default_factory=Counter[RunStatus])
 
-    def step(self, op: Operator, before: MachineState, event: Input) -> None:
-        """After each step of a machine."""
+    def record_step(self, engine: SimEngine, before: MachineState, event: Input) -> None:
+        """Record one step of a state machine."""
         node = before.run.node
-        at = node.step.value if node is not None else "over"
-        self.seen["input", at, _name(event)] += 1
+        step_name = node.step.value if node is not None else "over"
+        self.hits["input", step_name, _label_input(event)] += 1
         if isinstance(event, ReplyInput):
-            self._reply(event)
-        run = op.state.run
+            self._record_reply(event)
+        run = engine.state.run
         if run is not before.run:
-            self._steps(before, op.state)
+            self._record_transitions(before, engine.state)
         if run.status.has_ended and not before.run.status.has_ended:
-            self.ends[run.status] += 1
+            self.final_statuses[run.status] += 1
 
-    def _reply(self, replied: ReplyInput) -> None:
-        change, reply = replied.change, replied.reply
+    def _record_reply(self, event: ReplyInput) -> None:
+        change, reply = event.change, event.reply
         if isinstance(change, EvictPod):
-            self.seen["evicted", classify_reply(reply, 1).outcome.value] += 1  # pyright: ignore[reportArgumentType]  # as its change is
+            self.hits["evicted", classify_reply(reply, 1).outcome.value] += 1  # pyright: ignore[reportArgumentType]
         elif isinstance(change, CordonNode):
             verb = "cordoned" if change.unschedulable else "uncordoned"
-            told = str(reply.code) if isinstance(reply, Rejection) else _told(reply)
-            self.seen[verb, told] += 1
+            reply_label = str(reply.code) if isinstance(reply, Rejection) else _label_reply(reply)
+            self.hits[verb, reply_label] += 1
 
-    def _steps(self, before: MachineState, after: MachineState) -> None:
-        old = {n.name: n for n in before.run.nodes}
+    def _record_transitions(self, before: MachineState, after: MachineState) -> None:
+        old_nodes = {n.name: n for n in before.run.nodes}
         for node in after.run.nodes:
-            was = old.get(node.name)
-            if was is None or was is node:
+            old_node = old_nodes.get(node.name)
+            if old_node is None or old_node is node:
                 continue
-            if was.step is not node.step:
-                self.seen["node", was.step.value, node.step.value] += 1
-            steps = {p.pod.uid: p for p in was.pods}
+            if old_node.step is not node.step:
+                self.hits["node", old_node.step.value, node.step.value] += 1
+            old_pods = {p.pod.uid: p for p in old_node.pods}
             for pod in node.pods:
-                earlier = steps.get(pod.pod.uid)
-                if earlier is not None and earlier.step is not pod.step:
-                    self.seen["pod", earlier.step.value, pod.step.value] += 1
-                for gate in pod.gates if earlier is None or earlier.gates is not pod.gates else ():
-                    self.seen["gate", gate.name.value, gate.status.value] += 1
+                old_pod = old_pods.get(pod.pod.uid)
+                if old_pod is not None and old_pod.step is not pod.step:
+                    self.hits["pod", old_pod.step.value, pod.step.value] += 1
+                for gate in pod.gates if old_pod is None or old_pod.gates is not pod.gates else ():
+                    self.hits["gate", gate.name.value, gate.status.value] += 1
                     if gate.overridden:
-                        self.seen["overridden", gate.name.value] += 1
+                        self.hits["overridden", gate.name.value] += 1
 
-    def add(self, other: Tally) -> None:
-        self.seen.update(other.seen)
-        self.ends.update(other.ends)
+    def add(self, other: Coverage) -> None:
+        self.hits.update(other.hits)
+        self.final_statuses.update(other.final_statuses)
 
-    def missing(self) -> list[Reached]:
-        """What must be reached, and was not."""
-        return [wanted for wanted in required() if wanted not in self.seen]
+    def list_missing(self) -> list[CoveragePoint]:
+        """Return the required coverage points that were not reached."""
+        return [point for point in iter_required_points() if point not in self.hits]
 
 
-def _name(event: Input) -> str:
+def _label_input(event: Input) -> str:
     match event:
         case CommandInput(command):
             return command.kind.value
         case ReplyInput(change, reply):
-            return f"{type(change).__name__} {_told(reply)}"
+            return f"{type(change).__name__} {_label_reply(reply)}"
         case _:
             return type(event).__name__.lower()
 
 
-def _told(reply: Reply[Any]) -> str:
+def _label_reply(reply: Reply[Any]) -> str:
     return "done" if isinstance(reply, Success) else "refused" if isinstance(reply, Rejection) else "unanswered"
 
 
-def required() -> Iterable[Reached]:
-    """Every command and every kind of reading in every step that lasts; every reply, gate, step and end."""
-    for step in WORKING:
+def iter_required_points() -> Iterable[CoveragePoint]:
+    """Yield every command and kind of input in every active step, and every reply, gate status and transition."""
+    for step in ACTIVE_STEPS:
         for command in CommandKind:
             yield "input", step.value, command.value
         yield "input", step.value, "surveyed"
         yield "input", step.value, "unrecorded"
-        yield from (("input", step.value, f"UpdateLease {told}") for told in ("done", "refused", "unanswered"))
+        yield from (
+            ("input", step.value, f"UpdateLease {reply_label}") for reply_label in ("done", "refused", "unanswered")
+        )
     for outcome in EvictionOutcome:
         yield "evicted", outcome.value
-    for told in ("done", "unanswered", "403", "404", "409", "429", "500"):
-        yield "cordoned", told
-        yield "uncordoned", told
+    for reply_label in ("done", "unanswered", "403", "404", "409", "429", "500"):
+        yield "cordoned", reply_label
+        yield "uncordoned", reply_label
     for gate in GateName:
-        yield from (("gate", gate.value, standing.value) for standing in GateStatus)
+        yield from (("gate", gate.value, status.value) for status in GateStatus)
         yield "overridden", gate.value
-    yield from _transitions()
+    yield from _iter_transitions()
 
 
-def _transitions() -> Iterable[Reached]:
+def _iter_transitions() -> Iterable[CoveragePoint]:
     for old, new in (
         (NodeStep.PENDING, NodeStep.ACQUIRE),
         (NodeStep.ACQUIRE, NodeStep.CORDON),
@@ -135,10 +138,10 @@ def _transitions() -> Iterable[Reached]:
         (NodeStep.UNCORDON, NodeStep.REJOIN),
         (NodeStep.REJOIN, NodeStep.VERIFIED),
         (NodeStep.REJOIN, NodeStep.SKIPPED),
-        *((step, NodeStep.STOPPED) for step in WORKING),
+        *((step, NodeStep.STOPPED) for step in ACTIVE_STEPS),
     ):
         yield "node", old.value, new.value
-    for was, now in (
+    for old_pod_step, new_pod_step in (
         (PodStep.PENDING, PodStep.GATE),
         (PodStep.PENDING, PodStep.TERMINATING),
         (PodStep.PENDING, PodStep.SKIPPED),
@@ -156,4 +159,4 @@ def _transitions() -> Iterable[Reached]:
         (PodStep.SCHEDULED, PodStep.REJOINED),
         (PodStep.SCHEDULED, PodStep.DELETED),
     ):
-        yield "pod", was.value, now.value
+        yield "pod", old_pod_step.value, new_pod_step.value

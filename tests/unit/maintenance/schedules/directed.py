@@ -1,132 +1,146 @@
-"""Schedules that lead to what the others come by only at times: each way is laid out, the rest is its seed's."""
+"""Directed schedules, which reach states that random schedules rarely do.
+
+Each scripts one path, and its seed decides the rest.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from tests.unit.maintenance.schedules.faults import AUTOSCALER
-from tests.unit.maintenance.schedules.operators import Operator
-from tests.unit.maintenance.schedules.runner import QUICK, Schedule
-from tests.unit.maintenance.sim.cluster import World
+from tests.unit.maintenance.schedules.faults import AUTOSCALER_TAINT
+from tests.unit.maintenance.schedules.operators import SimEngine
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, Schedule
+from tests.unit.maintenance.sim.cluster import SimWorld
 from zktui.maintenance.engine.state_machine import step
 from zktui.maintenance.model.run import CommandKind, GateName, NodeStep, Options, PodStep
 from zktui.maintenance.state.effects import EvictPod, Input, SnapshotInput
 
 
 @dataclass
-class Directed(Schedule):
-    """Three members, quick options, and nothing that goes wrong but what is laid out."""
+class DirectedSchedule(Schedule):
+    """A schedule with three members, fast options and no faults except the scripted one."""
 
-    nodes: int = 1
-    varied: bool = True
-    crews: float = 0.0
-    struck: bool = field(default=False, init=False)
-    """It has happened."""
+    node_count: int = 1
+    randomized: bool = True
+    unknown_server_rate: float = 0.0
+    triggered: bool = field(default=False, init=False)
+    """Whether the scripted fault has been injected."""
 
-    def any_world(self) -> World:
-        return World(self.rng, 3, ordered=False, spare=1)
+    def make_world(self) -> SimWorld:
+        return SimWorld(self.rng, 3, ordered=False, spare_nodes=1)
 
-    def any_options(self) -> Options:
-        return QUICK
+    def make_options(self) -> Options:
+        return FAST_OPTIONS
 
 
 @dataclass
-class DiskFull(Directed):
-    """The journal can't be written any more while a member that had to wait is awaited."""
+class DiskFullInRejoin(DirectedSchedule):
+    """A schedule in which journal writes fail while the run waits for an unschedulable member to rejoin."""
 
-    def any_world(self) -> World:
-        return World(self.rng, 3, ordered=False, spare=0)
+    def make_world(self) -> SimWorld:
+        return SimWorld(self.rng, 3, ordered=False, spare_nodes=0)
 
-    def pick(self, count: int) -> list[str]:
+    def pick_nodes(self, count: int) -> list[str]:
         return [f"node-{self.rng.randrange(3) + 1}"]
 
-    def aimed(self) -> list[tuple[NodeStep, str]]:
+    def pick_targeted_faults(self) -> list[tuple[NodeStep, str]]:
         return [(NodeStep.REJOIN, "disk-full")]
 
 
 @dataclass
-class FullInHold(Directed):
-    """The journal can't be written any more while the node is the operator's, who takes a note."""
+class DiskFullInHold(DirectedSchedule):
+    """A schedule in which journal writes fail during the hold, and the user adds a note."""
 
-    def pick(self, count: int) -> list[str]:
+    def pick_nodes(self, count: int) -> list[str]:
         return [f"node-{self.rng.randrange(3) + 1}"]
 
-    def aimed(self) -> list[tuple[NodeStep, str]]:
+    def pick_targeted_faults(self) -> list[tuple[NodeStep, str]]:
         return [(NodeStep.HOLD, "disk-full"), (NodeStep.HOLD, "note")]
 
 
 @dataclass
-class NoRoom(Directed):
-    """Two members on one node, and once the first is gone no other node is Ready for a while: it stays Pending."""
+class NoCapacity(DirectedSchedule):
+    """A schedule with two members on one node, in which no other node is Ready for a while after the first eviction.
 
-    def any_world(self) -> World:
-        world = World(self.rng, 3, ordered=False, spare=1, apart=False)
-        for pod in world.members():
+    The evicted member's successor stays Pending during that time.
+    """
+
+    def make_world(self) -> SimWorld:
+        world = SimWorld(self.rng, 3, ordered=False, spare_nodes=1, anti_affinity=False)
+        for pod in world.list_members():
             pod.node = "node-2" if pod.name == "zk-2" else "node-1"
         return world
 
-    def pick(self, count: int) -> list[str]:
+    def pick_nodes(self, count: int) -> list[str]:
         return ["node-1"]
 
-    def deliver(self, operator: Operator, event: Input) -> None:
-        super().deliver(operator, event)
-        pods = [pod for node in operator.state.run.nodes for pod in node.pods if pod.member]
-        if not self.struck and any(pod.step is PodStep.TERMINATING for pod in pods):
-            self.struck = True
+    def deliver(self, engine: SimEngine, event: Input) -> None:
+        super().deliver(engine, event)
+        pods = [pod for node in engine.state.run.nodes for pod in node.pods if pod.member]
+        if not self.triggered and any(pod.step is PodStep.TERMINATING for pod in pods):
+            self.triggered = True
             others = [node for node in self.world.nodes.values() if node.name != "node-1"]
             for node in others:
                 node.ready = False
-                self.at(self.now + self.rng.uniform(10, 20), lambda node=node: setattr(node, "ready", True))
+                self.call_at(self.now + self.rng.uniform(10, 20), lambda node=node: setattr(node, "ready", True))
 
 
 @dataclass
-class TakenAway(Directed):
-    """An autoscaler takes the node at work; somebody resumes all the same, and types the word for it."""
+class AutoscalerTaint(DirectedSchedule):
+    """A schedule in which an autoscaler taints the current node, and the user resumes and overrides the gate."""
 
-    def pick(self, count: int) -> list[str]:
+    def pick_nodes(self, count: int) -> list[str]:
         return [f"node-{self.rng.randrange(3) + 1}"]
 
-    def deliver(self, operator: Operator, event: Input) -> None:
-        super().deliver(operator, event)
-        node = operator.state.run.node
-        if not self.struck and node is not None and node.step is NodeStep.DRAIN:
-            self.struck = True
-            self.world.nodes[node.name].taints = (AUTOSCALER,)
+    def deliver(self, engine: SimEngine, event: Input) -> None:
+        super().deliver(engine, event)
+        node = engine.state.run.node
+        if not self.triggered and node is not None and node.step is NodeStep.DRAIN:
+            self.triggered = True
+            self.world.nodes[node.name].taints = (AUTOSCALER_TAINT,)
             self.world.nodes[node.name].version += 1
-        found = operator.before_gate(GateName.ALONE)
-        if found is not None and self.struck and not operator.over:
-            typed = (found.uid, GateName.ALONE) in operator.state.overrides
-            if not typed:
-                operator.tell(CommandKind.OVERRIDE, gate=GateName.ALONE, confirmation=found.name)
+        blocked_pod = engine.find_blocked_pod(GateName.ALONE)
+        if blocked_pod is not None and self.triggered and not engine.is_finished:
+            overridden = (blocked_pod.uid, GateName.ALONE) in engine.state.overrides
+            if not overridden:
+                engine.send_command(CommandKind.OVERRIDE, gate=GateName.ALONE, confirmation=blocked_pod.name)
 
 
 @dataclass
-class StandsStill(Directed):
-    """Its process stands still with a reading that lets a member go; when it goes on, another one has fallen silent."""
+class ProcessSuspension(DirectedSchedule):
+    """A schedule that suspends the engine with a snapshot that allows an eviction, and meanwhile freezes another
+    member.
+    """
 
-    def pick(self, count: int) -> list[str]:
+    def pick_nodes(self, count: int) -> list[str]:
         return [f"node-{self.rng.randrange(3) + 1}"]
 
-    def deliver(self, operator: Operator, event: Input) -> None:
-        goes = self._goes(operator, event)
-        if not self.struck and goes:
-            self.struck = True
-            self.note("-- it stands still, and another member freezes")
-            operator.stopped_until = self.now + self.rng.uniform(2.5, 20)
-            others = [pod for pod in self.world.members() if pod.uid != goes]
+    def deliver(self, engine: SimEngine, event: Input) -> None:
+        evicted_uid = self._predict_eviction(engine, event)
+        if not self.triggered and evicted_uid:
+            self.triggered = True
+            self.write_log("-- it stands still, and another member freezes")
+            engine.suspended_until = self.now + self.rng.uniform(2.5, 20)
+            others = [pod for pod in self.world.list_members() if pod.uid != evicted_uid]
             self.world.freeze(self.rng.choice(others), 90)
-            operator.later(self.now, lambda: self.deliver(operator, event))
+            engine.call_in_process(self.now, lambda: self.deliver(engine, event))
         else:
-            super().deliver(operator, event)
+            super().deliver(engine, event)
 
-    def _goes(self, operator: Operator, event: Input) -> str:
-        """UID of the member whose eviction this input would have sent now; empty for none."""
-        if not isinstance(event, SnapshotInput) or operator.over:
+    def _predict_eviction(self, engine: SimEngine, event: Input) -> str:
+        """Return the UID of the member that this input would evict now, or "" if there is none."""
+        if not isinstance(event, SnapshotInput) or engine.is_finished:
             return ""
-        _, effects = step(operator.state, event, operator.clock)
+        _, effects = step(engine.state, event, engine.now)
         uids = {effect.pod.uid for effect in effects if isinstance(effect, EvictPod)}
-        return next((pod.uid for pod in self.world.members() if pod.uid in uids), "")
+        return next((pod.uid for pod in self.world.list_members() if pod.uid in uids), "")
 
 
-WAYS: tuple[Callable[[int], Directed], ...] = (DiskFull, FullInHold, NoRoom, TakenAway, StandsStill)
+DIRECTED_SCHEDULES: tuple[Callable[[int], DirectedSchedule], ...] = (
+    DiskFullInRejoin,
+    DiskFullInHold,
+    NoCapacity,
+    AutoscalerTaint,
+    ProcessSuspension,
+)

@@ -1,4 +1,4 @@
-"""What happens to a cluster, and to a run, at random moments of a schedule."""
+"""The faults and user commands that a schedule injects into the cluster and the run at random times."""
 
 from __future__ import annotations
 
@@ -6,424 +6,452 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from tests.unit.maintenance.schedules import takeover
-from tests.unit.maintenance.sim.cluster import World
+from tests.unit.maintenance.sim.cluster import SimWorld
 from tests.unit.maintenance.sim.controllers import SimNode
 from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.kube.objects import Taint
 from zktui.maintenance.model.run import Action, ActionKind, CommandKind, GateName, NodeStep, RunStatus
 
 if TYPE_CHECKING:
-    from tests.unit.maintenance.schedules.operators import Operator
+    from tests.unit.maintenance.schedules.operators import SimEngine
     from tests.unit.maintenance.schedules.runner import Schedule
 
-Mishap = Callable[["Schedule"], None]
-NO_OFFER = Action(ActionKind.ABORT, "", "nothing that zktui offers")
-AUTOSCALER = Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule")
-OTHER = Taint("example.com/under-repair", "NoSchedule")
+FaultAction = Callable[["Schedule"], None]
+UNOFFERED_ACTION = Action(ActionKind.ABORT, "", "nothing that zktui offers")
+AUTOSCALER_TAINT = Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule")
+UNRELATED_TAINT = Taint("example.com/under-repair", "NoSchedule")
 
 
-def _member(play: Schedule) -> tuple[World, SimPod] | None:
-    found = [(w, p) for w in play.worlds for p in w.members() if p.deleting is None and p.node]
-    return play.rng.choice(found) if found else None
+def _pick_member(schedule: Schedule) -> tuple[SimWorld, SimPod] | None:
+    candidates = [(w, p) for w in schedule.worlds for p in w.list_members() if p.deletion_timestamp is None and p.node]
+    return schedule.rng.choice(candidates) if candidates else None
 
 
-def _node(play: Schedule) -> SimNode | None:
-    nodes = play.world.nodes
-    return nodes[play.rng.choice(sorted(nodes))] if nodes else None
+def _pick_node(schedule: Schedule) -> SimNode | None:
+    nodes = schedule.world.nodes
+    return nodes[schedule.rng.choice(sorted(nodes))] if nodes else None
 
 
-def _operator(play: Schedule) -> Operator | None:
-    alive = [op for op in play.operators if not op.over]
-    return play.rng.choice(alive) if alive else None
+def _pick_engine(schedule: Schedule) -> SimEngine | None:
+    alive = [engine for engine in schedule.engines if not engine.is_finished]
+    return schedule.rng.choice(alive) if alive else None
 
 
 # -- members ----------------------------------------------------------------------------------------------------------
 
 
-def freeze(play: Schedule) -> None:
-    if (found := _member(play)) is not None:
-        found[0].freeze(found[1], play.rng.uniform(1, 15))
+def freeze_member(schedule: Schedule) -> None:
+    if (target := _pick_member(schedule)) is not None:
+        target[0].freeze(target[1], schedule.rng.uniform(1, 15))
 
 
-def freeze_leader(play: Schedule) -> None:
-    world = play.rng.choice(play.worlds)
+def freeze_leader(schedule: Schedule) -> None:
+    world = schedule.rng.choice(schedule.worlds)
     if world.leader in world.pods:
-        world.freeze(world.pods[world.leader], play.rng.uniform(1, 15))
+        world.freeze(world.pods[world.leader], schedule.rng.uniform(1, 15))
 
 
-def freeze_long(play: Schedule) -> None:
-    if (found := _member(play)) is not None:
-        found[0].freeze(found[1], play.rng.uniform(30, 90))
+def freeze_member_long(schedule: Schedule) -> None:
+    if (target := _pick_member(schedule)) is not None:
+        target[0].freeze(target[1], schedule.rng.uniform(30, 90))
 
 
-def crash(play: Schedule) -> None:
-    if (found := _member(play)) is not None:
-        found[0].crash(found[1], play.rng.uniform(1, 5))
+def crash_member(schedule: Schedule) -> None:
+    if (target := _pick_member(schedule)) is not None:
+        target[0].crash(target[1], schedule.rng.uniform(1, 5))
 
 
-def delete(play: Schedule) -> None:
-    """`kubectl delete pod`, by someone else."""
-    if (found := _member(play)) is not None:
-        found[0].delete(found[1])
+def delete_member(schedule: Schedule) -> None:
+    """Simulate an external `kubectl delete pod`."""
+    if (target := _pick_member(schedule)) is not None:
+        target[0].delete_pod(target[1])
 
 
-def evict(play: Schedule) -> None:
-    """`kubectl drain`, by someone else, as far as the budget lets it."""
-    if (found := _member(play)) is not None:
-        play.world.evict(play.world.pod(found[1]).key)
+def evict_member(schedule: Schedule) -> None:
+    """Simulate an external `kubectl drain`, as far as the PDB allows."""
+    if (target := _pick_member(schedule)) is not None:
+        schedule.world.evict(schedule.world.to_api_pod(target[1]).key)
 
 
-def never_up(play: Schedule) -> None:
-    """The next pod of this name never serves; perhaps a person mends that later."""
-    world = play.rng.choice(play.worlds)
-    name = f"{world.name}-{play.rng.randrange(world.replicas)}"
-    world.never_up.add(name)
+def break_next_start(schedule: Schedule) -> None:
+    """Make a member's next pod never serve. Half of the time, it is repaired later."""
+    world = schedule.rng.choice(schedule.worlds)
+    name = f"{world.name}-{schedule.rng.randrange(world.replicas)}"
+    world.never_starting.add(name)
 
-    def mend() -> None:
-        world.never_up.discard(name)
-        pod = world.named(name)
+    def repair() -> None:
+        world.never_starting.discard(name)
+        pod = world.find_pod(name)
         if pod is not None and pod.up_at == float("inf"):
             pod.up_at = world.now + 1
 
-    if play.rng.random() < 0.5:
-        play.at(play.now + play.rng.uniform(10, 30), mend)
+    if schedule.rng.random() < 0.5:
+        schedule.call_at(schedule.now + schedule.rng.uniform(10, 30), repair)
 
 
-def roll(play: Schedule) -> None:
-    """`kubectl rollout restart`, by someone else."""
-    play.rng.choice(play.worlds).revise()
+def restart_rollout(schedule: Schedule) -> None:
+    """Simulate an external `kubectl rollout restart`."""
+    schedule.rng.choice(schedule.worlds).change_template()
 
 
-def scale(play: Schedule) -> None:
-    """`kubectl scale`, by someone else, and back."""
-    world = play.rng.choice(play.worlds)
-    world.scaled = world.replicas - 1
-    play.at(play.now + play.rng.uniform(3, 12), lambda: setattr(world, "scaled", None))
+def scale_down(schedule: Schedule) -> None:
+    """Simulate an external `kubectl scale`, and revert it later."""
+    world = schedule.rng.choice(schedule.worlds)
+    world.scaled_replicas = world.replicas - 1
+    schedule.call_at(schedule.now + schedule.rng.uniform(3, 12), lambda: setattr(world, "scaled_replicas", None))
 
 
-# -- budgets ----------------------------------------------------------------------------------------------------------
+# -- PDBs -------------------------------------------------------------------------------------------------------------
 
 
-def budget(play: Schedule) -> None:
-    """Somebody edits it, and takes it back."""
-    world = play.rng.choice(play.worlds)
+def edit_budget(schedule: Schedule) -> None:
+    """Edit the PDB, and revert the edit later."""
+    world = schedule.rng.choice(schedule.worlds)
     before = world.max_unavailable
-    world.change_budget(play.rng.choice((0, 0, 2)))
-    play.at(play.now + play.rng.uniform(2, 20), lambda: world.change_budget(before))
+    world.change_budget(schedule.rng.choice((0, 0, 2)))
+    schedule.call_at(schedule.now + schedule.rng.uniform(2, 20), lambda: world.change_budget(before))
 
 
-def two_budgets(play: Schedule) -> None:
-    world = play.rng.choice(play.worlds)
-    before, world.budget_count = world.budget_count, play.rng.choice((0, 2))
-    play.at(play.now + play.rng.uniform(2, 20), lambda: setattr(world, "budget_count", before))
+def change_budget_count(schedule: Schedule) -> None:
+    world = schedule.rng.choice(schedule.worlds)
+    before, world.budget_count = world.budget_count, schedule.rng.choice((0, 2))
+    schedule.call_at(schedule.now + schedule.rng.uniform(2, 20), lambda: setattr(world, "budget_count", before))
 
 
-def web_budget(play: Schedule) -> None:
-    """The budget of the other pods on the nodes closes for a while, or for good."""
-    play.world.web_budget = 0
-    if play.rng.random() < 0.8:
-        play.at(play.now + play.rng.uniform(1, 30), lambda: setattr(play.world, "web_budget", 1))
+def block_web_budget(schedule: Schedule) -> None:
+    """Make the web pods' PDB allow no disruptions, temporarily or permanently."""
+    schedule.world.web_budget = 0
+    if schedule.rng.random() < 0.8:
+        schedule.call_at(schedule.now + schedule.rng.uniform(1, 30), lambda: setattr(schedule.world, "web_budget", 1))
 
 
-def groups(play: Schedule) -> None:
-    """Somebody tries hierarchical quorums, and takes them back."""
-    world = play.rng.choice(play.worlds)
-    world.groups = True
-    play.at(play.now + play.rng.uniform(2, 10), lambda: setattr(world, "groups", False))
+def enable_groups(schedule: Schedule) -> None:
+    """Enable hierarchical quorums, and disable them later."""
+    world = schedule.rng.choice(schedule.worlds)
+    world.has_groups = True
+    schedule.call_at(schedule.now + schedule.rng.uniform(2, 10), lambda: setattr(world, "has_groups", False))
 
 
-def stuck(play: Schedule) -> None:
-    """Pods that terminate take much longer than their grace, as with a kubelet that hangs."""
-    for pod in play.world.pods.values():
-        if pod.deleting is not None:
-            pod.gone_at += play.rng.uniform(20, 70)
+def delay_termination(schedule: Schedule) -> None:
+    """Keep a pod terminating long past its grace period, as a hung kubelet does."""
+    for pod in schedule.world.pods.values():
+        if pod.deletion_timestamp is not None:
+            pod.deleted_at += schedule.rng.uniform(20, 70)
             return
-    if play.now < play.horizon * 0.6:
-        play.at(play.now + 0.4, lambda: stuck(play))
+    if schedule.now < schedule.horizon * 0.6:
+        schedule.call_at(schedule.now + 0.4, lambda: delay_termination(schedule))
 
 
 # -- nodes ------------------------------------------------------------------------------------------------------------
 
 
-def not_ready(play: Schedule) -> None:
-    """A kubelet that is not heard of; mostly it comes back."""
-    node = _node(play)
+def mark_node_not_ready(schedule: Schedule) -> None:
+    """Make a node NotReady. It usually recovers."""
+    node = _pick_node(schedule)
     if node is not None:
         node.ready = False
-        if play.rng.random() < 0.7:
-            play.at(play.now + play.rng.uniform(2, 15), lambda: setattr(node, "ready", True))
+        if schedule.rng.random() < 0.7:
+            schedule.call_at(schedule.now + schedule.rng.uniform(2, 15), lambda: setattr(node, "ready", True))
 
 
-def node_gone(play: Schedule) -> None:
-    if (node := _node(play)) is not None:
-        play.lose_node(node.name, replaced=False)
+def delete_node(schedule: Schedule) -> None:
+    if (node := _pick_node(schedule)) is not None:
+        schedule.delete_node(node.name, replaced=False)
 
 
-def node_replaced(play: Schedule) -> None:
-    if (node := _node(play)) is not None:
-        play.lose_node(node.name, replaced=True)
+def replace_node(schedule: Schedule) -> None:
+    if (node := _pick_node(schedule)) is not None:
+        schedule.delete_node(node.name, replaced=True)
 
 
-def node_comes(play: Schedule) -> None:
-    name = f"node-{len(play.world.nodes) + 11}"
-    play.world.nodes.setdefault(name, SimNode(name, play.world.new_uid("node")))
+def add_node(schedule: Schedule) -> None:
+    name = f"node-{len(schedule.world.nodes) + 11}"
+    schedule.world.nodes.setdefault(name, SimNode(name, schedule.world.new_uid("node")))
 
 
-def cordon_other(play: Schedule) -> None:
-    """`kubectl cordon`, by someone else; one that comes right after an uncordon can't be told from the one before."""
-    node = _node(play)
-    if node is not None and not node.unschedulable and play.now - play.judge.bared.get(node.name, -99) >= 5:
+def cordon_externally(schedule: Schedule) -> None:
+    """Simulate an external `kubectl cordon`.
+
+    It is skipped right after an uncordon, where it would be indistinguishable from the previous cordon.
+    """
+    node = _pick_node(schedule)
+    if (
+        node is not None
+        and not node.unschedulable
+        and schedule.now - schedule.checker.uncordoned_at.get(node.name, -99) >= 5
+    ):
         node.unschedulable, node.cordoned_by_engine, node.version = True, False, node.version + 1
-        if play.rng.random() < 0.6:
-            play.at(play.now + play.rng.uniform(2, 15), lambda: _bare(play, node))
+        if schedule.rng.random() < 0.6:
+            schedule.call_at(schedule.now + schedule.rng.uniform(2, 15), lambda: _uncordon_node(schedule, node))
 
 
-def uncordon_ours(play: Schedule) -> None:
-    """`kubectl uncordon`, by someone else; it leaves annotations as they are."""
-    cordoned = [n for n in play.world.nodes.values() if n.unschedulable]
+def uncordon_externally(schedule: Schedule) -> None:
+    """Simulate an external `kubectl uncordon`, which leaves the annotations unchanged."""
+    cordoned = [n for n in schedule.world.nodes.values() if n.unschedulable]
     if cordoned:
-        _bare(play, play.rng.choice(cordoned))
+        _uncordon_node(schedule, schedule.rng.choice(cordoned))
 
 
-def _bare(play: Schedule, node: SimNode) -> None:
+def _uncordon_node(schedule: Schedule, node: SimNode) -> None:
     if node.unschedulable:
-        play.judge.bared[node.name] = play.now
+        schedule.checker.uncordoned_at[node.name] = schedule.now
         node.unschedulable = node.cordoned_by_engine = False
         node.version += 1
 
 
-def touch(play: Schedule) -> None:
-    """A label on a node: its resourceVersion moves on, and nothing else."""
-    if (node := _node(play)) is not None:
+def touch_node(schedule: Schedule) -> None:
+    """Change only a node's resourceVersion, as a new label does."""
+    if (node := _pick_node(schedule)) is not None:
         node.version += 1
 
 
-def taint(play: Schedule) -> None:
-    node = _node(play)
+def taint_node(schedule: Schedule) -> None:
+    node = _pick_node(schedule)
     if node is not None:
-        node.taints = (play.rng.choice((AUTOSCALER, OTHER)),)
+        node.taints = (schedule.rng.choice((AUTOSCALER_TAINT, UNRELATED_TAINT)),)
         node.version += 1
-        play.at(play.now + play.rng.uniform(2, 15), lambda: setattr(node, "taints", ()))
+        schedule.call_at(schedule.now + schedule.rng.uniform(2, 15), lambda: setattr(node, "taints", ()))
 
 
 # -- the run ----------------------------------------------------------------------------------------------------------
 
 
-def thief(play: Schedule) -> None:
-    play.steal()
+def steal_lease(schedule: Schedule) -> None:
+    schedule.steal_lease()
 
 
-def lease_gone(play: Schedule) -> None:
-    """`kubectl delete lease`."""
-    if play.world.leases:
-        namespace = play.rng.choice(sorted(play.world.leases))
-        play.judge.robbed[namespace] = play.now
-        del play.world.leases[namespace]
+def delete_lease(schedule: Schedule) -> None:
+    """Simulate `kubectl delete lease`."""
+    if schedule.world.leases:
+        namespace = schedule.rng.choice(sorted(schedule.world.leases))
+        schedule.checker.lease_stolen_at[namespace] = schedule.now
+        del schedule.world.leases[namespace]
 
 
-def clock(play: Schedule) -> None:
-    """A wall clock is set, back or forward: the servers' or an operator's."""
-    jump = play.rng.uniform(-100, 100) * play.rng.choice((1, 1, 100))
-    if play.rng.random() < 0.5 and (op := _operator(play)) is not None:
-        op.skew += jump
+def jump_clock(schedule: Schedule) -> None:
+    """Move the wall clock of the cluster or of an engine backward or forward."""
+    jump = schedule.rng.uniform(-100, 100) * schedule.rng.choice((1, 1, 100))
+    if schedule.rng.random() < 0.5 and (engine := _pick_engine(schedule)) is not None:
+        engine.skew += jump
     else:
-        play.world.wall_offset += jump
+        schedule.world.clock_offset += jump
 
 
-def stop_process(play: Schedule) -> None:
-    """SIGSTOP, and SIGCONT some time later."""
-    if (op := _operator(play)) is not None:
-        op.stopped_until = play.now + play.rng.choice((play.rng.uniform(0.5, 6), play.rng.uniform(6, 70)))
+def stop_process(schedule: Schedule) -> None:
+    """Simulate SIGSTOP, and SIGCONT some time later."""
+    if (engine := _pick_engine(schedule)) is not None:
+        engine.suspended_until = schedule.now + schedule.rng.choice(
+            (schedule.rng.uniform(0.5, 6), schedule.rng.uniform(6, 70))
+        )
 
 
-def kill(play: Schedule) -> None:
-    """SIGKILL."""
-    if (op := _operator(play)) is not None:
-        takeover.kill(play, op)
+def kill_process(schedule: Schedule) -> None:
+    """Simulate SIGKILL."""
+    if (engine := _pick_engine(schedule)) is not None:
+        takeover.kill_engine(schedule, engine)
 
 
-# -- what the operator says -------------------------------------------------------------------------------------------
+# -- user commands ----------------------------------------------------------------------------------------------------
 
 
-def pause(play: Schedule) -> None:
-    if (op := _operator(play)) is not None:
-        op.tell(CommandKind.PAUSE)
+def send_pause(schedule: Schedule) -> None:
+    if (engine := _pick_engine(schedule)) is not None:
+        engine.send_command(CommandKind.PAUSE)
 
 
-def abort(play: Schedule) -> None:
-    if (op := _operator(play)) is not None:
-        op.tell(CommandKind.ABORT)
+def send_abort(schedule: Schedule) -> None:
+    if (engine := _pick_engine(schedule)) is not None:
+        engine.send_command(CommandKind.ABORT)
 
 
-def skip(play: Schedule) -> None:
-    if (op := _operator(play)) is not None:
-        op.tell(CommandKind.SKIP)
+def send_skip(schedule: Schedule) -> None:
+    if (engine := _pick_engine(schedule)) is not None:
+        engine.send_command(CommandKind.SKIP)
 
 
-def leave_a_note(play: Schedule) -> None:
-    if (op := _operator(play)) is not None:
-        op.tell(CommandKind.NOTE, text=play.rng.choice(("fans replaced", "")))
-        assert op.state.closing or op.state.run.note in ("fans replaced", "")
+def send_note(schedule: Schedule) -> None:
+    if (engine := _pick_engine(schedule)) is not None:
+        engine.send_command(CommandKind.NOTE, text=schedule.rng.choice(("fans replaced", "")))
+        assert engine.state.closing or engine.state.run.note in ("fans replaced", "")
 
 
-def uncordon(play: Schedule) -> None:
-    """Any node, by its name, or by a wrong one; or the one that is held."""
-    op, node = _operator(play), _node(play)
-    if op is not None and node is not None:
-        typed = play.rng.choice((node.name, node.name, "", "node-99"))
-        op.tell(CommandKind.UNCORDON, node=play.rng.choice((node.name, node.name, "")), confirmation=typed)
+def send_uncordon(schedule: Schedule) -> None:
+    """Request the uncordon of the held node, or of a random node with a correct or wrong confirmation."""
+    engine, node = _pick_engine(schedule), _pick_node(schedule)
+    if engine is not None and node is not None:
+        confirmation = schedule.rng.choice((node.name, node.name, "", "node-99"))
+        engine.send_command(
+            CommandKind.UNCORDON, node=schedule.rng.choice((node.name, node.name, "")), confirmation=confirmation
+        )
 
 
-def resume(play: Schedule) -> None:
-    if (op := _operator(play)) is not None:
-        op.tell(CommandKind.RESUME)
+def send_resume(schedule: Schedule) -> None:
+    if (engine := _pick_engine(schedule)) is not None:
+        engine.send_command(CommandKind.RESUME)
 
 
-def act(play: Schedule) -> None:
-    """An action that is on offer is asked for, with the right word or a wrong one."""
-    op = _operator(play)
-    offers = op.offers() if op is not None else []
-    if op is None or not offers:
-        if play.now < play.horizon * 0.8:
-            play.at(play.now + play.rng.uniform(0.5, 2), lambda: act(play))
+def send_remediation(schedule: Schedule) -> None:
+    """Request an offered remediation with a correct or wrong confirmation."""
+    engine = _pick_engine(schedule)
+    offers = engine.list_remediations() if engine is not None else []
+    if engine is None or not offers:
+        if schedule.now < schedule.horizon * 0.8:
+            schedule.call_at(schedule.now + schedule.rng.uniform(0.5, 2), lambda: send_remediation(schedule))
         return
-    action = play.rng.choice(offers)
-    typed = play.rng.choice((action.confirmation, action.confirmation, "yes"))
-    before = op.state.requested_action
-    op.tell(CommandKind.REMEDIATE, action=action, confirmation=typed)
-    assert typed == action.confirmation or op.state.requested_action == before, (
-        f"{typed!r} was enough for: {action.text}"
+    action = schedule.rng.choice(offers)
+    confirmation = schedule.rng.choice((action.confirmation, action.confirmation, "yes"))
+    before = engine.state.requested_action
+    engine.send_command(CommandKind.REMEDIATE, action=action, confirmation=confirmation)
+    assert confirmation == action.confirmation or engine.state.requested_action == before, (
+        f"{confirmation!r} was enough for: {action.text}"
     )
 
 
-def override(play: Schedule) -> None:
-    """A word typed for one certain gate, once that is in the way: the right word or a wrong one."""
-    _override(play, play.rng.choice(list(GateName)))
+def send_override(schedule: Schedule) -> None:
+    """Override a random gate once it blocks a pod, with a correct or wrong confirmation."""
+    _override_when_blocked(schedule, schedule.rng.choice(list(GateName)))
 
 
-def _override(play: Schedule, wanted: GateName) -> None:
-    op = _operator(play)
-    found = op.before_gate(wanted) if op is not None else None
-    if op is None or found is None:
-        if play.now < play.horizon * 0.8:
-            play.at(play.now + play.rng.uniform(0.3, 1), lambda: _override(play, wanted))
+def _override_when_blocked(schedule: Schedule, gate_name: GateName) -> None:
+    engine = _pick_engine(schedule)
+    blocked_pod = engine.find_blocked_pod(gate_name) if engine is not None else None
+    if engine is None or blocked_pod is None:
+        if schedule.now < schedule.horizon * 0.8:
+            schedule.call_at(
+                schedule.now + schedule.rng.uniform(0.3, 1), lambda: _override_when_blocked(schedule, gate_name)
+            )
         return
-    typed = play.rng.choice((found.name, found.name, found.name, "yes", f"{found.name} ", ""))
-    before = op.state.overrides
-    op.tell(CommandKind.OVERRIDE, gate=wanted, confirmation=typed)
-    assert typed == found.name or op.state.overrides == before, f"{typed!r} opened the gate {wanted} of {found.name}"
+    confirmation = schedule.rng.choice(
+        (blocked_pod.name, blocked_pod.name, blocked_pod.name, "yes", f"{blocked_pod.name} ", "")
+    )
+    before = engine.state.overrides
+    engine.send_command(CommandKind.OVERRIDE, gate=gate_name, confirmation=confirmation)
+    assert confirmation == blocked_pod.name or engine.state.overrides == before, (
+        f"{confirmation!r} opened the gate {gate_name} of {blocked_pod.name}"
+    )
 
 
-def aim(play: Schedule, op: Operator) -> None:
-    """What was meant for a certain step happens there, now or while a change is on its way."""
-    node = op.state.run.node
-    for step, kind in play.aims if node is not None else ():
+def trigger_targeted_fault(schedule: Schedule, engine: SimEngine) -> None:
+    """Inject a fault that targets the engine's current step, either at once or while a change is in flight."""
+    node = engine.state.run.node
+    for step, kind in schedule.targeted_faults if node is not None else ():
         if node is not None and node.step is step:
-            play.aims.remove((step, kind))
-            play.at(play.now + play.rng.choice((0.0, play.rng.uniform(0, 0.3))), lambda k=kind: _hit(play, op, k))
+            schedule.targeted_faults.remove((step, kind))
+            schedule.call_at(
+                schedule.now + schedule.rng.choice((0.0, schedule.rng.uniform(0, 0.3))),
+                lambda k=kind: _inject_targeted_fault(schedule, engine, k),
+            )
             return
 
 
-def _hit(play: Schedule, op: Operator, kind: str) -> None:
-    if op.over:
+def _inject_targeted_fault(schedule: Schedule, engine: SimEngine, kind: str) -> None:
+    if engine.is_finished:
         return
-    play.note(f"-- {kind}, aimed")
+    schedule.write_log(f"-- {kind}, aimed")
     match kind:
         case "disk-full":
-            op.disk_full = True
+            engine.disk_full = True
         case "delete-successor":
-            _delete_successor(play, op)
+            _delete_successor(schedule, engine)
         case "override":
-            _type_anything(play, op)
+            _override_random_gate(schedule, engine)
         case "act":
-            op.tell(CommandKind.REMEDIATE, action=play.rng.choice([*op.offers(), NO_OFFER]), confirmation="yes")
+            engine.send_command(
+                CommandKind.REMEDIATE,
+                action=schedule.rng.choice([*engine.list_remediations(), UNOFFERED_ACTION]),
+                confirmation="yes",
+            )
         case "note":
-            op.tell(CommandKind.NOTE, text="fans replaced")
+            engine.send_command(CommandKind.NOTE, text="fans replaced")
         case "uncordon":
-            op.tell(CommandKind.UNCORDON)
+            engine.send_command(CommandKind.UNCORDON)
         case _:
-            op.tell(CommandKind(kind))
+            engine.send_command(CommandKind(kind))
 
 
-def _delete_successor(play: Schedule, op: Operator) -> None:
-    uids = {p.successor.uid for n in op.state.run.nodes for p in n.pods if p.successor is not None}
-    for pod in [p for uid in sorted(uids) if (p := play.world.pods.get(uid)) is not None and p.node]:
-        play.world.of(pod).delete(pod)
+def _delete_successor(schedule: Schedule, engine: SimEngine) -> None:
+    uids = {p.successor.uid for n in engine.state.run.nodes for p in n.pods if p.successor is not None}
+    for pod in [p for uid in sorted(uids) if (p := schedule.world.pods.get(uid)) is not None and p.node]:
+        schedule.world.get_owner_world(pod).delete_pod(pod)
         return
 
 
-def _type_anything(play: Schedule, op: Operator) -> None:
-    """A word for a gate that is in the way; where there is none, for any gate."""
-    gate = play.rng.choice(list(GateName))
-    found = op.before_gate(gate)
-    op.tell(CommandKind.OVERRIDE, gate=gate, confirmation=found.name if found else f"zk-{play.rng.randrange(3)}")
+def _override_random_gate(schedule: Schedule, engine: SimEngine) -> None:
+    """Send an override for a random gate, confirmed with the pod that it blocks or else with a random member."""
+    gate = schedule.rng.choice(list(GateName))
+    blocked_pod = engine.find_blocked_pod(gate)
+    engine.send_command(
+        CommandKind.OVERRIDE,
+        gate=gate,
+        confirmation=blocked_pod.name if blocked_pod else f"zk-{schedule.rng.randrange(3)}",
+    )
 
 
-def attend(play: Schedule, op: Operator) -> None:
-    """Somebody sits there: resumes what has paused, and uncordons what is held, after a while."""
-    run, node = op.state.run, op.state.run.node
-    if run.status is RunStatus.PAUSED and not op.attended:
-        op.attended = True
-        wait = play.rng.uniform(0.1, 8)
+def simulate_user(schedule: Schedule, engine: SimEngine) -> None:
+    """Act as the user: after a delay, resume a paused run or uncordon a held node."""
+    run, node = engine.state.run, engine.state.run.node
+    if run.status is RunStatus.PAUSED and not engine.resume_pending:
+        engine.resume_pending = True
+        delay = schedule.rng.uniform(0.1, 8)
 
         def resume() -> None:
-            op.attended = False
-            op.tell(CommandKind.RESUME)
+            engine.resume_pending = False
+            engine.send_command(CommandKind.RESUME)
 
-        op.later(play.now + wait, resume)
-    elif node is not None and node.step is NodeStep.HOLD and node.name not in op.released:
-        op.released.add(node.name)
+        engine.call_in_process(schedule.now + delay, resume)
+    elif node is not None and node.step is NodeStep.HOLD and node.name not in engine.pending_uncordons:
+        engine.pending_uncordons.add(node.name)
 
-        def give_back() -> None:
-            op.released.discard(node.name)
-            op.tell(CommandKind.UNCORDON)
+        def uncordon() -> None:
+            engine.pending_uncordons.discard(node.name)
+            engine.send_command(CommandKind.UNCORDON)
 
-        op.later(play.now + play.rng.uniform(0.5, 6), give_back)
+        engine.call_in_process(schedule.now + schedule.rng.uniform(0.5, 6), uncordon)
 
 
-MEMBERS: dict[str, Mishap] = {
-    "freeze": freeze,
+MEMBER_FAULTS: dict[str, FaultAction] = {
+    "freeze": freeze_member,
     "freeze-leader": freeze_leader,
-    "freeze-long": freeze_long,
-    "crash": crash,
-    "delete": delete,
-    "evict": evict,
-    "never-up": never_up,
-    "roll": roll,
-    "scale": scale,
-    "budget": budget,
-    "two-budgets": two_budgets,
-    "web-budget": web_budget,
-    "groups": groups,
-    "stuck": stuck,
+    "freeze-long": freeze_member_long,
+    "crash": crash_member,
+    "delete": delete_member,
+    "evict": evict_member,
+    "never-up": break_next_start,
+    "roll": restart_rollout,
+    "scale": scale_down,
+    "budget": edit_budget,
+    "two-budgets": change_budget_count,
+    "web-budget": block_web_budget,
+    "groups": enable_groups,
+    "stuck": delay_termination,
 }
-NODES: dict[str, Mishap] = {
-    "not-ready": not_ready,
-    "node-gone": node_gone,
-    "node-replaced": node_replaced,
-    "node-comes": node_comes,
-    "cordon-other": cordon_other,
-    "uncordon-ours": uncordon_ours,
-    "touch": touch,
-    "taint": taint,
+NODE_FAULTS: dict[str, FaultAction] = {
+    "not-ready": mark_node_not_ready,
+    "node-gone": delete_node,
+    "node-replaced": replace_node,
+    "node-comes": add_node,
+    "cordon-other": cordon_externally,
+    "uncordon-ours": uncordon_externally,
+    "touch": touch_node,
+    "taint": taint_node,
 }
-RUNS: dict[str, Mishap] = {
-    "thief": thief,
-    "lease-gone": lease_gone,
-    "clock": clock,
+RUN_FAULTS: dict[str, FaultAction] = {
+    "thief": steal_lease,
+    "lease-gone": delete_lease,
+    "clock": jump_clock,
     "stop-process": stop_process,
-    "kill": kill,
+    "kill": kill_process,
 }
-COMMANDS: dict[str, Mishap] = {
-    "pause": pause,
-    "resume": resume,
-    "abort": abort,
-    "skip": skip,
-    "note": leave_a_note,
-    "uncordon": uncordon,
-    "override": override,
-    "act": act,
+USER_COMMANDS: dict[str, FaultAction] = {
+    "pause": send_pause,
+    "resume": send_resume,
+    "abort": send_abort,
+    "skip": send_skip,
+    "note": send_note,
+    "uncordon": send_uncordon,
+    "override": send_override,
+    "act": send_remediation,
 }
-AIMED = (*(kind.value for kind in CommandKind), "override", "override", "disk-full", "delete-successor")
-"""What may be aimed at a step."""
-MISHAPS: dict[str, Mishap] = {**MEMBERS, **NODES, **RUNS, **COMMANDS}
+TARGETED_KINDS = (*(kind.value for kind in CommandKind), "override", "override", "disk-full", "delete-successor")
+"""The kinds of fault that can target a step."""
+FAULT_ACTIONS: dict[str, FaultAction] = {**MEMBER_FAULTS, **NODE_FAULTS, **RUN_FAULTS, **USER_COMMANDS}

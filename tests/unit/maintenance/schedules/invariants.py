@@ -1,6 +1,6 @@
-"""The promises of a run, judged from outside: by what the simulated cluster really was, not by what the machine says.
+"""The invariants of a run, checked against the true state of the simulated cluster instead of the engine's own view.
 
-A broken one raises AssertionError with what was promised.
+A violation raises an AssertionError that describes it.
 """
 
 from __future__ import annotations
@@ -9,8 +9,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from tests.unit.maintenance.schedules.unknown_server_invariants import CrewJudge
-from tests.unit.maintenance.sim.cluster import TICK, World
+from tests.unit.maintenance.schedules.unknown_server_invariants import UnknownServerChecker
+from tests.unit.maintenance.sim.cluster import TICK, SimWorld
 from tests.unit.maintenance.sim.controllers import SimNode
 from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
@@ -41,156 +41,174 @@ from zktui.maintenance.state.effects import (
     UpdateLease,
 )
 from zktui.maintenance.state.lease import MAX_RENEWAL_AGE
-from zktui.maintenance.state.lease_payload import LeaseRecord as Kept
-from zktui.maintenance.state.lease_payload import decode_record
+from zktui.maintenance.state.lease_payload import LeaseRecord, decode_record
 from zktui.maintenance.state.run_state import MachineState
 
 if TYPE_CHECKING:
-    from tests.unit.maintenance.schedules.operators import Operator
+    from tests.unit.maintenance.schedules.operators import SimEngine
 
-WINDOW = EVIDENCE_MAX_AGE + 2 * TICK
-"""Seconds: what was true within them before a decision may have been seen; the world moves in ticks."""
-LEASE = (CreateLease, UpdateLease)
-AWAY_WORDS = "Not back yet"
+EVIDENCE_WINDOW = EVIDENCE_MAX_AGE + 2 * TICK
+"""The seconds before a decision in which a state may have been observed, with a margin for the world's ticks."""
+LEASE_CHANGES = (CreateLease, UpdateLease)
+NOT_REJOINED_MARKER = "Not back yet"
 
 
 @dataclass
-class Orders:
-    """What the operator was told by persons, and what it may do because of it."""
+class UserCommands:
+    """The commands that the user gave to a run, which determine what it may do."""
 
     paused: bool = False
     aborted: bool = False
-    words: set[tuple[str, GateName]] = field(default_factory=set[tuple[str, GateName]])
-    """(pod's name, gate) that were typed right."""
-    nodes: set[str] = field(default_factory=set[str])
-    """Nodes that a person has told it to uncordon."""
+    overrides: set[tuple[str, GateName]] = field(default_factory=set[tuple[str, GateName]])
+    """The confirmation and the gate of each override. A correct confirmation is the pod's name."""
+    uncordon_requests: set[str] = field(default_factory=set[str])
+    """The nodes that the user asked to uncordon."""
 
 
 @dataclass
-class Judge:
-    """Watches every operator in one world."""
+class InvariantChecker:
+    """Checks the invariants for every engine in one world."""
 
-    world: World
-    orders: dict[str, Orders] = field(default_factory=dict[str, Orders])
-    """By run."""
+    world: SimWorld
+    commands: dict[str, UserCommands] = field(default_factory=dict[str, UserCommands])
+    """The user's commands, by run ID."""
     granted: set[str] = field(default_factory=set[str])
-    """UIDs whose eviction was answered with 201."""
-    unread: dict[tuple[str, str], float] = field(default_factory=dict[tuple[str, str], float])
-    """(run, UID) to when its eviction was left unanswered, until a later reading."""
-    moved: dict[tuple[str, str], dict[str, str]] = field(default_factory=dict[tuple[str, str], dict[str, str]])
-    """(run, StatefulSet) to {name: UID} of the members that this run has evicted."""
+    """The UIDs of the pods whose eviction was answered with 201."""
+    unresolved_evictions: dict[tuple[str, str], float] = field(default_factory=dict[tuple[str, str], float])
+    """When an eviction ended with an unknown outcome, by run ID and pod UID. A later snapshot removes the entry."""
+    evicted_members: dict[tuple[str, str], dict[str, str]] = field(
+        default_factory=dict[tuple[str, str], dict[str, str]]
+    )
+    """The UID of each evicted member by name, keyed by run ID and StatefulSet."""
     cordons: dict[str, str] = field(default_factory=dict[str, str])
-    """Node UID to the run whose cordon it has."""
-    bared: dict[str, float] = field(default_factory=dict[str, float])
-    """Node to when a person uncordoned it last."""
-    robbed: dict[str, float] = field(default_factory=dict[str, float])
-    """Namespace to when its lease was taken by force."""
-    seen: dict[tuple[str, str], tuple[float, bool]] = field(default_factory=dict[tuple[str, str], tuple[float, bool]])
-    """(run, node) to (when asked, whether it was cordoned with the UID of the plan) as last read."""
-    touched: dict[tuple[str, str], float] = field(default_factory=dict[tuple[str, str], float])
-    """(run, node) to when the last cordon or uncordon of it was answered, or left unanswered."""
-    doubtful: set[tuple[str, str]] = field(default_factory=set[tuple[str, str]])
-    """(run, node) with a cordon or uncordon that was left without a certain answer: it may arrive later than others."""
-    died: list[Operator] = field(default_factory=list["Operator"])
-    """Those whose process was killed: what they have sent may still arrive."""
-    on_step: Callable[[Operator, MachineState, Input], None] = lambda op, before, event: None
+    """The ID of the run that cordoned each node, by node UID."""
+    uncordoned_at: dict[str, float] = field(default_factory=dict[str, float])
+    """When each node was last uncordoned externally."""
+    lease_stolen_at: dict[str, float] = field(default_factory=dict[str, float])
+    """When the Lease of each namespace was taken by force."""
+    node_observations: dict[tuple[str, str], tuple[float, bool]] = field(
+        default_factory=dict[tuple[str, str], tuple[float, bool]]
+    )
+    """The request time of a node's last read, and whether it was cordoned and had the planned UID, by run ID and
+    node.
+    """
+    cordon_replied_at: dict[tuple[str, str], float] = field(default_factory=dict[tuple[str, str], float])
+    """When the last cordon or uncordon was answered or timed out, by run ID and node."""
+    uncertain_cordons: set[tuple[str, str]] = field(default_factory=set[tuple[str, str]])
+    """The run ID and node of each cordon or uncordon with an unknown outcome, which may arrive after later requests."""
+    killed_engines: list[SimEngine] = field(default_factory=list["SimEngine"])
+    """The engines that were killed. Their requests may still arrive."""
+    on_step: Callable[[SimEngine, MachineState, Input], None] = lambda engine, before, event: None
 
     def __post_init__(self) -> None:
-        self.crews = CrewJudge(self.world, WINDOW)
+        self.unknown_servers = UnknownServerChecker(self.world, EVIDENCE_WINDOW)
 
     @property
     def now(self) -> float:
         return self.world.now
 
-    def told(self, op: Operator) -> Orders:
-        return self.orders.setdefault(op.run_id, Orders())
+    def get_commands(self, engine: SimEngine) -> UserCommands:
+        return self.commands.setdefault(engine.run_id, UserCommands())
 
     # -- inputs --
 
-    def stepped(self, op: Operator, before: MachineState, event: Input) -> None:
-        """After each step of the machine."""
+    def check_step(self, engine: SimEngine, before: MachineState, event: Input) -> None:
+        """Check the invariants after one step of the state machine."""
         match event:
             case CommandInput(command):
-                self._commanded(op, before, command)
+                self._check_command(engine, before, command)
             case SnapshotInput():
-                self._read(op, event)
+                self._record_snapshot(engine, event)
             case ReplyInput() | StartInput() | JournalFailureInput() | _:
                 pass
-        run = op.state.run
-        flying = op.state.pending_effect is not None and not isinstance(
-            op.state.pending_effect, ReadSnapshot | CreateLease | UpdateLease
+        run = engine.state.run
+        in_flight = engine.state.pending_effect is not None and not isinstance(
+            engine.state.pending_effect, ReadSnapshot | CreateLease | UpdateLease
         )
-        assert bool(run.in_flight) == flying, f"in flight is {run.in_flight!r}, under way is {op.state.pending_effect}"
-        self.on_step(op, before, event)
+        assert bool(run.in_flight) == in_flight, (
+            f"in flight is {run.in_flight!r}, under way is {engine.state.pending_effect}"
+        )
+        self.on_step(engine, before, event)
 
-    def _commanded(self, op: Operator, before: MachineState, command: RunCommand) -> None:
-        run, told = op.state.run, self.told(op)
-        going = before.closing is None and not before.run.status.has_ended
+    def _check_command(self, engine: SimEngine, before: MachineState, command: RunCommand) -> None:
+        run, commands = engine.state.run, self.get_commands(engine)
+        active = before.closing is None and not before.run.status.has_ended
         match command.kind:
             case CommandKind.PAUSE:
-                told.paused = told.paused or going
-                stopped = run.status is not RunStatus.RUNNING or run.pausing or op.state.closing is not None
+                commands.paused = commands.paused or active
+                stopped = run.status is not RunStatus.RUNNING or run.pausing or engine.state.closing is not None
                 assert stopped, "a pause was not acknowledged at once"
             case CommandKind.RESUME:
-                told.paused = False
+                commands.paused = False
             case CommandKind.ABORT:
-                told.aborted = told.aborted or going
-                assert run.aborting or op.state.closing or run.status.has_ended, "an abort was not acknowledged at once"
+                commands.aborted = commands.aborted or active
+                assert run.aborting or engine.state.closing or run.status.has_ended, (
+                    "an abort was not acknowledged at once"
+                )
             case CommandKind.OVERRIDE if command.gate is not None:
-                told.words.add((command.confirmation, command.gate))
+                commands.overrides.add((command.confirmation, command.gate))
             case CommandKind.UNCORDON if command.node and command.confirmation == command.node:
-                told.nodes.add(command.node)
+                commands.uncordon_requests.add(command.node)
             case _:
                 pass
 
-    def _read(self, op: Operator, event: SnapshotInput) -> None:
-        facts = event.snapshot
-        for key, since in list(self.unread.items()):
-            listed = [*facts.pods.values(), *facts.pods_by_node.values()]
-            if key[0] == op.run_id and any(r.value is not None and r.at >= since + op.base for r in listed):
-                del self.unread[key]
-        if op.state.closing is not None:
-            return  # its last words are said: it only looks whether a lease is still to be released
-        planned = {node.name: node.uid for node in op.state.run.nodes}
-        readings = {**{n.name: (facts.nodes.at, n) for n in facts.nodes.value or ()}}
-        for name, reading in facts.target_nodes.items():
-            if reading.absent:
-                self.seen[op.run_id, name] = (reading.at - op.base, False)
-            elif reading.value is not None:
-                readings[name] = (reading.at, reading.value)
-        for name, (at, node) in readings.items():
-            self.seen[op.run_id, name] = (at - op.base, node.unschedulable and node.uid == planned.get(name))
+    def _record_snapshot(self, engine: SimEngine, event: SnapshotInput) -> None:
+        snapshot = event.snapshot
+        for key, since in list(self.unresolved_evictions.items()):
+            pod_lists = [*snapshot.pods.values(), *snapshot.pods_by_node.values()]
+            if key[0] == engine.run_id and any(
+                r.value is not None and r.at >= since + engine.clock_offset for r in pod_lists
+            ):
+                del self.unresolved_evictions[key]
+        if engine.state.closing is not None:
+            return  # the final message is written; the run only checks for a Lease to release
+        planned_uids = {node.name: node.uid for node in engine.state.run.nodes}
+        observed_nodes = {**{n.name: (snapshot.nodes.at, n) for n in snapshot.nodes.value or ()}}
+        for name, observation in snapshot.target_nodes.items():
+            if observation.absent:
+                self.node_observations[engine.run_id, name] = (observation.at - engine.clock_offset, False)
+            elif observation.value is not None:
+                observed_nodes[name] = (observation.at, observation.value)
+        for name, (at, node) in observed_nodes.items():
+            self.node_observations[engine.run_id, name] = (
+                at - engine.clock_offset,
+                node.unschedulable and node.uid == planned_uids.get(name),
+            )
 
-    def orphaned(self, dead: Operator, record: Kept | None) -> None:
-        """A killed run that nobody can take up: what it has cordoned is named by the node itself, or in its lease."""
-        for name in self.left_by(dead.run_id):
+    def check_orphaned(self, dead: SimEngine, record: LeaseRecord | None) -> None:
+        """Assert that a killed run that cannot be resumed is on record for each of its cordons, on the node or in its
+        Lease.
+        """
+        for name in self.get_cordoned_nodes(dead.run_id):
             node = self.world.nodes[name]
-            named = record is not None and any(n.name == name and n.cordoned_by_us for n in record.nodes)
-            assert node.annotations.get(RUN_ANNOTATION) == dead.run_id or named, f"{name} stays cordoned unnamed"
+            in_record = record is not None and any(n.name == name and n.cordoned_by_us for n in record.nodes)
+            assert node.annotations.get(RUN_ANNOTATION) == dead.run_id or in_record, f"{name} stays cordoned unnamed"
 
-    def taken_up(self, heir: Operator) -> None:
-        """A person has taken the run up: what was told to the one before is over."""
-        told = self.told(heir)
-        told.paused = told.aborted = False
+    def on_resumed(self, successor: SimEngine) -> None:
+        """Clear the pause and the abort that were sent to the previous engine."""
+        commands = self.get_commands(successor)
+        commands.paused = commands.aborted = False
 
-    def left_by(self, run_id: str) -> set[str]:
-        return {n.name for n in self.world.nodes.values() if self.cordoned_by(n) == run_id}
+    def get_cordoned_nodes(self, run_id: str) -> set[str]:
+        return {n.name for n in self.world.nodes.values() if self.get_cordon_run_id(n) == run_id}
 
-    def goes_on(self, op: Operator) -> None:
-        """After everything that a step has asked for was begun: something must follow."""
-        state = op.state
-        if op.over:
+    def check_liveness(self, engine: SimEngine) -> None:
+        """Assert that the engine has a pending effect or a timer once the effects of a step have been started."""
+        state = engine.state
+        if engine.is_finished:
             return
-        assert state.pending_effect is not None or op.awake is not None, f"nothing follows: {state.run.message}"
-        assert isinstance(state.pending_effect, ReadSnapshot) or state.pending_effect is op.sent, (
+        assert state.pending_effect is not None or engine.timer_token is not None, (
+            f"nothing follows: {state.run.message}"
+        )
+        assert isinstance(state.pending_effect, ReadSnapshot) or state.pending_effect is engine.pending_change, (
             "a change is under way that was not sent"
         )
 
     # -- changes --
 
-    def before(self, op: Operator, change: Change, record: AppendEvent | None) -> None:
-        """What may never be sent."""
-        assert op.sent is None, f"{change} while {op.sent} is not answered"
+    def check_change(self, engine: SimEngine, change: Change, record: AppendEvent | None) -> None:
+        """Assert that the engine is allowed to send the change."""
+        assert engine.pending_change is None, f"{change} while {engine.pending_change} is not answered"
         assert record is not None, f"{change} was not in the journal before"
         event = record.event
         if isinstance(change, EvictPod):
@@ -198,186 +216,215 @@ class Judge:
         elif isinstance(change, CordonNode):
             kind = "cordon" if change.unschedulable else "uncordon"
             assert (event.kind, event.data["node"], event.data["uid"]) == (kind, change.node.name, change.node.uid)
-        if isinstance(change, LEASE):
+        if isinstance(change, LEASE_CHANGES):
             return
-        self._may_change(op, change)
+        self._check_preconditions(engine, change)
         if isinstance(change, EvictPod):
-            self._may_evict(op, change)
+            self._check_eviction(engine, change)
         elif isinstance(change, CordonNode) and change.unschedulable:
-            self._may_cordon(op, change)
+            self._check_cordon(engine, change)
         elif isinstance(change, CordonNode):
-            self._may_uncordon(op, change)
+            self._check_uncordon(engine, change)
 
-    def _may_change(self, op: Operator, change: Change) -> None:
-        told = self.told(op)
-        assert not told.paused, f"{change} while paused"
-        assert not told.aborted, f"{change} after an abort"
-        assert op.state.closing is None, f"{change} while it ends"
-        for namespace in op.state.namespaces:
+    def _check_preconditions(self, engine: SimEngine, change: Change) -> None:
+        commands = self.get_commands(engine)
+        assert not commands.paused, f"{change} while paused"
+        assert not commands.aborted, f"{change} after an abort"
+        assert engine.state.closing is None, f"{change} while it ends"
+        for namespace in engine.state.namespaces:
             lease = self.world.leases.get(namespace)
-            robbed = self.now - self.robbed.get(namespace, -99) <= MAX_RENEWAL_AGE + WINDOW
-            mine = lease is not None and lease.holder == op.holder
-            assert mine or robbed, f"{change} without the lease of {namespace}"
-        home = self.world.leases.get(op.state.primary_namespace)
-        if home is not None and home.holder == op.holder and isinstance(change, EvictPod | CordonNode):
-            doing = decode_record(home.annotations[STATE_ANNOTATION]).intent
-            whom = change.pod.uid if isinstance(change, EvictPod) else change.node.name
-            assert doing is not None and doing[1] == whom, f"the lease says {doing} before {change}"
+            recently_stolen = self.now - self.lease_stolen_at.get(namespace, -99) <= MAX_RENEWAL_AGE + EVIDENCE_WINDOW
+            held = lease is not None and lease.holder == engine.holder
+            assert held or recently_stolen, f"{change} without the lease of {namespace}"
+        primary_lease = self.world.leases.get(engine.state.primary_namespace)
+        if (
+            primary_lease is not None
+            and primary_lease.holder == engine.holder
+            and isinstance(change, EvictPod | CordonNode)
+        ):
+            intent = decode_record(primary_lease.annotations[STATE_ANNOTATION]).intent
+            target = change.pod.uid if isinstance(change, EvictPod) else change.node.name
+            assert intent is not None and intent[1] == target, f"the lease says {intent} before {change}"
 
-    def _may_cordon(self, op: Operator, change: CordonNode) -> None:
-        names = {node.name for node in op.plan.nodes}
+    def _check_cordon(self, engine: SimEngine, change: CordonNode) -> None:
+        names = {node.name for node in engine.plan.nodes}
         assert change.node.name in names, f"{change.node.name} is not of the plan"
 
-    def _may_uncordon(self, op: Operator, change: CordonNode) -> None:
+    def _check_uncordon(self, engine: SimEngine, change: CordonNode) -> None:
         node = self.world.nodes.get(change.node.name)
-        asked = change.node.name in self.told(op).nodes
-        if node is None or not node.unschedulable or node.uid != change.node.uid or asked:
+        requested = change.node.name in self.get_commands(engine).uncordon_requests
+        if node is None or not node.unschedulable or node.uid != change.node.uid or requested:
             return
-        stale = str(node.version) != change.node.resource_version  # the server refuses it: somebody else was faster
-        assert stale or self.cordoned_by(node) == op.run_id, f"{node.name} was not cordoned by this run"
+        stale = str(node.version) != change.node.resource_version  # the API server rejects a stale request
+        assert stale or self.get_cordon_run_id(node) == engine.run_id, f"{node.name} was not cordoned by this run"
 
-    def _may_evict(self, op: Operator, change: EvictPod) -> None:
+    def _check_eviction(self, engine: SimEngine, change: EvictPod) -> None:
         uid, name = change.pod.uid, change.pod.name
-        assert (op.run_id, uid) not in self.unread, f"{name} evicted again blindly"
+        assert (engine.run_id, uid) not in self.unresolved_evictions, f"{name} evicted again blindly"
         assert uid not in self.granted, f"{name} evicted again after 201"
-        late = any(dead.run_id == op.run_id and uid in dead.on_wire for dead in self.died)
-        assert not late, f"{name} evicted again, and what was sent before the death may still arrive"
+        may_still_arrive = any(
+            dead.run_id == engine.run_id and uid in dead.evictions_in_flight for dead in self.killed_engines
+        )
+        assert not may_still_arrive, f"{name} evicted again, and what was sent before the death may still arrive"
         pod = self.world.pods.get(uid)
-        known = {m.pod.uid for n in op.plan.nodes for m in n.members}
-        known |= {o.pod.uid for n in op.plan.nodes for o in n.others if o.action == "evict"}
-        named = any(event.uid == uid or name in event.text for event in op.journal[:-1])
-        assert uid in known or named, f"{name} was neither planned nor told before"
+        planned_uids = {m.pod.uid for n in engine.plan.nodes for m in n.members}
+        planned_uids |= {o.pod.uid for n in engine.plan.nodes for o in n.others if o.action == "evict"}
+        announced = any(event.uid == uid or name in event.text for event in engine.journal[:-1])
+        assert uid in planned_uids or announced, f"{name} was neither planned nor told before"
         if pod is None:
             return
-        at_work = op.state.run.node
-        assert at_work is not None and pod.node == at_work.name, f"{name} is on {pod.node}, not on the node at work"
-        assert not pod.daemon, f"{name} is a DaemonSet's"
-        assert pod.deleting is None or self.now - pod.deleting_at <= WINDOW, f"{name} was terminating already"
+        current_node = engine.state.run.node
+        assert current_node is not None and pod.node == current_node.name, (
+            f"{name} is on {pod.node}, not on the node at work"
+        )
+        assert not pod.is_daemon, f"{name} is a DaemonSet's"
+        assert pod.deletion_timestamp is None or self.now - pod.deleting_at <= EVIDENCE_WINDOW, (
+            f"{name} was terminating already"
+        )
         node = self.world.nodes.get(pod.node)
-        lately = self.now - self.bared.get(pod.node, -99) <= WINDOW
-        assert node is None or node.unschedulable or lately, f"{name} leaves {pod.node}, which is not cordoned"
-        if pod.crew is not None:
-            typed = self._typed(op, pod, GateName.SETTLED)
-            self.crews.may_go(op.run_id, pod.crew, pod, op.plan.options.acknowledged, typed=typed)
-        if pod.member:
-            self._quorum_stays(op, pod)
-            self._others_are_back(op, pod)
-            self._comes_back(op, pod)
+        just_uncordoned = self.now - self.uncordoned_at.get(pod.node, -99) <= EVIDENCE_WINDOW
+        assert node is None or node.unschedulable or just_uncordoned, f"{name} leaves {pod.node}, which is not cordoned"
+        if pod.unknown_group is not None:
+            overridden = self._is_overridden(engine, pod, GateName.SETTLED)
+            self.unknown_servers.check_eviction(
+                engine.run_id, pod.unknown_group, pod, engine.plan.options.acknowledged, overridden=overridden
+            )
+        if pod.is_member:
+            self._assert_quorum_remains(engine, pod)
+            self._assert_others_rejoined(engine, pod)
+            self._assert_same_revision(engine, pod)
 
-    def _typed(self, op: Operator, pod: SimPod, gate: GateName) -> bool:
-        return (pod.name, gate) in self.told(op).words
+    def _is_overridden(self, engine: SimEngine, pod: SimPod, gate: GateName) -> bool:
+        return (pod.name, gate) in self.get_commands(engine).overrides
 
-    def _quorum_stays(self, op: Operator, pod: SimPod) -> None:
-        world, options = self.world.of(pod), op.plan.options
-        if self._typed(op, pod, GateName.QUORUM) or (world.voters <= 2 and options.accept_outage):
+    def _assert_quorum_remains(self, engine: SimEngine, pod: SimPod) -> None:
+        world, options = self.world.get_owner_world(pod), engine.plan.options
+        if self._is_overridden(engine, pod, GateName.QUORUM) or (world.voter_count <= 2 and options.accept_outage):
             return
-        assert world.voters > 2, f"{pod.name} of {world.voters} voters goes, and no outage was accepted"
-        spare = options.spare if options.spare is not None else (1 if world.voters >= 5 else 0)
-        costs = world.votes(pod) and pod.true_since < self.now - WINDOW
-        need = world.majority + (spare if costs else 0)
-        others = [p for p in world.members() if p.uid != pod.uid and world.votes(p) and self._served(p)]
-        assert len(others) >= need, f"{pod.name} goes, and only {len(others)} other voters serve; {need} are needed"
+        assert world.voter_count > 2, f"{pod.name} of {world.voter_count} voters goes, and no outage was accepted"
+        spare = options.spare if options.spare is not None else (1 if world.voter_count >= 5 else 0)
+        reduces_quorum = world.is_voter(pod) and pod.serving_since < self.now - EVIDENCE_WINDOW
+        required = world.majority + (spare if reduces_quorum else 0)
+        others = [p for p in world.list_members() if p.uid != pod.uid and world.is_voter(p) and self._was_serving(p)]
+        assert len(others) >= required, (
+            f"{pod.name} goes, and only {len(others)} other voters serve; {required} are needed"
+        )
 
-    def _served(self, pod: SimPod) -> bool:
-        """Whether it really served, and was not on its way out, within the age that evidence may have."""
-        since = self.now - WINDOW
-        return pod.last_true >= since and (pod.deleting is None or pod.deleting_at >= since)
+    def _was_serving(self, pod: SimPod) -> bool:
+        """Return whether the pod was actually serving and not terminating within the evidence window."""
+        since = self.now - EVIDENCE_WINDOW
+        return pod.last_serving_at >= since and (pod.deletion_timestamp is None or pod.deleting_at >= since)
 
-    def _others_are_back(self, op: Operator, pod: SimPod) -> None:
-        if self._typed(op, pod, GateName.SETTLED):
+    def _assert_others_rejoined(self, engine: SimEngine, pod: SimPod) -> None:
+        if self._is_overridden(engine, pod, GateName.SETTLED):
             return
-        world = self.world.of(pod)
-        for name, uid in self.moved.get((op.run_id, pod.set), {}).items():
+        world = self.world.get_owner_world(pod)
+        for name, uid in self.evicted_members.get((engine.run_id, pod.owner_name), {}).items():
             if name != pod.name:
-                back = self.back_since(world, name, uid)
-                dwell = (
-                    op.plan.options.dwell
-                    if op.plan.options.dwell is not None
-                    else world.ensemble().stabilization_period
+                rejoined_at = self.find_rejoin_time(world, name, uid)
+                stabilization_period = (
+                    engine.plan.options.dwell
+                    if engine.plan.options.dwell is not None
+                    else world.get_ensemble().stabilization_period
                 )
-                served = f"serves since {back}" if back is not None else "is not back"
-                assert back is not None and back <= self.now - dwell + TICK, f"{pod.name} goes, and {name} {served}"
+                status = f"serves since {rejoined_at}" if rejoined_at is not None else "is not back"
+                assert rejoined_at is not None and rejoined_at <= self.now - stabilization_period + TICK, (
+                    f"{pod.name} goes, and {name} {status}"
+                )
 
-    def back_since(self, world: World, name: str, uid: str) -> float | None:
-        """When a successor of the pod served for the first time; None while there was none."""
-        later = (at for other, (called, at) in world.served.items() if called == name and _born(other) > _born(uid))
-        return min(later, default=None)
+    def find_rejoin_time(self, world: SimWorld, name: str, uid: str) -> float | None:
+        """Return when a successor of the pod first served, or None if none has."""
+        times = (
+            at
+            for served_uid, (served_name, at) in world.first_served.items()
+            if served_name == name and _parse_uid_serial(served_uid) > _parse_uid_serial(uid)
+        )
+        return min(times, default=None)
 
-    def _comes_back(self, op: Operator, pod: SimPod) -> None:
-        world = self.world.of(pod)
-        if self._typed(op, pod, GateName.RECOVERY) or self.now - world.revised_at <= WINDOW:
+    def _assert_same_revision(self, engine: SimEngine, pod: SimPod) -> None:
+        world = self.world.get_owner_world(pod)
+        if (
+            self._is_overridden(engine, pod, GateName.RECOVERY)
+            or self.now - world.template_changed_at <= EVIDENCE_WINDOW
+        ):
             return
-        all_there = len(world.members()) == world.wanted
-        assert not (all_there and world.statefulset().is_updating), f"{pod.name} goes in a rolling update"
-        again = world.next_revision(parse_ordinal(pod.name))
-        assert pod.revision == again, f"{pod.name} goes as {pod.revision} and comes back as {again}"
+        all_present = len(world.list_members()) == world.desired_replicas
+        assert not (all_present and world.get_statefulset().is_updating), f"{pod.name} goes in a rolling update"
+        next_revision = world.get_next_revision(parse_ordinal(pod.name))
+        assert pod.revision == next_revision, f"{pod.name} goes as {pod.revision} and comes back as {next_revision}"
 
-    def answered(self, op: Operator, change: Change, reply: Reply[object]) -> None:
-        """The outcome as the operator hears it."""
-        vague = (isinstance(reply, NoResponse) and reply.sent) or (isinstance(reply, Rejection) and reply.code >= 500)
+    def on_reply(self, engine: SimEngine, change: Change, reply: Reply[object]) -> None:
+        """Record the reply as the engine receives it."""
+        uncertain = (isinstance(reply, NoResponse) and reply.sent) or (
+            isinstance(reply, Rejection) and reply.code >= 500
+        )
         if isinstance(change, EvictPod):
-            if vague:
-                self.unread[op.run_id, change.pod.uid] = self.now
+            if uncertain:
+                self.unresolved_evictions[engine.run_id, change.pod.uid] = self.now
             elif isinstance(reply, Success):
                 self.granted.add(change.pod.uid)
         elif isinstance(change, CordonNode):
-            key = (op.run_id, change.node.name)
-            self.touched[key] = self.now
-            if vague:
-                self.doubtful.add(key)
+            key = (engine.run_id, change.node.name)
+            self.cordon_replied_at[key] = self.now
+            if uncertain:
+                self.uncertain_cordons.add(key)
             elif isinstance(reply, Success):
-                self.doubtful.discard(key)
+                self.uncertain_cordons.discard(key)
 
-    def done(self, op: Operator, change: Change) -> None:
-        """The server has carried it out, whether anybody hears of it or not."""
+    def on_applied(self, engine: SimEngine, change: Change) -> None:
+        """Record that the API server applied the change, whether or not the engine learns of it."""
         if isinstance(change, EvictPod):
             pod = self.world.pods[change.pod.uid]
-            if pod.crew is not None:
-                self.crews.evicted(op.run_id, pod)
-            if pod.member:
-                self.moved.setdefault((op.run_id, pod.set), {})[pod.name] = pod.uid
+            if pod.unknown_group is not None:
+                self.unknown_servers.on_evicted(engine.run_id, pod)
+            if pod.is_member:
+                self.evicted_members.setdefault((engine.run_id, pod.owner_name), {})[pod.name] = pod.uid
         elif isinstance(change, CordonNode):
             if change.unschedulable:
-                self.cordons[change.node.uid] = op.run_id
+                self.cordons[change.node.uid] = engine.run_id
             else:
                 self.cordons.pop(change.node.uid, None)
 
-    # -- the end --
+    # -- final checks --
 
-    def cordoned_by(self, node: SimNode) -> str:
-        """The run whose cordon the node has; empty when it has none, or a person's."""
+    def get_cordon_run_id(self, node: SimNode) -> str:
+        """Return the ID of the run that cordoned the node, or "" if it is not cordoned or was cordoned externally."""
         return self.cordons.get(node.uid, "") if node.unschedulable and node.cordoned_by_engine else ""
 
-    def ended(self, op: Operator) -> None:
-        """What is said at the end is true, and nothing is left unsaid."""
-        run = op.state.run
+    def check_final_state(self, engine: SimEngine) -> None:
+        """Assert that the final status and message are accurate and omit nothing."""
+        run = engine.state.run
         assert run.status.has_ended and not run.in_flight
-        left = self.left_by(op.run_id)
-        named = left if "where this run continues" in run.message else set(run.cordoned)
-        assert left <= named, f"{left} stays cordoned, {run.cordoned} is named"
+        still_cordoned = self.get_cordoned_nodes(engine.run_id)
+        reported = still_cordoned if "where this run continues" in run.message else set(run.cordoned)
+        assert still_cordoned <= reported, f"{still_cordoned} stays cordoned, {run.cordoned} is named"
         assert all(name in run.message for name in run.cordoned), run.message
-        for name in set(run.cordoned) - left:
-            asked, cordoned = self.seen.get((op.run_id, name), (-1.0, True))
-            certain = (op.run_id, name) not in self.doubtful and asked > self.touched.get((op.run_id, name), -1.0)
+        for name in set(run.cordoned) - still_cordoned:
+            requested_at, cordoned = self.node_observations.get((engine.run_id, name), (-1.0, True))
+            certain = (engine.run_id, name) not in self.uncertain_cordons and requested_at > self.cordon_replied_at.get(
+                (engine.run_id, name), -1.0
+            )
             assert cordoned or not certain, f"{name} is named as cordoned, though it was read and was not"
-        self._away(op)
-        leases = [lease for lease in self.world.leases.values() if lease.holder == op.holder]
-        assert not leases or op.release_failed, "a lease was not released"
+        self._assert_down_members_reported(engine)
+        leases = [lease for lease in self.world.leases.values() if lease.holder == engine.holder]
+        assert not leases or engine.release_failed, "a lease was not released"
 
-    def _away(self, op: Operator) -> None:
-        run = op.state.run
-        left = any(node.step is NodeStep.LEFT_CORDONED for node in run.nodes)
-        for (run_id, which), names in self.moved.items():
-            if run_id != op.run_id:
+    def _assert_down_members_reported(self, engine: SimEngine) -> None:
+        run = engine.state.run
+        left_cordoned = any(node.step is NodeStep.LEFT_CORDONED for node in run.nodes)
+        for (run_id, statefulset), evicted in self.evicted_members.items():
+            if run_id != engine.run_id:
                 continue
-            world = next(w for w in (self.world, *self.world.company) if w.name == which)
-            for name, uid in names.items():
-                if self.back_since(world, name, uid) is not None:
+            world = next(w for w in (self.world, *self.world.neighbors) if w.name == statefulset)
+            for name, uid in evicted.items():
+                if self.find_rejoin_time(world, name, uid) is not None:
                     continue
-                waits = left and op.plan.options.hold.kind is HoldKind.LEAVE
-                assert run.status is not RunStatus.DONE or waits, f"done, and {name} is not back"
-                assert name in run.message.partition(AWAY_WORDS)[2], f"{name} is not back, and not named: {run.message}"
+                awaits_uncordon = left_cordoned and engine.plan.options.hold.kind is HoldKind.LEAVE
+                assert run.status is not RunStatus.DONE or awaits_uncordon, f"done, and {name} is not back"
+                assert name in run.message.partition(NOT_REJOINED_MARKER)[2], (
+                    f"{name} is not back, and not named: {run.message}"
+                )
 
 
-def _born(uid: str) -> int:
+def _parse_uid_serial(uid: str) -> int:
     return int(uid.rpartition("-")[2])

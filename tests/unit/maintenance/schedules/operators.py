@@ -1,4 +1,4 @@
-"""One operator in a random schedule: a machine of the engine's, with clocks, a journal and a wire of its own."""
+"""A simulated engine for random schedules: the real state machine with its own clocks, journal and network."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from typing import Any, Protocol
 
 from msgspec.structs import replace
 
-from tests.unit.maintenance.schedules.invariants import LEASE, Judge
-from tests.unit.maintenance.sim.cluster import EPOCH, World
-from tests.unit.maintenance.sim.snapshots import SILENCE, Look, Question
+from tests.unit.maintenance.schedules.invariants import LEASE_CHANGES, InvariantChecker
+from tests.unit.maintenance.sim.cluster import EPOCH, SimWorld
+from tests.unit.maintenance.sim.snapshots import UNRESPONSIVE_TIMEOUT, ReadRequest, SnapshotReader
 from zktui.core.interfaces import NoResponse, Rejection, Reply, StatusCause, Success
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import Ensemble
@@ -38,180 +38,182 @@ from zktui.maintenance.state.effects import (
 from zktui.maintenance.state.run_state import MachineState
 
 
-class Play(Protocol):
-    """What an operator needs of the schedule that it is in."""
+class ScheduleContext(Protocol):
+    """The parts of a schedule that an engine uses."""
 
     rng: random.Random
-    world: World
-    judge: Judge
+    world: SimWorld
+    checker: InvariantChecker
 
     @property
     def faults(self) -> Any: ...
-    def at(self, when: float, act: Callable[[], None]) -> None: ...
-    def deliver(self, operator: Operator, event: Input) -> None: ...
-    def note(self, text: str) -> None: ...
+    def call_at(self, when: float, action: Callable[[], None]) -> None: ...
+    def deliver(self, engine: SimEngine, event: Input) -> None: ...
+    def write_log(self, text: str) -> None: ...
 
 
-class Operator:
-    """Carries out what its machine asks for; every promise is judged as it goes.
+class SimEngine:
+    """Carries out the effects of its state machine, and has the invariants checked at every step.
 
-    `base` is how far its monotonic clock is ahead of the world's, `skew` how far its wall clock is.
+    Its monotonic clock is `clock_offset` seconds ahead of the world's, and its wall clock is `skew` seconds ahead.
     """
 
     def __init__(
         self,
-        play: Play,
+        schedule: ScheduleContext,
         run_id: str,
         plan: Plan,
         ensembles: Sequence[Ensemble],
         *,
-        base: float = 0.0,
+        clock_offset: float = 0.0,
         skew: float = 0.0,
     ) -> None:
-        self.play = play
+        self.schedule = schedule
         self.plan = plan
         self.holder = f"ann@laptop ({run_id})"
-        self.base, self.skew = base, skew
+        self.clock_offset, self.skew = clock_offset, skew
         self.state: MachineState = create_state(run_id, plan, ensembles, self.holder)
         self.journal: list[JournalEvent] = []
-        self.stopped_until = float("-inf")
-        """Its process stands still (SIGSTOP, a laptop's lid) until then."""
+        self.suspended_until = float("-inf")
+        """The time until which the process is suspended, as by SIGSTOP or a closed laptop lid."""
         self.disk_full = False
-        self.on_wire: set[str] = set()
-        """UIDs of pods whose eviction it has sent and that may still reach the server."""
+        self.evictions_in_flight: set[str] = set()
+        """The UIDs of the pods whose eviction was sent and may still reach the API server."""
         self.dead = False
-        self.machine = 0
-        """Where it runs, and where its journal is."""
-        self.ending = False
-        """A person has told it to come to its end."""
-        self.attended = False
-        """A person is about to resume it."""
-        self.released: set[str] = set()
-        """Nodes that a person is about to give back."""
+        self.host = 0
+        """The number of the machine that runs the process and stores its journal."""
+        self.abort_requested = False
+        """Whether the user has asked the run to end."""
+        self.resume_pending = False
+        """Whether the user is about to resume the run."""
+        self.pending_uncordons: set[str] = set()
+        """The nodes that the user is about to uncordon."""
         self.release_failed = False
-        """Its last word to a lease may not have been heard."""
-        self.awake: object = None
-        self.sent: Change | None = None
-        """The change that has not been answered to it yet."""
+        """Whether the release of a Lease may have failed."""
+        self.timer_token: object = None
+        self.pending_change: Change | None = None
+        """The change whose reply has not been received yet."""
 
     @property
     def run_id(self) -> str:
         return self.state.run.id
 
     @property
-    def clock(self) -> float:
-        """Monotonic, its own."""
-        return self.play.world.now + self.base
+    def now(self) -> float:
+        """The engine's own monotonic time."""
+        return self.schedule.world.now + self.clock_offset
 
     @property
-    def wall(self) -> float:
-        return EPOCH + self.play.world.now + self.skew
+    def timestamp(self) -> float:
+        return EPOCH + self.schedule.world.now + self.skew
 
     @property
-    def over(self) -> bool:
+    def is_finished(self) -> bool:
         return self.dead or self.state.run.status.has_ended
 
     # -- inputs --
 
     def start(self) -> None:
-        self.play.deliver(self, StartInput())
+        self.schedule.deliver(self, StartInput())
 
-    def tell(self, kind: CommandKind, **fields: Any) -> None:
-        self.play.deliver(self, CommandInput(RunCommand(kind, **fields)))
+    def send_command(self, kind: CommandKind, **fields: Any) -> None:
+        self.schedule.deliver(self, CommandInput(RunCommand(kind, **fields)))
 
-    def later(self, when: float, act: Callable[[], None]) -> None:
-        """Something that reaches its process: never while that stands still, and never once it is dead."""
+    def call_in_process(self, when: float, action: Callable[[], None]) -> None:
+        """Schedule an action in the engine's process. It is deferred during a suspension, and dropped after a kill."""
 
-        def reach() -> None:
+        def run_action() -> None:
             if self.dead:
                 return
-            if self.play.world.now < self.stopped_until:
-                self.play.at(self.stopped_until, reach)
+            if self.schedule.world.now < self.suspended_until:
+                self.schedule.call_at(self.suspended_until, run_action)
             else:
-                act()
+                action()
 
-        self.play.at(when, reach)
+        self.schedule.call_at(when, run_action)
 
-    def take(self, event: Input) -> None:
-        """One input, and what it asks for, in its order."""
+    def handle_input(self, event: Input) -> None:
+        """Feed one input to the state machine, and carry out its effects in order."""
         before = self.state
-        self.state, effects = step(before, event, self.clock)
-        if self.play.rng.random() < 0.01:
-            assert step(before, event, self.clock) == (self.state, effects), "the machine is not pure"
-        self.play.judge.stepped(self, before, event)
+        self.state, effects = step(before, event, self.now)
+        if self.schedule.rng.random() < 0.01:
+            assert step(before, event, self.now) == (self.state, effects), "the machine is not pure"
+        self.schedule.checker.check_step(self, before, event)
         record: AppendEvent | None = None
         for effect in effects:
             if isinstance(effect, AppendEvent):
-                if not self._append(effect.event):
+                if not self._append_to_journal(effect.event):
                     self.release_failed = True
-                    self.take(JournalFailureInput("The disk is full."))
+                    self.handle_input(JournalFailureInput("The disk is full."))
                     return
                 record = effect
             else:
-                self._carry_out(effect, record)
+                self._execute_effect(effect, record)
                 record = None
-        self.play.judge.goes_on(self)
+        self.schedule.checker.check_liveness(self)
 
-    def _append(self, event: JournalEvent) -> bool:
-        self.play.note(f"{self.run_id} {event.kind:9} {event.text}")
-        if self.disk_full or self.play.rng.random() < self.play.faults.journal:
+    def _append_to_journal(self, event: JournalEvent) -> bool:
+        self.schedule.write_log(f"{self.run_id} {event.kind:9} {event.text}")
+        if self.disk_full or self.schedule.rng.random() < self.schedule.faults.journal_error_rate:
             return False
         self.journal.append(event)
         return True
 
-    def _carry_out(self, effect: Effect, record: AppendEvent | None) -> None:
+    def _execute_effect(self, effect: Effect, record: AppendEvent | None) -> None:
         match effect:
             case AppendEvent():
                 pass
             case SetTimer(at):
-                token = self.awake = object()
-                self.later(at - self.base, lambda: self._wake(token))
+                token = self.timer_token = object()
+                self.call_in_process(at - self.clock_offset, lambda: self._fire_timer(token))
             case ReadSnapshot():
-                self._survey(Look(self.play.world, effect.scope, self.base, self.wall))
+                self._read_snapshot(
+                    SnapshotReader(self.schedule.world, effect.scope, self.clock_offset, self.timestamp)
+                )
             case _:
-                self.play.judge.before(self, effect, record)
+                self.schedule.checker.check_change(self, effect, record)
                 self.send(effect)
 
-    def _wake(self, token: object) -> None:
-        if self.awake is token:
-            self.awake = None
-            self.play.deliver(self, TimerInput())
+    def _fire_timer(self, token: object) -> None:
+        if self.timer_token is token:
+            self.timer_token = None
+            self.schedule.deliver(self, TimerInput())
 
-    # -- reading --
+    # -- reads --
 
-    def _survey(self, look: Look) -> None:
-        rounds = look.rounds()
-        self._round(look, next(rounds), lambda: self._next_round(look, rounds))
+    def _read_snapshot(self, reader: SnapshotReader) -> None:
+        rounds = reader.iter_rounds()
+        self._start_round(reader, next(rounds), lambda: self._start_next_round(reader, rounds))
 
-    def _next_round(self, look: Look, rounds: Any) -> None:
-        questions = next(rounds, None)
-        if questions is None:
-            self.play.deliver(self, SnapshotInput(look.facts))
+    def _start_next_round(self, reader: SnapshotReader, rounds: Any) -> None:
+        requests = next(rounds, None)
+        if requests is None:
+            self.schedule.deliver(self, SnapshotInput(reader.snapshot))
         else:
-            self._round(look, questions, lambda: self._next_round(look, rounds))
+            self._start_round(reader, requests, lambda: self._start_next_round(reader, rounds))
 
-    def _round(self, look: Look, questions: list[Question], done: Callable[[], None]) -> None:
-        """All at once; the round is over when the slowest has been answered."""
-        rng, now = self.play.rng, self.play.world.now
-        slow = rng.random() < self.play.faults.slow
-        last = now
-        for question in questions:
-            took = rng.uniform(0.005, 0.1)
+    def _start_round(self, reader: SnapshotReader, requests: list[ReadRequest], on_done: Callable[[], None]) -> None:
+        """Send all requests at once. The round ends when the slowest one is answered."""
+        rng, now = self.schedule.rng, self.schedule.world.now
+        slow = rng.random() < self.schedule.faults.slow_rate
+        ends_at = now
+        for request in requests:
+            latency = rng.uniform(0.005, 0.1)
             if slow and rng.random() < 0.3:
-                took = rng.choice((rng.uniform(0.3, 3.5), rng.uniform(0.3, 12)))
-            fault = self._misread(question)
-            if fault is None and question.silent():
-                took = SILENCE
-            # The server sees to it whether or not the asker's process stands still meanwhile.
-            self.play.at(now + took * rng.random(), lambda q=question, f=fault: look.answer(q, f))
-            last = max(last, now + took)
-        self.later(last, done)
+                latency = rng.choice((rng.uniform(0.3, 3.5), rng.uniform(0.3, 12)))
+            fault = self._pick_read_fault(request)
+            if fault is None and request.times_out():
+                latency = UNRESPONSIVE_TIMEOUT
+            # The server handles the request even if the engine's process is suspended.
+            self.schedule.call_at(now + latency * rng.random(), lambda q=request, f=fault: reader.complete(q, f))
+            ends_at = max(ends_at, now + latency)
+        self.call_in_process(ends_at, on_done)
 
-    def _misread(self, question: Question) -> Reply[Any] | None:
-        rng = self.play.rng
-        if rng.random() >= self.play.faults.unread:
+    def _pick_read_fault(self, request: ReadRequest) -> Reply[Any] | None:
+        rng = self.schedule.rng
+        if rng.random() >= self.schedule.faults.read_error_rate:
             return None
-        if question.name in ("poll", "sync", "config"):
+        if request.name in ("poll", "sync", "config"):
             return NoResponse("connection reset", 0.0)
         return rng.choice(
             (
@@ -221,80 +223,93 @@ class Operator:
                 Rejection(503, "ServiceUnavailable", "apiserver is shutting down", 0.0),
                 Rejection(429, "TooManyRequests", "too many requests", 0.0, retry_after=1.0),
                 Rejection(401, "Unauthorized", "Unauthorized", 0.0),
-                Rejection(403, "Forbidden", f"cannot list {question.name}", 0.0),
+                Rejection(403, "Forbidden", f"cannot list {request.name}", 0.0),
             )
         )
 
-    # -- changing --
+    # -- changes --
 
     def send(self, change: Change) -> None:
-        """On the wire to the server and back, as far as the faults let it."""
-        rng, faults, now = self.play.rng, self.play.faults, self.play.world.now
-        self.sent = change
+        """Send the change to the API server and deliver the reply, subject to the schedule's faults."""
+        rng, faults, now = self.schedule.rng, self.schedule.faults, self.schedule.world.now
+        self.pending_change = change
         if isinstance(change, EvictPod):
-            self.on_wire.add(change.pod.uid)
-        there = rng.uniform(0.3, 2) if rng.random() < faults.slow else rng.uniform(0.005, 0.1)
-        back = there + (rng.uniform(0.3, 2) if rng.random() < faults.slow else rng.uniform(0.005, 0.1))
+            self.evictions_in_flight.add(change.pod.uid)
+        request_delay = rng.uniform(0.3, 2) if rng.random() < faults.slow_rate else rng.uniform(0.005, 0.1)
+        round_trip = request_delay + (
+            rng.uniform(0.3, 2) if rng.random() < faults.slow_rate else rng.uniform(0.005, 0.1)
+        )
         chance = rng.random()
-        if chance < faults.refuse:
-            self._never_arrives(change)
-            self._answer(now + back, change, self.refusal(change))
-        elif chance < faults.refuse + faults.lose:
-            self._lose(change, there, back)
+        if chance < faults.reject_rate:
+            self._clear_in_flight(change)
+            self._schedule_reply(now + round_trip, change, self.pick_rejection(change))
+        elif chance < faults.reject_rate + faults.loss_rate:
+            self._lose_reply(change, request_delay, round_trip)
         else:
-            asked = self.clock
-            self.play.at(now + there, lambda: self._answer(now + back, change, replace(self.act(change), at=asked)))
+            sent_at = self.now
+            self.schedule.call_at(
+                now + request_delay,
+                lambda: self._schedule_reply(now + round_trip, change, replace(self.apply_change(change), at=sent_at)),
+            )
 
-    def _lose(self, change: Change, there: float, back: float) -> None:
-        """Before the server acted, after it, or long before: the request still arrives when nobody waits any more."""
-        rng, now = self.play.rng, self.play.world.now
-        words = rng.choice(("timed out", "connection reset"))
+    def _lose_reply(self, change: Change, request_delay: float, round_trip: float) -> None:
+        """Fail without a definite reply. The request arrives never, before the failure, or after it."""
+        rng, now = self.schedule.rng, self.schedule.world.now
+        error = rng.choice(("timed out", "connection reset"))
         match rng.randrange(6):
             case 0:
-                self._never_arrives(change)
-                self._answer(now + back, change, NoResponse("connection refused", 0.0, sent=False))
+                self._clear_in_flight(change)
+                self._schedule_reply(now + round_trip, change, NoResponse("connection refused", 0.0, sent=False))
             case 1:
-                self._never_arrives(change)
-                self._answer(now + back, change, NoResponse(words, 0.0))
+                self._clear_in_flight(change)
+                self._schedule_reply(now + round_trip, change, NoResponse(error, 0.0))
             case 2 | 3:
-                self.play.at(now + there, lambda: self.acted(change))
-                self._answer(now + back, change, NoResponse(words, 0.0))
+                self.schedule.call_at(now + request_delay, lambda: self.apply_without_reply(change))
+                self._schedule_reply(now + round_trip, change, NoResponse(error, 0.0))
             case 4:
-                self._answer(now + back, change, NoResponse(words, 0.0))
-                self.play.at(now + back + rng.uniform(0.05, 1.5), lambda: self.acted(change))
+                self._schedule_reply(now + round_trip, change, NoResponse(error, 0.0))
+                self.schedule.call_at(
+                    now + round_trip + rng.uniform(0.05, 1.5), lambda: self.apply_without_reply(change)
+                )
             case _:
-                # A gateway gives up; the server behind it does not, or a server dies with its work half done.
-                self.play.at(now + there, lambda: self.acted(change, half=rng.random() < 0.3))
+                # A gateway times out while the API server continues, or the API server dies halfway through.
+                self.schedule.call_at(
+                    now + request_delay, lambda: self.apply_without_reply(change, partial=rng.random() < 0.3)
+                )
                 code = rng.choice((500, 503, 504))
-                self._answer(now + back, change, Rejection(code, "Timeout", "upstream request timeout", 0.0))
+                self._schedule_reply(
+                    now + round_trip, change, Rejection(code, "Timeout", "upstream request timeout", 0.0)
+                )
 
-    def _never_arrives(self, change: Change) -> None:
+    def _clear_in_flight(self, change: Change) -> None:
         if isinstance(change, EvictPod):
-            self.on_wire.discard(change.pod.uid)
+            self.evictions_in_flight.discard(change.pod.uid)
 
-    def acted(self, change: Change, *, half: bool = False) -> None:
-        """The server does it, and its answer reaches nobody."""
-        if half and isinstance(change, EvictPod):
-            self._never_arrives(change)
-            self.play.world.evict(change.pod, half=True)
+    def apply_without_reply(self, change: Change, *, partial: bool = False) -> None:
+        """Apply the change on the API server, and drop the reply."""
+        if partial and isinstance(change, EvictPod):
+            self._clear_in_flight(change)
+            self.schedule.world.evict(change.pod, partial=True)
         else:
-            self.act(change)
+            self.apply_change(change)
 
-    def _answer(self, when: float, change: Change, reply: Reply[Any]) -> None:
-        # As old as its request, by the asker's clock.
-        told = replace(reply, at=reply.at or self.clock)
-        self.later(when, lambda: self._replied(change, told))
+    def _schedule_reply(self, when: float, change: Change, reply: Reply[Any]) -> None:
+        # A reply is dated by its request, on the requester's clock.
+        dated_reply = replace(reply, at=reply.at or self.now)
+        self.call_in_process(when, lambda: self._deliver_reply(change, dated_reply))
 
-    def _replied(self, change: Change, reply: Reply[Any]) -> None:
-        self.sent = None
-        barred = isinstance(change, LEASE) and isinstance(reply, Rejection) and reply.code in (401, 403)
-        if barred or (isinstance(change, UpdateLease) and not change.lease.holder and not isinstance(reply, Success)):
+    def _deliver_reply(self, change: Change, reply: Reply[Any]) -> None:
+        self.pending_change = None
+        lease_denied = isinstance(change, LEASE_CHANGES) and isinstance(reply, Rejection) and reply.code in (401, 403)
+        if lease_denied or (
+            isinstance(change, UpdateLease) and not change.lease.holder and not isinstance(reply, Success)
+        ):
             self.release_failed = True
-        self.play.judge.answered(self, change, reply)
-        self.play.deliver(self, ReplyInput(change, reply))
+        self.schedule.checker.on_reply(self, change, reply)
+        self.schedule.deliver(self, ReplyInput(change, reply))
 
-    def refusal(self, change: Change) -> Rejection:
-        rng = self.play.rng
+    def pick_rejection(self, change: Change) -> Rejection:
+        rng = self.schedule.rng
         choices = [
             Rejection(500, "InternalError", "etcdserver: leader changed", 0.0),
             Rejection(503, "ServiceUnavailable", "apiserver is shutting down", 0.0),
@@ -302,20 +317,27 @@ class Operator:
             Rejection(429, "TooManyRequests", "too many requests", 0.0),
         ]
         if isinstance(change, EvictPod):
-            webhook = 'admission webhook "keeper.example" denied the request: not now'
-            closed = "Cannot evict pod as it would violate the pod's disruption budget."
-            two = "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
+            webhook_message = 'admission webhook "keeper.example" denied the request: not now'
+            violation_message = "Cannot evict pod as it would violate the pod's disruption budget."
+            two_budgets_message = (
+                "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support."
+            )
             choices += [
-                Rejection(403, "Forbidden", webhook, 0.0),
-                Rejection(400, "BadRequest", webhook, 0.0),
+                Rejection(403, "Forbidden", webhook_message, 0.0),
+                Rejection(400, "BadRequest", webhook_message, 0.0),
                 Rejection(
                     403, "Forbidden", "forbidden", 0.0, (StatusCause("NamespaceTerminating", "is being terminated"),)
                 ),
                 Rejection(409, "Conflict", "the object has been modified", 0.0),
                 Rejection(
-                    429, "TooManyRequests", closed, 0.0, (StatusCause("DisruptionBudget", "is still processed"),), 10.0
+                    429,
+                    "TooManyRequests",
+                    violation_message,
+                    0.0,
+                    (StatusCause("DisruptionBudget", "is still processed"),),
+                    10.0,
                 ),
-                Rejection(500, "InternalError", two, 0.0),
+                Rejection(500, "InternalError", two_budgets_message, 0.0),
                 Rejection(404, "NotFound", f'pods "{change.pod.name}" not found', 0.0),
                 Rejection(422, "Invalid", "is invalid", 0.0),
             ]
@@ -330,16 +352,16 @@ class Operator:
             ]
         return rng.choice(choices)
 
-    def act(self, change: Change) -> Reply[Any]:
-        """The server carries it out now."""
-        world = self.play.world
-        before = len(world.evicted)
-        self._never_arrives(change)  # again
+    def apply_change(self, change: Change) -> Reply[Any]:
+        """Apply the change on the API server now, and return the reply."""
+        world = self.schedule.world
+        evicted_before = len(world.evicted)
+        self._clear_in_flight(change)  # it has arrived
         match change:
             case EvictPod(pod):
                 reply: Reply[Any] = world.evict(pod)
-            case CordonNode(node, flag, annotations):
-                reply = world.cordon(node, flag, annotations)
+            case CordonNode(node, unschedulable, annotations):
+                reply = world.cordon(node, unschedulable, annotations)
             case AnnotateNode(node, annotations):
                 reply = world.annotate(node, annotations)
             case CreateLease(lease):
@@ -347,25 +369,29 @@ class Operator:
             case UpdateLease(lease):
                 reply = world.put_lease(lease, create=False)
             case _:
-                reply = world.mend(change)
-        if isinstance(reply, Success) and not (isinstance(change, EvictPod) and len(world.evicted) == before):
-            self.play.judge.done(self, change)
+                reply = world.apply_remediation(change)
+        if isinstance(reply, Success) and not (isinstance(change, EvictPod) and len(world.evicted) == evicted_before):
+            self.schedule.checker.on_applied(self, change)
         return reply
 
-    # -- what a person does --
+    # -- the user's view --
 
-    def offers(self) -> list[Action]:
-        """What the gates and the findings of this run offer to do, uncordons and overrides aside."""
-        gates = [gate.action for node in self.state.run.nodes for pod in node.pods for gate in pod.gates]
-        findings = [finding.action for finding in self.plan.list_findings()]
-        mends = (ActionKind.CREATE_BUDGET, ActionKind.OUT_OF_SERVICE, ActionKind.DISCARD_MEMBER)
-        return [action for action in (*gates, *findings) if action is not None and action.kind in mends]
+    def list_remediations(self) -> list[Action]:
+        """Return the actions that the run's gates and findings offer, except uncordons and overrides."""
+        gate_actions = [gate.action for node in self.state.run.nodes for pod in node.pods for gate in pod.gates]
+        finding_actions = [finding.action for finding in self.plan.list_findings()]
+        remediation_kinds = (ActionKind.CREATE_BUDGET, ActionKind.OUT_OF_SERVICE, ActionKind.DISCARD_MEMBER)
+        return [
+            action
+            for action in (*gate_actions, *finding_actions)
+            if action is not None and action.kind in remediation_kinds
+        ]
 
-    def before_gate(self, name: GateName) -> PodKey | None:
-        """The ZooKeeper server that waits before this gate."""
+    def find_blocked_pod(self, name: GateName) -> PodKey | None:
+        """Return the ZooKeeper server that is waiting at the gate, if any."""
         node = self.state.run.node
         for pod in node.pods if node is not None else ():
-            server = pod.member or pod.unknown_server is not None
-            if server and any(gate.name is name and not gate.is_open for gate in pod.gates):
+            is_server = pod.member or pod.unknown_server is not None
+            if is_server and any(gate.name is name and not gate.is_open for gate in pod.gates):
                 return pod.pod
         return None

@@ -1,6 +1,7 @@
-"""Random schedules: machines driven straight from a heap, with no asyncio, against the simulated cluster.
+"""Random schedules, which drive state machines against the simulated cluster from an event heap, without asyncio.
 
-One seed is one schedule. Every promise of a run is judged as it goes (invariants); a broken one raises AssertionError.
+A seed determines a schedule. The invariants (invariants.py) are checked throughout, and a violation raises
+AssertionError.
 """
 
 from __future__ import annotations
@@ -13,13 +14,17 @@ from typing import Self
 
 from msgspec.structs import replace
 
-from tests.unit.maintenance.schedules.coverage import WORKING
-from tests.unit.maintenance.schedules.faults import AIMED, MISHAPS, aim, attend
-from tests.unit.maintenance.schedules.operators import Operator
-from tests.unit.maintenance.sim.cluster import EPOCH, World
-from tests.unit.maintenance.sim.scaled_ensembles import CountingJudge, grow, weigh
-from tests.unit.maintenance.sim.snapshots import read
-from tests.unit.maintenance.sim.unknown_servers import SHARE, settle, trouble
+from tests.unit.maintenance.schedules.coverage import ACTIVE_STEPS
+from tests.unit.maintenance.schedules.faults import FAULT_ACTIONS, TARGETED_KINDS, simulate_user, trigger_targeted_fault
+from tests.unit.maintenance.schedules.operators import SimEngine
+from tests.unit.maintenance.sim.cluster import EPOCH, SimWorld
+from tests.unit.maintenance.sim.scaled_ensembles import VoterViewChecker, maybe_assign_weights, maybe_scale_up
+from tests.unit.maintenance.sim.snapshots import read_snapshot
+from tests.unit.maintenance.sim.unknown_servers import (
+    UNKNOWN_SERVER_PROBABILITY,
+    add_unknown_server_faults,
+    maybe_add_unknown_servers,
+)
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, NodeStep, Options, Plan
 from zktui.maintenance.model.unknown_servers import UNKNOWN_SERVER_CODE
@@ -28,156 +33,169 @@ from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import Input
 from zktui.maintenance.state.run_state import MachineState
 
-__all__ = ["HOLDER", "Faults", "Schedule", "read"]
+__all__ = ["HOLDER", "FaultProfile", "Schedule", "read_snapshot"]
 
 HOLDER = "ann@laptop (run-1)"
-QUICK = Options(ignore_daemonsets=True, hold=Hold(HoldKind.SECONDS, 1.0), dwell=2.0)
-LAST_WORDS = 200.0
-"""Seconds in which a run must come to its end once it was aborted, its process stopped or not."""
+FAST_OPTIONS = Options(ignore_daemonsets=True, hold=Hold(HoldKind.SECONDS, 1.0), dwell=2.0)
+ABORT_TIMEOUT = 200.0
+"""The seconds within which an aborted run must end, even if its process is suspended."""
 
 
 @dataclass
-class Faults:
-    """How often what goes wrong, as probabilities; `events` is how many things happen to the cluster and the run."""
+class FaultProfile:
+    """The probability of each kind of failure. `events` is the number of faults injected at random times."""
 
-    refuse: float = 0.0
-    lose: float = 0.0
-    slow: float = 0.0
-    unread: float = 0.0
-    journal: float = 0.0
+    reject_rate: float = 0.0
+    loss_rate: float = 0.0
+    slow_rate: float = 0.0
+    read_error_rate: float = 0.0
+    journal_error_rate: float = 0.0
     events: int = 0
-    aims: int = 0
-    """How many things happen at a certain step, whenever that is."""
-    rival: float = 0.0
-    """A second operator comes along."""
-    kinds: tuple[str, ...] = (*MISHAPS, *["roll"] * 3, *["override"] * 4)
+    targeted_events: int = 0
+    """The number of faults that are injected when the run reaches a particular step."""
+    rival_rate: float = 0.0
+    """The probability that a second engine starts a competing run."""
+    kinds: tuple[str, ...] = (*FAULT_ACTIONS, *["roll"] * 3, *["override"] * 4)
 
 
 @dataclass
 class Schedule:
-    """Runs from Begin to their end, or to the horizon and then an abort. `varied`: any ensemble, with any options."""
+    """A simulation of runs from their start until they end, or until `horizon`, after which they are aborted.
+
+    With `randomized`, the ensemble and the options are chosen at random.
+    """
 
     seed: int
-    faults: Faults = field(default_factory=Faults)
-    nodes: int = 2
+    faults: FaultProfile = field(default_factory=FaultProfile)
+    node_count: int = 2
     horizon: float = 90.0
-    options: Options = QUICK
+    options: Options = FAST_OPTIONS
     replicas: int = 3
     ordered: bool | None = None
-    spare: int = 1
-    """Nodes without a member."""
-    varied: bool = False
-    crews: float = SHARE
-    """How many of the varied worlds have ZooKeeper servers of no known ensemble."""
+    spare_nodes: int = 1
+    """The number of nodes without a member."""
+    randomized: bool = False
+    unknown_server_rate: float = UNKNOWN_SERVER_PROBABILITY
+    """The probability that a randomized world has ZooKeeper servers of no known ensemble."""
     log: list[str] = field(default_factory=list[str])
 
     def __post_init__(self) -> None:
         self.rng = random.Random(self.seed)
         self.heap: list[tuple[float, int, Callable[[], None]]] = []
-        self.serial = 0
+        self.sequence = 0
         self.now = 0.0
-        self._operators: list[Operator] = []
-        self._begun = False
-        self.aims: list[tuple[NodeStep, str]] = []
-        self.awaited = 0
-        """Killed runs that somebody is still to take up."""
-        self.refused = ""
-        """Why there is nothing to play: the review says stop."""
+        self._engines: list[SimEngine] = []
+        self._initialized = False
+        self.targeted_faults: list[tuple[NodeStep, str]] = []
+        self.pending_resumes = 0
+        """The number of killed runs that are still to be resumed."""
+        self.blocking_reason = ""
+        """The reason that the plan cannot start, or "" if it can."""
         ordered = self.rng.random() < 0.5 if self.ordered is None else self.ordered
         self.world = (
-            self.any_world() if self.varied else World(self.rng, self.replicas, ordered=ordered, spare=self.spare)
+            self.make_world()
+            if self.randomized
+            else SimWorld(self.rng, self.replicas, ordered=ordered, spare_nodes=self.spare_nodes)
         )
-        self.accepts = self.seed % 4 != 3
-        """The operator accepts that such servers go."""
-        if self.varied:
+        self.accepts_unknown_servers = self.seed % 4 != 3
+        """Whether the user acknowledges the eviction of unknown servers."""
+        if self.randomized:
             for ensemble in self.worlds:
-                grow(ensemble, self.seed)
-                weigh(ensemble, self.seed)
-            settle(self.world, self.seed, self.crews)
-        self.judge = CountingJudge(self.world)
-        if self.varied:
-            self.options = self.any_options()
+                maybe_scale_up(ensemble, self.seed)
+                maybe_assign_weights(ensemble, self.seed)
+            maybe_add_unknown_servers(self.world, self.seed, self.unknown_server_rate)
+        self.checker = VoterViewChecker(self.world)
+        if self.randomized:
+            self.options = self.make_options()
             if any(ensemble.weights for ensemble in self.worlds) and self.seed % 2:
                 self.options = replace(self.options, accept_outage=False)
-        if not self.varied:
-            self._begin()
+        if not self.randomized:
+            self._add_first_engine()
 
-    def _begin(self) -> None:
-        self._begun = True
-        self.join("run-1")
-
-    @property
-    def operators(self) -> list[Operator]:
-        """A varied world is planned for once it is played: many are made to be looked at only."""
-        if not self._begun:
-            self._begin()
-        return self._operators
+    def _add_first_engine(self) -> None:
+        self._initialized = True
+        self.add_engine("run-1")
 
     @property
-    def worlds(self) -> list[World]:
-        return [self.world, *self.world.company]
+    def engines(self) -> list[SimEngine]:
+        """The engines. A randomized schedule is planned on first use, because many are only inspected and never run."""
+        if not self._initialized:
+            self._add_first_engine()
+        return self._engines
+
+    @property
+    def worlds(self) -> list[SimWorld]:
+        return [self.world, *self.world.neighbors]
 
     @property
     def ensembles(self) -> tuple[Ensemble, ...]:
-        return tuple(w.ensemble() for w in self.worlds)
+        return tuple(w.get_ensemble() for w in self.worlds)
 
-    # -- for a test that plays one situation --
+    # -- shortcuts for tests of a single run --
 
     @property
-    def first(self) -> Operator:
-        return self.operators[0]
+    def first_engine(self) -> SimEngine:
+        return self.engines[0]
 
     @property
     def state(self) -> MachineState:
-        return self.first.state
+        return self.first_engine.state
 
     @state.setter
     def state(self, state: MachineState) -> None:
-        self.first.state = state
+        self.first_engine.state = state
 
     @property
     def plan(self) -> Plan:
-        return self.first.plan
+        return self.first_engine.plan
 
     @plan.setter
-    def plan(self, made: Plan) -> None:
-        self.first.plan = made
+    def plan(self, plan: Plan) -> None:
+        self.first_engine.plan = plan
 
-    # -- who plays --
+    # -- setup --
 
-    def any_world(self) -> World:
-        """An ensemble of any size and shape, and sometimes another one beside it."""
+    def make_world(self) -> SimWorld:
+        """Return a world with an ensemble of random size and shape, and sometimes a second ensemble."""
         rng = self.rng
         replicas, observers = rng.choice(((3, 0), (3, 0), (3, 0), (4, 1), (5, 0), (5, 0), (6, 1), (2, 0), (1, 0)))
-        first = World(
+        world = SimWorld(
             rng,
             replicas,
             observers,
             ordered=rng.random() < 0.5,
-            spare=rng.choice((0, 1, 1, 2)),
-            scatter=rng.random() < 0.7,
-            tied=rng.random() < 0.2,
-            respawn=rng.random() < 0.5,
-            scratch=rng.random() < 0.1,
-            lag=rng.choice((0.0, 0.0, 1.1)),
+            spare_nodes=rng.choice((0, 1, 1, 2)),
+            random_placement=rng.random() < 0.7,
+            local_volumes=rng.random() < 0.2,
+            recreate_web_pods=rng.random() < 0.5,
+            data_on_empty_dir=rng.random() < 0.1,
+            budget_sync_interval=rng.choice((0.0, 0.0, 1.1)),
             unhealthy_policy=rng.choice(("IfHealthyBudget", "IfHealthyBudget", "AlwaysAllow")),
             budget_count=0 if rng.random() < 0.1 else 1,
             strategy="OnDelete" if rng.random() < 0.35 else "RollingUpdate",
             partition=rng.choice((0, 0, 0, 1)),
-            outside=1 if rng.random() < 0.05 else 0,
-            mntr=rng.random() < 0.3,
-            apart=rng.random() < 0.5,
+            external_voters=1 if rng.random() < 0.05 else 0,
+            mntr_enabled=rng.random() < 0.3,
+            anti_affinity=rng.random() < 0.5,
             web_budget=rng.choice((None, None, 1)),
-            web_kind=rng.choice(("ReplicaSet", "ReplicaSet", "StatefulSet")),
+            web_owner_kind=rng.choice(("ReplicaSet", "ReplicaSet", "StatefulSet")),
         )
-        if not first.ordered:
-            first.ready_is_serving = rng.random() < 0.6
-        if rng.random() < 0.25 and len(first.nodes) >= 3:
+        if not world.ordered:
+            world.ready_requires_serving = rng.random() < 0.6
+        if rng.random() < 0.25 and len(world.nodes) >= 3:
             namespace = rng.choice(("default", "other"))
-            World(rng, 3, ordered=rng.random() < 0.5, beside=first, name="keeper", namespace=namespace, scatter=True)
-        return first
+            SimWorld(
+                rng,
+                3,
+                ordered=rng.random() < 0.5,
+                parent=world,
+                name="keeper",
+                namespace=namespace,
+                random_placement=True,
+            )
+        return world
 
-    def any_options(self) -> Options:
+    def make_options(self) -> Options:
         rng = self.rng
         hold = rng.choice(
             (Hold(HoldKind.SECONDS, 1.0), Hold(HoldKind.SECONDS, 0.0), Hold(HoldKind.ASK), Hold(HoldKind.LEAVE))
@@ -197,119 +215,123 @@ class Schedule:
             pod_selector="app!=web" if rng.random() < 0.05 else "",
         )
 
-    def join(self, run_id: str, *, base: float = 0.0, skew: float = 0.0) -> Operator | None:
-        """One more operator, with the plan that a review makes now; None when that says stop."""
-        count = min(self.nodes, len(self.world.nodes))
-        options = replace(self.options, force=True) if self.world.crews else self.options  # else no bare pod goes
+    def add_engine(self, run_id: str, *, clock_offset: float = 0.0, skew: float = 0.0) -> SimEngine | None:
+        """Plan a run from the current state and add an engine for it. Return None if the plan cannot start."""
+        count = min(self.node_count, len(self.world.nodes))
+        options = replace(self.options, force=True) if self.world.unknown_groups else self.options  # for bare pods
         if options.hold.kind is HoldKind.LEAVE:
             count = min(1, count)
-        made = self.review(self.pick(count), options)
-        if not made.can_start and not self.accepts:
-            carrying = {pod.node for crew in self.world.crews for pod in crew.pods}
-            others = [name for name in sorted(self.world.nodes) if name not in carrying]
-            made = self.review(others[:count], options) if others else made
-        if not made.can_start:
-            self.refused = made.stops[0].text
+        plan = self.build_acknowledged_plan(self.pick_nodes(count), options)
+        if not plan.can_start and not self.accepts_unknown_servers:
+            unknown_server_nodes = {pod.node for group in self.world.unknown_groups for pod in group.pods}
+            others = [name for name in sorted(self.world.nodes) if name not in unknown_server_nodes]
+            plan = self.build_acknowledged_plan(others[:count], options) if others else plan
+        if not plan.can_start:
+            self.blocking_reason = plan.stops[0].text
             return None
-        mine = [e for e in self.ensembles if e.key in made.ensembles]
-        joined = Operator(self, run_id, made, mine, base=base, skew=skew)
-        self.operators.append(joined)
-        return joined
+        ensembles = [e for e in self.ensembles if e.key in plan.ensembles]
+        engine = SimEngine(self, run_id, plan, ensembles, clock_offset=clock_offset, skew=skew)
+        self.engines.append(engine)
+        return engine
 
-    def review(self, names: list[str], options: Options) -> Plan:
-        """With all accepted that the operator accepts."""
+    def build_acknowledged_plan(self, names: list[str], options: Options) -> Plan:
+        """Build a plan in which every finding that the user accepts is acknowledged."""
         scope = SnapshotScope(self.ensembles, tuple(self.world.nodes), for_gates=True, for_drain_filters=True)
-        facts = read(self.world, scope)
-        made = build_plan(facts, names, options, EPOCH, self.ensembles)
-        codes = (finding.code for finding in made.unacknowledged)
-        accepted = frozenset(code for code in codes if self.accepts or not code.startswith(UNKNOWN_SERVER_CODE))
+        snapshot = read_snapshot(self.world, scope)
+        plan = build_plan(snapshot, names, options, EPOCH, self.ensembles)
+        codes = (finding.code for finding in plan.unacknowledged)
+        accepted = frozenset(
+            code for code in codes if self.accepts_unknown_servers or not code.startswith(UNKNOWN_SERVER_CODE)
+        )
         if accepted:
-            made = build_plan(facts, names, replace(options, acknowledged=accepted), EPOCH, self.ensembles)
-        self.judge.crews.reviewed(made, names)
-        return made
+            plan = build_plan(snapshot, names, replace(options, acknowledged=accepted), EPOCH, self.ensembles)
+        self.checker.unknown_servers.check_plan(plan, names)
+        return plan
 
-    def pick(self, count: int) -> list[str]:
-        """The nodes that an operator asks for."""
+    def pick_nodes(self, count: int) -> list[str]:
+        """Return the nodes that the user selects for maintenance."""
         return self.rng.sample(sorted(self.world.nodes), count)
 
-    def aimed(self) -> list[tuple[NodeStep, str]]:
-        """What is to happen at which step: one seed after another, all of them in turn."""
-        targets = [(step, kind) for step in WORKING for kind in AIMED]
-        first = self.seed * self.faults.aims
-        return [targets[(first + n) % len(targets)] for n in range(self.faults.aims)]
+    def pick_targeted_faults(self) -> list[tuple[NodeStep, str]]:
+        """Return the faults to inject and their steps. Consecutive seeds cycle through all combinations."""
+        targets = [(step, kind) for step in ACTIVE_STEPS for kind in TARGETED_KINDS]
+        first = self.seed * self.faults.targeted_events
+        return [targets[(first + n) % len(targets)] for n in range(self.faults.targeted_events)]
 
-    def rival(self, tries: int = 8) -> None:
-        """A second operator, on another machine; if the review says stop, it is asked again later."""
+    def start_rival(self, retries: int = 8) -> None:
+        """Start a second engine on another machine. If its plan cannot start, retry later."""
         rng = self.rng
-        joined = self.join(f"run-{len(self.operators) + 1}", base=rng.uniform(-1e5, 1e5), skew=rng.uniform(-90, 90))
-        if joined is not None:
-            joined.start()
-        elif tries:
-            self.at(self.now + rng.uniform(2, 6), lambda: self.rival(tries - 1))
+        engine = self.add_engine(
+            f"run-{len(self.engines) + 1}", clock_offset=rng.uniform(-1e5, 1e5), skew=rng.uniform(-90, 90)
+        )
+        if engine is not None:
+            engine.start()
+        elif retries:
+            self.call_at(self.now + rng.uniform(2, 6), lambda: self.start_rival(retries - 1))
 
-    # -- the play --
+    # -- execution --
 
-    def at(self, when: float, act: Callable[[], None]) -> None:
-        self.serial += 1
-        heapq.heappush(self.heap, (when, self.serial, act))
+    def call_at(self, when: float, action: Callable[[], None]) -> None:
+        self.sequence += 1
+        heapq.heappush(self.heap, (when, self.sequence, action))
 
-    def play(self) -> Self:
-        """Raises AssertionError when a promise is broken."""
-        if not self.operators:
+    def run(self) -> Self:
+        """Run the schedule. Raise AssertionError if an invariant is violated."""
+        if not self.engines:
             return self
         for _ in range(self.faults.events):
             kind = self.rng.choice(self.faults.kinds)
-            self.at(self.rng.uniform(0, self.horizon * 0.6), lambda k=kind: self.happen(k))
-        trouble(self)
-        self.aims = self.aimed()
-        if self.rng.random() < self.faults.rival:
-            self.at(self.rng.uniform(0, self.horizon * 0.4), self.rival)
-        self.first.start()
-        while self.heap and (self.awaited or not all(op.over for op in self.operators)):
-            when, _, act = heapq.heappop(self.heap)
+            self.call_at(self.rng.uniform(0, self.horizon * 0.6), lambda k=kind: self.inject_fault(k))
+        add_unknown_server_faults(self)
+        self.targeted_faults = self.pick_targeted_faults()
+        if self.rng.random() < self.faults.rival_rate:
+            self.call_at(self.rng.uniform(0, self.horizon * 0.4), self.start_rival)
+        self.first_engine.start()
+        while self.heap and (self.pending_resumes or not all(engine.is_finished for engine in self.engines)):
+            when, _, action = heapq.heappop(self.heap)
             self.now = max(self.now, when)
             self.world.advance(self.now)
-            act()
+            action()
             if self.now > self.horizon:
-                self.abort()
-            assert self.now < self.horizon + LAST_WORDS, f"no end: {self.state.run.message}"
-        unfinished = [op.state.run.message for op in self.operators if not op.over]
+                self.abort_all()
+            assert self.now < self.horizon + ABORT_TIMEOUT, f"no end: {self.state.run.message}"
+        unfinished = [engine.state.run.message for engine in self.engines if not engine.is_finished]
         assert not unfinished, unfinished
         return self
 
-    def abort(self) -> None:
-        for op in self.operators:
-            if not op.over and not op.ending:
-                op.ending = True
-                op.later(self.now, lambda op=op: op.tell(CommandKind.ABORT))
+    def abort_all(self) -> None:
+        for engine in self.engines:
+            if not engine.is_finished and not engine.abort_requested:
+                engine.abort_requested = True
+                engine.call_in_process(self.now, lambda engine=engine: engine.send_command(CommandKind.ABORT))
 
-    def deliver(self, operator: Operator, event: Input) -> None:
-        """One input to one operator, unless it is over."""
-        if operator.over:
+    def deliver(self, engine: SimEngine, event: Input) -> None:
+        """Deliver one input to an engine, unless it has finished."""
+        if engine.is_finished:
             return
-        operator.take(event)
-        if operator.state.run.status.has_ended:
-            self.judge.ended(operator)
-        elif self.varied:
-            attend(self, operator)
-            aim(self, operator)
+        engine.handle_input(event)
+        if engine.state.run.status.has_ended:
+            self.checker.check_final_state(engine)
+        elif self.randomized:
+            simulate_user(self, engine)
+            trigger_targeted_fault(self, engine)
 
-    def happen(self, kind: str) -> None:
-        self.note(f"-- {kind}")
-        MISHAPS[kind](self)
+    def inject_fault(self, kind: str) -> None:
+        self.write_log(f"-- {kind}")
+        FAULT_ACTIONS[kind](self)
 
-    def note(self, text: str) -> None:
+    def write_log(self, text: str) -> None:
         self.log.append(f"{self.now:8.2f} {text}")
 
-    def lose_node(self, name: str, *, replaced: bool) -> None:
-        self.judge.bared[name] = self.now
-        self.world.lose_node(name, replaced=replaced)
+    def delete_node(self, name: str, *, replaced: bool) -> None:
+        self.checker.uncordoned_at[name] = self.now
+        self.world.delete_node(name, replaced=replaced)
 
-    def steal(self) -> None:
-        """Another operator takes a lease by force."""
-        held = [n for n, lease in self.world.leases.items() if lease.holder]
-        if held:
-            namespace = self.rng.choice(held)
+    def steal_lease(self) -> None:
+        """Let another user take a Lease by force."""
+        held_namespaces = [n for n, lease in self.world.leases.items() if lease.holder]
+        if held_namespaces:
+            namespace = self.rng.choice(held_namespaces)
             old = self.world.leases[namespace]
-            self.judge.robbed[namespace] = self.now
+            self.checker.lease_stolen_at[namespace] = self.now
             self.world.leases[namespace] = replace(old, holder="bob", resource_version=f"{old.resource_version}x")

@@ -1,4 +1,4 @@
-"""What becomes of a run whose process was killed: another operator takes it up from its lease, here or elsewhere."""
+"""Killing a run's process, and resuming the run from its Lease on the same machine or on another."""
 
 from __future__ import annotations
 
@@ -6,8 +6,8 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from tests.unit.maintenance.schedules.operators import Operator
-from tests.unit.maintenance.sim.snapshots import Look
+from tests.unit.maintenance.schedules.operators import SimEngine
+from tests.unit.maintenance.sim.snapshots import SnapshotReader
 from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, JournalEvent
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
@@ -20,76 +20,98 @@ from zktui.maintenance.state.lease_payload import LeaseRecord, decode_record
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.runner import Schedule
 
-PROVED_DEAD = 3.0
-"""Seconds in which a process is known to be gone on its own machine, by its journal's lock."""
+LOCAL_DETECTION_DELAY = 3.0
+"""The seconds within which the journal's lock shows, on the same machine, that a process is dead."""
 
 
-def kill(play: Schedule, dead: Operator) -> None:
-    """SIGKILL: what it has sent may arrive, and it hears nothing more. A person finds that, and takes the run up."""
-    dead.dead = True
-    play.judge.died.append(dead)
-    play.note(f"-- {dead.run_id} is killed")
-    here, ending = play.rng.random() < 0.5, play.rng.random() < 0.15
-    wait = play.rng.uniform(0.5, PROVED_DEAD) if here else LEASE_SECONDS + play.rng.uniform(1, 30)
-    play.awaited += 1
-    play.at(play.now + wait, lambda: take_up(play, dead, here=here, ending=ending))
-
-
-def take_up(play: Schedule, dead: Operator, *, here: bool, ending: bool) -> None:
-    play.awaited -= 1
-    lease = play.world.leases.get(dead.state.primary_namespace)
-    kept = lease.annotations.get(STATE_ANNOTATION) if lease is not None else None
-    mine = lease is not None and lease.annotations.get(RUN_ANNOTATION) == dead.run_id
-    record = decode_record(kept) if kept is not None and mine else None
-    if lease is None or record is None or lease.holder not in ("", dead.holder) or record.status.has_ended:
-        play.judge.orphaned(dead, record)
-        return
-    rng = play.rng
-    base, skew = (dead.base, dead.skew) if here else (rng.uniform(-1e5, 1e5), rng.uniform(-600, 600))
-    ensembles = [e for e in play.ensembles if e.key in record.ensembles]
-    heir = Operator(play, record.run_id, dead.plan, ensembles, base=base, skew=skew)
-    heir.machine = dead.machine if here else dead.machine + 1
-    heir.holder = f"ann@machine-{heir.machine} ({record.run_id}.{record.part + 1})"
-    heir.state = restore_state(record, _circumstances(play, record, heir, here=here, ending=ending))
-    heir.plan = heir.state.run.plan
-    play.operators.append(heir)
-    play.judge.taken_up(heir)
-    play.note(f"-- {record.run_id} is taken up by {heir.holder}{' to be ended' if ending else ''}")
-    heir.start()
-
-
-def _circumstances(play: Schedule, record: LeaseRecord, heir: Operator, *, here: bool, ending: bool) -> ResumeInput:
-    names = tuple(name for name in list_remaining_nodes(record) if name in play.world.nodes)
-    facts = looked_at(play, SnapshotScope(play.ensembles, names, for_gates=True, for_drain_filters=True), heir)
-    leases = play.world.leases.items()
-    ours = {n: held.resource_version for n, held in leases if held.annotations.get(RUN_ANNOTATION) == record.run_id}
-    fresh = build_plan(facts, names, record.options, facts.timestamp, heir.state.ensembles)
-    return ResumeInput(
-        heir.state.ensembles,
-        facts,
-        build_empty_plan(record.options, facts.timestamp) if ending else fresh,
-        heir.holder,
-        heir.clock,
-        eviction_status=_fate(play, record, heir),
-        takeover_versions=ours,
-        abandoning=ending,
-        same_clock=here,
+def kill_engine(schedule: Schedule, engine: SimEngine) -> None:
+    """Simulate SIGKILL, and schedule the user's resume. Requests that were already sent may still arrive."""
+    engine.dead = True
+    schedule.checker.killed_engines.append(engine)
+    schedule.write_log(f"-- {engine.run_id} is killed")
+    same_machine, abandoning = schedule.rng.random() < 0.5, schedule.rng.random() < 0.15
+    delay = (
+        schedule.rng.uniform(0.5, LOCAL_DETECTION_DELAY)
+        if same_machine
+        else LEASE_SECONDS + schedule.rng.uniform(1, 30)
+    )
+    schedule.pending_resumes += 1
+    schedule.call_at(
+        schedule.now + delay, lambda: resume_run(schedule, engine, same_machine=same_machine, abandoning=abandoning)
     )
 
 
-def looked_at(play: Schedule, scope: SnapshotScope, heir: Operator) -> ClusterSnapshot:
-    """What a survey on the heir's machine would have found had it been done in no time."""
-    look = Look(play.world, scope, heir.base, heir.wall)
-    for questions in look.rounds():
-        for question in questions:
-            look.answer(question)
-    return look.facts
+def resume_run(schedule: Schedule, killed: SimEngine, *, same_machine: bool, abandoning: bool) -> None:
+    schedule.pending_resumes -= 1
+    lease = schedule.world.leases.get(killed.state.primary_namespace)
+    payload = lease.annotations.get(STATE_ANNOTATION) if lease is not None else None
+    owned = lease is not None and lease.annotations.get(RUN_ANNOTATION) == killed.run_id
+    record = decode_record(payload) if payload is not None and owned else None
+    if lease is None or record is None or lease.holder not in ("", killed.holder) or record.status.has_ended:
+        schedule.checker.check_orphaned(killed, record)
+        return
+    rng = schedule.rng
+    clock_offset, skew = (
+        (killed.clock_offset, killed.skew) if same_machine else (rng.uniform(-1e5, 1e5), rng.uniform(-600, 600))
+    )
+    ensembles = [e for e in schedule.ensembles if e.key in record.ensembles]
+    successor = SimEngine(schedule, record.run_id, killed.plan, ensembles, clock_offset=clock_offset, skew=skew)
+    successor.host = killed.host if same_machine else killed.host + 1
+    successor.holder = f"ann@machine-{successor.host} ({record.run_id}.{record.part + 1})"
+    successor.state = restore_state(
+        record, _build_resume_input(schedule, record, successor, same_machine=same_machine, abandoning=abandoning)
+    )
+    successor.plan = successor.state.run.plan
+    schedule.engines.append(successor)
+    schedule.checker.on_resumed(successor)
+    schedule.write_log(f"-- {record.run_id} is taken up by {successor.holder}{' to be ended' if abandoning else ''}")
+    successor.start()
 
 
-def _fate(play: Schedule, record: LeaseRecord, heir: Operator) -> Callable[[str], EvictionStatus]:
-    """From the journals of this machine, where they are those of who wrote the lease last."""
-    there = [op for op in play.operators if op.machine == heir.machine and op.run_id == record.run_id]
-    written: list[JournalEvent] = [event for op in there for event in op.journal]
-    if find_last_holder(written) == record.holder:
-        return partial(get_eviction_status, written)
+def _build_resume_input(
+    schedule: Schedule, record: LeaseRecord, successor: SimEngine, *, same_machine: bool, abandoning: bool
+) -> ResumeInput:
+    names = tuple(name for name in list_remaining_nodes(record) if name in schedule.world.nodes)
+    snapshot = read_engine_snapshot(
+        schedule, SnapshotScope(schedule.ensembles, names, for_gates=True, for_drain_filters=True), successor
+    )
+    leases = schedule.world.leases.items()
+    takeover_versions = {
+        n: lease.resource_version for n, lease in leases if lease.annotations.get(RUN_ANNOTATION) == record.run_id
+    }
+    new_plan = build_plan(snapshot, names, record.options, snapshot.timestamp, successor.state.ensembles)
+    return ResumeInput(
+        successor.state.ensembles,
+        snapshot,
+        build_empty_plan(record.options, snapshot.timestamp) if abandoning else new_plan,
+        successor.holder,
+        successor.now,
+        eviction_status=_get_eviction_lookup(schedule, record, successor),
+        takeover_versions=takeover_versions,
+        abandoning=abandoning,
+        same_clock=same_machine,
+    )
+
+
+def read_engine_snapshot(schedule: Schedule, scope: SnapshotScope, engine: SimEngine) -> ClusterSnapshot:
+    """Return the snapshot that the engine's machine would read if reads took no time."""
+    reader = SnapshotReader(schedule.world, scope, engine.clock_offset, engine.timestamp)
+    for requests in reader.iter_rounds():
+        for request in requests:
+            reader.complete(request)
+    return reader.snapshot
+
+
+def _get_eviction_lookup(
+    schedule: Schedule, record: LeaseRecord, successor: SimEngine
+) -> Callable[[str], EvictionStatus]:
+    """Return a lookup of eviction statuses. It uses this machine's journals only if they are the last Lease
+    holder's.
+    """
+    local_engines = [
+        engine for engine in schedule.engines if engine.host == successor.host and engine.run_id == record.run_id
+    ]
+    events: list[JournalEvent] = [event for engine in local_engines for event in engine.journal]
+    if find_last_holder(events) == record.holder:
+        return partial(get_eviction_status, events)
     return lambda uid: EvictionStatus.UNKNOWN

@@ -1,7 +1,7 @@
 """Random schedules of faults. A failure prints its seed and the command that replays it.
 
 `make test` runs the same seeds on every machine, and `make test-all` also explores new ones. `SCHEDULES=10 pytest …`
-explores ten times as many; `SEED=stormy:17 pytest … -s` replays one and prints its log.
+explores ten times as many. `SEED=stormy:17 pytest … -s` replays one schedule and prints its log.
 """
 
 from __future__ import annotations
@@ -15,164 +15,191 @@ from typing import Any
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.unit.maintenance.schedules.coverage import Reached, Tally
-from tests.unit.maintenance.schedules.directed import WAYS, DiskFull, FullInHold, NoRoom, TakenAway
-from tests.unit.maintenance.schedules.runner import Faults, Schedule
+from tests.unit.maintenance.schedules.coverage import Coverage, CoveragePoint
+from tests.unit.maintenance.schedules.directed import (
+    DIRECTED_SCHEDULES,
+    AutoscalerTaint,
+    DiskFullInHold,
+    DiskFullInRejoin,
+    NoCapacity,
+)
+from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule
 from zktui.core.zookeeper import types
 from zktui.maintenance.engine import commands, cordon, finish, lease_renewal, node_steps, observe, state_machine
-from zktui.maintenance.gates import evaluate as gates
+from zktui.maintenance.gates import evaluate
 from zktui.maintenance.model.run import Gate, GateName, GateStatus, RunStatus
-from zktui.maintenance.snapshot import cluster_snapshot as facts
+from zktui.maintenance.snapshot import cluster_snapshot
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 
 SEED = os.environ.get("SEED", "")
-FACTOR = float(os.environ.get("SCHEDULES", "1"))
+SCHEDULE_MULTIPLIER = float(os.environ.get("SCHEDULES", "1"))
 FIXED_SEEDS = range(20)
-MOST = 2000
-"""Schedules in which something must be found where the seeds known for it no longer do."""
+MAX_SEARCH_SEEDS = 2000
+"""The number of seeds to search when the recorded seeds no longer reach their target."""
 DIRECTED = "directed"
 MIXES = {
-    "calm": Faults(),
-    "aimed": Faults(lose=0.02, aims=1),
-    "lossy": Faults(refuse=0.15, lose=0.15, slow=0.05, unread=0.05),
-    "stormy": Faults(refuse=0.05, lose=0.05, slow=0.05, unread=0.02, events=3, aims=2, rival=0.2),
-    "worst": Faults(refuse=0.15, lose=0.15, slow=0.15, unread=0.05, journal=0.003, events=6, aims=2, rival=0.4),
+    "calm": FaultProfile(),
+    "aimed": FaultProfile(loss_rate=0.02, targeted_events=1),
+    "lossy": FaultProfile(reject_rate=0.15, loss_rate=0.15, slow_rate=0.05, read_error_rate=0.05),
+    "stormy": FaultProfile(
+        reject_rate=0.05,
+        loss_rate=0.05,
+        slow_rate=0.05,
+        read_error_rate=0.02,
+        events=3,
+        targeted_events=2,
+        rival_rate=0.2,
+    ),
+    "worst": FaultProfile(
+        reject_rate=0.15,
+        loss_rate=0.15,
+        slow_rate=0.15,
+        read_error_rate=0.05,
+        journal_error_rate=0.003,
+        events=6,
+        targeted_events=2,
+        rival_rate=0.4,
+    ),
 }
-EXPLORED = {"calm": 5, "aimed": 10, "lossy": 15, "stormy": 20, "worst": 20, DIRECTED: 10}
-"""Number of new seeds that are explored for each mix."""
+NEW_SEED_COUNTS = {"calm": 5, "aimed": 10, "lossy": 15, "stormy": 20, "worst": 20, DIRECTED: 10}
+"""The number of new seeds that are explored for each mix."""
 
 
-def schedule(mix: str, seed: int) -> Schedule:
+def make_schedule(mix: str, seed: int) -> Schedule:
     if mix == DIRECTED:
-        return WAYS[seed % len(WAYS)](seed)
-    return Schedule(seed, MIXES[mix], nodes=1 + seed % 3, horizon=90, varied=True)
+        return DIRECTED_SCHEDULES[seed % len(DIRECTED_SCHEDULES)](seed)
+    return Schedule(seed, MIXES[mix], node_count=1 + seed % 3, horizon=90, randomized=True)
 
 
-def play(mix: str, seed: int, tally: Tally) -> Schedule:
-    """Raises AssertionError with the seed, the last lines of the log, and the command that plays it again."""
-    made = schedule(mix, seed)
-    made.judge.on_step = tally.step
+def run_schedule(mix: str, seed: int, coverage: Coverage) -> Schedule:
+    """Run one schedule. On failure, raise AssertionError with the end of the log and the command that replays the
+    seed.
+    """
+    schedule = make_schedule(mix, seed)
+    schedule.checker.on_step = coverage.record_step
     try:
-        made.play()
+        schedule.run()
     except Exception as error:
-        tail = "\n".join(made.log[-60:])
-        again = f"SEED={mix}:{seed} .venv/bin/pytest {os.path.relpath(__file__)} -k replayed -s"
-        raise AssertionError(f"{type(error).__name__}: {error}\n{tail}\nAgain: {again}") from error
-    return made
+        tail = "\n".join(schedule.log[-60:])
+        replay_command = f"SEED={mix}:{seed} .venv/bin/pytest {os.path.relpath(__file__)} -k replayed -s"
+        raise AssertionError(f"{type(error).__name__}: {error}\n{tail}\nAgain: {replay_command}") from error
+    return schedule
 
 
 @pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
-@pytest.mark.parametrize("mix", EXPLORED)
-def test_promises_hold_whatever_happens(mix: str) -> None:
-    tally = Tally()
+@pytest.mark.parametrize("mix", NEW_SEED_COUNTS)
+def test_invariants_hold_for_fixed_seeds(mix: str) -> None:
+    coverage = Coverage()
     for seed in FIXED_SEEDS:
-        play(mix, seed, tally)
-    assert tally.ends[RunStatus.DONE] >= len(FIXED_SEEDS) // 20, f"hardly any run came to its end: {tally.ends}"
+        run_schedule(mix, seed, coverage)
+    assert coverage.final_statuses[RunStatus.DONE] >= len(FIXED_SEEDS) // 20, (
+        f"hardly any run came to its end: {coverage.final_statuses}"
+    )
     if mix == DIRECTED:
-        for reached, way in LAID_OUT.items():
-            count = tally.seen[reached]
-            assert count >= len(FIXED_SEEDS) // 10, f"{way} leads to {reached} only {count} times"
+        for point, schedule_name in DIRECTED_TARGETS.items():
+            count = coverage.hits[point]
+            assert count >= len(FIXED_SEEDS) // 10, f"{schedule_name} leads to {point} only {count} times"
 
 
 @pytest.mark.explore
 @pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
-@pytest.mark.timeout(CLUSTER_DEADLINE * max(1, FACTOR))
-@pytest.mark.parametrize("mix", EXPLORED)
-def test_promises_hold_for_new_seeds(mix: str, record_property: Callable[[str, object], None]) -> None:
-    first = random.SystemRandom().randrange(MOST, 10**9)
-    seeds = range(first, first + round(EXPLORED[mix] * FACTOR))
+@pytest.mark.timeout(CLUSTER_DEADLINE * max(1, SCHEDULE_MULTIPLIER))
+@pytest.mark.parametrize("mix", NEW_SEED_COUNTS)
+def test_invariants_hold_for_new_seeds(mix: str, record_property: Callable[[str, object], None]) -> None:
+    first = random.SystemRandom().randrange(MAX_SEARCH_SEEDS, 10**9)
+    seeds = range(first, first + round(NEW_SEED_COUNTS[mix] * SCHEDULE_MULTIPLIER))
     record_property("told", f"random schedules: {mix}, seeds {seeds.start} to {seeds.stop - 1}")
     for seed in seeds:
-        play(mix, seed, Tally())
+        run_schedule(mix, seed, Coverage())
 
 
-if SEED:  # without it there is nothing to play, and on a machine that judges nothing is skipped
+if SEED:  # Defined conditionally, because a full test run must not skip any test.
 
     def test_replayed() -> None:
         mix, _, seed = SEED.rpartition(":")
-        made = play(mix or "stormy", int(seed), Tally())
-        sys.stdout.write("\n".join(made.log) + "\n")
+        schedule = run_schedule(mix or "stormy", int(seed), Coverage())
+        sys.stdout.write("\n".join(schedule.log) + "\n")
 
 
-LAID_OUT: dict[Reached, str] = {
-    ("input", "rejoin", "unrecorded"): DiskFull.__name__,
-    ("input", "hold", "unrecorded"): FullInHold.__name__,
-    ("gate", "settled", "blocked"): NoRoom.__name__,
-    ("overridden", "alone"): TakenAway.__name__,
+DIRECTED_TARGETS: dict[CoveragePoint, str] = {
+    ("input", "rejoin", "unrecorded"): DiskFullInRejoin.__name__,
+    ("input", "hold", "unrecorded"): DiskFullInHold.__name__,
+    ("gate", "settled", "blocked"): NoCapacity.__name__,
+    ("overridden", "alone"): AutoscalerTaint.__name__,
 }
-"""What random schedules come by only at times, and the way that leads there."""
+"""The coverage points that random schedules rarely reach, and the directed schedule that reaches each."""
 
 
-REACHING = {
+COVERING_SEEDS = {
     "aimed": (40, 41, 43, 53, 126, 136, 156, 218),
     "directed": (17, 20, 21, 38),
     "lossy": (11, 12, 17, 24, 37, 40, 44, 47, 55, 58, 69, 82, 85, 276),
     "stormy": (5, 8, 14, 24, 27, 29, 30, 34, 48, 49, 61, 75, 80, 84, 92, 103, 107, 109, 111, 114, 130, 200, 203, 207),
     "worst": (14, 15, 19, 36, 40, 45, 48, 50, 51, 78, 82, 84, 88, 95, 109),
 }
-"""Seeds of each mix that together reach all that schedules must reach."""
+"""The seeds of each mix that together reach every required coverage point."""
 
 
-def _others() -> Iterator[tuple[str, int]]:
-    return ((mix, seed) for seed in range(MOST) for mix in EXPLORED)
+def _iter_fallback_seeds() -> Iterator[tuple[str, int]]:
+    return ((mix, seed) for seed in range(MAX_SEARCH_SEEDS) for mix in NEW_SEED_COUNTS)
 
 
 @pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
 @pytest.mark.slow
-def test_every_step_is_met_by_every_input_and_every_gate_and_reply_is_seen(
+def test_schedules_cover_every_input_gate_status_and_reply(
     record_property: Callable[[str, object], None],
 ) -> None:
-    """A generator that never brings a run somewhere proves nothing about it."""
-    tally = Tally()
-    for mix, seeds in REACHING.items():
+    """A generator that never brings a run into a state proves nothing about that state."""
+    coverage = Coverage()
+    for mix, seeds in COVERING_SEEDS.items():
         for seed in seeds:
-            play(mix, seed, tally)
-    found, others = list[str](), _others()
-    while missing := set(tally.missing()):
-        mix, seed = next(others, ("", 0))
+            run_schedule(mix, seed, coverage)
+    new_seeds, fallback_seeds = list[str](), _iter_fallback_seeds()
+    while missing := set(coverage.list_missing()):
+        mix, seed = next(fallback_seeds, ("", 0))
         assert mix, f"never reached: {missing}"
-        play(mix, seed, tally)
-        if missing - set(tally.missing()):
-            found.append(f"{mix}:{seed}")
-    if found:  # the generator has changed, and what was reached by one seed now is by another
-        record_property("told", f"REACHING can have {' '.join(found)} too: looking for them takes long")
+        run_schedule(mix, seed, coverage)
+        if missing - set(coverage.list_missing()):
+            new_seeds.append(f"{mix}:{seed}")
+    if new_seeds:  # the generator changed, so different seeds reach some of the points
+        record_property("told", f"REACHING can have {' '.join(new_seeds)} too: looking for them takes long")
 
 
-# -- the judge is judged: a rule that is broken is found ---------------------------------------------------------------
+# -- mutation tests: the checker detects a broken rule -----------------------------------------------------------------
 
 
-def _open(name: GateName) -> Callable[..., Gate]:
-    def gate(facts: ClusterSnapshot, *_: Any, **__: Any) -> Gate:
-        return Gate(name, GateStatus.OK, "broken for this test", facts.at)
+def _stub_open_gate(name: GateName) -> Callable[..., Gate]:
+    def gate(snapshot: ClusterSnapshot, *_: Any, **__: Any) -> Gate:
+        return Gate(name, GateStatus.OK, "broken for this test", snapshot.at)
 
     return gate
 
 
-def _says(answer: Any) -> Callable[..., Any]:
-    def say(*_: Any, **__: Any) -> Any:
-        return answer
+def _stub_returning(result: Any) -> Callable[..., Any]:
+    def stub(*_: Any, **__: Any) -> Any:
+        return result
 
-    return say
+    return stub
 
 
-def _broken_rules() -> dict[str, list[tuple[Any, str, Any]]]:
-    """What is broken: where, and by what."""
+def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
+    """Return the patches that break each rule, as tuples of module, attribute and replacement."""
     return {
-        "quorum": [(gates, "quorum_gate", _open(GateName.QUORUM))],
-        "settled": [(gates, "settled_gate", _open(GateName.SETTLED))],
-        "return": [(gates, "return_gate", _open(GateName.RECOVERY))],
-        "old evidence": [(module, "EVIDENCE_MAX_AGE", 1e9) for module in (facts, types)],
-        "lease": [(lease_renewal, "ready", _says(True))],
-        "abort": [(commands, "_abort", _says(None))],
-        "cordon of a gateway": [(node_steps, "perhaps_done", _says(False))],
-        "another node of the name": [(module, "vanished", _says(False)) for module in (observe, node_steps)],
-        "whose cordon": [(module, "run_of", _says("run-1")) for module in (cordon, node_steps)],
-        "what is left at the end": [(finish, "words_left_behind", _says(""))],
-        "what is left without a journal": [(state_machine, "left_behind", _says(""))],
+        "quorum": [(evaluate, "quorum_gate", _stub_open_gate(GateName.QUORUM))],
+        "settled": [(evaluate, "settled_gate", _stub_open_gate(GateName.SETTLED))],
+        "return": [(evaluate, "return_gate", _stub_open_gate(GateName.RECOVERY))],
+        "old evidence": [(module, "EVIDENCE_MAX_AGE", 1e9) for module in (cluster_snapshot, types)],
+        "lease": [(lease_renewal, "ready", _stub_returning(True))],
+        "abort": [(commands, "_abort", _stub_returning(None))],
+        "cordon of a gateway": [(node_steps, "perhaps_done", _stub_returning(False))],
+        "another node of the name": [(module, "vanished", _stub_returning(False)) for module in (observe, node_steps)],
+        "whose cordon": [(module, "run_of", _stub_returning("run-1")) for module in (cordon, node_steps)],
+        "what is left at the end": [(finish, "words_left_behind", _stub_returning(""))],
+        "what is left without a journal": [(state_machine, "left_behind", _stub_returning(""))],
     }
 
 
-FOUND_BY = {
+DETECTING_SEEDS = {
     "quorum": 27,
     "settled": 17,
     "return": 6,
@@ -185,37 +212,37 @@ FOUND_BY = {
     "what is left at the end": 2,
     "what is left without a journal": 0,
 }
-"""The seed that is played first for each."""
+"""The seed that is tried first for each mutation."""
 
-TO_FIND_IT = {
-    "quorum": Faults(events=6, kinds=("freeze", "freeze-long")),
-    "return": Faults(events=4, kinds=("roll",)),
-    "another node of the name": Faults(events=3, kinds=("node-replaced",)),
-    "whose cordon": Faults(lose=0.5, events=30, kinds=("cordon-other",)),
-    "what is left at the end": Faults(events=2, kinds=("abort",)),
-    "what is left without a journal": Faults(journal=0.02),
+DETECTING_FAULTS = {
+    "quorum": FaultProfile(events=6, kinds=("freeze", "freeze-long")),
+    "return": FaultProfile(events=4, kinds=("roll",)),
+    "another node of the name": FaultProfile(events=3, kinds=("node-replaced",)),
+    "whose cordon": FaultProfile(loss_rate=0.5, events=30, kinds=("cordon-other",)),
+    "what is left at the end": FaultProfile(events=2, kinds=("abort",)),
+    "what is left without a journal": FaultProfile(journal_error_rate=0.02),
 }
-"""What goes wrong in the schedules that are to find a rule broken; in turn all that goes wrong in any mix, if empty."""
+"""The faults of the schedules that detect each mutation. Mutations without an entry cycle through all mixes."""
 
 
-def _to_find(rule: str, seed: int) -> Schedule:
-    if rule in TO_FIND_IT:
-        return Schedule(seed, TO_FIND_IT[rule], nodes=1 + seed % 3, horizon=90, varied=True)
-    return schedule(tuple(EXPLORED)[seed % len(EXPLORED)], seed)
+def _make_detecting_schedule(rule: str, seed: int) -> Schedule:
+    if rule in DETECTING_FAULTS:
+        return Schedule(seed, DETECTING_FAULTS[rule], node_count=1 + seed % 3, horizon=90, randomized=True)
+    return make_schedule(tuple(NEW_SEED_COUNTS)[seed % len(NEW_SEED_COUNTS)], seed)
 
 
 @pytest.mark.skipif(bool(SEED), reason="one seed is replayed")
-@pytest.mark.parametrize("rule", _broken_rules())
-def test_a_broken_rule_is_found(
+@pytest.mark.parametrize("rule", _make_mutations())
+def test_schedules_detect_broken_rule(
     rule: str, monkeypatch: pytest.MonkeyPatch, record_property: Callable[[str, object], None]
 ) -> None:
-    for broken in _broken_rules()[rule]:
-        monkeypatch.setattr(*broken)
-    for seed in (FOUND_BY[rule], *range(MOST)):
+    for patch in _make_mutations()[rule]:
+        monkeypatch.setattr(*patch)
+    for seed in (DETECTING_SEEDS[rule], *range(MAX_SEARCH_SEEDS)):
         try:
-            _to_find(rule, seed).play()
+            _make_detecting_schedule(rule, seed).run()
         except AssertionError:
-            if seed != FOUND_BY[rule]:
+            if seed != DETECTING_SEEDS[rule]:
                 record_property("told", f"FOUND_BY can have {seed} for {rule!r}: looking for it takes long")
             return
-    pytest.fail(f"{MOST} schedules did not find that the rule is broken: {rule}")
+    pytest.fail(f"{MAX_SEARCH_SEEDS} schedules did not find that the rule is broken: {rule}")

@@ -1,4 +1,4 @@
-"""Random schedules beside ZooKeeper servers of no known ensemble; each rule about them is found when broken."""
+"""Random schedules with ZooKeeper servers of no known ensemble, and tests that they detect each broken rule."""
 
 from __future__ import annotations
 
@@ -13,61 +13,63 @@ from tests.unit.maintenance.schedules.test_schedules import MIXES
 from zktui.maintenance.engine import unknown_servers
 from zktui.maintenance.snapshot import drain_filters
 
-FACTOR = float(os.environ.get("SCHEDULES", "1"))
-PLAYED = round(60 * FACTOR)
+SCHEDULE_MULTIPLIER = float(os.environ.get("SCHEDULES", "1"))
+SCHEDULE_COUNT = round(60 * SCHEDULE_MULTIPLIER)
 
 
-def beside(seed: int) -> Schedule:
-    """A world that has such servers, whatever goes wrong."""
+def make_schedule(seed: int) -> Schedule:
+    """Return a schedule that has unknown servers, with any mix of faults."""
     mix = tuple(MIXES.values())[seed % len(MIXES)]
-    return Schedule(seed, mix, nodes=1 + seed % 3, horizon=90, varied=True, crews=1.0)
+    return Schedule(seed, mix, node_count=1 + seed % 3, horizon=90, randomized=True, unknown_server_rate=1.0)
 
 
 @pytest.mark.slow
-def test_never_without_their_word_and_never_two_at_once() -> None:
+def test_unknown_servers_are_evicted_only_if_acknowledged_and_one_at_a_time() -> None:
     kinds: set[tuple[str, bool]] = set()
-    refused = 0
-    for seed in range(PLAYED):
-        played = beside(seed)
+    declined_count = 0
+    for seed in range(SCHEDULE_COUNT):
+        schedule = make_schedule(seed)
         try:
-            played.play()
+            schedule.run()
         except AssertionError as error:
-            tail = "\n".join(played.log[-60:])
+            tail = "\n".join(schedule.log[-60:])
             raise AssertionError(f"seed {seed}: {error}\n{tail}") from error
-        gone = [pod for pods in played.judge.crews.gone.values() for pod in pods]
-        kinds |= {(pod.crew.kind, pod.crew.askable) for pod in gone if pod.crew is not None}
-        refused += not played.accepts and not gone
+        evicted = [pod for pods in schedule.checker.unknown_servers.evicted.values() for pod in pods]
+        kinds |= {
+            (pod.unknown_group.kind, pod.unknown_group.reachable) for pod in evicted if pod.unknown_group is not None
+        }
+        declined_count += not schedule.accepts_unknown_servers and not evicted
     assert {kind for kind, _ in kinds} == {"ReplicaSet", "StrimziPodSet", ""}, f"evicted were only {kinds}"
-    assert {askable for _, askable in kinds} == {True, False}
-    assert refused > PLAYED // 10, "somebody always accepts them"
+    assert {reachable for _, reachable in kinds} == {True, False}
+    assert declined_count > SCHEDULE_COUNT // 10, "somebody always accepts them"
 
 
-def _says(answer: Any) -> Callable[..., Any]:
-    return lambda *_, **__: answer
+def _stub_returning(result: Any) -> Callable[..., Any]:
+    return lambda *_, **__: result
 
 
-BROKEN: dict[str, tuple[Any, str, Any, str]] = {
-    "their word": (drain_filters, "looks_like_a_server", _says(()), "accepted"),
-    "one at a time": (unknown_servers, "gate", _says(None), "goes, and"),
-    "a successor": (unknown_servers, "_missing", _says(None), "is not replaced"),
-    "that serves": (unknown_servers, "_lacks", _says(""), "goes, and"),
+MUTATIONS: dict[str, tuple[Any, str, Any, str]] = {
+    "their word": (drain_filters, "looks_like_a_server", _stub_returning(()), "accepted"),
+    "one at a time": (unknown_servers, "gate", _stub_returning(None), "goes, and"),
+    "a successor": (unknown_servers, "_missing", _stub_returning(None), "is not replaced"),
+    "that serves": (unknown_servers, "_lacks", _stub_returning(""), "goes, and"),
     "that is Ready for long": (unknown_servers, "DWELL", 0.0, "is not replaced"),
 }
-"""What is broken, by what, and what the judge says of it."""
+"""The module, attribute and replacement that break each rule, and the text expected in the checker's error."""
 
 
-@pytest.mark.parametrize("rule", BROKEN)
+@pytest.mark.parametrize("rule", MUTATIONS)
 @pytest.mark.slow
-def test_a_broken_rule_is_found(rule: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    module, name, wrong, words = BROKEN[rule]
-    monkeypatch.setattr(module, name, wrong)
+def test_schedules_detect_broken_unknown_server_rule(rule: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    module, name, replacement, expected_message = MUTATIONS[rule]
+    monkeypatch.setattr(module, name, replacement)
     for seed in range(400):
-        played = beside(seed)
-        if name == "DWELL" and any(crew.askable for crew in played.world.crews):
-            continue  # whoever can be asked is
+        schedule = make_schedule(seed)
+        if name == "DWELL" and any(group.reachable for group in schedule.world.unknown_groups):
+            continue  # a reachable server is polled instead
         try:
-            played.play()
-        except AssertionError as found:
-            assert words in str(found)
+            schedule.run()
+        except AssertionError as error:
+            assert expected_message in str(error)
             return
     pytest.fail(f"400 schedules did not find that the rule is broken: {rule}")

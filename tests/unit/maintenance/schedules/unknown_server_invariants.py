@@ -1,77 +1,93 @@
-"""What a run owes to ZooKeeper servers of no known ensemble, judged from outside: by what the simulated cluster was."""
+"""The invariants for ZooKeeper servers of no known ensemble, checked against the true state of the simulated
+cluster.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
-from tests.unit.maintenance.sim.cluster import World
+from tests.unit.maintenance.sim.cluster import SimWorld
 from tests.unit.maintenance.sim.servers import SimPod
-from tests.unit.maintenance.sim.unknown_servers import Crew
+from tests.unit.maintenance.sim.unknown_servers import UnknownServerGroup
 from zktui.maintenance.model.run import Plan
 
-READY_FOR = 10.0
-"""Seconds, as docs/maintenance.md has it, for which one that can't be asked must have been Ready."""
+MIN_READY_SECONDS = 10.0
+"""How long an unreachable server must have been Ready, according to docs/maintenance.md."""
 
 
-def code_of(crew: Crew, name: str) -> str:
-    return f"unknown-zookeeper:{crew.namespace}/{name}"
+def format_finding_code(group: UnknownServerGroup, name: str) -> str:
+    return f"unknown-zookeeper:{group.namespace}/{name}"
 
 
 @dataclass
-class CrewJudge:
-    """`window`: seconds within which what was true may have been seen."""
+class UnknownServerChecker:
+    """Checks evictions of unknown servers. A state may have been observed for up to `window` seconds after it was
+    true.
+    """
 
-    world: World
+    world: SimWorld
     window: float
-    gone: dict[str, list[SimPod]] = field(default_factory=dict[str, list[SimPod]])
-    """By run: those that it has evicted."""
+    evicted: dict[str, list[SimPod]] = field(default_factory=dict[str, list[SimPod]])
+    """The evicted servers, by run ID."""
 
-    def reviewed(self, plan: Plan, names: Iterable[str]) -> None:
-        """The plan stops for each that nobody has accepted by its name."""
-        for crew in self.world.crews:
-            for pod in crew.pods:
-                known = pod.node in names and pod.deleting is None
-                accepted = code_of(crew, pod.name) in plan.options.acknowledged
-                assert not known or accepted or not plan.can_start, f"go, and nobody has accepted that {pod.name} goes"
+    def check_plan(self, plan: Plan, names: Iterable[str]) -> None:
+        """Assert that the plan cannot start while an unknown server on its nodes is not acknowledged by name."""
+        for group in self.world.unknown_groups:
+            for pod in group.pods:
+                affected = pod.node in names and pod.deletion_timestamp is None
+                accepted = format_finding_code(group, pod.name) in plan.options.acknowledged
+                assert not affected or accepted or not plan.can_start, (
+                    f"go, and nobody has accepted that {pod.name} goes"
+                )
 
-    def evicted(self, run_id: str, pod: SimPod) -> None:
-        self.gone.setdefault(run_id, []).append(pod)
+    def on_evicted(self, run_id: str, pod: SimPod) -> None:
+        self.evicted.setdefault(run_id, []).append(pod)
 
-    def may_go(self, run_id: str, crew: Crew, pod: SimPod, accepted: frozenset[str], *, typed: bool) -> None:
-        assert self._has_its_word(crew, pod, accepted), f"{pod.name} goes, and nobody has accepted it by its name"
-        if typed:
+    def check_eviction(
+        self, run_id: str, group: UnknownServerGroup, pod: SimPod, accepted: frozenset[str], *, overridden: bool
+    ) -> None:
+        assert self._is_acknowledged(group, pod, accepted), f"{pod.name} goes, and nobody has accepted it by its name"
+        if overridden:
             return
-        for other in self.gone.get(run_id, ()):
-            assert other.crew is not None
+        for other in self.evicted.get(run_id, ()):
+            assert other.unknown_group is not None
             if other is not pod:
-                assert self._is_replaced(other.crew, other), f"{pod.name} goes, and {other.name} is not replaced"
-        for other in crew.pods if crew.kind else ():  # Bare pods have no owner, so nothing relates them.
-            serves = other is pod or self._is_there(crew, other)
-            assert serves, f"{pod.name} goes, and {other.name}, of the same owner, does not serve"
+                assert self._is_replaced(other.unknown_group, other), (
+                    f"{pod.name} goes, and {other.name} is not replaced"
+                )
+        for other in group.pods if group.kind else ():  # Bare pods have no owner, so nothing relates them.
+            available = other is pod or self._is_available(group, other)
+            assert available, f"{pod.name} goes, and {other.name}, of the same owner, does not serve"
 
-    def _has_its_word(self, crew: Crew, pod: SimPod, accepted: frozenset[str]) -> bool:
-        """Its own, or that of one that it came after."""
-        if code_of(crew, pod.name) in accepted:
+    def _is_acknowledged(self, group: UnknownServerGroup, pod: SimPod, accepted: frozenset[str]) -> bool:
+        """Return whether the pod or one of its deleted predecessors is acknowledged."""
+        if format_finding_code(group, pod.name) in accepted:
             return True
-        before = [(uid, name) for uid, name in crew.ever.items() if _born(uid) < _born(pod.uid)]
-        return any(code_of(crew, name) in accepted and uid not in self.world.pods for uid, name in before)
+        older_pods = [
+            (uid, name)
+            for uid, name in group.names_by_uid.items()
+            if _parse_uid_serial(uid) < _parse_uid_serial(pod.uid)
+        ]
+        return any(
+            format_finding_code(group, name) in accepted and uid not in self.world.pods for uid, name in older_pods
+        )
 
-    def _is_replaced(self, crew: Crew, gone: SimPod) -> bool:
-        """As many as the owner wants have served, or were Ready for long, since it went."""
-        if gone.uid in self.world.pods:
+    def _is_replaced(self, group: UnknownServerGroup, evicted_pod: SimPod) -> bool:
+        """Return whether the pod is deleted and a newer pod of its group is serving or has been Ready long enough."""
+        if evicted_pod.uid in self.world.pods:
             return False
-        after = [pod for pod in crew.pods if _born(pod.uid) > _born(gone.uid)]
-        return any(self._is_there(crew, pod, READY_FOR) for pod in after)
+        newer_pods = [pod for pod in group.pods if _parse_uid_serial(pod.uid) > _parse_uid_serial(evicted_pod.uid)]
+        return any(self._is_available(group, pod, MIN_READY_SECONDS) for pod in newer_pods)
 
-    def _is_there(self, crew: Crew, pod: SimPod, ready_for: float = 0.0) -> bool:
-        lately = self.world.now - self.window
-        if pod.deleting is not None and pod.deleting_at < lately:
+    def _is_available(self, group: UnknownServerGroup, pod: SimPod, min_ready_seconds: float = 0.0) -> bool:
+        window_start = self.world.now - self.window
+        if pod.deletion_timestamp is not None and pod.deleting_at < window_start:
             return False
-        if crew.askable:
-            return pod.last_true >= lately
-        return crew.ready_since.get(pod.uid, float("inf")) <= self.world.now - ready_for + self.window
+        if group.reachable:
+            return pod.last_serving_at >= window_start
+        return group.first_ready_at.get(pod.uid, float("inf")) <= self.world.now - min_ready_seconds + self.window
 
 
-def _born(uid: str) -> int:
+def _parse_uid_serial(uid: str) -> int:
     return int(uid.rpartition("-")[2])

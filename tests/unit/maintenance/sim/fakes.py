@@ -1,4 +1,6 @@
-"""Plain async fakes of the ports over the simulated cluster, in virtual time: no threads, and nothing really waits."""
+"""Async fakes of the clients, backed by the simulated cluster. They run in virtual time, without threads or real
+waits.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TypeVar
 
-from tests.unit.maintenance.sim.cluster import NAMESPACE, World
+from tests.unit.maintenance.sim.cluster import NAMESPACE, SimWorld
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import (
@@ -33,49 +35,49 @@ T = TypeVar("T")
 
 
 class VirtualClock:
-    """Sleepers wake in the order of their times, whenever everybody waits."""
+    """A clock that wakes sleepers in deadline order whenever all tasks are waiting."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: SimWorld) -> None:
         self.world = world
         self._sleepers: list[tuple[float, int, asyncio.Future[None]]] = []
         self._now = 0.0
-        self._serial = 0
+        self._sequence = 0
 
     def now(self) -> float:
         return self._now
 
     def timestamp(self) -> float:
-        return self.world.wall
+        return self.world.timestamp
 
     async def sleep(self, seconds: float) -> None:
         future = asyncio.get_running_loop().create_future()
-        self._serial += 1
-        heapq.heappush(self._sleepers, (self._now + seconds, self._serial, future))
+        self._sequence += 1
+        heapq.heappush(self._sleepers, (self._now + seconds, self._sequence, future))
         await future
 
-    async def until(self, done: Callable[[], bool], limit: float = 600.0) -> None:
-        """Let virtual time pass until `done`; raises AssertionError when `limit` seconds of it have passed."""
-        end = self._now + limit
-        while not done():
+    async def advance_until(self, condition: Callable[[], bool], timeout: float = 600.0) -> None:
+        """Advance virtual time until `condition` holds. Raise AssertionError after `timeout` virtual seconds."""
+        deadline = self._now + timeout
+        while not condition():
             for _ in range(60):
                 await asyncio.sleep(0)
-            if done():
+            if condition():
                 return
             assert self._sleepers, "everybody waits for ever"
             at, _, future = heapq.heappop(self._sleepers)
             if future.done():
                 continue
             self._now = max(self._now, at)
-            assert self._now < end, f"not within {limit} virtual seconds"
+            assert self._now < deadline, f"not within {timeout} virtual seconds"
             self.world.advance(self._now)
             future.set_result(None)
 
 
 @dataclass
-class FakeCluster:
-    """Each request takes a moment of virtual time. `on_evict` may answer in the server's place."""
+class FakeKubeClient:
+    """A client whose requests each take a little virtual time. `on_evict` can reply in place of the API server."""
 
-    world: World
+    world: SimWorld
     clock: VirtualClock
     on_evict: Callable[[PodKey], Reply[EvictionReceipt] | None] = lambda _: None
     delay: float = 0.02
@@ -83,55 +85,57 @@ class FakeCluster:
     calls: list[str] = field(default_factory=list[str])
     denied: frozenset[str] = frozenset()
 
-    async def _give(self, value: Callable[[], T]) -> Reply[T]:
+    async def _reply(self, get_value: Callable[[], T]) -> Reply[T]:
         at = self.clock.now()
         await self.clock.sleep(self.delay)
-        return Success(value(), at)
+        return Success(get_value(), at)
 
     async def get_node(self, name: str) -> Reply[Node]:
         at = self.clock.now()
         await self.clock.sleep(self.delay)
-        found = self.world.nodes.get(name)
-        return Success(self.world.node(found), at) if found else Rejection(404, "NotFound", "not found", at)
+        node = self.world.nodes.get(name)
+        return Success(self.world.to_api_node(node), at) if node else Rejection(404, "NotFound", "not found", at)
 
     async def list_nodes(self) -> Reply[tuple[Node, ...]]:
-        return await self._give(lambda: tuple(self.world.node(n) for n in self.world.nodes.values()))
+        return await self._reply(lambda: tuple(self.world.to_api_node(n) for n in self.world.nodes.values()))
 
     async def get_pod(self, namespace: str, name: str) -> Reply[Pod]:
-        found = self.world.named(name)
-        if found is None:
+        pod = self.world.find_pod(name)
+        if pod is None:
             return Rejection(404, "NotFound", "not found", self.clock.now())
-        return await self._give(lambda: self.world.pod(found))
+        return await self._reply(lambda: self.world.to_api_pod(pod))
 
     async def list_pods(
         self, namespace: str, selector: str = "", *, allow_cached: bool = False
     ) -> Reply[tuple[Pod, ...]]:
         assert (namespace, selector) == (NAMESPACE, "app=zk"), "only the ensemble's pods are listed"
-        return await self._give(lambda: tuple(self.world.pod(p) for p in self.world.members()))
+        return await self._reply(lambda: tuple(self.world.to_api_pod(p) for p in self.world.list_members()))
 
     async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:
-        return await self._give(lambda: tuple(self.world.pod(p) for p in self.world.pods.values() if p.node == node))
+        return await self._reply(
+            lambda: tuple(self.world.to_api_pod(p) for p in self.world.pods.values() if p.node == node)
+        )
 
     async def list_budgets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[DisruptionBudget, ...]]:
-        return await self._give(self.world.budgets)
+        return await self._reply(self.world.list_budgets)
 
     async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
-        return await self._give(self.world.statefulset)
+        return await self._reply(self.world.get_statefulset)
 
     async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        return await self._give(lambda: (self.world.statefulset(),))
+        return await self._reply(lambda: (self.world.get_statefulset(),))
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]:
-        return await self._give(self.world.claims)
+        return await self._reply(self.world.list_claims)
 
     async def list_volumes(self) -> Reply[tuple[PersistentVolume, ...]]:
-        return await self._give(self.world.volumes)
+        return await self._reply(self.world.list_volumes)
 
     async def attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
-        return await self._give(tuple[AttachLimits, ...])
+        return await self._reply(tuple[AttachLimits, ...])
 
     async def owner_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:
-        return await self._give(lambda: True)
+        return await self._reply(lambda: True)
 
     async def cordon(
         self, node: Node, unschedulable: bool, annotations: Mapping[str, str | None] | None = None
@@ -149,19 +153,19 @@ class FakeCluster:
         self, node: Node, taint: Taint, *, present: bool = True, annotations: Mapping[str, str | None] | None = None
     ) -> Reply[Node]:
         self.calls.append(f"taint {node.name} {taint.key}{'' if present else '-'}")
-        return await self._give(lambda: node)
+        return await self._reply(lambda: node)
 
     async def create_budget(self, budget: DisruptionBudget) -> Reply[DisruptionBudget]:
         self.calls.append(f"create budget {budget.name}")
-        return await self._give(lambda: budget)
+        return await self._reply(lambda: budget)
 
     async def delete_claim(self, claim: VolumeClaim) -> Reply[bool]:
         self.calls.append(f"delete claim {claim.name}")
-        return await self._give(lambda: True)
+        return await self._reply(lambda: True)
 
     async def delete_pod(self, pod: PodKey) -> Reply[bool]:
         self.calls.append(f"delete pod {pod.name}")
-        return await self._give(lambda: True)
+        return await self._reply(lambda: True)
 
     async def evict(self, pod: PodKey, grace: int | None = None) -> Reply[EvictionReceipt]:
         self.calls.append(f"evict {pod.name}")
@@ -172,9 +176,9 @@ class FakeCluster:
         at = self.clock.now()
         await self.clock.sleep(self.delay)
         if namespace == "kube-node-lease":
-            return self.world.node_lease(name)
-        found = self.world.leases.get(namespace)
-        return Success(found, at) if found else Rejection(404, "NotFound", "not found", at)
+            return self.world.get_node_lease(name)
+        lease = self.world.leases.get(namespace)
+        return Success(lease, at) if lease else Rejection(404, "NotFound", "not found", at)
 
     async def create_lease(self, lease: Lease) -> Reply[Lease]:
         await self.clock.sleep(self.delay)
@@ -185,38 +189,38 @@ class FakeCluster:
         return self.world.put_lease(lease, create=False)
 
     async def check_access(self, verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
-        return await self._give(lambda: f"{verb} {resource}" not in self.denied)
+        return await self._reply(lambda: f"{verb} {resource}" not in self.denied)
 
 
 @dataclass
-class FakeMembers:
-    world: World
+class FakeMemberClient:
+    world: SimWorld
     clock: VirtualClock
-    order: list[tuple[float, str]] = field(default_factory=list[tuple[float, str]])
-    """(when, pod) of every question asked."""
+    polls: list[tuple[float, str]] = field(default_factory=list[tuple[float, str]])
+    """The time and the pod name of every poll."""
 
     async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
         at = self.clock.now()
-        self.order.append((at, pod.name))
-        found = self.world.pods.get(pod.uid)
-        if found is None or self.world.mode(found) is ServerMode.UNREACHABLE:
+        self.polls.append((at, pod.name))
+        sim_pod = self.world.pods.get(pod.uid)
+        if sim_pod is None or self.world.get_mode(sim_pod) is ServerMode.UNREACHABLE:
             await self.clock.sleep(timeout)
             return MemberReport(pod.key, at, ServerMode.UNREACHABLE, error="timed out")
-        report = self.world.report(found)
+        report = self.world.get_report(sim_pod)
         await self.clock.sleep(0.01)
         return MemberReport(pod.key, at, report.mode, report.zxid, source="srvr")
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         at = self.clock.now()
         await self.clock.sleep(0.01)
-        # Servers beside the world's own tell their membership to nobody: that leaves them in no known ensemble.
-        told = any(pod.uid in self.world.pods for pod in pods)
-        return Success(self.world.config(), at) if told else NoResponse("no pod tells it", at)
+        # Servers that are not in the world never report their membership, so they belong to no known ensemble.
+        in_world = any(pod.uid in self.world.pods for pod in pods)
+        return Success(self.world.get_config(), at) if in_world else NoResponse("no pod tells it", at)
 
     async def check_synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
         await self.clock.sleep(0.01)
-        found = self.world.pods.get(pod.uid)
-        return Success(found is not None and found.joined, self.clock.now())
+        sim_pod = self.world.pods.get(pod.uid)
+        return Success(sim_pod is not None and sim_pod.joined, self.clock.now())
 
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()
@@ -227,42 +231,44 @@ class FakeMembers:
 
 
 @dataclass
-class Bench:
-    """A world with its ports and a desk."""
+class Harness:
+    """A simulated world with its fake clients and a maintenance service."""
 
-    world: World
-    folder: Path
+    world: SimWorld
+    state_dir: Path
     read_only: bool = False
 
     def __post_init__(self) -> None:
         self.clock = VirtualClock(self.world)
-        self.cluster = FakeCluster(self.world, self.clock)
-        self.members = FakeMembers(self.world, self.clock)
-        self.desk = MaintenanceService(
+        self.cluster = FakeKubeClient(self.world, self.clock)
+        self.members = FakeMemberClient(self.world, self.clock)
+        self.service = MaintenanceService(
             self.cluster,
             self.members,
             self.clock,
-            self.view,
-            state_folder=self.folder,
+            self.build_view,
+            state_folder=self.state_dir,
             holder="ann@laptop",
             read_only=self.read_only,
         )
 
-    def view(self) -> ClusterView:
+    def build_view(self) -> ClusterView:
         world = self.world
-        pods = tuple(world.pod(p) for p in world.members())
-        reports = {p.uid: world.report(p) for p in world.members()}
-        members = assemble_members(pods, reports, world.config())
-        quorum = evaluate_quorum(members, world.config(), world.now)
-        shown = EnsembleView(world.ensemble(), members, quorum, (world.budget(),), world.config())
-        return ClusterView(1, world.now, world.wall, {}, (shown,), (), pods, (), (), {}, {})
+        pods = tuple(world.to_api_pod(p) for p in world.list_members())
+        reports = {p.uid: world.get_report(p) for p in world.list_members()}
+        members = assemble_members(pods, reports, world.get_config())
+        quorum = evaluate_quorum(members, world.get_config(), world.now)
+        ensemble_view = EnsembleView(world.get_ensemble(), members, quorum, (world.get_budget(),), world.get_config())
+        return ClusterView(1, world.now, world.timestamp, {}, (ensemble_view,), (), pods, (), (), {}, {})
 
-    async def finish(self, work: Awaitable[T], limit: float = 600.0) -> T:
-        """Await something while virtual time passes."""
-        task = asyncio.ensure_future(work)
-        await self.clock.until(task.done, limit)
+    async def run_until_complete(self, awaitable: Awaitable[T], timeout: float = 600.0) -> T:
+        """Advance virtual time until the awaitable completes, and return its result."""
+        task = asyncio.ensure_future(awaitable)
+        await self.clock.advance_until(task.done, timeout)
         return task.result()
 
 
-def bench(folder: Path, seed: int = 1, *, read_only: bool = False, ordered: bool = True, spare: int = 1) -> Bench:
-    return Bench(World(random.Random(seed), ordered=ordered, spare=spare), folder, read_only)
+def make_harness(
+    state_dir: Path, seed: int = 1, *, read_only: bool = False, ordered: bool = True, spare_nodes: int = 1
+) -> Harness:
+    return Harness(SimWorld(random.Random(seed), ordered=ordered, spare_nodes=spare_nodes), state_dir, read_only)

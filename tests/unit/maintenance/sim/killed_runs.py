@@ -1,4 +1,4 @@
-"""Runs that are killed and taken up again: one operator's process dies, another goes on from what the Lease says."""
+"""Schedules in which the engine's process is killed and another engine resumes the run from its Lease."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from tests.unit.maintenance.schedules.invariants import Judge
-from tests.unit.maintenance.schedules.operators import Operator
-from tests.unit.maintenance.schedules.runner import HOLDER, Faults, Schedule
-from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, World
-from tests.unit.maintenance.sim.snapshots import Look, read
+from tests.unit.maintenance.schedules.invariants import InvariantChecker
+from tests.unit.maintenance.schedules.operators import SimEngine
+from tests.unit.maintenance.schedules.runner import HOLDER, FaultProfile, Schedule
+from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
+from tests.unit.maintenance.sim.snapshots import SnapshotReader, read_snapshot
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.model.run import STATE_ANNOTATION, Hold, HoldKind, JournalEvent, NodeStep, Options, PodStep
@@ -26,243 +26,275 @@ from zktui.maintenance.state.effects import Change, CordonNode, EvictPod, Input,
 from zktui.maintenance.state.journal import EvictionStatus, find_last_holder, get_eviction_status
 from zktui.maintenance.state.lease_payload import LeaseRecord, decode_record
 
-QUICK = Options(ignore_daemonsets=True, hold=Hold(HoldKind.SECONDS, 1.0), dwell=2.0)
+FAST_OPTIONS = Options(ignore_daemonsets=True, hold=Hold(HoldKind.SECONDS, 1.0), dwell=2.0)
 
 
-def looked_at(world: World, scope: SnapshotScope, base: float, wall: float) -> ClusterSnapshot:
-    """What a survey on a machine with these clocks would have found had it been done in no time."""
-    look = Look(world, scope, base, wall)
-    for questions in look.rounds():
-        for question in questions:
-            look.answer(question)
-    return look.facts
+def read_snapshot_with_clocks(
+    world: SimWorld, scope: SnapshotScope, clock_offset: float, timestamp: float
+) -> ClusterSnapshot:
+    """Return the snapshot that a machine with these clocks would read if reads took no time."""
+    reader = SnapshotReader(world, scope, clock_offset, timestamp)
+    for requests in reader.iter_rounds():
+        for request in requests:
+            reader.complete(request)
+    return reader.snapshot
 
 
-def nobody_knows(uid: str) -> EvictionStatus:
+def get_unknown_status(uid: str) -> EvictionStatus:
     return EvictionStatus.UNKNOWN
 
 
-class RelayJudge(Judge):
-    """Of two that take a run up only one has it: the promises at the end are that one's."""
+class ResumeChecker(InvariantChecker):
+    """A checker that applies the final invariants only to the engine that won the Lease, if several tried to resume."""
 
-    def ended(self, op: Operator) -> None:
+    def check_final_state(self, engine: SimEngine) -> None:
         lease = self.world.leases.get(NAMESPACE)
-        if lease is None or lease.holder in ("", op.holder):
-            super().ended(op)
+        if lease is None or lease.holder in ("", engine.holder):
+            super().check_final_state(engine)
 
 
-class Runner(Operator):
-    """An operator whose process may be killed, with what it sends last lost, or on its way for long."""
+class KillableEngine(SimEngine):
+    """An engine whose process can be killed, with its last request lost or delayed."""
 
-    play: Relay
-    inputs: int = 0
-    wire: str = ""
-    """What becomes of the next change: "" it arrives as ever, "lost" never, "late" long after its sender's death."""
+    schedule: KillSchedule
+    input_count: int = 0
+    delivery: str = ""
+    """The delivery of the next change: "" as usual, "lost" never, or "late" long after the sender was killed."""
 
     def send(self, change: Change) -> None:
-        self.play.posted(self, change)
-        if not self.wire:
+        self.schedule.on_sent(self, change)
+        if not self.delivery:
             super().send(change)
             return
-        self.sent = change
-        if self.wire == "late":
-            self.play.at(self.play.world.now + self.play.late, lambda: self.acted(change))
+        self.pending_change = change
+        if self.delivery == "late":
+            self.schedule.call_at(
+                self.schedule.world.now + self.schedule.late_delay, lambda: self.apply_without_reply(change)
+            )
 
-    def acted(self, change: Change, *, half: bool = False) -> None:
-        super().acted(change, half=half)
-        self.play.arrived(change)
+    def apply_without_reply(self, change: Change, *, partial: bool = False) -> None:
+        super().apply_without_reply(change, partial=partial)
+        self.schedule.on_arrived(change)
 
 
 @dataclass
-class Relay(Schedule):
-    """Killed at the `kill_at`-th input. `here`: taken up on the same machine, with the journal, else on another one."""
+class KillSchedule(Schedule):
+    """A schedule that kills the engine at input number `kill_at`.
+
+    With `same_machine`, the run is resumed on the same machine and with its journal, otherwise on another machine.
+    """
 
     kill_at: int = 0
-    wire: str = ""
-    here: bool = True
-    late: float = 20.0
-    ending: bool = False
-    """Taken up only to be ended."""
-    names: tuple[str, ...] = ("node-1", "node-2")
-    inputs: int = 0
-    deaths: int = 1
-    """How many operators die, one after another: each heir but the last some inputs later than the one before."""
-    company: bool = False
-    """Another ensemble in another namespace has members on the same nodes: there are two leases."""
-    takers: int = 1
-    """How many operators try to take the run up at the same time."""
+    delivery: str = ""
+    same_machine: bool = True
+    late_delay: float = 20.0
+    abandoning: bool = False
+    """Whether the run is taken over only to be ended."""
+    node_names: tuple[str, ...] = ("node-1", "node-2")
+    input_count: int = 0
+    kill_count: int = 1
+    """The number of engines that are killed in turn. Each is killed a few inputs later than its predecessor."""
+    second_ensemble: bool = False
+    """Whether an ensemble in another namespace has members on the same nodes, so that there are two Leases."""
+    resumer_count: int = 1
+    """The number of engines that try to resume the run at the same time."""
     steps: list[tuple[int, NodeStep | None, frozenset[PodStep]]] = field(
         default_factory=list[tuple[int, NodeStep | None, frozenset[PodStep]]]
     )
-    """Of the first operator: (input, step of the node at work, steps of its members)."""
-    changed: list[int] = field(default_factory=list[int])
-    """Inputs of the first operator after which it sent a cordon or an eviction."""
-    awaited: int = 0
-    """Deaths that nobody has taken up yet."""
-    flying: dict[str, int] = field(default_factory=dict[str, int])
-    """UID to evictions that were sent, and neither arrived nor were lost."""
-    arrivals: dict[str, int] = field(default_factory=dict[str, int])
-    """UID to evictions that the server has granted."""
+    """For each input of the first engine: its number, the current node's step, and the steps of that node's members."""
+    change_inputs: list[int] = field(default_factory=list[int])
+    """The numbers of the inputs after which the first engine sent a cordon or an eviction."""
+    pending_resumes: int = 0
+    """The number of killed runs that have not been resumed yet."""
+    evictions_in_flight: dict[str, int] = field(default_factory=dict[str, int])
+    """The number of evictions that were sent and have neither arrived nor been lost, by pod UID."""
+    granted_evictions: dict[str, int] = field(default_factory=dict[str, int])
+    """The number of evictions that the API server granted, by pod UID."""
 
     def __post_init__(self) -> None:
         super().__post_init__()
-        self.operators.clear()
-        if self.company:
-            World(self.rng, 3, beside=self.world, name="keeper", namespace="other", scatter=True)
-        self.judge: Judge = RelayJudge(self.world)
+        self.engines.clear()
+        if self.second_ensemble:
+            SimWorld(self.rng, 3, parent=self.world, name="keeper", namespace="other", random_placement=True)
+        self.checker: InvariantChecker = ResumeChecker(self.world)
         scope = SnapshotScope(self.ensembles, tuple(self.world.nodes), for_gates=True, for_drain_filters=True)
-        made = build_plan(read(self.world, scope), self.names, self.options, EPOCH, self.ensembles)
-        assert made.can_start and not made.unacknowledged, (made.stops, made.unacknowledged)
-        first = Runner(self, "run-1", made, self.ensembles)
-        first.state = create_state("run-1", made, self.ensembles, HOLDER)
+        plan = build_plan(read_snapshot(self.world, scope), self.node_names, self.options, EPOCH, self.ensembles)
+        assert plan.can_start and not plan.unacknowledged, (plan.stops, plan.unacknowledged)
+        first = KillableEngine(self, "run-1", plan, self.ensembles)
+        first.state = create_state("run-1", plan, self.ensembles, HOLDER)
         first.holder = HOLDER
-        self.operators.append(first)
+        self.engines.append(first)
 
-    # -- what is watched beside the promises --
+    # -- checks in addition to the invariants --
 
-    def posted(self, operator: Runner, change: Change) -> None:
+    def on_sent(self, engine: KillableEngine, change: Change) -> None:
         if not isinstance(change, EvictPod):
-            if isinstance(change, CordonNode) and operator is self.first:
-                self.changed.append(self.inputs + 1)
+            if isinstance(change, CordonNode) and engine is self.first_engine:
+                self.change_inputs.append(self.input_count + 1)
             return
         uid = change.pod.uid
-        if operator is self.first:
-            self.changed.append(self.inputs + 1)
-        assert not self.flying.get(uid), f"{change.pod.name} is evicted again while the first try may still arrive"
-        assert not self.arrivals.get(uid), f"{change.pod.name} is evicted again after the server has granted it"
-        if operator.wire == "late":
-            self.flying[uid] = 1
+        if engine is self.first_engine:
+            self.change_inputs.append(self.input_count + 1)
+        assert not self.evictions_in_flight.get(uid), (
+            f"{change.pod.name} is evicted again while the first try may still arrive"
+        )
+        assert not self.granted_evictions.get(uid), (
+            f"{change.pod.name} is evicted again after the server has granted it"
+        )
+        if engine.delivery == "late":
+            self.evictions_in_flight[uid] = 1
 
-    def arrived(self, change: Change) -> None:
+    def on_arrived(self, change: Change) -> None:
         if isinstance(change, EvictPod):
-            self.flying.pop(change.pod.uid, None)
+            self.evictions_in_flight.pop(change.pod.uid, None)
 
-    def deliver(self, operator: Operator, event: Input) -> None:
-        before = len(self.world.evicted)
-        if operator is self.first and not operator.dead and self.inputs + 1 == self.kill_at:
-            assert isinstance(operator, Runner)
-            operator.wire = self.wire
-        super().deliver(operator, event)
-        for key in self.world.evicted[before:]:
-            self.arrivals[key.uid] = self.arrivals.get(key.uid, 0) + 1
-        if operator is not self.first or operator.dead:
-            self._die_again(operator)
+    def deliver(self, engine: SimEngine, event: Input) -> None:
+        evicted_before = len(self.world.evicted)
+        if engine is self.first_engine and not engine.dead and self.input_count + 1 == self.kill_at:
+            assert isinstance(engine, KillableEngine)
+            engine.delivery = self.delivery
+        super().deliver(engine, event)
+        for key in self.world.evicted[evicted_before:]:
+            self.granted_evictions[key.uid] = self.granted_evictions.get(key.uid, 0) + 1
+        if engine is not self.first_engine or engine.dead:
+            self._kill_successor_if_due(engine)
             return
-        self.inputs += 1
-        node = operator.state.run.node
-        members = frozenset(p.step for p in node.pods if p.member) if node is not None else frozenset[PodStep]()
-        self.steps.append((self.inputs, node.step if node is not None else None, members))
-        if self.inputs == self.kill_at and not operator.state.run.status.has_ended:
-            self.kill(operator)
+        self.input_count += 1
+        node = engine.state.run.node
+        member_steps = frozenset(p.step for p in node.pods if p.member) if node is not None else frozenset[PodStep]()
+        self.steps.append((self.input_count, node.step if node is not None else None, member_steps))
+        if self.input_count == self.kill_at and not engine.state.run.status.has_ended:
+            self.kill(engine)
 
-    def _die_again(self, heir: Operator) -> None:
-        assert isinstance(heir, Runner)
-        heir.inputs += 1
-        dead = sum(op.dead for op in self.operators)
-        if 0 < dead < self.deaths and heir.inputs == self.kill_at + 7 * dead and not heir.over:
-            self.kill(heir)
+    def _kill_successor_if_due(self, successor: SimEngine) -> None:
+        assert isinstance(successor, KillableEngine)
+        successor.input_count += 1
+        dead_count = sum(engine.dead for engine in self.engines)
+        if (
+            0 < dead_count < self.kill_count
+            and successor.input_count == self.kill_at + 7 * dead_count
+            and not successor.is_finished
+        ):
+            self.kill(successor)
 
-    def kill(self, operator: Operator) -> None:
-        """SIGKILL: what it has sent may arrive, and nothing is heard by it any more."""
-        operator.dead = True
-        self.note(f"-- {operator.run_id} is killed")
-        self.awaited += 1
-        self.at(self.now + (3.0 if self.here else 45.0), self.take_up)
+    def kill(self, engine: SimEngine) -> None:
+        """Simulate SIGKILL. Requests that were already sent may still arrive, but the engine receives no more input."""
+        engine.dead = True
+        self.write_log(f"-- {engine.run_id} is killed")
+        self.pending_resumes += 1
+        self.call_at(self.now + (3.0 if self.same_machine else 45.0), self.resume_run)
 
-    def play(self) -> Relay:
-        """As ever, and on after a death."""
-        self.at(self.horizon, self.abort)
-        self.first.start()
-        while self.heap and (self.awaited or not all(op.over for op in self.operators)):
-            when, _, act = heapq.heappop(self.heap)
+    def run(self) -> KillSchedule:
+        """Run the schedule, and continue after a kill."""
+        self.call_at(self.horizon, self.abort_all)
+        self.first_engine.start()
+        while self.heap and (self.pending_resumes or not all(engine.is_finished for engine in self.engines)):
+            when, _, action = heapq.heappop(self.heap)
             self.now = max(self.now, when)
             self.world.advance(self.now)
-            act()
+            action()
         return self
 
-    # -- taking up --
+    # -- resuming --
 
-    def lease(self) -> Lease | None:
+    def get_lease(self) -> Lease | None:
         return self.world.leases.get(NAMESPACE)
 
-    def take_up(self) -> None:
-        self.awaited -= 1
-        for number in range(self.takers):
-            self._take_up(number)
+    def resume_run(self) -> None:
+        self.pending_resumes -= 1
+        for number in range(self.resumer_count):
+            self._start_successor(number)
 
-    def _take_up(self, number: int) -> None:
-        lease = self.lease()
+    def _start_successor(self, number: int) -> None:
+        lease = self.get_lease()
         if lease is None:
-            # Killed before it had so much as a lease: nothing was changed, and there is nothing to take up.
+            # The engine was killed before it acquired a Lease, so nothing changed and there is nothing to resume.
             assert not any(n.unschedulable for n in self.world.nodes.values()) and not self.world.evicted
             return
         record = decode_record(lease.annotations[STATE_ANNOTATION])
         rng = random.Random(self.seed + self.kill_at + number)
-        base, skew = (0.0, 0.0) if self.here else (rng.uniform(-1e5, 1e5), rng.uniform(-600, 600))
-        heir = Runner(self, record.run_id, self.first.plan, self.ensembles, base=base, skew=skew)
-        heir.holder = f"bob@desk ({record.run_id}.{record.part + 1 + number})"
-        heir.state = restore_state(record, self._circumstances(record, heir))
-        heir.plan = heir.state.run.plan
-        self.operators.append(heir)
-        self.note(f"-- taken up by {heir.holder}")
-        self.deliver(heir, StartInput())
+        clock_offset, skew = (0.0, 0.0) if self.same_machine else (rng.uniform(-1e5, 1e5), rng.uniform(-600, 600))
+        successor = KillableEngine(
+            self, record.run_id, self.first_engine.plan, self.ensembles, clock_offset=clock_offset, skew=skew
+        )
+        successor.holder = f"bob@desk ({record.run_id}.{record.part + 1 + number})"
+        successor.state = restore_state(record, self._build_resume_input(record, successor))
+        successor.plan = successor.state.run.plan
+        self.engines.append(successor)
+        self.write_log(f"-- taken up by {successor.holder}")
+        self.deliver(successor, StartInput())
 
-    def _circumstances(self, record: LeaseRecord, heir: Operator) -> ResumeInput:
+    def _build_resume_input(self, record: LeaseRecord, successor: SimEngine) -> ResumeInput:
         names = tuple(name for name in list_remaining_nodes(record) if name in self.world.nodes)
         scope = SnapshotScope(self.ensembles, names, for_gates=True, for_drain_filters=True)
-        facts = looked_at(self.world, scope, heir.base, heir.wall)
-        made = build_plan(facts, names, record.options, facts.timestamp, self.ensembles)
+        snapshot = read_snapshot_with_clocks(self.world, scope, successor.clock_offset, successor.timestamp)
+        plan = build_plan(snapshot, names, record.options, snapshot.timestamp, self.ensembles)
         return ResumeInput(
             self.ensembles,
-            facts,
-            build_empty_plan(record.options, facts.timestamp) if self.ending else made,
-            heir.holder,
-            heir.clock,
-            eviction_status=self._fate(record),
+            snapshot,
+            build_empty_plan(record.options, snapshot.timestamp) if self.abandoning else plan,
+            successor.holder,
+            successor.now,
+            eviction_status=self._get_eviction_lookup(record),
             takeover_versions={name: lease.resource_version for name, lease in self.world.leases.items()},
-            abandoning=self.ending,
-            same_clock=self.here,
+            abandoning=self.abandoning,
+            same_clock=self.same_machine,
         )
 
-    def _fate(self, record: LeaseRecord) -> Any:
-        """From the journals of this machine, where they are those of who wrote the lease last."""
-        written: list[JournalEvent] = [event for op in self.operators for event in op.journal]
-        if self.here and find_last_holder(written) == record.holder:
-            return partial(get_eviction_status, written)
-        return nobody_knows
+    def _get_eviction_lookup(self, record: LeaseRecord) -> Any:
+        """Return a lookup of eviction statuses. It uses this machine's journals only if they are the last Lease
+        holder's.
+        """
+        events: list[JournalEvent] = [event for engine in self.engines for event in engine.journal]
+        if self.same_machine and find_last_holder(events) == record.holder:
+            return partial(get_eviction_status, events)
+        return get_unknown_status
 
-    # -- the end --
+    # -- final checks --
 
-    def all_is_well(self) -> None:
-        """Every node was done, nobody went twice, nothing is left behind."""
-        last = self.operators[-1]
+    def assert_completed(self) -> None:
+        """Assert that every node was verified, no pod was evicted twice, and no node is left cordoned."""
+        last = self.engines[-1]
         if last.dead:
-            return  # before it had so much as a lease: `take_up` has seen that nothing was changed
+            return  # killed before it had a Lease: `resume_run` checked that nothing changed
         assert last.state.run.status == "done", last.state.run.message
         cordoned = [node.name for node in self.world.nodes.values() if node.unschedulable]
         assert not cordoned, f"{cordoned} stay cordoned"
-        assert all(count == 1 for count in self.arrivals.values()), self.arrivals
-        gone = [node for node in last.state.run.nodes if node.step is not NodeStep.VERIFIED]
-        assert not gone, gone
+        assert all(count == 1 for count in self.granted_evictions.values()), self.granted_evictions
+        unverified = [node for node in last.state.run.nodes if node.step is not NodeStep.VERIFIED]
+        assert not unverified, unverified
 
 
-def relay(
-    kill_at: int, *, wire: str = "", here: bool = True, seed: int = 11, faults: Faults | None = None, **given: Any
-) -> Relay:
-    made = Relay(seed, faults or Faults(), options=given.pop("options", QUICK), horizon=500, kill_at=kill_at, **given)
-    made.wire, made.here = wire, here
-    return made
+def make_kill_schedule(
+    kill_at: int,
+    *,
+    delivery: str = "",
+    same_machine: bool = True,
+    seed: int = 11,
+    faults: FaultProfile | None = None,
+    **fields: Any,
+) -> KillSchedule:
+    schedule = KillSchedule(
+        seed,
+        faults or FaultProfile(),
+        options=fields.pop("options", FAST_OPTIONS),
+        horizon=500,
+        kill_at=kill_at,
+        **fields,
+    )
+    schedule.delivery, schedule.same_machine = delivery, same_machine
+    return schedule
 
 
-def played(made: Relay) -> Relay:
-    """Play it; a failure shows the last lines of the log."""
+def run_schedule(schedule: KillSchedule) -> KillSchedule:
+    """Run the schedule. On failure, add the last lines of its log to the error."""
     try:
-        made.play()
+        schedule.run()
     except AssertionError as error:
-        tail = "\n".join(made.log[-40:])
-        where = f"kill_at={made.kill_at} wire={made.wire!r} here={made.here}"
-        raise AssertionError(f"{where}: {error}\n{tail}") from error
-    return made
+        tail = "\n".join(schedule.log[-40:])
+        params = f"kill_at={schedule.kill_at} wire={schedule.delivery!r} here={schedule.same_machine}"
+        raise AssertionError(f"{params}: {error}\n{tail}") from error
+    return schedule
 
 
-__all__ = ["QUICK", "Relay", "Runner", "played", "relay", "replace"]
+__all__ = ["FAST_OPTIONS", "KillSchedule", "KillableEngine", "make_kill_schedule", "replace", "run_schedule"]

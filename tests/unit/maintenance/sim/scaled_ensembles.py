@@ -1,84 +1,95 @@
-"""Ensembles whose voters are not simply counted: grown ones, whose servers still count by the file with which they were
-started before, and those with weights."""
+"""Simulated ensembles whose quorum is not a simple majority.
+
+In a scaled-up ensemble, some servers still have the voter list that they were started with. In a weighted ensemble,
+votes are unequal.
+"""
 
 from __future__ import annotations
 
 import math
 import random
 
-from tests.unit.maintenance.schedules.invariants import Judge
-from tests.unit.maintenance.schedules.operators import Operator
-from tests.unit.maintenance.sim.cluster import SimPod, World
+from tests.unit.maintenance.schedules.invariants import InvariantChecker
+from tests.unit.maintenance.schedules.operators import SimEngine
+from tests.unit.maintenance.sim.cluster import SimPod, SimWorld
 from zktui.core.zookeeper.quorum import majority_size
 from zktui.core.zookeeper.types import parse_ordinal
 from zktui.maintenance.model.run import GateName
 
-SHARE = 0.3
-"""Of the ensembles that are large enough."""
-BEFORE = 3
+SCALED_PROBABILITY = 0.3
+"""The probability that an ensemble that is large enough was scaled up."""
+ORIGINAL_SIZE = 3
 
 
-def grow(world: World, seed: int) -> None:
-    """Let some members count three voters where there are five or more. Its own numbers: other schedules stay."""
+def maybe_scale_up(world: SimWorld, seed: int) -> None:
+    """Give some members a stale list of three voters, in some ensembles of five or more.
+
+    This uses its own random generator, so that other schedules do not change.
+    """
     rng = random.Random(seed * 7919 + 5)
-    if world.voters < 5 or world.outside or rng.random() >= SHARE:
+    if world.voter_count < 5 or world.external_voters or rng.random() >= SCALED_PROBABILITY:
         return
-    for pod in world.members():
-        if parse_ordinal(pod.name) < BEFORE and rng.random() < 0.6:
-            pod.counts = BEFORE
+    for pod in world.list_members():
+        if parse_ordinal(pod.name) < ORIGINAL_SIZE and rng.random() < 0.6:
+            pod.configured_voters = ORIGINAL_SIZE
     if rng.random() < 0.5:
-        _never_joined(world)
+        _stop_added_members(world)
 
 
-def weigh(world: World, seed: int) -> None:
-    """Give the voters of some ensembles weights. Its own numbers: other schedules stay."""
+def maybe_assign_weights(world: SimWorld, seed: int) -> None:
+    """Assign weights to the voters of some ensembles.
+
+    This uses its own random generator, so that other schedules do not change.
+    """
     rng = random.Random(seed * 6143 + 11)
-    plain = not world.outside and not any(pod.counts for pod in world.members())
-    if plain and world.voters > 2 and rng.random() < SHARE / 2:
+    plain = not world.external_voters and not any(pod.configured_voters for pod in world.list_members())
+    if plain and world.voter_count > 2 and rng.random() < SCALED_PROBABILITY / 2:
         heavy = rng.choice((2, 3, 10))
-        world.weights = (*(rng.choice((1, 1, 1, 0, heavy)) for _ in range(world.voters - 1)), heavy)
-        world.leader = next(p.uid for p in world.members() if parse_ordinal(p.name) == world.voters - 1)
+        world.weights = (*(rng.choice((1, 1, 1, 0, heavy)) for _ in range(world.voter_count - 1)), heavy)
+        world.leader = next(p.uid for p in world.list_members() if parse_ordinal(p.name) == world.voter_count - 1)
 
 
-def _never_joined(world: World) -> None:
-    """The new ones never came up, and no budget keeps anybody: what the others count is all that does."""
+def _stop_added_members(world: SimWorld) -> None:
+    """Make the added members never start, and remove the PDB, so that only the voter lists can block an eviction."""
     world.budget_count = 0
-    before = [pod for pod in world.members() if parse_ordinal(pod.name) < BEFORE]
-    for pod in world.members():
-        if parse_ordinal(pod.name) >= BEFORE:
-            pod.up_at, pod.joined, pod.true_since, pod.last_true = math.inf, False, math.inf, -math.inf
-    able = [pod for pod in before if world.enough(pod, before)]
-    world.leader = able[-1].uid
+    original = [pod for pod in world.list_members() if parse_ordinal(pod.name) < ORIGINAL_SIZE]
+    for pod in world.list_members():
+        if parse_ordinal(pod.name) >= ORIGINAL_SIZE:
+            pod.up_at, pod.joined, pod.serving_since, pod.last_serving_at = math.inf, False, math.inf, -math.inf
+    candidates = [pod for pod in original if world.is_quorum(pod, original)]
+    world.leader = candidates[-1].uid
 
 
-class CountingJudge(Judge):
-    """Whoever stays must be a quorum by the count of each of those who stay, and by their weight."""
+class VoterViewChecker(InvariantChecker):
+    """A checker that requires the remaining voters to be a quorum by weight, and under each of their voter lists."""
 
-    def _quorum_stays(self, op: Operator, pod: SimPod) -> None:
-        world = self.world.of(pod)
+    def _assert_quorum_remains(self, engine: SimEngine, pod: SimPod) -> None:
+        world = self.world.get_owner_world(pod)
         if world.weights:
-            self._weight_stays(op, world, pod)
+            self._assert_weight_remains(engine, world, pod)
             return
-        if not any(p.counts for p in world.members()):
-            super()._quorum_stays(op, pod)
+        if not any(p.configured_voters for p in world.list_members()):
+            super()._assert_quorum_remains(engine, pod)
             return
-        if self._typed(op, pod, GateName.QUORUM):
+        if self._is_overridden(engine, pod, GateName.QUORUM):
             return
-        stay = [p for p in world.members() if p.uid != pod.uid and world.votes(p) and self._served(p)]
-        assert stay, f"{pod.name} goes, and nobody stays"
-        ids = {parse_ordinal(p.name) for p in stay}
-        for other in stay:
-            counted = world.counted(other)
-            left = len(counted & ids)
-            assert left >= majority_size(len(counted)), (
-                f"{pod.name} goes: {other.name} counts {len(counted)}, {left} serve"
+        remaining = [p for p in world.list_members() if p.uid != pod.uid and world.is_voter(p) and self._was_serving(p)]
+        assert remaining, f"{pod.name} goes, and nobody stays"
+        ids = {parse_ordinal(p.name) for p in remaining}
+        for other in remaining:
+            voter_ids = world.get_voter_ordinals(other)
+            serving_count = len(voter_ids & ids)
+            assert serving_count >= majority_size(len(voter_ids)), (
+                f"{pod.name} goes: {other.name} counts {len(voter_ids)}, {serving_count} serve"
             )
 
-    def _weight_stays(self, op: Operator, world: World, pod: SimPod) -> None:
-        others = [p for p in world.members() if p.uid != pod.uid and world.votes(p)]
-        everyone, half = sum(world.weights), sum(world.weights) / 2
-        spared = not world.votes(pod) or everyone - world.weigh([pod]) > half
-        if self._typed(op, pod, GateName.QUORUM) or (op.plan.options.accept_outage and not spared):
+    def _assert_weight_remains(self, engine: SimEngine, world: SimWorld, pod: SimPod) -> None:
+        others = [p for p in world.list_members() if p.uid != pod.uid and world.is_voter(p)]
+        total_weight, half = sum(world.weights), sum(world.weights) / 2
+        dispensable = not world.is_voter(pod) or total_weight - world.sum_weights([pod]) > half
+        if self._is_overridden(engine, pod, GateName.QUORUM) or (engine.plan.options.accept_outage and not dispensable):
             return
-        stay = world.weigh([p for p in others if self._served(p)])
-        assert stay > half, f"{pod.name} goes, and those who stay and serve weigh {stay} of {everyone}"
+        remaining_weight = world.sum_weights([p for p in others if self._was_serving(p)])
+        assert remaining_weight > half, (
+            f"{pod.name} goes, and those who stay and serve weigh {remaining_weight} of {total_weight}"
+        )

@@ -1,6 +1,6 @@
-"""A survey of the simulated cluster, question by question, each seen at a moment of its own.
+"""Reading of snapshots from the simulated cluster, with each request answered at its own moment.
 
-The real one asks in three rounds, and each round in parallel: what it brings home never was true all at one moment.
+The real reader makes three rounds of parallel requests, so a snapshot never reflects a single moment.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from tests.unit.maintenance.sim.cluster import NAMESPACE, World
+from tests.unit.maintenance.sim.cluster import NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
@@ -22,244 +22,269 @@ from zktui.maintenance.snapshot.scope import SnapshotScope
 
 
 @dataclass(frozen=True)
-class Question:
-    """One request. `ask` looks at the world as it is when called; `silent` tells that no answer will come to a poll."""
+class ReadRequest:
+    """One read. `fetch` reads the world's current state, and `times_out` returns whether a poll will get no reply."""
 
     name: str
-    ask: Callable[[], Reply[Any]]
-    keep: Callable[[Observation[Any]], None]
-    silent: Callable[[], bool] = lambda: False
+    fetch: Callable[[], Reply[Any]]
+    store: Callable[[Observation[Any]], None]
+    times_out: Callable[[], bool] = lambda: False
 
 
 @dataclass
-class Look:
-    """One survey under way, by one operator: `base` is how far its monotonic clock is ahead of the world's."""
+class SnapshotReader:
+    """One engine's snapshot read in progress. Its monotonic clock is `clock_offset` seconds ahead of the world's."""
 
-    world: World
+    world: SimWorld
     scope: SnapshotScope
-    base: float = 0.0
-    wall: float | None = None
-    asked_at: float = field(init=False)
-    found: dict[str, Any] = field(default_factory=dict[str, Any])
-    """The fields of the facts, as far as they are answered."""
+    clock_offset: float = 0.0
+    timestamp: float | None = None
+    requested_at: float = field(init=False)
+    fields: dict[str, Any] = field(default_factory=dict[str, Any])
+    """The snapshot's fields that have been read so far."""
 
     def __post_init__(self) -> None:
-        self.asked_at = self.begun_at = self.world.now + self.base
-        self.wall = self.world.wall if self.wall is None else self.wall
+        self.requested_at = self.started_at = self.world.now + self.clock_offset
+        self.timestamp = self.world.timestamp if self.timestamp is None else self.timestamp
 
     @property
-    def facts(self) -> ClusterSnapshot:
-        """All that was brought home so far."""
-        return ClusterSnapshot(self.begun_at, self.wall or 0.0, **self.found)
+    def snapshot(self) -> ClusterSnapshot:
+        """The snapshot of everything that has been read so far."""
+        return ClusterSnapshot(self.started_at, self.timestamp or 0.0, **self.fields)
 
-    def rounds(self) -> Iterator[list[Question]]:
-        """Each round is made from what the ones before have brought; the caller answers it before it takes the next."""
-        yield [self._pods(e.key) for e in self.scope.ensembles]
+    def iter_rounds(self) -> Iterator[list[ReadRequest]]:
+        """Yield each round of requests. Rounds depend on earlier results, so complete each before taking the next."""
+        yield [self._request_pods(e.key) for e in self.scope.ensembles]
         self._begin_round()
-        pods = self._to_ask()
-        first = [pod for pod in pods if pod.is_terminating or pod.uid in self.scope.leaders | self.scope.caught_up]
-        yield [*self._objects(), *self._polls(first), *self._configs(), *self._syncs(pods)]
+        pods = self._select_pods_to_poll()
+        polled_first = [
+            pod for pod in pods if pod.is_terminating or pod.uid in self.scope.leaders | self.scope.caught_up
+        ]
+        yield [
+            *self._request_objects(),
+            *self._request_polls(polled_first),
+            *self._request_configs(),
+            *self._request_syncs(pods),
+        ]
         self._begin_round()
-        yield [*self._polls([pod for pod in pods if pod not in first]), *self._more()]
+        yield [*self._request_polls([pod for pod in pods if pod not in polled_first]), *self._request_followups()]
 
     def _begin_round(self) -> None:
-        self.asked_at = self.world.now + self.base
+        self.requested_at = self.world.now + self.clock_offset
 
-    def answer(self, question: Question, fault: Reply[Any] | None = None) -> None:
-        """See what the question asks for, at this very moment; or the fault that comes in its place."""
-        reply = fault if fault is not None else question.ask()
-        # Evidence is as old as its question, by the asker's clock.
+    def complete(self, request: ReadRequest, fault: Reply[Any] | None = None) -> None:
+        """Store the request's result from the world's current state, or store `fault` instead."""
+        reply = fault if fault is not None else request.fetch()
+        # An observation is dated by its request, on the requester's clock.
         if isinstance(reply, Success):
-            question.keep(Observation(self.asked_at, reply.value, ""))
+            request.store(Observation(self.requested_at, reply.value, ""))
         else:
-            question.keep(to_observation(replace(reply, at=self.asked_at), question.name))
+            request.store(to_observation(replace(reply, at=self.requested_at), request.name))
 
-    def _put(self, name: str, key: Any) -> Callable[[Observation[Any]], None]:
-        return lambda reading: self.found.setdefault(name, {}).__setitem__(key, reading)
+    def _make_item_setter(self, name: str, key: Any) -> Callable[[Observation[Any]], None]:
+        return lambda observation: self.fields.setdefault(name, {}).__setitem__(key, observation)
 
-    def _set(self, name: str) -> Callable[[Observation[Any]], None]:
-        return lambda reading: self.found.__setitem__(name, reading)
+    def _make_field_setter(self, name: str) -> Callable[[Observation[Any]], None]:
+        return lambda observation: self.fields.__setitem__(name, observation)
 
-    def _of(self, key: EnsembleKey) -> World:
-        return next(w for w in (self.world, *self.world.company) if w.name == key.name)
+    def _get_world(self, key: EnsembleKey) -> SimWorld:
+        return next(w for w in (self.world, *self.world.neighbors) if w.name == key.name)
 
-    def _in(self, namespace: str) -> list[World]:
-        return [w for w in (self.world, *self.world.company) if w.namespace == namespace]
+    def _list_worlds(self, namespace: str) -> list[SimWorld]:
+        return [w for w in (self.world, *self.world.neighbors) if w.namespace == namespace]
 
-    def _yes(self, value: Any) -> Success[Any]:
+    def _to_success(self, value: Any) -> Success[Any]:
         return Success(value, 0.0)
 
     # -- the rounds --
 
-    def _pods(self, key: EnsembleKey) -> Question:
+    def _request_pods(self, key: EnsembleKey) -> ReadRequest:
         if not key.name:
-            return Question("pods", lambda: self._yes(self._all_in(key.namespace)), self._put("pods", key))
-        mine = self._of(key)
-        return Question(
+            return ReadRequest(
+                "pods",
+                lambda: self._to_success(self._list_namespace_pods(key.namespace)),
+                self._make_item_setter("pods", key),
+            )
+        world = self._get_world(key)
+        return ReadRequest(
             "pods",
-            lambda: self._yes(tuple(self.world.pod(p) for p in mine.members())),
-            self._put("pods", key),
+            lambda: self._to_success(tuple(self.world.to_api_pod(p) for p in world.list_members())),
+            self._make_item_setter("pods", key),
         )
 
-    def _all_in(self, namespace: str) -> tuple[Pod, ...]:
-        """Without a StatefulSet there is no selector."""
-        return tuple(pod for pod in map(self.world.pod, self.world.pods.values()) if pod.namespace == namespace)
+    def _list_namespace_pods(self, namespace: str) -> tuple[Pod, ...]:
+        """Return all pods in the namespace, because without a StatefulSet there is no selector."""
+        return tuple(pod for pod in map(self.world.to_api_pod, self.world.pods.values()) if pod.namespace == namespace)
 
-    def _objects(self) -> Iterator[Question]:
-        own = {e.namespace for e in self.scope.ensembles}
+    def _request_objects(self) -> Iterator[ReadRequest]:
+        ensemble_namespaces = {e.namespace for e in self.scope.ensembles}
         for name in self.scope.nodes:
-            yield Question("node", lambda n=name: self._node(n), self._put("node", name))
-            yield self._pods_on(name)
-        for namespace in sorted(own | self.scope.namespaces):
-            yield self._budgets(namespace)
-        if held := self.scope.node_lease:
-            yield Question("node lease", lambda: self.world.node_lease(held), self._set("node_lease"))
+            yield ReadRequest("node", lambda n=name: self._get_node(n), self._make_item_setter("node", name))
+            yield self._request_node_pods(name)
+        for namespace in sorted(ensemble_namespaces | self.scope.namespaces):
+            yield self._request_budgets(namespace)
+        if held_node := self.scope.node_lease:
+            yield ReadRequest(
+                "node lease", lambda: self.world.get_node_lease(held_node), self._make_field_setter("node_lease")
+            )
         if not self.scope.for_gates:
             return
-        yield Question(
-            "nodes", lambda: self._yes(tuple(self.world.node(n) for n in self.world.nodes.values())), self._set("nodes")
+        yield ReadRequest(
+            "nodes",
+            lambda: self._to_success(tuple(self.world.to_api_node(n) for n in self.world.nodes.values())),
+            self._make_field_setter("nodes"),
         )
-        yield Question("volumes", lambda: self._yes(self.world.volumes()), self._set("volumes"))
-        for namespace in sorted(own):
-            yield self._statefulsets(namespace)
-            yield Question("claims", lambda n=namespace: self._yes(self._claims(n)), self._put("claims", namespace))
-            yield Question("lease", lambda n=namespace: self._lease(n), self._put("leases", namespace))
+        yield ReadRequest(
+            "volumes", lambda: self._to_success(self.world.list_volumes()), self._make_field_setter("volumes")
+        )
+        for namespace in sorted(ensemble_namespaces):
+            yield self._request_statefulsets(namespace)
+            yield ReadRequest(
+                "claims",
+                lambda n=namespace: self._to_success(self._list_claims(n)),
+                self._make_item_setter("claims", namespace),
+            )
+            yield ReadRequest(
+                "lease", lambda n=namespace: self._get_lease(n), self._make_item_setter("leases", namespace)
+            )
 
-    def _more(self) -> Iterator[Question]:
-        facts = self.facts
+    def _request_followups(self) -> Iterator[ReadRequest]:
+        snapshot = self.snapshot
         if self.scope.for_gates:
-            yield from (self._pods_on(name) for name in self.world.nodes if name not in facts.pods_by_node)
+            yield from (self._request_node_pods(name) for name in self.world.nodes if name not in snapshot.pods_by_node)
         if self.scope.for_drain_filters:
-            there = [p for n in self.scope.nodes for p in facts.pods_by_node[n].value or ()]
-            for pod in there:
+            node_pods = [p for n in self.scope.nodes for p in snapshot.pods_by_node[n].value or ()]
+            for pod in node_pods:
                 if pod.owner is not None and pod.owner.kind == "DaemonSet":
                     key = OwnerKey(pod.namespace, "DaemonSet", pod.owner.name)
-                    yield Question("owner", lambda: self._yes(True), self._put("owners", key))
-            for namespace in sorted({p.namespace for p in there}):
-                if namespace not in facts.budgets:
-                    yield self._budgets(namespace)
-                if namespace not in facts.statefulsets:
-                    yield self._statefulsets(namespace)
+                    yield ReadRequest("owner", lambda: self._to_success(True), self._make_item_setter("owners", key))
+            for namespace in sorted({p.namespace for p in node_pods}):
+                if namespace not in snapshot.budgets:
+                    yield self._request_budgets(namespace)
+                if namespace not in snapshot.statefulsets:
+                    yield self._request_statefulsets(namespace)
 
-    def _claims(self, namespace: str) -> tuple[Any, ...]:
-        return tuple(claim for world in self._in(namespace) for claim in world.claims())
+    def _list_claims(self, namespace: str) -> tuple[Any, ...]:
+        return tuple(claim for world in self._list_worlds(namespace) for claim in world.list_claims())
 
-    def _budgets(self, namespace: str) -> Question:
-        def ask() -> Reply[Any]:
-            return self._yes(tuple(b for w in self._in(namespace) for b in w.budgets()))
+    def _request_budgets(self, namespace: str) -> ReadRequest:
+        def fetch() -> Reply[Any]:
+            return self._to_success(tuple(b for w in self._list_worlds(namespace) for b in w.list_budgets()))
 
-        return Question("budgets", ask, self._put("budgets", namespace))
+        return ReadRequest("budgets", fetch, self._make_item_setter("budgets", namespace))
 
-    def _statefulsets(self, namespace: str) -> Question:
-        def ask() -> Reply[Any]:
-            return self._yes(tuple(w.statefulset() for w in self._in(namespace)))
+    def _request_statefulsets(self, namespace: str) -> ReadRequest:
+        def fetch() -> Reply[Any]:
+            return self._to_success(tuple(w.get_statefulset() for w in self._list_worlds(namespace)))
 
-        return Question("statefulsets", ask, self._put("statefulsets", namespace))
+        return ReadRequest("statefulsets", fetch, self._make_item_setter("statefulsets", namespace))
 
-    def _pods_on(self, name: str) -> Question:
-        def ask() -> Reply[Any]:
-            return self._yes(tuple(self.world.pod(p) for p in self.world.pods.values() if p.node == name))
+    def _request_node_pods(self, name: str) -> ReadRequest:
+        def fetch() -> Reply[Any]:
+            return self._to_success(tuple(self.world.to_api_pod(p) for p in self.world.pods.values() if p.node == name))
 
-        return Question("on_node", ask, self._put("on_node", name))
+        return ReadRequest("on_node", fetch, self._make_item_setter("on_node", name))
 
-    def _node(self, name: str) -> Reply[Any]:
-        found = self.world.nodes.get(name)
-        return self._yes(self.world.node(found)) if found else Rejection(404, "NotFound", "not found", 0.0)
+    def _get_node(self, name: str) -> Reply[Any]:
+        node = self.world.nodes.get(name)
+        return self._to_success(self.world.to_api_node(node)) if node else Rejection(404, "NotFound", "not found", 0.0)
 
-    def _lease(self, namespace: str) -> Reply[Any]:
-        found = self.world.leases.get(namespace)
-        return self._yes(found) if found else Rejection(404, "NotFound", "not found", 0.0)
+    def _get_lease(self, namespace: str) -> Reply[Any]:
+        lease = self.world.leases.get(namespace)
+        return self._to_success(lease) if lease else Rejection(404, "NotFound", "not found", 0.0)
 
     # -- members --
 
-    def _to_ask(self) -> list[Pod]:
-        """Those whose pod runs, as just listed; of the others it is known that there is no process to ask."""
+    def _select_pods_to_poll(self) -> list[Pod]:
+        """Return the listed members that are Running. Report the others as unreachable, since they have no process."""
         running: list[Pod] = []
-        facts = self.facts
+        snapshot = self.snapshot
         for ensemble in self.scope.ensembles:
-            for pod in facts.get_member_pods(ensemble):
+            for pod in snapshot.get_member_pods(ensemble):
                 if pod.phase == "Running":
                     running.append(pod)
                 else:
-                    report = MemberReport(pod.key, facts.at, ServerMode.UNREACHABLE, error=f"the pod is {pod.status}")
-                    self._report(pod, report)
+                    report = MemberReport(
+                        pod.key, snapshot.at, ServerMode.UNREACHABLE, error=f"the pod is {pod.status}"
+                    )
+                    self._store_report(pod, report)
         return running
 
-    def _report(self, pod: Pod, report: MemberReport) -> None:
-        self.found.setdefault("reports", {})[pod.uid] = report
+    def _store_report(self, pod: Pod, report: MemberReport) -> None:
+        self.fields.setdefault("reports", {})[pod.uid] = report
 
-    def _polls(self, pods: list[Pod]) -> Iterator[Question]:
+    def _request_polls(self, pods: list[Pod]) -> Iterator[ReadRequest]:
         for pod in pods:
 
-            def keep(reading: Observation[Any], pod: Pod = pod) -> None:
-                told: MemberReport | None = reading.value
-                waited = SILENCE if reading.reason.endswith("timed out") else 0.0
-                silence = MemberReport(
-                    pod.key, reading.at, ServerMode.UNREACHABLE, error=reading.reason, duration=waited
+            def store(observation: Observation[Any], pod: Pod = pod) -> None:
+                report: MemberReport | None = observation.value
+                waited = UNRESPONSIVE_TIMEOUT if observation.reason.endswith("timed out") else 0.0
+                unreachable = MemberReport(
+                    pod.key, observation.at, ServerMode.UNREACHABLE, error=observation.reason, duration=waited
                 )
-                self._report(pod, replace(told, at=reading.at) if told is not None else silence)
+                self._store_report(pod, replace(report, at=observation.at) if report is not None else unreachable)
 
-            yield Question("poll", lambda p=pod: self._poll(p), keep, lambda p=pod: self._waits(p))
+            yield ReadRequest("poll", lambda p=pod: self._poll(p), store, lambda p=pod: self._poll_times_out(p))
 
-    def _waits(self, pod: Pod) -> bool:
+    def _poll_times_out(self, pod: Pod) -> bool:
         reply = self._poll(pod)
         return isinstance(reply, NoResponse) and reply.error == "timed out"
 
-    def _sim(self, pod: Pod) -> SimPod | None:
+    def _find_sim_pod(self, pod: Pod) -> SimPod | None:
         return self.world.pods.get(pod.uid)
 
     def _poll(self, pod: Pod) -> Reply[MemberReport]:
-        found = self._sim(pod)
-        if found is not None and found.crew is not None:
-            return found.crew.answer(found)
-        report = self.world.of(found).report(found) if found is not None else None
+        sim_pod = self._find_sim_pod(pod)
+        if sim_pod is not None and sim_pod.unknown_group is not None:
+            return sim_pod.unknown_group.poll(sim_pod)
+        report = self.world.get_owner_world(sim_pod).get_report(sim_pod) if sim_pod is not None else None
         if report is None or report.mode is ServerMode.UNREACHABLE:
             return NoResponse("timed out", 0.0)
         return Success(report, 0.0)
 
-    def _configs(self) -> Iterator[Question]:
+    def _request_configs(self) -> Iterator[ReadRequest]:
         if not self.scope.for_gates or not self.scope.configs:
             return
-        facts = self.facts
+        snapshot = self.snapshot
         for ensemble in (e for e in self.scope.ensembles if e.name):
-            mine = self._of(ensemble.key)
-            pods = [p for p in facts.get_member_pods(ensemble) if p.phase == "Running" and not p.is_terminating]
+            ensemble_world = self._get_world(ensemble.key)
+            pods = [p for p in snapshot.get_member_pods(ensemble) if p.phase == "Running" and not p.is_terminating]
 
-            def ask(world: World = mine, pods: list[Pod] = pods) -> Reply[Any]:
-                up = [p for p in map(self._sim, pods) if p is not None and p.up(world.now)]
-                config = replace(world.config(), at=self.asked_at)
-                return self._yes(config) if up else NoResponse("no member tells its configuration", 0.0)
+            def fetch(world: SimWorld = ensemble_world, pods: list[Pod] = pods) -> Reply[Any]:
+                up = [p for p in map(self._find_sim_pod, pods) if p is not None and p.is_up(world.now)]
+                config = replace(world.get_config(), at=self.requested_at)
+                return self._to_success(config) if up else NoResponse("no member tells its configuration", 0.0)
 
-            yield Question("config", ask, self._put("configs", ensemble.key))
+            yield ReadRequest("config", fetch, self._make_item_setter("configs", ensemble.key))
 
-    def _syncs(self, pods: list[Pod]) -> Iterator[Question]:
+    def _request_syncs(self, pods: list[Pod]) -> Iterator[ReadRequest]:
         for pod in pods:
             if pod.uid in self.scope.sync_uids:
 
-                def keep(reading: Observation[Any], uid: str = pod.uid) -> None:
-                    if reading.value:
-                        self.found["synced"] = self.found.get("synced", frozenset[str]()) | {uid}
+                def store(observation: Observation[Any], uid: str = pod.uid) -> None:
+                    if observation.value:
+                        self.fields["synced"] = self.fields.get("synced", frozenset[str]()) | {uid}
 
-                yield Question("sync", lambda p=pod: self._sync(p), keep)
+                yield ReadRequest("sync", lambda p=pod: self._sync(p), store)
 
     def _sync(self, pod: Pod) -> Reply[bool]:
-        found = self._sim(pod)
-        mine = self.world.of(found) if found is not None else self.world
-        through = found is not None and found.joined and mine.quorum() and mine.syncs
-        return Success(True, 0.0) if through else NoResponse("timed out", 0.0)
+        sim_pod = self._find_sim_pod(pod)
+        world = self.world.get_owner_world(sim_pod) if sim_pod is not None else self.world
+        succeeds = sim_pod is not None and sim_pod.joined and world.has_quorum() and world.sync_succeeds
+        return Success(True, 0.0) if succeeds else NoResponse("timed out", 0.0)
 
 
-def read(world: World, scope: SnapshotScope, broken: frozenset[str] = frozenset()) -> ClusterSnapshot:
-    """What a survey would have found had it been done in no time; `broken` names the questions that fail."""
-    look = Look(world, scope)
-    for questions in look.rounds():
-        for question in questions:
-            fault = NoResponse(f"{question.name}: timed out", 0.0) if question.name in broken else None
-            look.answer(question, fault)
-    return look.facts
+def read_snapshot(world: SimWorld, scope: SnapshotScope, failing: frozenset[str] = frozenset()) -> ClusterSnapshot:
+    """Return the snapshot that would be read if reads took no time. `failing` names the requests that fail."""
+    reader = SnapshotReader(world, scope)
+    for requests in reader.iter_rounds():
+        for request in requests:
+            fault = NoResponse(f"{request.name}: timed out", 0.0) if request.name in failing else None
+            reader.complete(request, fault)
+    return reader.snapshot
 
 
-SILENCE = POLL_TIMEOUT
-"""Seconds after which a question to a silent member is given up."""
+UNRESPONSIVE_TIMEOUT = POLL_TIMEOUT
+"""The seconds after which a request to an unresponsive member times out."""
 
-__all__ = ["NAMESPACE", "SILENCE", "Look", "Question", "read"]
+__all__ = ["NAMESPACE", "UNRESPONSIVE_TIMEOUT", "ReadRequest", "SnapshotReader", "read_snapshot"]

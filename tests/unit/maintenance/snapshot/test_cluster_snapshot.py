@@ -1,4 +1,4 @@
-"""Replies as readings."""
+"""Tests for converting replies to observations."""
 
 import pytest
 
@@ -7,9 +7,9 @@ from zktui.maintenance.snapshot.cluster_snapshot import to_observation
 
 
 @pytest.mark.parametrize(
-    ("message", "told"), [("Unauthorized", "log in again"), ("The plugin failed: run sso login", "run sso login")]
+    ("message", "advice"), [("Unauthorized", "log in again"), ("The plugin failed: run sso login", "run sso login")]
 )
-def test_a_login_that_has_ended_says_what_to_do(message, told):
-    reading = to_observation(Rejection(401, "Unauthorized", message, 0.0), "pods")
-    assert reading.denied
-    assert reading.reason.endswith(told)
+def test_expired_login_reason_includes_advice(message, advice):
+    observation = to_observation(Rejection(401, "Unauthorized", message, 0.0), "pods")
+    assert observation.denied
+    assert observation.reason.endswith(advice)

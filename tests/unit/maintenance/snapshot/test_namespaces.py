@@ -1,4 +1,4 @@
-"""Maintenance takes voters in several namespaces for one ensemble, as `status` does."""
+"""Tests that a maintenance treats voters in several namespaces as one ensemble, as `status` does."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from typing import cast
 
 from msgspec.structs import replace
 
-from tests.unit.core.discovery.test_remote_voters import NOW, part, reports
+from tests.unit.core.discovery.test_remote_voters import NOW, make_part, make_reports
 from zktui.core.discovery.membership import MergedEnsemble
 from zktui.core.discovery.remote_voters import evaluate_with_remote_voters
 from zktui.core.interfaces import KubeClient, MemberClient, NoResponse, Reply, Success
@@ -22,11 +22,11 @@ from zktui.maintenance.snapshot.recreation import find_successors
 from zktui.maintenance.state.stored_ensemble import ensemble_from_json, list_namespaces, owner_groups_to_json
 
 
-class Namespaces:
-    """A cluster and its servers, with one part of an ensemble in each namespace."""
+class FakeNamespacedCluster:
+    """A fake Kubernetes and member client with one part of an ensemble in each namespace."""
 
     def __init__(self, *parts: MergedEnsemble) -> None:
-        self.parts = {joined.ensemble.namespace: joined for joined in parts}
+        self.parts = {part.ensemble.namespace: part for part in parts}
 
     async def list_pods(
         self, namespace: str, selector: str = "", *, allow_cached: bool = False
@@ -37,58 +37,78 @@ class Namespaces:
         config = self.parts[ensemble.namespace].config
         return Success(config, NOW) if config is not None else NoResponse("no answer", NOW)
 
-    async def find(self) -> tuple[Ensemble, ...]:
-        shown = [joined.ensemble for joined in self.parts.values()]
-        return await find_ensembles(cast(KubeClient, self), cast(MemberClient, self), shown, ClusterSnapshot(NOW, NOW))
+    async def discover_ensembles(self) -> tuple[Ensemble, ...]:
+        displayed = [part.ensemble for part in self.parts.values()]
+        return await find_ensembles(
+            cast(KubeClient, self), cast(MemberClient, self), displayed, ClusterSnapshot(NOW, NOW)
+        )
 
 
-async def test_the_parts_are_one_ensemble_with_all_pods() -> None:
-    cluster = Namespaces(part("two", 3), part("one", 1, 2))
-    (ensemble,) = await cluster.find()
-    assert (ensemble.namespace, [crew.namespace for crew in ensemble.parts]) == ("one", ["one", "two"])
+async def test_parts_merge_into_one_ensemble_with_all_pods() -> None:
+    cluster = FakeNamespacedCluster(make_part("two", 3), make_part("one", 1, 2))
+    (ensemble,) = await cluster.discover_ensembles()
+    assert (ensemble.namespace, [group.namespace for group in ensemble.parts]) == ("one", ["one", "two"])
     pods = list((await read_ensemble_pods(cast(KubeClient, cluster), ensemble)).value or ())
     assert [pod.uid for pod in pods] == ["one-0", "one-1", "two-0"]
     assert find_successors(pods[0].key, None, pods) == [], "two/zk-0 does not replace one/zk-0"
 
 
-async def test_a_part_that_does_not_answer_still_belongs() -> None:
-    silent = part("two", 3)
-    silent = silent._replace(config=None, owner_groups=(silent.owner_groups[0]._replace(config=None),))
-    assert len(await Namespaces(part("one", 1, 2), silent).find()) == 1
+async def test_unresponsive_part_still_belongs_to_ensemble() -> None:
+    unresponsive = make_part("two", 3)
+    unresponsive = unresponsive._replace(
+        config=None, owner_groups=(unresponsive.owner_groups[0]._replace(config=None),)
+    )
+    assert len(await FakeNamespacedCluster(make_part("one", 1, 2), unresponsive).discover_ensembles()) == 1
 
 
 async def test_status_and_maintenance_agree_on_hosts_without_svc() -> None:
     hosts = ("zk-0.zk-hs.one", "zk-1.zk-hs.one", "zk-0.zk-hs.two")
-    one, two = part("one", 1, 2, hosts=hosts), part("two", 3, hosts=hosts)
-    one = one._replace(ensemble=replace(one.ensemble, statefulset=replace(one.ensemble.statefulset, replicas=2)))
-    assert len(await Namespaces(one, two).find()) == 1
-    status = evaluate_with_remote_voters(one, (one, two), reports(one, two, leader="two-0"), NOW)
+    first, second = make_part("one", 1, 2, hosts=hosts), make_part("two", 3, hosts=hosts)
+    first = first._replace(
+        ensemble=replace(first.ensemble, statefulset=replace(first.ensemble.statefulset, replicas=2))
+    )
+    assert len(await FakeNamespacedCluster(first, second).discover_ensembles()) == 1
+    status = evaluate_with_remote_voters(first, (first, second), make_reports(first, second, leader="two-0"), NOW)
     assert status is not None and status[1].serving == 3
 
 
-async def test_equal_names_or_a_copied_manifest_do_not_join_namespaces() -> None:
-    short = ("zk-0.zk-hs", "zk-1.zk-hs", "zk-2.zk-hs")
-    assert len(await Namespaces(part("one", 1, 2, 3, hosts=short), part("two", 1, 2, 3, hosts=short)).find()) == 2
-    full = tuple(f"{host}.one.svc" for host in short)
-    assert len(await Namespaces(part("one", 1, 2, 3, hosts=full), part("copy", 1, 2, 3, hosts=full)).find()) == 2
+async def test_equal_names_or_copied_manifest_do_not_merge_namespaces() -> None:
+    short_hosts = ("zk-0.zk-hs", "zk-1.zk-hs", "zk-2.zk-hs")
+    assert (
+        len(
+            await FakeNamespacedCluster(
+                make_part("one", 1, 2, 3, hosts=short_hosts), make_part("two", 1, 2, 3, hosts=short_hosts)
+            ).discover_ensembles()
+        )
+        == 2
+    )
+    qualified_hosts = tuple(f"{host}.one.svc" for host in short_hosts)
+    assert (
+        len(
+            await FakeNamespacedCluster(
+                make_part("one", 1, 2, 3, hosts=qualified_hosts), make_part("copy", 1, 2, 3, hosts=qualified_hosts)
+            ).discover_ensembles()
+        )
+        == 2
+    )
 
 
-async def test_the_record_keeps_every_namespace() -> None:
-    (ensemble,) = await Namespaces(part("one", 1, 2), part("two", 3)).find()
+async def test_record_keeps_every_namespace() -> None:
+    (ensemble,) = await FakeNamespacedCluster(make_part("one", 1, 2), make_part("two", 3)).discover_ensembles()
     stored = owner_groups_to_json(ensemble)
     assert list_namespaces([ensemble.key], [stored]) == {"one", "two"}
-    assert ensemble_from_json(ensemble.key, stored, {crew.key.uid: crew for crew in ensemble.parts}) == ensemble
+    assert ensemble_from_json(ensemble.key, stored, {group.key.uid: group for group in ensemble.parts}) == ensemble
 
 
-def test_a_leader_in_a_namespace_that_is_not_read_is_unknown_not_lost() -> None:
-    one = part("one", 1, 2)
-    key = one.ensemble.key
-    facts = ClusterSnapshot(
+def test_leader_in_unread_namespace_is_unknown_rather_than_lost() -> None:
+    part = make_part("one", 1, 2)
+    key = part.ensemble.key
+    snapshot = ClusterSnapshot(
         NOW,
         NOW,
-        pods={key: Observation(NOW, one.pods, "")},
-        configs={key: Observation(NOW, one.config, "")},
-        reports=reports(one, leader="two-0"),
+        pods={key: Observation(NOW, part.pods, "")},
+        configs={key: Observation(NOW, part.config, "")},
+        reports=make_reports(part, leader="two-0"),
     )
-    finding = next(check_ensemble(facts, one.ensemble, Options()))
+    finding = next(check_ensemble(snapshot, part.ensemble, Options()))
     assert finding.code == "quorum-unknown" and "--all-namespaces" in finding.text

@@ -1,4 +1,4 @@
-"""Which nodes can take a pod: each rule of the scheduler, and that what is unknown is no."""
+"""Tests for each scheduler rule that decides which nodes can take a pod. A node with unknown data is rejected."""
 
 from __future__ import annotations
 
@@ -28,33 +28,35 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observa
 from zktui.maintenance.snapshot.placement import find_placement, find_uncordon_candidates
 from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
 
-ZK = {"app": "zk"}
-SELECTOR = Selector.from_labels(ZK)
-ZONE = "topology.kubernetes.io/zone"
-HOST = AffinityTerm(HOSTNAME_TOPOLOGY, SELECTOR)
+ZK_LABELS = {"app": "zk"}
+SELECTOR = Selector.from_labels(ZK_LABELS)
+ZONE_LABEL = "topology.kubernetes.io/zone"
+HOSTNAME_TERM = AffinityTerm(HOSTNAME_TOPOLOGY, SELECTOR)
 
 
-def node(name: str, zone: str = "a", **fields: object) -> Node:
-    labels = {HOSTNAME_TOPOLOGY: name, ZONE: zone, "disk": "ssd" if name != "b" else "hdd"}
+def make_node(name: str, zone: str = "a", **fields: object) -> Node:
+    labels = {HOSTNAME_TOPOLOGY: name, ZONE_LABEL: zone, "disk": "ssd" if name != "b" else "hdd"}
     base = Node(name, f"uid-{name}", ready=True, labels=labels, cpu=1000, memory=1000, pod_limit=3)
     return replace(base, **fields)  # pyright: ignore[reportArgumentType] - fields of a Node, checked by replace
 
 
-def pod(name: str, on: str, spec: PodSpec | None = None, labels: dict[str, str] | None = None) -> Pod:
+def make_scheduled_pod(
+    name: str, node_name: str, spec: PodSpec | None = None, labels: dict[str, str] | None = None
+) -> Pod:
     owner = OwnerReference("StatefulSet", "zk", "sts")
     return Pod(
         "default",
         name,
         f"uid-{name}",
-        node=on,
+        node=node_name,
         phase="Running",
-        labels=labels or ZK,
+        labels=labels or ZK_LABELS,
         owner=owner,
         spec=spec or PodSpec(),
     )
 
 
-def facts(nodes: list[Node], pods: list[Pod]) -> ClusterSnapshot:
+def make_snapshot(nodes: list[Node], pods: list[Pod]) -> ClusterSnapshot:
     return ClusterSnapshot(
         0,
         0,
@@ -67,103 +69,130 @@ def facts(nodes: list[Node], pods: list[Pod]) -> ClusterSnapshot:
     )
 
 
-def fits(spec: PodSpec, nodes: list[Node], *others: Pod) -> tuple[str, ...]:
-    me = pod("zk-0", "a", spec)
-    return find_placement(me, build_scheduling_state(facts(nodes, [me, *others]), drained="a")).nodes
+def find_feasible_nodes(spec: PodSpec, nodes: list[Node], *others: Pod) -> tuple[str, ...]:
+    member = make_scheduled_pod("zk-0", "a", spec)
+    return find_placement(member, build_scheduling_state(make_snapshot(nodes, [member, *others]), drained="a")).nodes
 
 
 @pytest.mark.parametrize(
-    ("other", "spec", "ok"),
+    ("candidate", "spec", "fits"),
     [
-        (node("b"), PodSpec(), True),
-        (node("b", ready=False), PodSpec(), False),
-        (node("b", ready=None), PodSpec(), False),
-        (node("b", unschedulable=True), PodSpec(), False),
-        (node("b", taints=(Taint("x", "NoSchedule"),)), PodSpec(), False),
-        (node("b", taints=(Taint("x", "PreferNoSchedule"),)), PodSpec(), True),
-        (node("b", taints=(Taint("x", "NoExecute"),)), PodSpec(tolerations=(Toleration("x", "Exists"),)), True),
-        (node("b"), PodSpec(node_selector={"disk": "ssd"}), False),
-        (node("b"), PodSpec(node_affinity=((Requirement("disk", "In", ("hdd",)),),)), True),
-        (node("b"), PodSpec(node_affinity=((Requirement("disk", "NotIn", ("hdd",)),),)), False),
-        (node("b"), PodSpec(node_affinity=((),)), False),
-        (node("b"), PodSpec(cpu=1000, memory=1000), True),
-        (node("b"), PodSpec(cpu=1001), False),
-        (node("b"), PodSpec(memory=1001), False),
-        (node("b", pod_limit=0), PodSpec(), True),
-        (node("b"), PodSpec(claims=("data-zk-0",)), False),
-        (node("b"), PodSpec(claims=("never-seen",)), False),
-        (node("b"), PodSpec(node_affinity=((Requirement(NODE_NAME_FIELD, "In", ("b",)),),)), True),
-        (node("b"), PodSpec(node_affinity=((Requirement(NODE_NAME_FIELD, "NotIn", ("b",)),),)), False),
-        (node("b", other_allocatable={"hugepages-2Mi": 4}), PodSpec(other_requests=(("hugepages-2Mi", 4),)), True),
-        (node("b", other_allocatable={"hugepages-2Mi": 4}), PodSpec(other_requests=(("hugepages-2Mi", 5),)), False),
-        (node("b"), PodSpec(other_requests=(("ephemeral-storage", 1),)), False),
+        (make_node("b"), PodSpec(), True),
+        (make_node("b", ready=False), PodSpec(), False),
+        (make_node("b", ready=None), PodSpec(), False),
+        (make_node("b", unschedulable=True), PodSpec(), False),
+        (make_node("b", taints=(Taint("x", "NoSchedule"),)), PodSpec(), False),
+        (make_node("b", taints=(Taint("x", "PreferNoSchedule"),)), PodSpec(), True),
+        (make_node("b", taints=(Taint("x", "NoExecute"),)), PodSpec(tolerations=(Toleration("x", "Exists"),)), True),
+        (make_node("b"), PodSpec(node_selector={"disk": "ssd"}), False),
+        (make_node("b"), PodSpec(node_affinity=((Requirement("disk", "In", ("hdd",)),),)), True),
+        (make_node("b"), PodSpec(node_affinity=((Requirement("disk", "NotIn", ("hdd",)),),)), False),
+        (make_node("b"), PodSpec(node_affinity=((),)), False),
+        (make_node("b"), PodSpec(cpu=1000, memory=1000), True),
+        (make_node("b"), PodSpec(cpu=1001), False),
+        (make_node("b"), PodSpec(memory=1001), False),
+        (make_node("b", pod_limit=0), PodSpec(), True),
+        (make_node("b"), PodSpec(claims=("data-zk-0",)), False),
+        (make_node("b"), PodSpec(claims=("never-seen",)), False),
+        (make_node("b"), PodSpec(node_affinity=((Requirement(NODE_NAME_FIELD, "In", ("b",)),),)), True),
+        (make_node("b"), PodSpec(node_affinity=((Requirement(NODE_NAME_FIELD, "NotIn", ("b",)),),)), False),
+        (make_node("b", other_allocatable={"hugepages-2Mi": 4}), PodSpec(other_requests=(("hugepages-2Mi", 4),)), True),
+        (
+            make_node("b", other_allocatable={"hugepages-2Mi": 4}),
+            PodSpec(other_requests=(("hugepages-2Mi", 5),)),
+            False,
+        ),
+        (make_node("b"), PodSpec(other_requests=(("ephemeral-storage", 1),)), False),
     ],
 )
-def test_one_rule_at_a_time(other: Node, spec: PodSpec, ok: bool) -> None:
-    assert (fits(spec, [node("a"), other]) == ("b",)) is ok
+def test_each_node_filter_in_isolation(candidate: Node, spec: PodSpec, fits: bool) -> None:
+    assert (find_feasible_nodes(spec, [make_node("a"), candidate]) == ("b",)) is fits
 
 
-def test_anti_affinity_counts_both_ways_and_by_any_topology() -> None:
-    nodes = [node("a"), node("b"), node("c", zone="c")]
-    lonely = PodSpec(anti_affinity=(HOST,))
-    assert fits(lonely, nodes, pod("zk-1", "b")) == ("c",)
-    assert fits(PodSpec(), nodes, pod("zk-1", "b", lonely)) == ("c",), "the other's rule keeps it away"
-    by_zone = PodSpec(anti_affinity=(AffinityTerm(ZONE, SELECTOR),))
-    assert fits(by_zone, [*nodes, node("d")], pod("zk-1", "d")) == ("c",), "b shares d's zone"
-    elsewhere = replace(HOST, namespaces=("other",))
-    assert fits(PodSpec(anti_affinity=(elsewhere,)), nodes, pod("zk-1", "b")) == ("b", "c")
-    assert fits(PodSpec(anti_affinity=(replace(HOST, selector=None),)), nodes, pod("zk-1", "b")) == ("b", "c")
-
-
-def test_required_affinity() -> None:
-    nodes = [node("a"), node("b"), node("c")]
-    beside = PodSpec(affinity=(AffinityTerm(HOSTNAME_TOPOLOGY, Selector.from_labels({"app": "web"})),))
-    assert fits(beside, nodes, pod("web", "c", labels={"app": "web"})) == ("c",)
-    itself = PodSpec(affinity=(HOST,))
-    assert fits(itself, nodes) == ("b", "c"), "the first of its group may go anywhere"
-
-
-def test_a_cordoned_node_is_still_a_domain_to_spread_over() -> None:
-    spread = PodSpec(spread=(SpreadConstraint(1, HOSTNAME_TOPOLOGY, SELECTOR),))
-    nodes = [node("a", unschedulable=True), node("b"), node("c")]
-    assert fits(spread, nodes, pod("zk-1", "b"), pod("zk-2", "c")) == (), "two on one while the drained one is empty"
-    assert fits(spread, nodes) == ("b", "c")
-
-
-def test_room_that_was_not_looked_at_is_no_room() -> None:
-    me = pod("zk-0", "a")
-    seen = facts([node("a"), node("b")], [me])
-    seen = replace(seen, pods_by_node={"a": seen.pods_by_node["a"]})
-    found = find_placement(me, build_scheduling_state(seen, drained="a"))
-    assert found.needs_uncordon and ("b", "its pods were not looked at") in found.rejections
-
-
-def test_a_full_node_is_named_with_its_figures() -> None:
-    me = pod("zk-0", "a", PodSpec(cpu=600))
-    found = find_placement(
-        me, build_scheduling_state(facts([node("a"), node("b")], [me, pod("w", "b", PodSpec(cpu=500))]), drained="a")
+def test_anti_affinity_is_symmetric_and_uses_any_topology() -> None:
+    nodes = [make_node("a"), make_node("b"), make_node("c", zone="c")]
+    by_host = PodSpec(anti_affinity=(HOSTNAME_TERM,))
+    assert find_feasible_nodes(by_host, nodes, make_scheduled_pod("zk-1", "b")) == ("c",)
+    assert find_feasible_nodes(PodSpec(), nodes, make_scheduled_pod("zk-1", "b", by_host)) == ("c",), (
+        "the other's rule keeps it away"
     )
-    assert ("b", "CPU: 600m asked, 500m free") in found.rejections
-    crowd = [pod(f"w{n}", "b") for n in range(3)]
-    found = find_placement(pod("zk-0", "a"), build_scheduling_state(facts([node("a"), node("b")], crowd), drained="a"))
-    assert ("b", "it has its 3 pods") in found.rejections
+    by_zone = PodSpec(anti_affinity=(AffinityTerm(ZONE_LABEL, SELECTOR),))
+    assert find_feasible_nodes(by_zone, [*nodes, make_node("d")], make_scheduled_pod("zk-1", "d")) == ("c",), (
+        "b shares d's zone"
+    )
+    other_namespace_term = replace(HOSTNAME_TERM, namespaces=("other",))
+    assert find_feasible_nodes(
+        PodSpec(anti_affinity=(other_namespace_term,)), nodes, make_scheduled_pod("zk-1", "b")
+    ) == ("b", "c")
+    assert find_feasible_nodes(
+        PodSpec(anti_affinity=(replace(HOSTNAME_TERM, selector=None),)), nodes, make_scheduled_pod("zk-1", "b")
+    ) == ("b", "c")
 
 
-def test_a_volume_tied_to_the_drained_node_is_told_as_such() -> None:
-    me = pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
-    found = find_placement(me, build_scheduling_state(facts([node("a"), node("b")], [me]), drained="a"))
-    assert found.pinned and found.needs_uncordon
+def test_required_affinity_selects_nodes_with_matching_pods() -> None:
+    nodes = [make_node("a"), make_node("b"), make_node("c")]
+    near_web = PodSpec(affinity=(AffinityTerm(HOSTNAME_TOPOLOGY, Selector.from_labels({"app": "web"})),))
+    assert find_feasible_nodes(near_web, nodes, make_scheduled_pod("web", "c", labels={"app": "web"})) == ("c",)
+    self_affinity = PodSpec(affinity=(HOSTNAME_TERM,))
+    assert find_feasible_nodes(self_affinity, nodes) == ("b", "c"), "the first of its group may go anywhere"
 
 
-def test_openings_are_the_cordons_whose_end_would_help() -> None:
-    waiting = replace(pod("zk-0", "", PodSpec(anti_affinity=(HOST,))), phase="Pending")
-    taken = pod("zk-1", "c")
-    nodes = [node("a", unschedulable=True), node("b", ready=False, unschedulable=True), node("c", unschedulable=True)]
-    assert find_uncordon_candidates(waiting, facts(nodes, [taken])) == ("a",)
+def test_cordoned_node_is_still_spread_domain() -> None:
+    spread = PodSpec(spread=(SpreadConstraint(1, HOSTNAME_TOPOLOGY, SELECTOR),))
+    nodes = [make_node("a", unschedulable=True), make_node("b"), make_node("c")]
+    assert find_feasible_nodes(spread, nodes, make_scheduled_pod("zk-1", "b"), make_scheduled_pod("zk-2", "c")) == (), (
+        "two on one while the drained one is empty"
+    )
+    assert find_feasible_nodes(spread, nodes) == ("b", "c")
+
+
+def test_node_with_unread_pods_is_rejected() -> None:
+    member = make_scheduled_pod("zk-0", "a")
+    snapshot = make_snapshot([make_node("a"), make_node("b")], [member])
+    snapshot = replace(snapshot, pods_by_node={"a": snapshot.pods_by_node["a"]})
+    placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
+    assert placement.needs_uncordon and ("b", "its pods were not looked at") in placement.rejections
+
+
+def test_full_node_rejection_includes_figures() -> None:
+    member = make_scheduled_pod("zk-0", "a", PodSpec(cpu=600))
+    placement = find_placement(
+        member,
+        build_scheduling_state(
+            make_snapshot([make_node("a"), make_node("b")], [member, make_scheduled_pod("w", "b", PodSpec(cpu=500))]),
+            drained="a",
+        ),
+    )
+    assert ("b", "CPU: 600m asked, 500m free") in placement.rejections
+    other_pods = [make_scheduled_pod(f"w{n}", "b") for n in range(3)]
+    placement = find_placement(
+        make_scheduled_pod("zk-0", "a"),
+        build_scheduling_state(make_snapshot([make_node("a"), make_node("b")], other_pods), drained="a"),
+    )
+    assert ("b", "it has its 3 pods") in placement.rejections
+
+
+def test_volume_on_drained_node_pins_pod() -> None:
+    member = make_scheduled_pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
+    placement = find_placement(
+        member, build_scheduling_state(make_snapshot([make_node("a"), make_node("b")], [member]), drained="a")
+    )
+    assert placement.pinned and placement.needs_uncordon
+
+
+def test_uncordon_candidates_are_nodes_that_could_take_pod() -> None:
+    pending = replace(make_scheduled_pod("zk-0", "", PodSpec(anti_affinity=(HOSTNAME_TERM,))), phase="Pending")
+    other_member = make_scheduled_pod("zk-1", "c")
+    nodes = [
+        make_node("a", unschedulable=True),
+        make_node("b", ready=False, unschedulable=True),
+        make_node("c", unschedulable=True),
+    ]
+    assert find_uncordon_candidates(pending, make_snapshot(nodes, [other_member])) == ("a",)
 
 
 @pytest.mark.parametrize(
-    ("taken", "wanted", "ok"),
+    ("used_port", "requested_port", "fits"),
     [
         (HostPort(2181), HostPort(2181), False),
         (HostPort(2181), HostPort(2182), True),
@@ -172,105 +201,126 @@ def test_openings_are_the_cordons_whose_end_would_help() -> None:
         (HostPort(2181, ip="10.0.0.1"), HostPort(2181, ip="10.0.0.2"), True),
     ],
 )
-def test_a_port_of_the_node_is_taken_once(taken: HostPort, wanted: HostPort, ok: bool) -> None:
-    there = pod("web", "b", PodSpec(host_ports=(taken,)), {"app": "web"})
-    assert (fits(PodSpec(host_ports=(wanted,)), [node("a"), node("b")], there) == ("b",)) is ok
+def test_conflicting_host_port_rejects_node(used_port: HostPort, requested_port: HostPort, fits: bool) -> None:
+    web_pod = make_scheduled_pod("web", "b", PodSpec(host_ports=(used_port,)), {"app": "web"})
+    assert (
+        find_feasible_nodes(PodSpec(host_ports=(requested_port,)), [make_node("a"), make_node("b")], web_pod) == ("b",)
+    ) is fits
 
 
-def test_what_others_have_requested_is_not_free() -> None:
-    asks = PodSpec(other_requests=(("ephemeral-storage", 6),))
+def test_requests_of_other_pods_reduce_free_capacity() -> None:
+    spec = PodSpec(other_requests=(("ephemeral-storage", 6),))
     nodes = [
-        node("a"),
-        node("b", other_allocatable={"ephemeral-storage": 10}),
-        node("c", other_allocatable={"ephemeral-storage": 20}),
+        make_node("a"),
+        make_node("b", other_allocatable={"ephemeral-storage": 10}),
+        make_node("c", other_allocatable={"ephemeral-storage": 20}),
     ]
-    assert fits(asks, nodes, pod("w1", "b", asks), pod("w2", "c", asks)) == ("c",)
+    assert find_feasible_nodes(
+        spec, nodes, make_scheduled_pod("w1", "b", spec), make_scheduled_pod("w2", "c", spec)
+    ) == ("c",)
 
 
-OLD_ZONE, NEW_ZONE = "failure-domain.beta.kubernetes.io/zone", ZONE
+BETA_ZONE_LABEL, GA_ZONE_LABEL = "failure-domain.beta.kubernetes.io/zone", ZONE_LABEL
 
 
 @pytest.mark.parametrize(
-    ("labels", "place", "ok"),
+    ("labels", "topology", "fits"),
     [
-        ({NEW_ZONE: "a"}, Requirement(NEW_ZONE, "In", ("a",)), True),
-        ({NEW_ZONE: "a"}, Requirement(NEW_ZONE, "In", ("b",)), False),
-        ({NEW_ZONE: "a"}, Requirement(OLD_ZONE, "In", ("a", "b")), True),
-        ({NEW_ZONE: "c"}, Requirement(OLD_ZONE, "In", ("a", "b")), False),
-        ({OLD_ZONE: "a", NEW_ZONE: "c"}, Requirement(OLD_ZONE, "In", ("a",)), True),
-        ({OLD_ZONE: "a"}, Requirement(NEW_ZONE, "In", ("a",)), False),
-        ({NEW_ZONE: "a"}, Requirement("topology.kubernetes.io/region", "In", ("r",)), False),
-        ({"disk": "ssd"}, Requirement(NEW_ZONE, "In", ("a",)), True),
+        ({GA_ZONE_LABEL: "a"}, Requirement(GA_ZONE_LABEL, "In", ("a",)), True),
+        ({GA_ZONE_LABEL: "a"}, Requirement(GA_ZONE_LABEL, "In", ("b",)), False),
+        ({GA_ZONE_LABEL: "a"}, Requirement(BETA_ZONE_LABEL, "In", ("a", "b")), True),
+        ({GA_ZONE_LABEL: "c"}, Requirement(BETA_ZONE_LABEL, "In", ("a", "b")), False),
+        ({BETA_ZONE_LABEL: "a", GA_ZONE_LABEL: "c"}, Requirement(BETA_ZONE_LABEL, "In", ("a",)), True),
+        ({BETA_ZONE_LABEL: "a"}, Requirement(GA_ZONE_LABEL, "In", ("a",)), False),
+        ({GA_ZONE_LABEL: "a"}, Requirement("topology.kubernetes.io/region", "In", ("r",)), False),
+        ({"disk": "ssd"}, Requirement(GA_ZONE_LABEL, "In", ("a",)), True),
     ],
 )
-def test_a_volume_is_mounted_where_its_zone_labels_say(labels: dict[str, str], place: Requirement, ok: bool) -> None:
-    me = pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
-    seen = replace(
-        facts([node("a"), node("b", labels=labels)], [me]),
-        volumes=Observation(0, (PersistentVolume("pv-0", "v", topology=(place,)),)),
+def test_volume_zone_labels_restrict_nodes(labels: dict[str, str], topology: Requirement, fits: bool) -> None:
+    member = make_scheduled_pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
+    snapshot = replace(
+        make_snapshot([make_node("a"), make_node("b", labels=labels)], [member]),
+        volumes=Observation(0, (PersistentVolume("pv-0", "v", topology=(topology,)),)),
     )
-    assert (find_placement(me, build_scheduling_state(seen, drained="a")).nodes == ("b",)) is ok
+    assert (find_placement(member, build_scheduling_state(snapshot, drained="a")).nodes == ("b",)) is fits
 
 
 DRIVER = "ebs.csi.aws.com"
 
 
-def attaching(limit: Observation[tuple[AttachLimits, ...]]) -> tuple[Pod, ClusterSnapshot]:
-    """A member with one volume, and a node that has two by pods of a namespace whose claims were not read."""
-    me = pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
-    others = [replace(pod(f"w{n}", "b", PodSpec(claims=(f"c{n}",))), namespace="web") for n in range(2)]
+def make_attach_scenario(attach_limits: Observation[tuple[AttachLimits, ...]]) -> tuple[Pod, ClusterSnapshot]:
+    """Return a member with one volume, and a snapshot in which node b has two volumes attached.
+
+    The two volumes belong to pods of a namespace whose PVCs were not read.
+    """
+    member = make_scheduled_pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
+    others = [replace(make_scheduled_pod(f"w{n}", "b", PodSpec(claims=(f"c{n}",))), namespace="web") for n in range(2)]
     volumes = [PersistentVolume(f"pv-w{n}", f"v{n}", driver=DRIVER, claim=("web", f"c{n}")) for n in range(2)]
-    seen = facts([node("a"), node("b")], [me, *others])
-    return me, replace(
-        seen, volumes=Observation(0, (PersistentVolume("pv-0", "v", driver=DRIVER), *volumes)), attach_limits=limit
+    snapshot = make_snapshot([make_node("a"), make_node("b")], [member, *others])
+    return member, replace(
+        snapshot,
+        volumes=Observation(0, (PersistentVolume("pv-0", "v", driver=DRIVER), *volumes)),
+        attach_limits=attach_limits,
     )
 
 
 @pytest.mark.parametrize(
-    ("drivers", "ok"), [({DRIVER: 2}, False), ({DRIVER: 3}, True), ({"other.example": 0}, True), ({}, True)]
+    ("drivers", "fits"), [({DRIVER: 2}, False), ({DRIVER: 3}, True), ({"other.example": 0}, True), ({}, True)]
 )
-def test_a_node_takes_as_many_volumes_as_its_driver_says(drivers: dict[str, int], ok: bool) -> None:
-    me, seen = attaching(Observation(0, (AttachLimits("b", drivers),)))
-    found = find_placement(me, build_scheduling_state(seen, drained="a"))
-    assert (found.nodes == ("b",)) is ok
-    assert ok or ("b", f"volumes: 2 of 2 are attached by {DRIVER}") in found.rejections
-    assert not found.caveat
+def test_csi_attach_limit_restricts_nodes(drivers: dict[str, int], fits: bool) -> None:
+    member, snapshot = make_attach_scenario(Observation(0, (AttachLimits("b", drivers),)))
+    placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
+    assert (placement.nodes == ("b",)) is fits
+    assert fits or ("b", f"volumes: 2 of 2 are attached by {DRIVER}") in placement.rejections
+    assert not placement.caveat
 
 
-def test_limits_that_may_not_be_read_are_said() -> None:
-    me, seen = attaching(Observation(0, None, "CSINodes can't be read: forbidden", denied=True))
-    assert "CSINodes can't be read: forbidden" in find_placement(me, build_scheduling_state(seen, drained="a")).caveat
-    me, seen = attaching(Observation(0, None, "CSINodes does not exist", absent=True))
-    assert not find_placement(me, build_scheduling_state(seen, drained="a")).caveat, (
+def test_unreadable_attach_limits_add_caveat() -> None:
+    member, snapshot = make_attach_scenario(Observation(0, None, "CSINodes can't be read: forbidden", denied=True))
+    assert (
+        "CSINodes can't be read: forbidden"
+        in find_placement(member, build_scheduling_state(snapshot, drained="a")).caveat
+    )
+    member, snapshot = make_attach_scenario(Observation(0, None, "CSINodes does not exist", absent=True))
+    assert not find_placement(member, build_scheduling_state(snapshot, drained="a")).caveat, (
         "a server without CSINodes limits nothing"
     )
 
 
-WEB, FAST = {"app": "web"}, {"app": "web", "tier": "fast"}
+WEB_LABELS, FAST_WEB_LABELS = {"app": "web"}, {"app": "web", "tier": "fast"}
 
 
-def test_all_affinity_terms_hold_for_one_pod() -> None:
-    nodes = [node("a"), node("b"), node("c", zone="c")]
-    both = tuple(
+def test_one_pod_must_match_all_affinity_terms() -> None:
+    nodes = [make_node("a"), make_node("b"), make_node("c", zone="c")]
+    terms = tuple(
         AffinityTerm(key, Selector.from_labels(labels))
-        for key, labels in ((HOSTNAME_TOPOLOGY, {"app": "web"}), (ZONE, {"tier": "fast"}))
+        for key, labels in ((HOSTNAME_TOPOLOGY, {"app": "web"}), (ZONE_LABEL, {"tier": "fast"}))
     )
-    apart = pod("w1", "b", labels=WEB), pod("w2", "b", labels={"tier": "fast"})
-    assert fits(PodSpec(affinity=both), nodes, *apart) == (), "each has one of the labels, none has both"
-    assert fits(PodSpec(affinity=both), nodes, *apart, pod("w3", "c", labels=FAST)) == ("c",)
+    partial_matches = (
+        make_scheduled_pod("w1", "b", labels=WEB_LABELS),
+        make_scheduled_pod("w2", "b", labels={"tier": "fast"}),
+    )
+    assert find_feasible_nodes(PodSpec(affinity=terms), nodes, *partial_matches) == (), (
+        "each has one of the labels, none has both"
+    )
+    assert find_feasible_nodes(
+        PodSpec(affinity=terms), nodes, *partial_matches, make_scheduled_pod("w3", "c", labels=FAST_WEB_LABELS)
+    ) == ("c",)
 
 
-def test_the_first_of_a_group_needs_the_labels_of_its_topology() -> None:
-    nodes = [node("a"), node("b"), node("c", labels={HOSTNAME_TOPOLOGY: "c"})]
-    itself = PodSpec(affinity=(AffinityTerm(ZONE, SELECTOR),))
-    assert fits(itself, nodes) == ("b",)
-    assert fits(itself, nodes, pod("zk-1", "c")) == ("b",), "one that is in no zone is in nobody's company"
+def test_first_pod_of_affinity_group_needs_node_with_topology_label() -> None:
+    nodes = [make_node("a"), make_node("b"), make_node("c", labels={HOSTNAME_TOPOLOGY: "c"})]
+    self_affinity = PodSpec(affinity=(AffinityTerm(ZONE_LABEL, SELECTOR),))
+    assert find_feasible_nodes(self_affinity, nodes) == ("b",)
+    assert find_feasible_nodes(self_affinity, nodes, make_scheduled_pod("zk-1", "c")) == ("b",), (
+        "one that is in no zone is in nobody's company"
+    )
 
 
-def test_a_namespace_that_is_chosen_by_unknown_labels_keeps_apart_and_is_no_company() -> None:
-    nodes = [node("a"), node("b")]
-    there = replace(pod("web", "b", labels=WEB), namespace="shop")
-    term = AffinityTerm(HOSTNAME_TOPOLOGY, Selector.from_labels(WEB))
+def test_unknown_namespace_labels_match_anti_affinity_but_not_affinity() -> None:
+    nodes = [make_node("a"), make_node("b")]
+    web_pod = replace(make_scheduled_pod("web", "b", labels=WEB_LABELS), namespace="shop")
+    term = AffinityTerm(HOSTNAME_TOPOLOGY, Selector.from_labels(WEB_LABELS))
     named, other, unknown = (
         replace(term, namespace_selector=Selector.from_labels(labels))
         for labels in (
@@ -279,79 +329,98 @@ def test_a_namespace_that_is_chosen_by_unknown_labels_keeps_apart_and_is_no_comp
             {"team": "a"},
         )
     )
-    assert [fits(PodSpec(anti_affinity=(t,)), nodes, there) for t in (named, other, unknown)] == [(), ("b",), ()]
-    assert [fits(PodSpec(affinity=(t,)), nodes, there) for t in (named, other, unknown)] == [("b",), (), ()]
+    assert [find_feasible_nodes(PodSpec(anti_affinity=(t,)), nodes, web_pod) for t in (named, other, unknown)] == [
+        (),
+        ("b",),
+        (),
+    ]
+    assert [find_feasible_nodes(PodSpec(affinity=(t,)), nodes, web_pod) for t in (named, other, unknown)] == [
+        ("b",),
+        (),
+        (),
+    ]
 
 
-def test_what_a_topology_spread_counts() -> None:
-    rule = SpreadConstraint(1, ZONE, SELECTOR)
-    nodes = [node("a", zone="a"), node("b", zone="b"), node("c", zone="c", unschedulable=True)]
-    there = pod("zk-1", "b")
+def test_spread_honors_taints_policy_and_min_domains() -> None:
+    rule = SpreadConstraint(1, ZONE_LABEL, SELECTOR)
+    nodes = [make_node("a", zone="a"), make_node("b", zone="b"), make_node("c", zone="c", unschedulable=True)]
+    other_member = make_scheduled_pod("zk-1", "b")
 
-    def chosen(**fields: int) -> tuple[str, ...]:
-        return fits(PodSpec(spread=(replace(rule, **fields),)), nodes, there)
+    def find_with_spread(**fields: int) -> tuple[str, ...]:
+        return find_feasible_nodes(PodSpec(spread=(replace(rule, **fields),)), nodes, other_member)
 
-    assert chosen() == (), "the zones of a and c are empty, so b has one too many"
-    assert chosen(honours_taints=True) == ("b",), "no cordoned node is a domain"
-    assert chosen(honours_taints=True, min_domains=2) == (), "one domain of two: the missing one is empty"
+    assert find_with_spread() == (), "the zones of a and c are empty, so b has one too many"
+    assert find_with_spread(honours_taints=True) == ("b",), "no cordoned node is a domain"
+    assert find_with_spread(honours_taints=True, min_domains=2) == (), "one domain of two: the missing one is empty"
 
 
-def test_whether_a_spread_counts_nodes_that_the_selector_rules_out() -> None:
-    nodes = [node("a", zone="a"), node("b", zone="b"), node("c", zone="c")]
+def test_spread_honors_node_affinity_policy() -> None:
+    nodes = [make_node("a", zone="a"), make_node("b", zone="b"), make_node("c", zone="c")]
     nodes = [replace(n, labels={**n.labels, "pool": "zk" if n.name == "b" else "web"}) for n in nodes]
-    rule = SpreadConstraint(1, ZONE, SELECTOR)
+    rule = SpreadConstraint(1, ZONE_LABEL, SELECTOR)
     spec = PodSpec(spread=(rule,), node_selector={"pool": "zk"})
-    assert fits(spec, nodes, pod("zk-1", "b")) == ("b",)
-    assert fits(replace(spec, spread=(replace(rule, honours_affinity=False),)), nodes, pod("zk-1", "b")) == ()
+    assert find_feasible_nodes(spec, nodes, make_scheduled_pod("zk-1", "b")) == ("b",)
+    assert (
+        find_feasible_nodes(
+            replace(spec, spread=(replace(rule, honours_affinity=False),)), nodes, make_scheduled_pod("zk-1", "b")
+        )
+        == ()
+    )
 
 
 @pytest.mark.parametrize(
     "spec",
     [
-        PodSpec(anti_affinity=(AffinityTerm(ZONE, SELECTOR),)),
-        PodSpec(affinity=(AffinityTerm(ZONE, SELECTOR),)),
-        PodSpec(spread=(SpreadConstraint(1, ZONE, SELECTOR),)),
+        PodSpec(anti_affinity=(AffinityTerm(ZONE_LABEL, SELECTOR),)),
+        PodSpec(affinity=(AffinityTerm(ZONE_LABEL, SELECTOR),)),
+        PodSpec(spread=(SpreadConstraint(1, ZONE_LABEL, SELECTOR),)),
     ],
 )
-def test_pods_that_a_rule_is_about_have_to_be_read(spec: PodSpec) -> None:
-    """Node c's pods are unknown: one of them may be what keeps the pod from b, which is in the same zone."""
-    me = pod("zk-0", "a", spec)
-    whole = facts([node("a"), node("b"), node("c")], [me])
-    seen = replace(whole, pods_by_node={name: whole.pods_by_node[name] for name in "ab"})
-    assert find_placement(me, build_scheduling_state(seen, drained="a")).nodes == ()
-    denied = replace(seen, pods_by_query={("default", SELECTOR): Observation(0, None, "pods can't be read: forbidden")})
+def test_node_is_rejected_until_pods_matching_rule_are_read(spec: PodSpec) -> None:
+    """Node c's pods are unknown, and any of them could exclude node b, which is in the same zone."""
+    member = make_scheduled_pod("zk-0", "a", spec)
+    complete = make_snapshot([make_node("a"), make_node("b"), make_node("c")], [member])
+    snapshot = replace(complete, pods_by_node={name: complete.pods_by_node[name] for name in "ab"})
+    assert find_placement(member, build_scheduling_state(snapshot, drained="a")).nodes == ()
+    denied = replace(
+        snapshot, pods_by_query={("default", SELECTOR): Observation(0, None, "pods can't be read: forbidden")}
+    )
     assert ("b", "pods can't be read: forbidden") in find_placement(
-        me, build_scheduling_state(denied, drained="a")
+        member, build_scheduling_state(denied, drained="a")
     ).rejections
-    listed = replace(seen, pods_by_query={("default", SELECTOR): Observation(0, (me,), "")})
-    assert find_placement(me, build_scheduling_state(listed, drained="a")).nodes == ("b",)
+    listed = replace(snapshot, pods_by_query={("default", SELECTOR): Observation(0, (member,), "")})
+    assert find_placement(member, build_scheduling_state(listed, drained="a")).nodes == ("b",)
 
 
-KEYS = (HOSTNAME_TOPOLOGY, ZONE, "rack")
+TOPOLOGY_KEYS = (HOSTNAME_TOPOLOGY, ZONE_LABEL, "rack")
 
 
-def by_definition(me: Pod, node: Node, others: list[Pod], nodes: dict[str, Node]) -> bool:
-    """Affinity, anti-affinity and spread as the API reference words them, each by looking at all pods anew."""
+def is_feasible_by_reference(member: Pod, node: Node, others: list[Pod], nodes: dict[str, Node]) -> bool:
+    """Evaluate affinity, anti-affinity and spread by brute force, as the API reference defines them."""
 
-    def together(key: str, other: Pod) -> bool:
+    def is_same_domain(key: str, other: Pod) -> bool:
         return key in node.labels and node.labels[key] == nodes[other.node].labels.get(key)
 
-    def about(term: AffinityTerm, other: Pod) -> bool:
+    def matches(term: AffinityTerm, other: Pod) -> bool:
         return term.selector is not None and term.selector.matches(other.labels)
 
-    mine = me.spec.affinity
-    if any(together(t.topology_key, p) and about(t, p) for p in others for t in me.spec.anti_affinity):
+    affinity_terms = member.spec.affinity
+    if any(is_same_domain(t.topology_key, p) and matches(t, p) for p in others for t in member.spec.anti_affinity):
         return False
-    if any(together(t.topology_key, p) and about(t, me) for p in others for t in p.spec.anti_affinity):
+    if any(is_same_domain(t.topology_key, p) and matches(t, member) for p in others for t in p.spec.anti_affinity):
         return False
-    group = [p for p in others if all(about(t, p) for t in mine)]
-    placed = [p for p in group if any(t.topology_key in nodes[p.node].labels for t in mine)]
-    near = all(any(together(t.topology_key, p) for p in group) for t in mine)
-    first = not placed and all(about(t, me) for t in mine) and all(t.topology_key in node.labels for t in mine)
-    if not near and not first:
+    group = [p for p in others if all(matches(t, p) for t in affinity_terms)]
+    in_topology = [p for p in group if any(t.topology_key in nodes[p.node].labels for t in affinity_terms)]
+    affinity_met = all(any(is_same_domain(t.topology_key, p) for p in group) for t in affinity_terms)
+    is_first_of_group = (
+        not in_topology
+        and all(matches(t, member) for t in affinity_terms)
+        and all(t.topology_key in node.labels for t in affinity_terms)
+    )
+    if not affinity_met and not is_first_of_group:
         return False
-    domains = [n for n in nodes.values() if all(rule.topology_key in n.labels for rule in me.spec.spread)]
-    for rule in me.spec.spread:
+    domains = [n for n in nodes.values() if all(rule.topology_key in n.labels for rule in member.spec.spread)]
+    for rule in member.spec.spread:
         key = rule.topology_key
         if key not in node.labels:
             return False
@@ -359,48 +428,53 @@ def by_definition(me: Pod, node: Node, others: list[Pod], nodes: dict[str, Node]
         for other in others:
             if nodes[other.node] in domains and rule.selector is not None and rule.selector.matches(other.labels):
                 counts[nodes[other.node].labels[key]] += 1
-        own = rule.selector is not None and rule.selector.matches(me.labels)
-        least = min(counts.values(), default=0) if len(counts) >= rule.min_domains else 0
-        if counts.get(node.labels[key], 0) + own - least > rule.max_skew:
+        matches_self = rule.selector is not None and rule.selector.matches(member.labels)
+        min_count = min(counts.values(), default=0) if len(counts) >= rule.min_domains else 0
+        if counts.get(node.labels[key], 0) + matches_self - min_count > rule.max_skew:
             return False
     return True
 
 
 @pytest.mark.parametrize("seed", range(8))
-def test_company_is_judged_as_defined(seed: int) -> None:
-    dice = random.Random(seed)
+def test_affinity_and_spread_match_reference_implementation(seed: int) -> None:
+    rng = random.Random(seed)
 
-    def labels() -> dict[str, str]:
-        return {key: dice.choice("xy") for key in ("app", "tier") if dice.random() < 0.8}
+    def make_labels() -> dict[str, str]:
+        return {key: rng.choice("xy") for key in ("app", "tier") if rng.random() < 0.8}
 
-    def terms(most: int) -> tuple[AffinityTerm, ...]:
-        count = dice.choice((0, 0, *range(1, most + 1)))
-        return tuple(AffinityTerm(dice.choice(KEYS), Selector.from_labels(labels())) for _ in range(count))
+    def make_terms(max_count: int) -> tuple[AffinityTerm, ...]:
+        count = rng.choice((0, 0, *range(1, max_count + 1)))
+        return tuple(AffinityTerm(rng.choice(TOPOLOGY_KEYS), Selector.from_labels(make_labels())) for _ in range(count))
 
-    agreed = {True: 0, False: 0}
+    outcome_counts = {True: 0, False: 0}
     for _ in range(250):
-        nodes = [node("a")]
+        nodes = [make_node("a")]
         for name in "bcdefg":
-            places = {key: dice.choice("123") for key in KEYS[1:] if dice.random() < 0.85}
-            nodes.append(node(name, labels={HOSTNAME_TOPOLOGY: name, **places}, pod_limit=0))
+            topology_labels = {key: rng.choice("123") for key in TOPOLOGY_KEYS[1:] if rng.random() < 0.85}
+            nodes.append(make_node(name, labels={HOSTNAME_TOPOLOGY: name, **topology_labels}, pod_limit=0))
         others = [
-            pod(
-                f"w{n}", dice.choice("bcdefg"), PodSpec(anti_affinity=terms(1) if dice.random() < 0.2 else ()), labels()
+            make_scheduled_pod(
+                f"w{n}",
+                rng.choice("bcdefg"),
+                PodSpec(anti_affinity=make_terms(1) if rng.random() < 0.2 else ()),
+                make_labels(),
             )
-            for n in range(dice.randrange(6))
+            for n in range(rng.randrange(6))
         ]
         spread = tuple(
             SpreadConstraint(
-                dice.choice((1, 2)), dice.choice(KEYS), Selector.from_labels(labels()), dice.choice((1, 3))
+                rng.choice((1, 2)), rng.choice(TOPOLOGY_KEYS), Selector.from_labels(make_labels()), rng.choice((1, 3))
             )
-            for _ in range(dice.choice((0, 0, 1, 2)))
+            for _ in range(rng.choice((0, 0, 1, 2)))
         )
-        spec = PodSpec(anti_affinity=terms(1), affinity=terms(2), spread=spread)
-        me = pod("zk-0", "a", spec, labels())
-        found = find_placement(me, build_scheduling_state(facts(nodes, [me, *others]), drained="a")).nodes
+        spec = PodSpec(anti_affinity=make_terms(1), affinity=make_terms(2), spread=spread)
+        member = make_scheduled_pod("zk-0", "a", spec, make_labels())
+        feasible = find_placement(
+            member, build_scheduling_state(make_snapshot(nodes, [member, *others]), drained="a")
+        ).nodes
         by_name = {n.name: n for n in nodes}
-        for one in nodes[1:]:
-            expected = by_definition(me, one, others, by_name)
-            assert (one.name in found) is expected, (one, spec, me.labels, others)
-            agreed[expected] += 1
-    assert min(agreed.values()) > 100, "both answers are tried"
+        for candidate in nodes[1:]:
+            expected = is_feasible_by_reference(member, candidate, others, by_name)
+            assert (candidate.name in feasible) is expected, (candidate, spec, member.labels, others)
+            outcome_counts[expected] += 1
+    assert min(outcome_counts.values()) > 100, "both answers are tried"

@@ -1,4 +1,6 @@
-"""The journal: durable before it returns, readable after a crash, and closed to everything once it is broken."""
+"""Tests that the journal is durable once `append` returns, readable after a crash, and unusable after a failed
+write.
+"""
 
 from __future__ import annotations
 
@@ -12,13 +14,13 @@ from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.journal import FileJournal, JournalError, read_journal
 
 
-def test_lines_are_synced_to_the_disk_before_append_returns(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lines_are_synced_before_append_returns(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     journal = FileJournal(tmp_path / "runs" / "a.jsonl")
     synced: list[bytes] = []
-    real = os.fsync
+    original_fsync = os.fsync
 
     def fsync(fd: int) -> None:
-        real(fd)
+        original_fsync(fd)
         synced.append(journal.path.read_bytes())
 
     monkeypatch.setattr(os, "fsync", fsync)
@@ -30,7 +32,7 @@ def test_lines_are_synced_to_the_disk_before_append_returns(tmp_path: Path, monk
     assert b"\x1b" not in journal.path.read_bytes(), "no escape sequence in a file that people print"
 
 
-def test_a_torn_last_line_is_left_out(tmp_path: Path) -> None:
+def test_torn_last_line_is_ignored(tmp_path: Path) -> None:
     journal = FileJournal(tmp_path / "a.jsonl")
     journal.append(JournalEvent(0, 1, "plan", "one"))
     with journal.path.open("ab") as file:
@@ -39,7 +41,7 @@ def test_a_torn_last_line_is_left_out(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("line", [b"not json\n", b"[]\n", b'{"seq": 7, "time": 1, "kind": "a", "text": "b"}\n'])
-def test_a_corrupted_journal_is_refused(tmp_path: Path, line: bytes) -> None:
+def test_corrupted_journal_is_rejected(tmp_path: Path, line: bytes) -> None:
     path = tmp_path / "a.jsonl"
     path.write_bytes(line)
     with pytest.raises(JournalError, match="corrupted"):
@@ -48,13 +50,13 @@ def test_a_corrupted_journal_is_refused(tmp_path: Path, line: bytes) -> None:
         FileJournal(path)
 
 
-def test_once_a_line_failed_no_other_is_taken(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_journal_rejects_appends_after_failed_write(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     journal = FileJournal(tmp_path / "a.jsonl")
 
-    def full(fd: int, data: bytes) -> int:
+    def fail_with_enospc(fd: int, data: bytes) -> int:
         raise OSError(errno.ENOSPC, "No space left on device")
 
-    monkeypatch.setattr(os, "write", full)
+    monkeypatch.setattr(os, "write", fail_with_enospc)
     with pytest.raises(JournalError, match="No space left"):
         journal.append(JournalEvent(0, 1, "evict", "x"))
     monkeypatch.undo()
@@ -63,7 +65,7 @@ def test_once_a_line_failed_no_other_is_taken(tmp_path: Path, monkeypatch: pytes
     assert journal.events == ()
 
 
-def test_a_folder_that_can_not_be_made_is_told(tmp_path: Path) -> None:
+def test_failure_to_create_directory_raises_journal_error(tmp_path: Path) -> None:
     (tmp_path / "runs").write_text("a file")
     with pytest.raises(JournalError, match="Nothing was changed"):
         FileJournal(tmp_path / "runs" / "a.jsonl")

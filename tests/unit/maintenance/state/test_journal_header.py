@@ -1,4 +1,4 @@
-"""The options of a run in its journal and its report: a line that can be typed again."""
+"""Tests that a run's options, as its journal and report show them, are a valid command line."""
 
 from __future__ import annotations
 
@@ -14,31 +14,31 @@ from zktui.maintenance.model.run import Hold, HoldKind, Options
 from zktui.maintenance.state.journal_header import format_option_flags, options_to_json
 
 
-def some(dice: random.Random) -> Options:
-    """Any options that a person can choose."""
+def make_random_options(rng: random.Random) -> Options:
+    """Return a random combination of the options that a user can choose."""
     return Options(
-        grace_period=dice.choice([None, 5, 30]),
-        timeout=dice.choice([0.0, 90.0]),
-        delete_emptydir_data=dice.random() < 0.5,
-        ignore_daemonsets=dice.random() < 0.5,
-        force=dice.random() < 0.5,
-        pod_selector=dice.choice(["", "app=web,tier in (a,b)", "!old"]),
-        skip_wait_for_delete_timeout=dice.choice([0, 60]),
-        accept_outage=dice.random() < 0.5,
-        spare=dice.choice([None, 0, 2]),
-        dwell=dice.choice([None, 2.5]),
-        hold=dice.choice([Hold(), Hold(HoldKind.LEAVE), Hold(HoldKind.SECONDS, 600.0)]),
-        cordon_ahead=dice.random() < 0.5,
-        keep_node=dice.random() < 0.5,
-        probe=dice.random() < 0.5,
-        probe_writes=dice.random() < 0.5,
-        acknowledged=frozenset(dice.sample(["no-budget", "unknown-zookeeper:podset/my zk"], dice.randrange(3))),
+        grace_period=rng.choice([None, 5, 30]),
+        timeout=rng.choice([0.0, 90.0]),
+        delete_emptydir_data=rng.random() < 0.5,
+        ignore_daemonsets=rng.random() < 0.5,
+        force=rng.random() < 0.5,
+        pod_selector=rng.choice(["", "app=web,tier in (a,b)", "!old"]),
+        skip_wait_for_delete_timeout=rng.choice([0, 60]),
+        accept_outage=rng.random() < 0.5,
+        spare=rng.choice([None, 0, 2]),
+        dwell=rng.choice([None, 2.5]),
+        hold=rng.choice([Hold(), Hold(HoldKind.LEAVE), Hold(HoldKind.SECONDS, 600.0)]),
+        cordon_ahead=rng.random() < 0.5,
+        keep_node=rng.random() < 0.5,
+        probe=rng.random() < 0.5,
+        probe_writes=rng.random() < 0.5,
+        acknowledged=frozenset(rng.sample(["no-budget", "unknown-zookeeper:podset/my zk"], rng.randrange(3))),
     )
 
 
 @pytest.mark.parametrize("seed", range(40))
-def test_options_can_be_typed_again_as_the_report_names_them(seed: int) -> None:
-    options = some(random.Random(seed))
+def test_options_round_trip_through_reported_flags(seed: int) -> None:
+    options = make_random_options(random.Random(seed))
     line = " ".join(format_option_flags(options_to_json(options)))
     request = build_request(build_parser(only=["maintain"]).parse_args(["maintain", "node-1", *shlex.split(line)]))
     assert (request.options, request.hold or Hold()) == (

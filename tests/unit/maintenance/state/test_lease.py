@@ -1,4 +1,4 @@
-"""One lease for whatever moves members: whose it is, in words, and when it may be taken."""
+"""Tests for the Lease that every operation on members shares: describing its holder, and acquiring it."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.sim.cluster import NAMESPACE, World
-from tests.unit.maintenance.sim.fakes import FakeCluster, VirtualClock, bench
+from tests.unit.maintenance.sim.cluster import NAMESPACE, SimWorld
+from tests.unit.maintenance.sim.fakes import FakeKubeClient, VirtualClock, make_harness
 from zktui.core.interfaces import NoResponse, Rejection, Reply
 from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.gates.remediations import build_out_of_service_action
@@ -26,42 +26,42 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.state.lease import OperationKind, describe_holder, format_holder
 from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 
-ANN = format_holder("ann@laptop/1", OperationKind.ROLLOUT, "20260101-1")
-BOB = format_holder("bob@desk/7", OperationKind.DRILL, "20260101-2")
+ANN_HOLDER = format_holder("ann@laptop/1", OperationKind.ROLLOUT, "20260101-1")
+BOB_HOLDER = format_holder("bob@desk/7", OperationKind.DRILL, "20260101-2")
 
 
 @dataclass
-class Leases(FakeCluster):
-    """`renews` is who writes the lease anew before each look; `on_write` may answer in the server's place."""
+class FakeLeaseClient(FakeKubeClient):
+    """A client in which `renewing_holder` renews the Lease before each read, and writes can be made to fail."""
 
-    renews: str = ""
-    on_write: list[tuple[bool, Rejection | NoResponse]] = field(
+    renewing_holder: str = ""
+    write_failures: list[tuple[bool, Rejection | NoResponse]] = field(
         default_factory=list[tuple[bool, "Rejection | NoResponse"]]
     )
-    """Each with whether it was carried out."""
+    """The replies to the next writes, each with whether the write is applied."""
     on_read: Callable[[], Reply[Lease] | None] = lambda: None
 
     async def get_lease(self, namespace: str, name: str) -> Reply[Lease]:
-        held = self.world.leases.get(namespace)
-        if held is not None and held.holder == self.renews:
-            self.world.put_lease(held, create=False)
+        current = self.world.leases.get(namespace)
+        if current is not None and current.holder == self.renewing_holder:
+            self.world.put_lease(current, create=False)
         return self.on_read() or await super().get_lease(namespace, name)
 
     async def update_lease(self, lease: Lease) -> Reply[Lease]:
-        if not self.on_write:
+        if not self.write_failures:
             return await super().update_lease(lease)
-        done, reply = self.on_write.pop(0)
-        if done:
+        applied, reply = self.write_failures.pop(0)
+        if applied:
             await super().update_lease(lease)
         return reply
 
 
-class Table:
+class LeaseHarness:
     def __init__(self, holder: str = "", **fields: Any) -> None:
-        self.world = World(random.Random(1))
+        self.world = SimWorld(random.Random(1))
         self.clock = VirtualClock(self.world)
-        self.cluster = Leases(self.world, self.clock)
-        self.told: list[str] = []
+        self.cluster = FakeLeaseClient(self.world, self.clock)
+        self.messages: list[str] = []
         if holder:
             self.world.put_lease(Lease(NAMESPACE, LEASE_NAME, holder=holder, duration=40, **fields), create=True)
 
@@ -69,162 +69,164 @@ class Table:
     def lease(self) -> Lease:
         return self.world.leases[NAMESPACE]
 
-    def holder(self, name: str = ANN) -> LeaseLock:
-        return LeaseLock(self.cluster, self.clock, NAMESPACE, name, self.told.append)
+    def make_lock(self, holder: str = ANN_HOLDER) -> LeaseLock:
+        return LeaseLock(self.cluster, self.clock, NAMESPACE, holder, self.messages.append)
 
-    async def finish(self, work: Any) -> Any:
+    async def run_until_complete(self, awaitable: Any) -> Any:
         import asyncio
 
-        task = asyncio.ensure_future(work)
-        await self.clock.until(task.done)
+        task = asyncio.ensure_future(awaitable)
+        await self.clock.advance_until(task.done)
         return task.result()
 
 
 @pytest.mark.parametrize(
-    ("holder", "words"),
+    ("holder", "expected"),
     [
-        (ANN, "ann@laptop/1 is rolling out an update and holds the lease default/zktui-maintenance"),
-        (BOB, "bob@desk/7 is running a drill and holds the lease default/zktui-maintenance"),
+        (ANN_HOLDER, "ann@laptop/1 is rolling out an update and holds the lease default/zktui-maintenance"),
+        (BOB_HOLDER, "bob@desk/7 is running a drill and holds the lease default/zktui-maintenance"),
         ("bob@desk/7 (20260101-1.2)", "bob@desk/7 (20260101-1.2) holds the lease default/zktui-maintenance"),
         ("", ""),
     ],
 )
-def test_who_is_at_work_in_words(holder: str, words: str) -> None:
-    assert describe_holder(Lease(NAMESPACE, LEASE_NAME, holder=holder)) == words
+def test_describe_holder_names_user_and_operation(holder: str, expected: str) -> None:
+    assert describe_holder(Lease(NAMESPACE, LEASE_NAME, holder=holder)) == expected
     assert describe_holder(Lease(NAMESPACE, LEASE_NAME, holder=holder), holder) == "", "that is us"
 
 
-async def test_who_renews_it_is_at_work_and_named_within_seconds() -> None:
-    table = Table(BOB, renewed_at=0.0)
-    table.cluster.renews = BOB
-    assert "bob@desk/7 is running a drill" in await table.finish(
-        lease_conflict_reason(table.cluster, table.clock, NAMESPACE, table.told.append)
+async def test_renewed_lease_is_reported_as_held_within_seconds() -> None:
+    harness = LeaseHarness(BOB_HOLDER, renewed_at=0.0)
+    harness.cluster.renewing_holder = BOB_HOLDER
+    assert "bob@desk/7 is running a drill" in await harness.run_until_complete(
+        lease_conflict_reason(harness.cluster, harness.clock, NAMESPACE, harness.messages.append)
     )
-    assert table.clock.now() < 11
-    assert "looking whether they are still at it" in table.told[0]
+    assert harness.clock.now() < 11
+    assert "looking whether they are still at it" in harness.messages[0]
     with pytest.raises(LeaseHeldError, match="bob@desk/7 is running a drill"):
-        await table.finish(table.holder().acquire())
-    assert table.lease.holder == BOB
+        await harness.run_until_complete(harness.make_lock().acquire())
+    assert harness.lease.holder == BOB_HOLDER
 
 
 @pytest.mark.parametrize("skew", [-900.0, 900.0])
-async def test_who_does_not_renew_it_is_gone_after_its_whole_duration_by_our_own_clock(skew: float) -> None:
-    table = Table(BOB)
-    table.world.put_lease(replace(table.lease, renewed_at=table.world.wall + skew), create=False)
-    assert await table.finish(lease_conflict_reason(table.cluster, table.clock, NAMESPACE)) == ""
-    assert 40 <= table.clock.now() < 44
-    await table.finish(table.holder().acquire())
-    assert (table.lease.holder, table.lease.transitions) == (ANN, 1)
+async def test_unrenewed_lease_expires_after_duration_on_local_clock(skew: float) -> None:
+    harness = LeaseHarness(BOB_HOLDER)
+    harness.world.put_lease(replace(harness.lease, renewed_at=harness.world.timestamp + skew), create=False)
+    assert await harness.run_until_complete(lease_conflict_reason(harness.cluster, harness.clock, NAMESPACE)) == ""
+    assert 40 <= harness.clock.now() < 44
+    await harness.run_until_complete(harness.make_lock().acquire())
+    assert (harness.lease.holder, harness.lease.transitions) == (ANN_HOLDER, 1)
 
 
-async def test_an_unfinished_run_is_taken_by_nobody() -> None:
-    elsewhere = {RUN_ANNOTATION: "20260101-9", PRIMARY_NAMESPACE_ANNOTATION: "other"}
-    table = Table("ann@laptop/1 (20260101-9)", annotations=elsewhere)
+async def test_lease_of_unfinished_run_cannot_be_acquired() -> None:
+    annotations = {RUN_ANNOTATION: "20260101-9", PRIMARY_NAMESPACE_ANNOTATION: "other"}
+    harness = LeaseHarness("ann@laptop/1 (20260101-9)", annotations=annotations)
     with pytest.raises(LeaseHeldError, match="unfinished run 20260101-9"):
-        await table.finish(table.holder().acquire())
-    assert table.clock.now() < 1
+        await harness.run_until_complete(harness.make_lock().acquire())
+    assert harness.clock.now() < 1
 
 
-async def test_it_is_renewed_when_it_is_time_and_given_up_in_the_end() -> None:
-    table = Table()
-    holder = table.holder()
-    await table.finish(holder.acquire())
-    first = table.lease
-    assert await table.finish(holder.renew())
-    assert table.lease == first
-    await table.finish(table.clock.sleep(6))
-    assert await table.finish(holder.renew())
-    assert table.lease.resource_version != first.resource_version
-    await table.finish(holder.release())
-    assert table.lease.holder == ""
+async def test_lease_is_renewed_when_due_and_released() -> None:
+    harness = LeaseHarness()
+    lock = harness.make_lock()
+    await harness.run_until_complete(lock.acquire())
+    acquired = harness.lease
+    assert await harness.run_until_complete(lock.renew())
+    assert harness.lease == acquired
+    await harness.run_until_complete(harness.clock.sleep(6))
+    assert await harness.run_until_complete(lock.renew())
+    assert harness.lease.resource_version != acquired.resource_version
+    await harness.run_until_complete(lock.release())
+    assert harness.lease.holder == ""
 
 
-@pytest.mark.parametrize("done", [True, False])
-async def test_an_answer_that_was_lost_is_settled_by_reading(done: bool) -> None:
-    table = Table("", annotations={})
-    table.world.put_lease(Lease(NAMESPACE, LEASE_NAME), create=True)
-    table.cluster.on_write = [(done, NoResponse("cut", 0.0))]
-    holder = table.holder()
-    await table.finish(holder.acquire())
-    assert (table.lease.holder, holder.lease) == (ANN, table.lease)
-    await table.finish(table.clock.sleep(6))
-    table.cluster.on_write = [(done, NoResponse("cut", 0.0))]
-    assert await table.finish(holder.renew())
-    assert holder.lease == table.lease
+@pytest.mark.parametrize("applied", [True, False])
+async def test_lost_write_reply_is_resolved_by_reading(applied: bool) -> None:
+    harness = LeaseHarness("", annotations={})
+    harness.world.put_lease(Lease(NAMESPACE, LEASE_NAME), create=True)
+    harness.cluster.write_failures = [(applied, NoResponse("cut", 0.0))]
+    lock = harness.make_lock()
+    await harness.run_until_complete(lock.acquire())
+    assert (harness.lease.holder, lock.lease) == (ANN_HOLDER, harness.lease)
+    await harness.run_until_complete(harness.clock.sleep(6))
+    harness.cluster.write_failures = [(applied, NoResponse("cut", 0.0))]
+    assert await harness.run_until_complete(lock.renew())
+    assert lock.lease == harness.lease
 
 
-async def test_whose_lease_was_taken_over_is_told_by_whom() -> None:
-    table = Table()
-    holder = table.holder()
-    await table.finish(holder.acquire())
-    table.world.put_lease(replace(table.lease, holder=BOB), create=False)
-    await table.finish(table.clock.sleep(6))
+async def test_renew_reports_who_took_lease_over() -> None:
+    harness = LeaseHarness()
+    lock = harness.make_lock()
+    await harness.run_until_complete(lock.acquire())
+    harness.world.put_lease(replace(harness.lease, holder=BOB_HOLDER), create=False)
+    await harness.run_until_complete(harness.clock.sleep(6))
     with pytest.raises(LeaseHeldError, match="was lost: bob@desk/7 is running a drill"):
-        await table.finish(holder.renew())
-    await table.finish(holder.release())
-    assert table.lease.holder == BOB, "what is theirs is not given up"
+        await harness.run_until_complete(lock.renew())
+    await harness.run_until_complete(lock.release())
+    assert harness.lease.holder == BOB_HOLDER, "what is theirs is not given up"
 
 
-async def test_while_it_can_not_be_renewed_nothing_may_be_changed_and_in_the_end_it_is_lost() -> None:
-    table = Table()
-    holder = table.holder()
-    await table.finish(holder.acquire())
-    down = NoResponse("connection refused", 0.0)
-    table.cluster.on_read = lambda: down
+async def test_renew_returns_false_while_unreachable_and_raises_after_expiry() -> None:
+    harness = LeaseHarness()
+    lock = harness.make_lock()
+    await harness.run_until_complete(lock.acquire())
+    no_response = NoResponse("connection refused", 0.0)
+    harness.cluster.on_read = lambda: no_response
     for _ in range(6):
-        table.cluster.on_write = [(False, down)]
-        await table.finish(table.clock.sleep(6))
-        assert await table.finish(holder.renew()) is False
-    table.cluster.on_write = [(False, down)]
-    await table.finish(table.clock.sleep(6))
+        harness.cluster.write_failures = [(False, no_response)]
+        await harness.run_until_complete(harness.clock.sleep(6))
+        assert await harness.run_until_complete(lock.renew()) is False
+    harness.cluster.write_failures = [(False, no_response)]
+    await harness.run_until_complete(harness.clock.sleep(6))
     with pytest.raises(RunStartError, match="has expired"):
-        await table.finish(holder.renew())
+        await harness.run_until_complete(lock.renew())
 
 
-async def test_a_repair_that_lets_members_go_holds_the_lease_and_gives_it_up(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    table = bench(tmp_path)
-    table.world.nodes["node-2"].ready = False
-    held: list[str] = []
-    taint = table.cluster.taint_node
+async def test_repair_holds_lease_and_releases_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = make_harness(tmp_path)
+    harness.world.nodes["node-2"].ready = False
+    holders: list[str] = []
+    original_taint = harness.cluster.taint_node
 
-    async def watched(*given: Any, **how: Any) -> Reply[Node]:
-        held.append(table.world.leases[NAMESPACE].holder)
-        return await taint(*given, **how)
+    async def record_holder(*args: Any, **kwargs: Any) -> Reply[Node]:
+        holders.append(harness.world.leases[NAMESPACE].holder)
+        return await original_taint(*args, **kwargs)
 
-    monkeypatch.setattr(table.cluster, "taint_node", watched)
-    await table.finish(table.desk.remediate(build_out_of_service_action("node-2"), POWERED_OFF_CONFIRMATION))
-    assert held[0].startswith("ann@laptop (repair ")
-    assert table.world.leases[NAMESPACE].holder == ""
+    monkeypatch.setattr(harness.cluster, "taint_node", record_holder)
+    await harness.run_until_complete(
+        harness.service.remediate(build_out_of_service_action("node-2"), POWERED_OFF_CONFIRMATION)
+    )
+    assert holders[0].startswith("ann@laptop (repair ")
+    assert harness.world.leases[NAMESPACE].holder == ""
 
 
-async def test_a_repair_is_not_begun_beside_somebody_who_moves_members(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    table = bench(tmp_path)
-    table.world.nodes["node-2"].ready = False
-    table.world.put_lease(Lease(NAMESPACE, LEASE_NAME, holder=BOB, duration=40), create=True)
-    read = table.cluster.get_lease
+async def test_repair_is_rejected_while_lease_is_held(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    harness = make_harness(tmp_path)
+    harness.world.nodes["node-2"].ready = False
+    harness.world.put_lease(Lease(NAMESPACE, LEASE_NAME, holder=BOB_HOLDER, duration=40), create=True)
+    original_get = harness.cluster.get_lease
 
-    async def renewed(namespace: str, name: str) -> Reply[Lease]:
-        table.world.put_lease(table.world.leases[NAMESPACE], create=False)
-        return await read(namespace, name)
+    async def renew_and_get(namespace: str, name: str) -> Reply[Lease]:
+        harness.world.put_lease(harness.world.leases[NAMESPACE], create=False)
+        return await original_get(namespace, name)
 
-    monkeypatch.setattr(table.cluster, "get_lease", renewed)
+    monkeypatch.setattr(harness.cluster, "get_lease", renew_and_get)
     with pytest.raises(LeaseHeldError, match="bob@desk/7 is running a drill"):
-        await table.finish(table.desk.remediate(build_out_of_service_action("node-2"), POWERED_OFF_CONFIRMATION))
-    assert table.cluster.calls == []
+        await harness.run_until_complete(
+            harness.service.remediate(build_out_of_service_action("node-2"), POWERED_OFF_CONFIRMATION)
+        )
+    assert harness.cluster.calls == []
 
 
-async def test_a_user_without_the_right_gets_a_plain_sentence() -> None:
-    table = Table()
-    table.world.put_lease(Lease(NAMESPACE, LEASE_NAME), create=True)
-    table.cluster.on_write = [(False, Rejection(403, "Forbidden", "no update for eve", 0.0))]
+async def test_missing_lease_permission_has_clear_message() -> None:
+    harness = LeaseHarness()
+    harness.world.put_lease(Lease(NAMESPACE, LEASE_NAME), create=True)
+    harness.cluster.write_failures = [(False, Rejection(403, "Forbidden", "no update for eve", 0.0))]
     with pytest.raises(
         LeaseDeniedError, match=r"You may not update leases.coordination.k8s.io in default.*no update for eve"
     ):
-        await table.finish(table.holder().acquire())
-    refused = Rejection(403, "Forbidden", "no get for eve", 0.0)
-    table.cluster.on_read = lambda: refused
-    assert "You may not get leases" in await table.finish(lease_conflict_reason(table.cluster, table.clock, NAMESPACE))
+        await harness.run_until_complete(harness.make_lock().acquire())
+    rejection = Rejection(403, "Forbidden", "no get for eve", 0.0)
+    harness.cluster.on_read = lambda: rejection
+    assert "You may not get leases" in await harness.run_until_complete(
+        lease_conflict_reason(harness.cluster, harness.clock, NAMESPACE)
+    )

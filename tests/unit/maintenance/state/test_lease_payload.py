@@ -1,4 +1,4 @@
-"""What a Lease keeps of a run: the same when it is read back, refused in words when it can't be, and bounded."""
+"""Tests for the run record in the Lease: round trips, errors for unreadable records, and its size limit."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import fields, replace
 
-from tests.unit.maintenance.sim.killed_runs import QUICK, Relay, played
+from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, run_schedule
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import PodKey, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
@@ -39,7 +39,7 @@ from zktui.maintenance.state.lease_payload import (
 from zktui.maintenance.state.run_state import MachineState
 
 ENSEMBLE = Ensemble(StatefulSet("default", "zk", "sts", selector=Selector.from_labels({"app": "zk"})), "zk")
-ODD = Options(
+NON_DEFAULT_OPTIONS = Options(
     grace_period=0,
     timeout=1.5,
     delete_emptydir_data=True,
@@ -55,12 +55,19 @@ ODD = Options(
 )
 
 
-def state(options: Options = ODD) -> MachineState:
-    zk = PodKey("default", "zk-0", "u0")
+def make_state(options: Options = NON_DEFAULT_OPTIONS) -> MachineState:
+    zk0_key = PodKey("default", "zk-0", "u0")
     pods = (
         PodRun(PodKey("web", "web-1", "w1"), False, PodStep.DELETED),
         PodRun(PodKey("kube", "daemon-1", "d1"), False, PodStep.IGNORED),
-        PodRun(zk, True, PodStep.SCHEDULED, ENSEMBLE.key, successor=PodKey(*zk[:2], "u9"), successor_node="node-4"),
+        PodRun(
+            zk0_key,
+            True,
+            PodStep.SCHEDULED,
+            ENSEMBLE.key,
+            successor=PodKey(*zk0_key[:2], "u9"),
+            successor_node="node-4",
+        ),
         PodRun(PodKey("default", "zk-1", "u1"), True, PodStep.GATE, ENSEMBLE.key),
     )
     nodes = (
@@ -81,96 +88,96 @@ def state(options: Options = ODD) -> MachineState:
     )
 
 
-def test_read_back_it_is_the_same() -> None:
-    found = decode_record(encode_record(state()))
-    assert (found.run_id, found.holder, found.status) == ("run-1", "ann@laptop/1 (run-1)", RunStatus.RUNNING)
-    assert found.options == ODD
-    assert found.ensembles == (ENSEMBLE.key,)
-    assert [(n.name, n.uid, n.step, n.cordoned_by_us) for n in found.nodes] == [
+def test_record_round_trips() -> None:
+    record = decode_record(encode_record(make_state()))
+    assert (record.run_id, record.holder, record.status) == ("run-1", "ann@laptop/1 (run-1)", RunStatus.RUNNING)
+    assert record.options == NON_DEFAULT_OPTIONS
+    assert record.ensembles == (ENSEMBLE.key,)
+    assert [(n.name, n.uid, n.step, n.cordoned_by_us) for n in record.nodes] == [
         ("node-1", "n1", NodeStep.DRAIN, True),
         ("node-2", "n2", NodeStep.PENDING, False),
     ]
-    web, zk0, zk1 = found.nodes[0].pods
+    web, zk0, zk1 = record.nodes[0].pods
     assert (web.pod, web.member, web.step) == (PodKey("web", "web-1", "w1"), False, PodStep.DELETED)
     assert (zk0.member, zk0.ensemble, zk0.step) == (True, ENSEMBLE.key, PodStep.SCHEDULED)
     assert (zk0.successor, zk0.successor_node) == (PodKey("default", "zk-0", "u9"), "node-4")
     assert zk1.step is PodStep.PENDING, "gates are judged anew"
-    assert found.evicted == {"u0", "u1"}, "of pods that nothing rests on any more no UID is kept"
-    assert found.overrides == {("u1", GateName.BUDGET)}
-    assert (found.intent, found.skipping, found.note, found.part) == (("evict", "u1"), "node-1", "neuer Kernel", 3)
-    assert found.started == 1_800_000_000.0
+    assert record.evicted == {"u0", "u1"}, "of pods that nothing rests on any more no UID is kept"
+    assert record.overrides == {("u1", GateName.BUDGET)}
+    assert (record.intent, record.skipping, record.note, record.part) == (("evict", "u1"), "node-1", "neuer Kernel", 3)
+    assert record.started == 1_800_000_000.0
 
 
-def test_every_option_survives() -> None:
-    """Also those that are added to Options one day: a run must not go on with others than it was begun with."""
+def test_every_option_round_trips() -> None:
+    """This also covers future fields of `Options`. A run must resume with the options that it started with."""
     for field in fields(Options):
         default: object = getattr(Options(), field.name)
-        others: tuple[Any, ...] = (not default, "x", 2, 2.5, Hold(HoldKind.LEAVE), frozenset({"a", "b"}))
+        candidates: tuple[Any, ...] = (not default, "x", 2, 2.5, Hold(HoldKind.LEAVE), frozenset({"a", "b"}))
         kind = int if default is None else type(default)
-        other = next(value for value in others if type(value) is kind and value != default)
-        changed = replace(Options(), **{field.name: other})
-        assert decode_record(encode_record(state(changed))).options == changed, field.name
+        new_value = next(value for value in candidates if type(value) is kind and value != default)
+        changed = replace(Options(), **{field.name: new_value})
+        assert decode_record(encode_record(make_state(changed))).options == changed, field.name
 
 
-def test_a_newer_version_is_refused_in_words() -> None:
-    kept = json.loads(encode_record(state()))
+def test_record_of_newer_version_is_rejected() -> None:
+    document = json.loads(encode_record(make_state()))
     with pytest.raises(LeaseRecordError, match="written by a newer zktui"):
-        decode_record(json.dumps({**kept, "v": 2, "nodes": "another shape"}))
+        decode_record(json.dumps({**document, "v": 2, "nodes": "another shape"}))
 
 
-def test_an_option_that_is_not_known_is_no_detail() -> None:
-    kept = json.loads(encode_record(state()))
-    kept["options"]["faster"] = True
+def test_record_with_unknown_option_is_rejected() -> None:
+    document = json.loads(encode_record(make_state()))
+    document["options"]["faster"] = True
     with pytest.raises(LeaseRecordError, match="'faster', which this zktui does not know"):
-        decode_record(json.dumps(kept))
+        decode_record(json.dumps(document))
 
 
-def test_whatever_is_corrupted_is_told_and_never_believed() -> None:
-    """Cut anywhere, with any byte changed, or with any value in the place of another: an error of its own, or sound."""
-    text, rng = encode_record(state()), random.Random(5)
-    broken = [text[:at] for at in range(len(text))]
+def test_corrupted_record_raises_or_decodes_consistently() -> None:
+    """A record that is truncated, or has a character or value replaced, raises `LeaseRecordError` or is consistent."""
+    text, rng = encode_record(make_state()), random.Random(5)
+    corrupted = [text[:length] for length in range(len(text))]
     for _ in range(600):
-        at = rng.randrange(len(text))
-        broken.append(text[:at] + rng.choice('"{}[]:,0a\\☃') + text[at + 1 :])
+        index = rng.randrange(len(text))
+        corrupted.append(text[:index] + rng.choice('"{}[]:,0a\\☃') + text[index + 1 :])
     junk: list[Any] = [None, True, -1, 10**9, "x", "", [], {}, [[]], {"v": 1}]
     for _ in range(600):
-        kept = json.loads(text)
-        spoil(kept, rng, junk)
-        broken.append(json.dumps(kept))
-    broken += ["", "null", "[]", "1", '{"v":1}', "[" * 5000]
-    told = 0
-    for each in broken:
+        document = json.loads(text)
+        corrupt_value(document, rng, junk)
+        corrupted.append(json.dumps(document))
+    corrupted += ["", "null", "[]", "1", '{"v":1}', "[" * 5000]
+    rejected = 0
+    for candidate in corrupted:
         try:
-            found = decode_record(each)
+            record = decode_record(candidate)
         except LeaseRecordError as error:
-            told += 1
+            rejected += 1
             assert str(error).startswith("The state of the run "), error
             assert "\n" not in str(error) and len(str(error)) < 250
         else:
-            assert 0 <= found.current <= len(found.nodes)
-            assert all(isinstance(n.name, str) and isinstance(n.step, NodeStep) for n in found.nodes)
-            assert all(pod.ensemble in found.ensembles for n in found.nodes for pod in n.pods if pod.member)
-    assert told > 1500
+            assert 0 <= record.current <= len(record.nodes)
+            assert all(isinstance(n.name, str) and isinstance(n.step, NodeStep) for n in record.nodes)
+            assert all(pod.ensemble in record.ensembles for n in record.nodes for pod in n.pods if pod.member)
+    assert rejected > 1500
 
 
-def spoil(kept: Any, rng: random.Random, junk: list[Any]) -> None:
-    """Put something else in the place of one value, anywhere in it."""
-    at = kept
+def corrupt_value(document: Any, rng: random.Random, junk: list[Any]) -> None:
+    """Replace one random value, at any depth, with junk."""
+    parent = document
     while True:
-        keys: list[Any] = [*at] if hasattr(at, "keys") else [*range(len(at))]
+        keys: list[Any] = [*parent] if hasattr(parent, "keys") else [*range(len(parent))]
         key = rng.choice(keys)
-        deeper: Any = at[key]
-        if type(deeper) in (dict, list) and deeper and rng.random() < 0.8:
-            at = deeper
+        child: Any = parent[key]
+        if type(child) in (dict, list) and child and rng.random() < 0.8:
+            parent = child
             continue
-        at[key] = rng.choice(junk)
+        parent[key] = rng.choice(junk)
         return
 
 
-def nodes(count: int, pods: int) -> Plan:
-    """A plan of nodes with UIDs as long as real ones, and so many pods on each."""
+def make_large_plan(node_count: int, pods_per_node: int) -> Plan:
+    """Return a plan of the given size, with UIDs as long as real ones."""
     uid = "01234567-89ab-cdef-0123-456789abcdef"
-    planned = tuple(
+    node_plans = tuple(
         NodePlan(
             f"ip-10-0-{n // 250}-{n % 250}.eu-central-1.compute.internal",
             uid,
@@ -178,50 +185,53 @@ def nodes(count: int, pods: int) -> Plan:
             (),
             tuple(
                 PodDrainVerdict(PodKey("namespace", f"a-pod-of-some-length-{p}", uid), DrainAction.EVICT)
-                for p in range(pods)
+                for p in range(pods_per_node)
             ),
         )
-        for n in range(count)
+        for n in range(node_count)
     )
-    return Plan((ENSEMBLE.key,), planned, Options(), (), 0.0, 0, 0)
+    return Plan((ENSEMBLE.key,), node_plans, Options(), (), 0.0, 0, 0)
 
 
-def test_a_plan_that_can_not_be_kept_is_refused_before_it_begins() -> None:
-    """Kubernetes takes 256 KiB of annotations; of one node at a time all pods are kept, of any number of nodes."""
+def test_plan_too_large_for_lease_is_rejected_before_start() -> None:
+    """Kubernetes allows 256 KiB of annotations. The record holds every node, but the pods of only one at a time."""
 
-    def planned(count: int, pods: int) -> MachineState:
-        made = nodes(count, pods)
-        return MachineState(Run("r", made, nodes=tuple(NodeRun(n.name, n.uid) for n in made.nodes)), (ENSEMBLE,), "ann")
+    def make_planned_state(node_count: int, pods_per_node: int) -> MachineState:
+        plan = make_large_plan(node_count, pods_per_node)
+        return MachineState(Run("r", plan, nodes=tuple(NodeRun(n.name, n.uid) for n in plan.nodes)), (ENSEMBLE,), "ann")
 
-    assert find_plan_size_error(planned(4, 110)) == ""
-    assert find_plan_size_error(planned(300, 250)) == ""
-    assert "has room for 200 kB" in find_plan_size_error(planned(2000, 10))
+    assert find_plan_size_error(make_planned_state(4, 110)) == ""
+    assert find_plan_size_error(make_planned_state(300, 250)) == ""
+    assert "has room for 200 kB" in find_plan_size_error(make_planned_state(2000, 10))
 
 
-def test_it_stays_small_through_a_whole_run() -> None:
+def test_record_stays_small_throughout_run() -> None:
     sizes: list[int] = []
 
-    class Weighing(Relay):
-        def deliver(self, operator: Any, event: Any) -> None:
-            super().deliver(operator, event)
-            sizes.append(len(encode_record(operator.state).encode()))
+    class SizeRecordingSchedule(KillSchedule):
+        def deliver(self, engine: Any, event: Any) -> None:
+            super().deliver(engine, event)
+            sizes.append(len(encode_record(engine.state).encode()))
 
-    played(Weighing(11, options=QUICK, horizon=500)).all_is_well()
+    run_schedule(SizeRecordingSchedule(11, options=FAST_OPTIONS, horizon=500)).assert_completed()
     assert max(sizes) < 2000 < MAX_RECORD_BYTES
 
 
-def test_two_records_are_compared_without_what_changes_by_itself() -> None:
-    one = state()
-    two = replace(
-        one, run=replace(one.run, message="something else", nodes=tuple(replace(n, since=3.0) for n in one.run.nodes))
+def test_comparable_encoding_ignores_volatile_fields() -> None:
+    original = make_state()
+    changed = replace(
+        original,
+        run=replace(
+            original.run, message="something else", nodes=tuple(replace(n, since=3.0) for n in original.run.nodes)
+        ),
     )
     assert (
-        encode_record(one, comparable=True)
-        == encode_record(two, comparable=True)
-        != encode_record(replace(one, intent=None), comparable=True)
+        encode_record(original, comparable=True)
+        == encode_record(changed, comparable=True)
+        != encode_record(replace(original, intent=None), comparable=True)
     )
 
 
-def test_a_run_that_is_over_says_so() -> None:
-    """The record that is written with the release of the lease has the end that the run is coming to."""
-    assert decode_record(encode_record(replace(state(), closing=RunStatus.FAILED))).status is RunStatus.FAILED
+def test_closing_run_is_recorded_with_final_status() -> None:
+    """The record that is written when the Lease is released has the status that the run is about to end with."""
+    assert decode_record(encode_record(replace(make_state(), closing=RunStatus.FAILED))).status is RunStatus.FAILED

@@ -1,12 +1,15 @@
-"""An ensemble of one member, as `zktui deploy --members 1` makes it: what it lacks is told, and nothing is unknown."""
+"""Tests for a one-member ensemble, as `zktui deploy --members 1` creates it.
+
+Its weaknesses are reported, and no result is unknown.
+"""
 
 from __future__ import annotations
 
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import report
-from tests.unit.operations.checks.inventories import check_of, ensemble, healthy
+from tests.unit.core.builders import make_report
+from tests.unit.operations.checks.inventories import make_ensemble, make_healthy_inventory, run_check
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.types import EnsembleConfig, ServerMode
 from zktui.operations.checks.inventory.collect import with_standalone_config
@@ -17,37 +20,52 @@ from zktui.operations.checks.rules.identity import check_identity
 from zktui.operations.checks.rules.node_failure import check_node_failure
 from zktui.operations.checks.rules.process import check_process
 
-UNTOLD = Lookup[EnsembleConfig](None, "a standalone server has no membership")
+NO_MEMBERSHIP = Lookup[EnsembleConfig](None, "a standalone server has no membership")
 
 
-def alone(mode: ServerMode = ServerMode.STANDALONE) -> Inventory:
-    pods = healthy().pods[:1]
-    reports = {pods[0].uid: report(pods[0].key, mode)}
-    config = with_standalone_config(ensemble(replicas=1), pods, reports, UNTOLD)
+def make_single_member_inventory(mode: ServerMode = ServerMode.STANDALONE) -> Inventory:
+    pods = make_healthy_inventory().pods[:1]
+    reports = {pods[0].uid: make_report(pods[0].key, mode)}
+    config = with_standalone_config(make_ensemble(replicas=1), pods, reports, NO_MEMBERSHIP)
     members = assemble_members(pods, reports, config.value)
-    return replace(healthy(), ensemble=ensemble(replicas=1), pods=pods, reports=reports, members=members, config=config)
+    return replace(
+        make_healthy_inventory(),
+        ensemble=make_ensemble(replicas=1),
+        pods=pods,
+        reports=reports,
+        members=members,
+        config=config,
+    )
 
 
 @pytest.mark.parametrize("mode", [ServerMode.LOOKING, ServerMode.UNREACHABLE, ServerMode.UNKNOWN])
-def test_only_a_server_that_says_so_stands_alone(mode: ServerMode) -> None:
-    assert alone(mode).config is UNTOLD
-    three = {pod.uid: report(pod.key, ServerMode.STANDALONE) for pod in healthy().pods}
-    assert with_standalone_config(ensemble(), healthy().pods, three, UNTOLD) is UNTOLD
+def test_standalone_config_requires_single_member_in_standalone_mode(mode: ServerMode) -> None:
+    assert make_single_member_inventory(mode).config is NO_MEMBERSHIP
+    reports = {pod.uid: make_report(pod.key, ServerMode.STANDALONE) for pod in make_healthy_inventory().pods}
+    assert (
+        with_standalone_config(make_ensemble(), make_healthy_inventory().pods, reports, NO_MEMBERSHIP) is NO_MEMBERSHIP
+    )
 
 
-def test_it_is_its_ensemble_s_one_voter() -> None:
-    found = check_of(check_deployment, alone(), "deploy.members")
-    assert (found.result, found.evidence[1].text) == (CheckResult.PASS, "1 voter, 1 is a quorum")
-    found = check_of(check_node_failure, alone(), "nodes.single-node")
-    assert found.result is CheckResult.FAIL
-    assert found.evidence[0].text.startswith("without node node-1 (zk-0) 0 of 1 ")
-    found = check_of(check_process, alone(), "process.strategy")
-    assert (found.result, found.evidence[-1].text) == (
+def test_standalone_server_counts_as_sole_voter() -> None:
+    check = run_check(check_deployment, make_single_member_inventory(), "deploy.members")
+    assert (check.result, check.evidence[1].text) == (CheckResult.PASS, "1 voter, 1 is a quorum")
+    check = run_check(check_node_failure, make_single_member_inventory(), "nodes.single-node")
+    assert check.result is CheckResult.FAIL
+    assert check.evidence[0].text.startswith("without node node-1 (zk-0) 0 of 1 ")
+    check = run_check(check_process, make_single_member_inventory(), "process.strategy")
+    assert (check.result, check.evidence[-1].text) == (
         CheckResult.WARN,
         "it runs standalone: an update is an outage until it is back",
     )
 
 
-def test_no_configuration_says_its_number() -> None:
-    assert check_of(check_identity, alone(), "identity.myid").evidence[0].text == "myid 1, its ordinal and one"
-    assert check_of(check_identity, alone(), "identity.distinct").evidence[0].text == "1 member, 1 number"
+def test_standalone_myid_defaults_to_ordinal_plus_one() -> None:
+    assert (
+        run_check(check_identity, make_single_member_inventory(), "identity.myid").evidence[0].text
+        == "myid 1, its ordinal and one"
+    )
+    assert (
+        run_check(check_identity, make_single_member_inventory(), "identity.distinct").evidence[0].text
+        == "1 member, 1 number"
+    )

@@ -1,12 +1,12 @@
-"""The tutorial's own lines, as they have to be typed for an ensemble that is not the tutorial's."""
+"""Tests for adapting the tutorial's commands to an ensemble with other names."""
 
 from __future__ import annotations
 
 import pytest
 from msgspec.structs import replace
 
-from tests.context_flags import bare
-from tests.unit.operations.checks.inventories import ensemble, healthy
+from tests.context_flags import find_bare_commands
+from tests.unit.operations.checks.inventories import make_ensemble, make_healthy_inventory
 from zktui.core import command_hints
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.kube.labels import Selector
@@ -14,13 +14,13 @@ from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.registry import run_checks
 from zktui.operations.checks.tutorial_commands import adapt_for_statefulset
 
-OTHER = ensemble(
+OTHER_ENSEMBLE = make_ensemble(
     name="zoo", namespace="prod", replicas=5, service="zoo-headless", selector=Selector.from_labels({"app": "zoo"})
 )
 
 
 @pytest.mark.parametrize(
-    ("line", "typed"),
+    ("line", "expected"),
     [
         ("kubectl get sts zk -o yaml", "kubectl -n prod get sts zoo -o yaml"),
         (
@@ -45,40 +45,42 @@ OTHER = ensemble(
         ("", ""),
     ],
 )
-def test_another_ensemble(line: str, typed: str) -> None:
-    assert adapt_for_statefulset(line, OTHER) == typed
-    assert adapt_for_statefulset(line, ensemble()) == line
+def test_commands_are_adapted_to_other_ensemble(line: str, expected: str) -> None:
+    assert adapt_for_statefulset(line, OTHER_ENSEMBLE) == expected
+    assert adapt_for_statefulset(line, make_ensemble()) == line
 
 
-def test_every_check_has_them() -> None:
-    own = run_checks(healthy()).checks
-    for mine, other in zip(own, run_checks(replace(healthy(), ensemble=OTHER)).checks, strict=True):
-        assert "zk-0" not in other.manual_command
-        assert not mine.manual_command or "kubectl -n prod " in other.manual_command
+def test_manual_command_of_every_check_is_adapted() -> None:
+    default_checks = run_checks(make_healthy_inventory()).checks
+    for default, adapted in zip(
+        default_checks, run_checks(replace(make_healthy_inventory(), ensemble=OTHER_ENSEMBLE)).checks, strict=True
+    ):
+        assert "zk-0" not in adapted.manual_command
+        assert not default.manual_command or "kubectl -n prod " in adapted.manual_command
 
 
-def test_every_line_of_every_check_leads_to_the_cluster_that_was_looked_at() -> None:
-    """Also those within advice and evidence: a bare one would go to the shell's current context."""
+def test_every_kubectl_command_includes_connection_flags() -> None:
+    """This includes commands in advice and evidence. Without the flags, they would use the shell's current context."""
     with command_hints.use_cluster(ConnectionFlags("prod", "/kc")):
         checks = [
             check
-            for inventory in (healthy(), Inventory(healthy().ensemble, 0.0))
+            for inventory in (make_healthy_inventory(), Inventory(make_healthy_inventory().ensemble, 0.0))
             for check in run_checks(inventory).checks
         ]
-        told = [
+        lines = [
             line
             for c in checks
             for line in (c.manual_command, c.advice, *c.fix_commands, *(e.text for e in c.evidence))
             if line
         ]
-    assert not [line for line in told if bare(line)]
-    assert any("kubectl --kubeconfig /kc --context prod exec zk-0" in line for line in told)
+    assert not [line for line in lines if find_bare_commands(line)]
+    assert any("kubectl --kubeconfig /kc --context prod exec zk-0" in line for line in lines)
 
 
-def test_ordinals_that_begin_elsewhere() -> None:
-    """`.spec.ordinals.start`."""
-    later = ensemble(first_ordinal=5)
+def test_commands_are_adapted_to_start_ordinal() -> None:
+    """The StatefulSet sets `.spec.ordinals.start`."""
+    ensemble = make_ensemble(first_ordinal=5)
     line = "for i in 0 1 2; do kubectl exec zk-$i -- hostname; done; kubectl exec zk-1 -- id; kubectl get pdb zk-pdb"
-    assert adapt_for_statefulset(line, later) == (
+    assert adapt_for_statefulset(line, ensemble) == (
         "for i in 5 6 7; do kubectl exec zk-$i -- hostname; done; kubectl exec zk-6 -- id; kubectl get pdb zk-pdb"
     )

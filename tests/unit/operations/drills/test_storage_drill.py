@@ -1,3 +1,5 @@
+"""Tests for the drill that deletes and recreates a StatefulSet."""
+
 from __future__ import annotations
 
 import asyncio
@@ -11,7 +13,7 @@ from typing import Any
 
 import pytest
 
-from tests.unit.operations.drills.fakes import FIRST, PLACE, DrillBench
+from tests.unit.operations.drills.fakes import CLUSTER_CONTEXT, ORIGINAL_UID, DrillHarness
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.errors import ConfirmationMissingError, ReadOnlyError, RunStartError
@@ -27,31 +29,33 @@ from zktui.operations.drills.storage_recovery import (
 )
 
 
-async def reviewed(bench: DrillBench, **how: bool) -> Any:
-    return await bench.finish(bench.drills.review_storage(bench.world.ensemble(), **how))
+async def review_drill(harness: DrillHarness, **options: bool) -> Any:
+    return await harness.wait_for(harness.drills.review_storage(harness.world.get_ensemble(), **options))
 
 
-async def drilled(bench: DrillBench, **how: bool) -> Any:
-    found = await reviewed(bench, **how)
-    accept = how.get("accept_outage", False)
-    return await bench.finish(bench.drills.run_storage_drill(found, "zk", bench.events.append, accept_outage=accept))
+async def run_drill(harness: DrillHarness, **options: bool) -> Any:
+    review = await review_drill(harness, **options)
+    accept_outage = options.get("accept_outage", False)
+    return await harness.wait_for(
+        harness.drills.run_storage_drill(review, "zk", harness.events.append, accept_outage=accept_outage)
+    )
 
 
-def folder_of(bench: DrillBench) -> Path:
-    (folder,) = (bench.folder / "drills").glob("*-storage")
+def get_drill_dir(harness: DrillHarness) -> Path:
+    (folder,) = (harness.state_dir / "drills").glob("*-storage")
     return folder
 
 
-async def test_deleted_and_applied_again_with_its_pods_where_they_are(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    pods = {p.uid for p in bench.world.members()}
-    outcome = await drilled(bench)
+async def test_orphan_drill_recreates_statefulset_and_keeps_pods(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    pods = {p.uid for p in harness.world.list_members()}
+    outcome = await run_drill(harness)
     assert outcome.succeeded
     assert (outcome.verified, outcome.missing) == (("zk-0", "zk-1", "zk-2"), ())
     assert outcome.deleted <= outcome.recreated <= outcome.recovered
-    assert bench.objects.changes == ["delete orphan", "create"]
-    assert {p.uid for p in bench.world.members()} == pods
-    assert bench.kinds == [
+    assert harness.objects.changes == ["delete orphan", "create"]
+    assert {p.uid for p in harness.world.list_members()} == pods
+    assert harness.event_kinds == [
         "mark",
         "mark",
         "delete",
@@ -65,36 +69,36 @@ async def test_deleted_and_applied_again_with_its_pods_where_they_are(tmp_path: 
         "cleared",
         "result",
     ]
-    assert bench.rounds.znodes == {}
-    assert bench.drills.list_unfinished() == ()
-    assert bench.world.leases["default"].holder == ""
-    kept = [json.loads(line) for line in (folder_of(bench) / "journal.jsonl").read_text().splitlines()]
-    assert [line["kind"] for line in kept] == bench.kinds
+    assert harness.write_checker.znodes == {}
+    assert harness.drills.list_unfinished() == ()
+    assert harness.world.leases["default"].holder == ""
+    entries = [json.loads(line) for line in (get_drill_dir(harness) / "journal.jsonl").read_text().splitlines()]
+    assert [line["kind"] for line in entries] == harness.event_kinds
 
 
-async def test_with_its_pods(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    pods = {p.uid for p in bench.world.members()}
-    refused = await reviewed(bench, orphan=False)
-    assert refused.blockers == ("all members stop at once: that needs --accept-outage, or --cascade orphan",)
-    outcome = await drilled(bench, orphan=False, accept_outage=True)
+async def test_cascading_drill_needs_accept_outage_and_replaces_pods(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    pods = {p.uid for p in harness.world.list_members()}
+    review = await review_drill(harness, orphan=False)
+    assert review.blockers == ("all members stop at once: that needs --accept-outage, or --cascade orphan",)
+    outcome = await run_drill(harness, orphan=False, accept_outage=True)
     assert outcome.succeeded
-    assert bench.objects.changes == ["delete", "create"]
-    assert not {p.uid for p in bench.world.members()} & pods
+    assert harness.objects.changes == ["delete", "create"]
+    assert not {p.uid for p in harness.world.list_members()} & pods
 
 
-async def test_the_way_back_is_on_disk_before_anything_is_deleted(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    bench.objects.metadata = {
+async def test_recovery_files_are_written_before_delete(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    harness.objects.metadata = {
         "labels": {"app": "zk"},
         "annotations": {"kubectl.kubernetes.io/last-applied-configuration": "{}"},
         "managedFields": [{"manager": "kubectl-client-side-apply", "operation": "Update"}],
     }
-    seen: list[str] = []
+    instructions: list[str] = []
 
-    def deleting() -> None:
-        folder = folder_of(bench)
-        seen.append((folder / INSTRUCTIONS_FILE).read_text())
+    def assert_recovery_files() -> None:
+        folder = get_drill_dir(harness)
+        instructions.append((folder / INSTRUCTIONS_FILE).read_text())
         manifest = json.loads((folder / MANIFEST_FILE).read_text())
         assert manifest == {
             "apiVersion": "apps/v1",
@@ -110,9 +114,9 @@ async def test_the_way_back_is_on_disk_before_anything_is_deleted(tmp_path: Path
         assert not (folder / FINISHED_FILE).exists()
         assert {p.stat().st_mode & 0o777 for p in folder.iterdir()} == {0o600}
 
-    bench.objects.on_delete = deleting
-    await drilled(bench)
-    lines = [line.strip() for line in seen[0].splitlines() if line.startswith("  ")]
+    harness.objects.on_delete = assert_recovery_files
+    await run_drill(harness)
+    lines = [line.strip() for line in instructions[0].splitlines() if line.startswith("  ")]
     kubectl = "kubectl --context prod -n default"
     assert lines[0] == f"{kubectl} get statefulset zk"
     assert shlex.split(lines[1]) == [
@@ -120,23 +124,23 @@ async def test_the_way_back_is_on_disk_before_anything_is_deleted(tmp_path: Path
         "create",
         "--save-config=false",
         "-f",
-        str(folder_of(bench) / MANIFEST_FILE),
+        str(get_drill_dir(harness) / MANIFEST_FILE),
     ]
     assert "zkCli.sh get /zktui-drill-" in lines[3]
-    # What was created is what stands there.
-    assert bench.objects.bodies == [json.loads((folder_of(bench) / MANIFEST_FILE).read_text())]
+    # The created object equals the saved manifest.
+    assert harness.objects.bodies == [json.loads((get_drill_dir(harness) / MANIFEST_FILE).read_text())]
 
 
-async def test_fields_that_zktui_has_applied_are_its_own_again(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    bench.objects.metadata = {"managedFields": [{"manager": "zktui", "operation": "Apply"}]}
-    await drilled(bench)
-    assert bench.objects.changes == ["delete orphan", "apply"]
-    assert "apply --server-side --field-manager=zktui -f" in (folder_of(bench) / INSTRUCTIONS_FILE).read_text()
+async def test_statefulset_applied_by_zktui_is_recreated_with_apply(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    harness.objects.metadata = {"managedFields": [{"manager": "zktui", "operation": "Apply"}]}
+    await run_drill(harness)
+    assert harness.objects.changes == ["delete orphan", "apply"]
+    assert "apply --server-side --field-manager=zktui -f" in (get_drill_dir(harness) / INSTRUCTIONS_FILE).read_text()
 
 
 @pytest.mark.parametrize(
-    ("spec", "metadata", "why"),
+    ("spec", "metadata", "reason"),
     [
         ({"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}, {}, "its claims are deleted with it"),
         ({}, {"deletionTimestamp": "2026-01-01T00:00:00Z"}, "it is being deleted already"),
@@ -148,206 +152,209 @@ async def test_fields_that_zktui_has_applied_are_its_own_again(tmp_path: Path) -
         ({}, {"uid": "sts-other"}, "it is another StatefulSet by now"),
     ],
 )
-async def test_what_forbids_it(tmp_path: Path, spec: Any, metadata: Any, why: str) -> None:
-    bench = DrillBench(tmp_path)
-    bench.objects.spec |= spec
-    bench.objects.metadata |= metadata
-    found = await reviewed(bench)
-    assert not found.can_start
-    assert why in found.blockers[0]
+async def test_unsafe_statefulset_blocks_drill(tmp_path: Path, spec: Any, metadata: Any, reason: str) -> None:
+    harness = DrillHarness(tmp_path)
+    harness.objects.spec |= spec
+    harness.objects.metadata |= metadata
+    review = await review_drill(harness)
+    assert not review.can_start
+    assert reason in review.blockers[0]
     with pytest.raises(RunStartError):
-        await bench.finish(bench.drills.run_storage_drill(found, "zk", bench.events.append))
-    assert bench.objects.changes == []
+        await harness.wait_for(harness.drills.run_storage_drill(review, "zk", harness.events.append))
+    assert harness.objects.changes == []
 
 
-async def test_an_ensemble_that_is_not_whole(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    found = await reviewed(bench)
-    bench.world.crash(bench.world.members()[1], math.inf)
-    bench.world.advance(bench.clock.now())
-    assert "it is not whole: zk-1" in (await reviewed(bench)).blockers
-    # It fell silent after the review.
+async def test_degraded_ensemble_blocks_drill(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    review = await review_drill(harness)
+    harness.world.crash(harness.world.list_members()[1], math.inf)
+    harness.world.advance(harness.clock.now())
+    assert "it is not whole: zk-1" in (await review_drill(harness)).blockers
+    # The member went down after the first review.
     with pytest.raises(RunStartError, match="not whole"):
-        await bench.finish(bench.drills.run_storage_drill(found, "zk", bench.events.append))
-    assert bench.objects.changes == []
-    assert bench.drills.list_unfinished() == ()
-    assert bench.world.leases["default"].holder == ""
+        await harness.wait_for(harness.drills.run_storage_drill(review, "zk", harness.events.append))
+    assert harness.objects.changes == []
+    assert harness.drills.list_unfinished() == ()
+    assert harness.world.leases["default"].holder == ""
 
 
-async def test_data_on_no_claim_goes_with_its_pods(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    bench.cluster.claims_of_pods = ()
-    found = await reviewed(bench, orphan=False, accept_outage=True)
-    assert found.blockers == ("the data of zk-0, zk-1, zk-2 is on no claim: it would be lost",)
-    assert (await reviewed(bench)).can_start
+async def test_data_without_pvc_blocks_cascading_drill(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    harness.cluster.pod_claims = ()
+    review = await review_drill(harness, orphan=False, accept_outage=True)
+    assert review.blockers == ("the data of zk-0, zk-1, zk-2 is on no claim: it would be lost",)
+    assert (await review_drill(harness)).can_start
 
 
-async def test_the_lease_is_somebody_elses(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    bench.cluster.alive = "bob@desk/7 (run)"
-    bench.world.leases["default"] = Lease("default", LEASE_NAME, "l", "v", bench.cluster.alive, 40, 0.0, 0.0)
-    assert "bob@desk/7 (run) holds the lease" in (await reviewed(bench)).blockers[0]
+async def test_lease_held_by_another_user_blocks_drill(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    harness.cluster.renewing_holder = "bob@desk/7 (run)"
+    harness.world.leases["default"] = Lease(
+        "default", LEASE_NAME, "l", "v", harness.cluster.renewing_holder, 40, 0.0, 0.0
+    )
+    assert "bob@desk/7 (run) holds the lease" in (await review_drill(harness)).blockers[0]
 
 
-async def test_an_update_that_is_held_would_be_let_go_by_it(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    bench.world.update_revision = "zk-2"
-    bench.world.partition = 3
-    (why,) = (await reviewed(bench)).blockers
-    assert why == "its update is held at partition 3, with zk-0, zk-1, zk-2 on another revision"
+async def test_partitioned_update_blocks_drill(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    harness.world.update_revision = "zk-2"
+    harness.world.partition = 3
+    (reason,) = (await review_drill(harness)).blockers
+    assert reason == "its update is held at partition 3, with zk-0, zk-1, zk-2 on another revision"
 
 
-async def test_nothing_is_deleted_that_could_not_be_found_again(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    bench.rounds.refuse = "not permitted by its ACL"
+async def test_nothing_is_deleted_when_marker_write_fails(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    harness.write_checker.create_error = "not permitted by its ACL"
     with pytest.raises(RunStartError, match="Nothing can be written to be found again: not permitted by its ACL"):
-        await drilled(bench)
-    assert bench.objects.changes == []
-    assert bench.drills.list_unfinished() == ()
+        await run_drill(harness)
+    assert harness.objects.changes == []
+    assert harness.drills.list_unfinished() == ()
 
 
-async def test_a_deletion_that_is_refused(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    bench.objects.on_delete = lambda: Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0)
+async def test_rejected_delete_cleans_up_and_raises(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    harness.objects.on_delete = lambda: Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0)
     with pytest.raises(RunStartError, match="It was not deleted: statefulsets is forbidden"):
-        await drilled(bench)
-    assert bench.cluster.owner == FIRST
-    assert bench.rounds.znodes == {}
-    assert bench.drills.list_unfinished() == ()
+        await run_drill(harness)
+    assert harness.cluster.statefulset_uid == ORIGINAL_UID
+    assert harness.write_checker.znodes == {}
+    assert harness.drills.list_unfinished() == ()
 
 
-async def test_a_creation_whose_answer_is_lost_is_looked_at_before_it_is_sent_again(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
+async def test_create_is_not_resent_when_only_its_reply_was_lost(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
 
-    def lost() -> Any:
-        bench.cluster.owner = "sts-new"  # it had arrived
+    def lose_reply() -> Any:
+        harness.cluster.statefulset_uid = "sts-new"  # The request reached the server.
         return NoResponse("the connection was cut", 0.0)
 
-    bench.objects.on_create = lost
-    outcome = await drilled(bench)
+    harness.objects.on_create = lose_reply
+    outcome = await run_drill(harness)
     assert outcome.succeeded
-    assert bench.objects.changes == ["delete orphan", "create"]
+    assert harness.objects.changes == ["delete orphan", "create"]
 
 
-async def test_a_creation_that_fails_for_good_names_the_way_back(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    bench.objects.on_create = lambda: Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0)
-    outcome = await drilled(bench)
+async def test_failed_create_reports_recovery_dir_and_can_be_finished(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    harness.objects.on_create = lambda: Rejection(403, "Forbidden", "statefulsets is forbidden", 0.0)
+    outcome = await run_drill(harness)
     assert not outcome.succeeded
-    assert str(folder_of(bench)) in outcome.error
-    (left,) = bench.drills.list_unfinished()
-    bench.objects.on_create = lambda: None
-    assert (await bench.finish(bench.drills.finish(left, bench.events.append))).succeeded
-    assert bench.drills.list_unfinished() == ()
+    assert str(get_drill_dir(harness)) in outcome.error
+    (unfinished,) = harness.drills.list_unfinished()
+    harness.objects.on_create = lambda: None
+    assert (await harness.wait_for(harness.drills.finish(unfinished, harness.events.append))).succeeded
+    assert harness.drills.list_unfinished() == ()
 
 
-async def test_data_that_is_not_there_is_told_and_the_drill_is_not_over(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    bench.rounds.lost = frozenset({"zk-1"})
-    outcome = await drilled(bench)
+async def test_missing_data_fails_drill_and_leaves_it_unfinished(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    harness.write_checker.members_without_data = frozenset({"zk-1"})
+    outcome = await run_drill(harness)
     assert not outcome.succeeded
     assert (outcome.verified, outcome.missing) == (("zk-0", "zk-2"), ("zk-1: it is gone",))
-    assert len(bench.drills.list_unfinished()) == 1
+    assert len(harness.drills.list_unfinished()) == 1
 
 
-async def test_another_cluster_behind_the_same_address_is_not_this_one(tmp_path: Path) -> None:
-    """As where whoever asks goes through tunnels: its StatefulSet would be made here."""
-    bench = DrillBench(tmp_path)
-    bench.rounds.lost = frozenset({"zk-1"})
-    await drilled(bench)
-    assert len(list_unfinished_drills(tmp_path, PLACE)) == 1
-    there = replace(PLACE, context="staging")
-    assert list_unfinished_drills(tmp_path, there) == ()
-    assert len(list_other_cluster_drills(tmp_path, there)) == 1
+async def test_drill_of_other_context_with_same_server_is_listed_separately(tmp_path: Path) -> None:
+    """Tunnels can give two clusters one address. Finishing the drill would create its StatefulSet in the wrong one."""
+    harness = DrillHarness(tmp_path)
+    harness.write_checker.members_without_data = frozenset({"zk-1"})
+    await run_drill(harness)
+    assert len(list_unfinished_drills(tmp_path, CLUSTER_CONTEXT)) == 1
+    other_context = replace(CLUSTER_CONTEXT, context="staging")
+    assert list_unfinished_drills(tmp_path, other_context) == ()
+    assert len(list_other_cluster_drills(tmp_path, other_context)) == 1
 
 
-async def test_a_cancellation_waits_until_it_is_there_again(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    found = await reviewed(bench)
-    task = asyncio.ensure_future(bench.drills.run_storage_drill(found, "zk", bench.events.append))
-    await bench.clock.until(lambda: "delete" in bench.kinds)
+async def test_cancellation_waits_until_statefulset_is_recreated(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    review = await review_drill(harness)
+    task = asyncio.ensure_future(harness.drills.run_storage_drill(review, "zk", harness.events.append))
+    await harness.clock.advance_until(lambda: "delete" in harness.event_kinds)
     task.cancel()
-    await bench.clock.until(task.done)
+    await harness.clock.advance_until(task.done)
     assert task.cancelled()
-    assert bench.cluster.owner not in ("", FIRST)
-    assert bench.drills.list_unfinished() == ()
+    assert harness.cluster.statefulset_uid not in ("", ORIGINAL_UID)
+    assert harness.drills.list_unfinished() == ()
 
 
-@pytest.mark.parametrize("at", ["before", "deleted", "created"])
-async def test_a_program_that_died_in_the_middle(tmp_path: Path, at: str) -> None:
-    """What is on disk then is enough to bring it to its end, wherever it was."""
-    bench = DrillBench(tmp_path)
-    left = await _left_behind(bench, at)
-    assert (left.namespace, left.name, left.uid) == ("default", "zk", FIRST)
-    # Another one is not begun before.
-    if bench.cluster.owner == FIRST:
+@pytest.mark.parametrize("stage", ["before", "deleted", "created"])
+async def test_interrupted_drill_can_be_finished_from_disk(tmp_path: Path, stage: str) -> None:
+    harness = DrillHarness(tmp_path)
+    unfinished = await _interrupt_drill(harness, stage)
+    assert (unfinished.namespace, unfinished.name, unfinished.uid) == ("default", "zk", ORIGINAL_UID)
+    # A new drill cannot start until the interrupted one is finished.
+    if harness.cluster.statefulset_uid == ORIGINAL_UID:
         with pytest.raises(RunStartError, match="was interrupted"):
-            await bench.finish(bench.drills.run_storage_drill(await reviewed(bench), "zk", bench.events.append))
-    outcome = await bench.finish(bench.drills.finish(left, bench.events.append))
+            await harness.wait_for(
+                harness.drills.run_storage_drill(await review_drill(harness), "zk", harness.events.append)
+            )
+    outcome = await harness.wait_for(harness.drills.finish(unfinished, harness.events.append))
     assert outcome.succeeded
-    assert bench.cluster.owner
-    assert bench.rounds.znodes == {}
-    assert bench.drills.list_unfinished() == ()
+    assert harness.cluster.statefulset_uid
+    assert harness.write_checker.znodes == {}
+    assert harness.drills.list_unfinished() == ()
 
 
-async def _left_behind(bench: DrillBench, at: str) -> DrillRecovery:
-    """The files of a drill as they are at that moment, in a state folder in which no program is alive."""
-    copy = bench.folder / "copy"
+async def _interrupt_drill(harness: DrillHarness, stage: str) -> DrillRecovery:
+    """Leave the drill's files as they are at this stage, with no process running it, and return the drill."""
+    backup_dir = harness.state_dir / "copy"
 
-    def snapshot() -> None:
-        shutil.copytree(bench.folder / "drills", copy / "drills")
+    def back_up_files() -> None:
+        shutil.copytree(harness.state_dir / "drills", backup_dir / "drills")
 
-    if at == "before":
-        bench.objects.on_delete = lambda: snapshot() or Rejection(500, "", "died", 0.0)
+    if stage == "before":
+        harness.objects.on_delete = lambda: back_up_files() or Rejection(500, "", "died", 0.0)
     else:
 
-        def creating() -> Any:
-            snapshot()
-            if at == "created":
-                bench.cluster.owner = "sts-again"
+        def crash_during_create() -> Any:
+            back_up_files()
+            if stage == "created":
+                harness.cluster.statefulset_uid = "sts-again"
             return Rejection(500, "", "died", 0.0)
 
-        bench.objects.on_create = creating
-    found = await reviewed(bench)
-    task = asyncio.ensure_future(bench.drills.run_storage_drill(found, "zk", bench.events.append))
-    await bench.clock.until(copy.exists)
-    data = dict(bench.rounds.znodes)
+        harness.objects.on_create = crash_during_create
+    review = await review_drill(harness)
+    task = asyncio.ensure_future(harness.drills.run_storage_drill(review, "zk", harness.events.append))
+    await harness.clock.advance_until(backup_dir.exists)
+    znodes = dict(harness.write_checker.znodes)
     task.add_done_callback(lambda t: t.cancelled() or t.exception())
-    await bench.clock.until(task.done)
-    bench.rounds.znodes.update(data)
-    if at == "deleted":
-        bench.cluster.owner = ""
-    bench.objects.on_create = bench.objects.on_delete = lambda: None
-    shutil.rmtree(bench.folder / "drills")
-    shutil.copytree(copy / "drills", bench.folder / "drills")
-    bench.events.clear()
-    (left,) = bench.drills.list_unfinished()
-    assert not left.is_running
-    return left
+    await harness.clock.advance_until(task.done)
+    harness.write_checker.znodes.update(znodes)
+    if stage == "deleted":
+        harness.cluster.statefulset_uid = ""
+    harness.objects.on_create = harness.objects.on_delete = lambda: None
+    shutil.rmtree(harness.state_dir / "drills")
+    shutil.copytree(backup_dir / "drills", harness.state_dir / "drills")
+    harness.events.clear()
+    (unfinished,) = harness.drills.list_unfinished()
+    assert not unfinished.is_running
+    return unfinished
 
 
-async def test_another_clusters_drill_is_none_of_ours(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    left = await _left_behind(bench, "deleted")
-    record = left.folder / "drill.json"
+async def test_drill_of_other_cluster_or_with_corrupt_record_is_not_listed(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    unfinished = await _interrupt_drill(harness, "deleted")
+    record = unfinished.folder / "drill.json"
     record.write_text(record.read_text().replace("https://prod:6443", "https://other:6443"))
-    assert bench.drills.list_unfinished() == ()
+    assert harness.drills.list_unfinished() == ()
     record.write_text("{")
-    assert bench.drills.list_unfinished() == ()
+    assert harness.drills.list_unfinished() == ()
 
 
-async def test_the_word_and_read_only(tmp_path: Path) -> None:
-    bench = DrillBench(tmp_path)
-    found = await reviewed(bench)
+async def test_drill_rejects_wrong_confirmation_and_read_only_mode(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    review = await review_drill(harness)
     with pytest.raises(ConfirmationMissingError):
-        await bench.drills.run_storage_drill(found, "yes", bench.events.append)
+        await harness.drills.run_storage_drill(review, "yes", harness.events.append)
     with pytest.raises(ReadOnlyError):
-        await DrillBench(tmp_path, read_only=True).drills.run_storage_drill(found, "zk", bench.events.append)
+        await DrillHarness(tmp_path, read_only=True).drills.run_storage_drill(review, "zk", harness.events.append)
     assert not (tmp_path / "drills").exists()
 
 
-def test_a_manifest_has_nothing_of_the_servers() -> None:
-    kept = to_manifest(
+def test_to_manifest_drops_server_set_fields() -> None:
+    manifest = to_manifest(
         {
             "kind": "StatefulSet",
             "metadata": {"name": "zk", "uid": "u", "resourceVersion": "1", "generation": 4, "creationTimestamp": "t"},
@@ -355,7 +362,7 @@ def test_a_manifest_has_nothing_of_the_servers() -> None:
             "status": {},
         }
     )
-    assert kept == {
+    assert manifest == {
         "apiVersion": "apps/v1",
         "kind": "StatefulSet",
         "metadata": {"name": "zk"},

@@ -1,4 +1,4 @@
-"""A StatefulSet with its controller in virtual time: pods that take a while, and servers that answer for them."""
+"""A simulated StatefulSet in virtual time, with its controller, pods that take time to restart, and their servers."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import Any, cast
 
 from msgspec.structs import replace
 
-from tests.unit.core.builders import config, pod, statefulset
+from tests.unit.core.builders import make_config, make_pod, make_statefulset
 from zktui.core.interfaces import (
     ApiResource,
     DynamicClient,
@@ -35,71 +35,76 @@ from zktui.core.zookeeper.types import (
 )
 from zktui.operations.rollout.snapshot import RolloutClients
 
-OLD, NEW = "zk-old", "zk-new"
-GONE, READY = 2.0, 5.0
-"""Seconds after which a deleted pod is another one, and after which that one serves."""
+OLD_REVISION, NEW_REVISION = "zk-old", "zk-new"
+REPLACE_DELAY, READY_DELAY = 2.0, 5.0
+"""The seconds until a deleted pod is replaced, and from then until its replacement is serving."""
 
 
 @dataclass
-class Server:
+class FakeServer:
     uid: str
     revision: str
-    since: float = -1000.0
-    dying_at: float | None = None
+    created_at: float = -1000.0
+    deleted_at: float | None = None
     broken: bool = False
     standalone: bool = False
 
 
 @dataclass
-class World:
-    """`strategy` and `partition` are the StatefulSet's; `patches` what it was sent, in order."""
+class RolloutSimulator:
+    """The simulated cluster, which is also the clock.
+
+    `strategy` and `partition` belong to the StatefulSet. `patches` lists the patches that it received, in order.
+    """
 
     strategy: str = "RollingUpdate"
     partition: int | None = 0
-    """None: its strategy has no `rollingUpdate`."""
+    """The partition, or None if the strategy has no `rollingUpdate`."""
     leader: str = "zk-2"
     epoch: int = 1
     time: float = 1000.0
     generation: int = 1
-    newest: str = OLD
+    update_revision: str = OLD_REVISION
     annotations: dict[str, str] = field(default_factory=dict[str, str])
-    beside: dict[str, int] = field(default_factory=dict[str, int])
-    """What else the strategy's `rollingUpdate` has."""
+    rolling_update_fields: dict[str, int] = field(default_factory=dict[str, int])
+    """The fields of the strategy's `rollingUpdate` other than `partition`."""
     patches: list[Any] = field(default_factory=list[Any])
     evicted: list[str] = field(default_factory=list[str])
-    born: list[str] = field(default_factory=list[str])
-    """Members in the order in which they were made anew."""
-    hooks: list[Callable[[World], object]] = field(default_factory=list[Callable[["World"], object]])
-    """Called at each tick."""
+    recreated: list[str] = field(default_factory=list[str])
+    """The names of the members, in the order in which they were recreated."""
+    hooks: list[Callable[[RolloutSimulator], object]] = field(
+        default_factory=list[Callable[["RolloutSimulator"], object]]
+    )
+    """Callbacks that run on each tick."""
     lease: Lease | None = None
-    renews: str = ""
-    """Who writes the lease anew before each look at it."""
-    on_lease: Rejection | None = None
-    """What becomes of every write of the lease."""
-    versions: int = 0
-    on_evict: list[Rejection] = field(default_factory=list[Rejection])
-    on_patch: list[Rejection | NoResponse] = field(default_factory=list["Rejection | NoResponse"])
-    carried_out: bool = True
-    """Whether a patch whose answer is lost was carried out."""
-    comes_back: bool = True
-    acts: bool = True
-    """Whether the controller is there to replace anybody."""
-    min_ready: int = 0
+    renewing_holder: str = ""
+    """The holder that renews the Lease before each read of it."""
+    lease_rejection: Rejection | None = None
+    """If set, the reply to every write of the Lease."""
+    lease_version: int = 0
+    eviction_rejections: list[Rejection] = field(default_factory=list[Rejection])
+    patch_failures: list[Rejection | NoResponse] = field(default_factory=list["Rejection | NoResponse"])
+    applies_lost_patch: bool = True
+    """Whether a patch is applied even though its reply is lost."""
+    replacements_start: bool = True
+    controller_running: bool = True
+    """Whether the controller replaces outdated pods."""
+    min_ready_seconds: int = 0
     nodes: tuple[Node, ...] = ()
     replicas: int = 3
-    management: str = "Parallel"
+    pod_management: str = "Parallel"
     fails_on: tuple[str, str] = ("", "")
-    """A member, and the revision on which it does not start."""
+    """A member, and the revision on which it fails to start."""
     spec: PodSpec = field(default_factory=PodSpec)
     synced_followers: int | None = None
-    """What the leader's `mntr` reports."""
-    counter: int = 5
-    """The low half of every server's zxid."""
+    """The value that the leader's `mntr` reports."""
+    zxid_counter: int = 5
+    """The low 32 bits of every server's zxid."""
 
     def __post_init__(self) -> None:
-        self.servers = {f"zk-{n}": Server(f"uid-{n}", OLD) for n in range(self.replicas)}
+        self.servers = {f"zk-{n}": FakeServer(f"uid-{n}", OLD_REVISION) for n in range(self.replicas)}
 
-    # -- time and controller
+    # Clock and controller
 
     def now(self) -> float:
         return self.time
@@ -115,81 +120,83 @@ class World:
 
     def _reconcile(self) -> None:
         for name, server in self.servers.items():
-            if server.dying_at is not None and self.time >= server.dying_at + GONE:
-                held = self.strategy == "RollingUpdate" and parse_ordinal(name) < (self.partition or 0)
-                revision = OLD if held else self.newest
-                broken = not self.comes_back or (name, revision) == self.fails_on
-                self.servers[name] = Server(f"{server.uid}'", revision, self.time, broken=broken)
-                self.born.append(name)
+            if server.deleted_at is not None and self.time >= server.deleted_at + REPLACE_DELAY:
+                below_partition = self.strategy == "RollingUpdate" and parse_ordinal(name) < (self.partition or 0)
+                revision = OLD_REVISION if below_partition else self.update_revision
+                broken = not self.replacements_start or (name, revision) == self.fails_on
+                self.servers[name] = FakeServer(f"{server.uid}'", revision, self.time, broken=broken)
+                self.recreated.append(name)
                 if name == self.leader and self.replicas > 1:
-                    self.leader = next(n for n in self.servers if n != name and self.serves(n))
+                    self.leader = next(n for n in self.servers if n != name and self.is_serving(n))
                     self.epoch += 1
-        whole = all(self.serves(name) and self.available(name) for name in self.servers)
-        if self.strategy == "RollingUpdate" and self.acts and whole:
-            for number in reversed(range(self.replicas)):
-                server = self.servers[f"zk-{number}"]
-                if server.revision != self.newest and number >= (self.partition or 0):
-                    server.dying_at = self.time
+        all_available = all(self.is_serving(name) and self.is_available(name) for name in self.servers)
+        if self.strategy == "RollingUpdate" and self.controller_running and all_available:
+            for ordinal in reversed(range(self.replicas)):
+                server = self.servers[f"zk-{ordinal}"]
+                if server.revision != self.update_revision and ordinal >= (self.partition or 0):
+                    server.deleted_at = self.time
                     break
 
-    def serves(self, name: str) -> bool:
+    def is_serving(self, name: str) -> bool:
         server = self.servers[name]
-        return not server.broken and server.dying_at is None and self.time - server.since >= READY
+        return not server.broken and server.deleted_at is None and self.time - server.created_at >= READY_DELAY
 
     def put_lease(self, lease: Lease) -> Lease:
-        self.versions += 1
-        self.lease = replace(lease, uid="lease", resource_version=f"v{self.versions}")
+        self.lease_version += 1
+        self.lease = replace(lease, uid="lease", resource_version=f"v{self.lease_version}")
         return self.lease
 
-    def available(self, name: str) -> bool:
-        return self.time - self.servers[name].since >= READY + self.min_ready
+    def is_available(self, name: str) -> bool:
+        return self.time - self.servers[name].created_at >= READY_DELAY + self.min_ready_seconds
 
-    # -- what the API server tells
+    # API objects
 
-    def sts(self) -> StatefulSet:
-        updated = sum(s.revision == self.newest for s in self.servers.values())
-        return statefulset(
+    def make_statefulset(self) -> StatefulSet:
+        updated = sum(s.revision == self.update_revision for s in self.servers.values())
+        return make_statefulset(
             generation=self.generation,
             observed_generation=self.generation,
-            update_revision=self.newest,
-            current_revision=OLD,
+            update_revision=self.update_revision,
+            current_revision=OLD_REVISION,
             updated_replicas=updated,
             replicas=self.replicas,
             ready_replicas=self.replicas,
-            pod_management=self.management,
-            available_replicas=sum(self.serves(name) and self.available(name) for name in self.servers),
-            min_ready_seconds=self.min_ready,
+            pod_management=self.pod_management,
+            available_replicas=sum(self.is_serving(name) and self.is_available(name) for name in self.servers),
+            min_ready_seconds=self.min_ready_seconds,
             update_strategy=self.strategy,
             partition=self.partition or 0,
         )
 
-    def pods(self) -> tuple[Pod, ...]:
-        made: list[Pod] = []
+    def make_pods(self) -> tuple[Pod, ...]:
+        pods: list[Pod] = []
         for name, server in self.servers.items():
             labels = {"app": "zk", "controller-revision-hash": server.revision}
-            dying = None if server.dying_at is None else self.timestamp()
-            ready, since = self.serves(name), self.timestamp() - self.time + server.since + READY
-            made.append(
-                pod(
+            deleting_since = None if server.deleted_at is None else self.timestamp()
+            ready, ready_since = self.is_serving(name), self.timestamp() - self.time + server.created_at + READY_DELAY
+            pods.append(
+                make_pod(
                     name,
                     server.uid,
                     labels=labels,
                     ready=ready,
-                    ready_since=since,
-                    deleting_since=dying,
+                    ready_since=ready_since,
+                    deleting_since=deleting_since,
                     spec=self.spec,
                 )
             )
-        return tuple(made)
+        return tuple(pods)
 
-    def document(self) -> Document:
-        has = self.strategy == "RollingUpdate" and self.partition is not None
-        rolling = {"rollingUpdate": {"partition": self.partition, **self.beside}} if has else {}
+    def make_document(self) -> Document:
+        has_rolling_update = self.strategy == "RollingUpdate" and self.partition is not None
+        rolling = (
+            {"rollingUpdate": {"partition": self.partition, **self.rolling_update_fields}} if has_rolling_update else {}
+        )
         spec = {"replicas": self.replicas, "updateStrategy": {"type": self.strategy, **rolling}}
         metadata = {"name": "zk", "uid": "sts-zk", "generation": self.generation, "annotations": {**self.annotations}}
         return {"metadata": metadata, "spec": spec}
 
-    def change(self, patch: Any) -> None:
+    def apply_patch(self, patch: Any) -> None:
         self.patches.append(copy.deepcopy(patch))
         for key, value in patch.get("metadata", {}).get("annotations", {}).items():
             if value is None:
@@ -200,130 +207,133 @@ class World:
         if "updateStrategy" in spec:
             rolling = spec["updateStrategy"]["rollingUpdate"]
             if rolling is None:
-                self.partition, self.beside = None, {}
-            else:  # as the server fills in what is not there
+                self.partition, self.rolling_update_fields = None, {}
+            else:  # The API server fills in the defaults.
                 self.partition = rolling["partition"] or 0
-                self.beside.setdefault("maxUnavailable", 1)
+                self.rolling_update_fields.setdefault("maxUnavailable", 1)
         if "template" in spec:
-            self.newest = spec["template"].get("revision", NEW)
+            self.update_revision = spec["template"].get("revision", NEW_REVISION)
             self.generation += 1
 
     @property
     def partitions(self) -> list[int | None]:
-        """What the partition was set to, in order; None: `rollingUpdate` was taken away."""
-        found = [p["spec"]["updateStrategy"]["rollingUpdate"] for p in self.patches if "spec" in p]
-        return cast("list[int | None]", [rolling["partition"] if rolling else None for rolling in found])
+        """The values that the partition was set to, in order. None means that `rollingUpdate` was removed."""
+        rolling_updates = [p["spec"]["updateStrategy"]["rollingUpdate"] for p in self.patches if "spec" in p]
+        return cast("list[int | None]", [rolling["partition"] if rolling else None for rolling in rolling_updates])
 
-    def ensemble(self) -> Ensemble:
-        return Ensemble(self.sts(), "zookeeper")
+    def make_ensemble(self) -> Ensemble:
+        return Ensemble(self.make_statefulset(), "zookeeper")
 
-    def ports(self) -> RolloutClients:
-        cluster, members = cast(KubeClient, _Cluster(self)), cast(MemberClient, _Members(self))
-        return RolloutClients(cluster, members, cast(DynamicClient, _Objects(self)), self, "ann@laptop/1")
+    def make_clients(self) -> RolloutClients:
+        cluster, members = cast(KubeClient, _FakeKubeClient(self)), cast(MemberClient, _FakeMemberClient(self))
+        return RolloutClients(cluster, members, cast(DynamicClient, _FakeDynamicClient(self)), self, "ann@laptop/1")
 
 
 @dataclass
-class _Cluster:
-    world: World
+class _FakeKubeClient:
+    sim: RolloutSimulator
 
     async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        return Success((self.world.sts(),), self.world.time)
+        return Success((self.sim.make_statefulset(),), self.sim.time)
 
     async def list_nodes(self) -> Reply[tuple[Node, ...]]:
-        return Success(self.world.nodes, self.world.time)
+        return Success(self.sim.nodes, self.sim.time)
 
     async def _list_nothing(self, namespace: str = "", *, allow_cached: bool = False) -> Reply[tuple[()]]:
-        return Success((), self.world.time)
+        return Success((), self.sim.time)
 
     list_budgets = list_claims = list_volumes = _list_nothing
 
     async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]:
-        return Success(self.world.sts(), self.world.time)
+        return Success(self.sim.make_statefulset(), self.sim.time)
 
     async def list_pods(
         self, namespace: str, selector: str = "", *, allow_cached: bool = False
     ) -> Reply[tuple[Pod, ...]]:
-        return Success(self.world.pods(), self.world.time)
+        return Success(self.sim.make_pods(), self.sim.time)
 
     async def get_lease(self, namespace: str, name: str) -> Reply[Lease]:
-        if self.world.lease is None:
-            return Rejection(404, "NotFound", "not found", self.world.time)
-        if self.world.lease.holder == self.world.renews:
-            self.world.put_lease(self.world.lease)
-        return Success(self.world.lease, self.world.time)
+        if self.sim.lease is None:
+            return Rejection(404, "NotFound", "not found", self.sim.time)
+        if self.sim.lease.holder == self.sim.renewing_holder:
+            self.sim.put_lease(self.sim.lease)
+        return Success(self.sim.lease, self.sim.time)
 
     async def create_lease(self, lease: Lease) -> Reply[Lease]:
         return await self.update_lease(lease)
 
     async def update_lease(self, lease: Lease) -> Reply[Lease]:
-        if self.world.on_lease is not None:
-            return self.world.on_lease
-        held = self.world.lease
-        if held is not None and held.resource_version != lease.resource_version:
-            return Rejection(409, "Conflict", "the object has been modified", self.world.time)
-        return Success(self.world.put_lease(lease), self.world.time)
+        if self.sim.lease_rejection is not None:
+            return self.sim.lease_rejection
+        current = self.sim.lease
+        if current is not None and current.resource_version != lease.resource_version:
+            return Rejection(409, "Conflict", "the object has been modified", self.sim.time)
+        return Success(self.sim.put_lease(lease), self.sim.time)
 
     async def evict(self, key: PodKey, grace: int | None = None) -> Reply[EvictionReceipt]:
-        if self.world.on_evict:
-            return self.world.on_evict.pop(0)
-        assert self.world.servers[key.name].uid == key.uid, "an eviction names the very pod"
-        self.world.evicted.append(key.name)
-        self.world.servers[key.name].dying_at = self.world.time
-        return Success(EvictionReceipt(), self.world.time)
+        if self.sim.eviction_rejections:
+            return self.sim.eviction_rejections.pop(0)
+        assert self.sim.servers[key.name].uid == key.uid, "an eviction names the very pod"
+        self.sim.evicted.append(key.name)
+        self.sim.servers[key.name].deleted_at = self.sim.time
+        return Success(EvictionReceipt(), self.sim.time)
 
 
 @dataclass
-class _Members:
-    world: World
+class _FakeMemberClient:
+    sim: RolloutSimulator
 
-    async def poll(self, ensemble: Ensemble, one: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
-        world = self.world
-        if not world.serves(one.name):
-            return MemberReport(one.key, world.time, ServerMode.UNREACHABLE, error="refused")
-        mode = ServerMode.LEADER if one.name == world.leader else ServerMode.FOLLOWER
-        if world.servers[one.name].standalone or world.replicas == 1:
+    async def poll(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True) -> MemberReport:
+        sim = self.sim
+        if not sim.is_serving(pod.name):
+            return MemberReport(pod.key, sim.time, ServerMode.UNREACHABLE, error="refused")
+        mode = ServerMode.LEADER if pod.name == sim.leader else ServerMode.FOLLOWER
+        if sim.servers[pod.name].standalone or sim.replicas == 1:
             mode = ServerMode.STANDALONE
-        mntr = MemberDetail(synced_followers=world.synced_followers)
-        return MemberReport(one.key, world.time, mode, Zxid(world.epoch << 32 | world.counter), detail=mntr)
+        mntr = MemberDetail(synced_followers=sim.synced_followers)
+        return MemberReport(pod.key, sim.time, mode, Zxid(sim.epoch << 32 | sim.zxid_counter), detail=mntr)
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
-        if self.world.replicas == 1:
-            return NoResponse("a standalone server has no membership", self.world.time)
-        return Success(config(self.world.replicas), self.world.time)
+        if self.sim.replicas == 1:
+            return NoResponse("a standalone server has no membership", self.sim.time)
+        return Success(make_config(self.sim.replicas), self.sim.time)
 
     async def read_data_dirs(self, ensemble: Ensemble, pod: Pod) -> DataDirs:
         return DataDirs()
 
-    async def synced_read(self, ensemble: Ensemble, one: Pod, timeout: float = 5.0) -> Reply[bool]:
-        return Success(self.world.serves(one.name), self.world.time)
+    async def synced_read(self, ensemble: Ensemble, pod: Pod, timeout: float = 5.0) -> Reply[bool]:
+        return Success(self.sim.is_serving(pod.name), self.sim.time)
 
 
 @dataclass
-class _Objects:
-    world: World
+class _FakeDynamicClient:
+    sim: RolloutSimulator
 
     async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Document]:
-        return Success(self.world.document(), self.world.time)
+        return Success(self.sim.make_document(), self.sim.time)
 
     async def patch(
         self, resource: ApiResource, namespace: str, name: str, patch: Document | Sequence[Document]
     ) -> Reply[Document]:
-        if self.world.on_patch:
-            lost = self.world.on_patch.pop(0)
-            if isinstance(lost, NoResponse) and self.world.carried_out:
-                self.world.change(patch)
-            return lost
-        self.world.change(patch)
-        return Success(self.world.document(), self.world.time)
+        if self.sim.patch_failures:
+            failure = self.sim.patch_failures.pop(0)
+            if isinstance(failure, NoResponse) and self.sim.applies_lost_patch:
+                self.sim.apply_patch(patch)
+            return failure
+        self.sim.apply_patch(patch)
+        return Success(self.sim.make_document(), self.sim.time)
 
     async def list(
         self, resource: ApiResource, namespace: str = "", selector: str = "", *, fields: str = ""
     ) -> Reply[tuple[Document, ...]]:
-        """Its revisions: the older one is that of NEW."""
-        return Success(tuple(_revision(*each) for each in ((1, NEW, "3.8"), (2, OLD, "3.9"))), self.world.time)
+        """Return the ControllerRevisions. The older one is `NEW_REVISION`."""
+        return Success(
+            tuple(_make_revision(*revision) for revision in ((1, NEW_REVISION, "3.8"), (2, OLD_REVISION, "3.9"))),
+            self.sim.time,
+        )
 
 
-def _revision(number: int, name: str, version: str) -> Document:
+def _make_revision(number: int, name: str, version: str) -> Document:
     template = {"spec": {"containers": [{"name": "zookeeper", "image": f"zookeeper:{version}"}]}}
     metadata = {"name": name, "ownerReferences": [{"uid": "sts-zk"}]}
     return {"metadata": metadata, "revision": number, "data": {"spec": {"template": template}}}

@@ -1,4 +1,4 @@
-"""Applying by dry run first: what would happen, and how a conflict is told."""
+"""Tests for previewing an apply with a dry run, and for reporting conflicts."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from zktui.operations.rollout.apply import (
 )
 
 SERVICE: Document = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "zk-hs", "namespace": "default"}}
-SET: Document = {
+STATEFULSET: Document = {
     "apiVersion": "apps/v1",
     "kind": "StatefulSet",
     "metadata": {"name": "zk", "namespace": "default"},
@@ -30,13 +30,13 @@ SET: Document = {
         "volumeClaimTemplates": [{"metadata": {"name": "datadir"}, "spec": {"accessModes": ["ReadWriteOnce"]}}],
     },
 }
-FIELD = '.spec.template.spec.containers[name="zk"].image'
-CAUSES = (StatusCause("FieldManagerConflict", 'conflict with "kubectl-edit" using apps/v1', FIELD),)
-CONFLICT = Rejection(409, "Conflict", "Apply failed with 1 conflict: …", 0.0, CAUSES)
+IMAGE_FIELD = '.spec.template.spec.containers[name="zk"].image'
+CONFLICT_CAUSES = (StatusCause("FieldManagerConflict", 'conflict with "kubectl-edit" using apps/v1', IMAGE_FIELD),)
+CONFLICT = Rejection(409, "Conflict", "Apply failed with 1 conflict: …", 0.0, CONFLICT_CAUSES)
 
 
-class Api:
-    """One object there or not, and what a dry run of applying answers."""
+class StubDynamicClient:
+    """A client with at most one live object and a preset reply to `apply`."""
 
     def __init__(self, live: Document | None, reply: Reply[Document] | None = None) -> None:
         self.live, self.reply = live, reply
@@ -52,57 +52,60 @@ class Api:
         return self.reply or Success(document, 0.0)
 
 
-async def look(api: Any, document: Document = SET, **options: Any) -> Any:
-    (found,) = await preview(api, [document], **options)
-    return found
+async def preview_document(client: Any, document: Document = STATEFULSET, **options: Any) -> Any:
+    (result,) = await preview(client, [document], **options)
+    return result
 
 
-async def test_what_is_new() -> None:
-    api = Api(None)
-    found = await look(api, SERVICE)
-    assert (found.status, found.title, found.replaces_members) == (ApplyStatus.CREATED, "service/zk-hs", False)
-    assert [(force, dry) for _, force, dry in api.sent] == [(False, True)]
+async def test_missing_object_is_previewed_as_created() -> None:
+    client = StubDynamicClient(None)
+    result = await preview_document(client, SERVICE)
+    assert (result.status, result.title, result.replaces_members) == (ApplyStatus.CREATED, "service/zk-hs", False)
+    assert [(force, dry_run) for _, force, dry_run in client.sent] == [(False, True)]
 
 
-async def test_what_is_the_same() -> None:
-    assert (await look(Api(SET))).status is ApplyStatus.UNCHANGED
+async def test_identical_object_is_unchanged() -> None:
+    assert (await preview_document(StubDynamicClient(STATEFULSET))).status is ApplyStatus.UNCHANGED
 
 
-async def test_a_changed_template_replaces_members() -> None:
-    spec: Any = SET["spec"]
-    other = {**SET, "spec": {**spec, "template": {"spec": {"containers": [{"name": "zk", "image": "zookeeper:3.8"}]}}}}
-    found = await look(Api(other))
-    assert (found.status, found.replaces_members) == (ApplyStatus.CONFIGURED, True)
-    assert [d.format_lines() for d in found.differences] == [(f"{FIELD}: zookeeper:3.8 -> zookeeper:3.9",)]
-    assert to_json(found)["replacesMembers"] is True
+async def test_changed_template_replaces_members() -> None:
+    spec: Any = STATEFULSET["spec"]
+    live = {
+        **STATEFULSET,
+        "spec": {**spec, "template": {"spec": {"containers": [{"name": "zk", "image": "zookeeper:3.8"}]}}},
+    }
+    result = await preview_document(StubDynamicClient(live))
+    assert (result.status, result.replaces_members) == (ApplyStatus.CONFIGURED, True)
+    assert [d.format_lines() for d in result.differences] == [(f"{IMAGE_FIELD}: zookeeper:3.8 -> zookeeper:3.9",)]
+    assert to_json(result)["replacesMembers"] is True
 
 
-async def test_another_size_replaces_nobody() -> None:
-    spec: Any = SET["spec"]
-    found = await look(Api({**SET, "spec": {**spec, "replicas": 5}}))
-    assert (found.status, found.replaces_members) == (ApplyStatus.CONFIGURED, False)
+async def test_changed_replica_count_replaces_no_members() -> None:
+    spec: Any = STATEFULSET["spec"]
+    result = await preview_document(StubDynamicClient({**STATEFULSET, "spec": {**spec, "replicas": 5}}))
+    assert (result.status, result.replaces_members) == (ApplyStatus.CONFIGURED, False)
 
 
-async def test_a_conflict_is_told_by_field_and_manager() -> None:
-    found = await look(Api(SET, CONFLICT))
-    assert found.status is ApplyStatus.CONFLICT
-    assert not found.status.is_accepted
-    (conflict,) = found.conflicts
-    assert (conflict.manager, conflict.field, conflict.is_own) == ('"kubectl-edit" using apps/v1', FIELD, False)
-    assert to_json(found)["conflicts"] == [{"manager": '"kubectl-edit" using apps/v1', "field": FIELD}]
+async def test_conflict_reports_field_and_manager() -> None:
+    result = await preview_document(StubDynamicClient(STATEFULSET, CONFLICT))
+    assert result.status is ApplyStatus.CONFLICT
+    assert not result.status.is_accepted
+    (conflict,) = result.conflicts
+    assert (conflict.manager, conflict.field, conflict.is_own) == ('"kubectl-edit" using apps/v1', IMAGE_FIELD, False)
+    assert to_json(result)["conflicts"] == [{"manager": '"kubectl-edit" using apps/v1', "field": IMAGE_FIELD}]
 
 
-def test_our_own_earlier_patch_is_known_as_such() -> None:
+def test_conflict_with_zktui_manager_is_own() -> None:
     assert FieldConflict('"zktui" using apps/v1', ".spec.replicas").is_own
     assert not FieldConflict('"zktui-not" using apps/v1', ".spec.replicas").is_own
 
 
-def test_another_409_is_no_conflict_of_managers() -> None:
+def test_409_without_causes_is_not_field_conflict() -> None:
     assert parse_conflicts(Rejection(409, "Conflict", "the object has been modified", 0.0)) == ()
 
 
 @pytest.mark.parametrize(
-    ("reply", "verdict", "forbidden"),
+    ("reply", "status", "forbidden"),
     [
         (Rejection(409, "Conflict", "the object has been modified", 0.0), ApplyStatus.REFUSED, False),
         (Rejection(422, "Invalid", "field is immutable", 0.0), ApplyStatus.REFUSED, False),
@@ -110,20 +113,20 @@ def test_another_409_is_no_conflict_of_managers() -> None:
         (NoResponse("cut", 0.0), ApplyStatus.UNKNOWN, False),
     ],
 )
-async def test_what_does_not_go(reply: Any, verdict: ApplyStatus, forbidden: bool) -> None:
-    found = await look(Api(SET, reply))
-    assert (found.status, found.forbidden, found.status.is_accepted) == (verdict, forbidden, False)
-    assert found.error
+async def test_failed_dry_run_is_not_accepted(reply: Any, status: ApplyStatus, forbidden: bool) -> None:
+    result = await preview_document(StubDynamicClient(STATEFULSET, reply))
+    assert (result.status, result.forbidden, result.status.is_accepted) == (status, forbidden, False)
+    assert result.error
 
 
-async def test_applying_is_no_dry_run() -> None:
-    api: Any = Api(SET)
-    assert (await apply(api, SET, force=True)).status is ApplyStatus.UNCHANGED
-    assert [(force, dry) for _, force, dry in api.sent] == [(True, False)]
+async def test_apply_is_not_dry_run() -> None:
+    client: Any = StubDynamicClient(STATEFULSET)
+    assert (await apply(client, STATEFULSET, force=True)).status is ApplyStatus.UNCHANGED
+    assert [(force, dry_run) for _, force, dry_run in client.sent] == [(True, False)]
 
 
-def test_claim_templates_keep_the_server_s_defaults() -> None:
-    spec: Any = SET["spec"]
+def test_claim_templates_keep_server_defaults() -> None:
+    spec: Any = STATEFULSET["spec"]
     stored = [
         {
             "kind": "PersistentVolumeClaim",
@@ -132,13 +135,13 @@ def test_claim_templates_keep_the_server_s_defaults() -> None:
             "status": {"phase": "Pending"},
         }
     ]
-    live = {**SET, "spec": {**spec, "volumeClaimTemplates": stored}}
-    sent: Any = with_live_claim_templates(SET, live)
+    live = {**STATEFULSET, "spec": {**spec, "volumeClaimTemplates": stored}}
+    sent: Any = with_live_claim_templates(STATEFULSET, live)
     assert sent["spec"]["volumeClaimTemplates"] == stored
-    other = {**SET, "spec": {**spec, "volumeClaimTemplates": [{"metadata": {"name": "other"}}]}}
+    other = {**STATEFULSET, "spec": {**spec, "volumeClaimTemplates": [{"metadata": {"name": "other"}}]}}
     assert with_live_claim_templates(other, live) is other
     assert with_live_claim_templates(SERVICE, live) is SERVICE
 
 
-def test_titles() -> None:
-    assert (format_title(SERVICE), format_title(SET)) == ("service/zk-hs", "statefulset.apps/zk")
+def test_format_title_includes_api_group() -> None:
+    assert (format_title(SERVICE), format_title(STATEFULSET)) == ("service/zk-hs", "statefulset.apps/zk")

@@ -1,4 +1,4 @@
-"""What is different between two versions of an object."""
+"""Tests for computing the differences between two versions of an object."""
 
 from __future__ import annotations
 
@@ -9,25 +9,25 @@ import pytest
 from zktui.operations.rollout.diff import Difference, diff_documents
 
 
-def template(image: str = "zookeeper:3.9", cpu: str = "500m", **more: Any) -> dict[str, Any]:
-    container = {"name": "zk", "image": image, "resources": {"requests": {"cpu": cpu}}, **more}
+def make_template(image: str = "zookeeper:3.9", cpu: str = "500m", **fields: Any) -> dict[str, Any]:
+    container = {"name": "zk", "image": image, "resources": {"requests": {"cpu": cpu}}, **fields}
     return {"spec": {"containers": [container]}}
 
 
-def test_nothing() -> None:
-    assert diff_documents(template(), template()) == ()
+def test_identical_documents_have_no_differences() -> None:
+    assert diff_documents(make_template(), make_template()) == ()
 
 
-def test_a_field_is_named_as_the_server_names_it() -> None:
-    (found,) = diff_documents(template(), template(cpu="300m"))
-    assert found == Difference('.spec.containers[name="zk"].resources.requests.cpu', "500m", "300m")
-    assert found.format_lines() == ('.spec.containers[name="zk"].resources.requests.cpu: 500m -> 300m',)
+def test_field_path_uses_api_server_notation() -> None:
+    (difference,) = diff_documents(make_template(), make_template(cpu="300m"))
+    assert difference == Difference('.spec.containers[name="zk"].resources.requests.cpu', "500m", "300m")
+    assert difference.format_lines() == ('.spec.containers[name="zk"].resources.requests.cpu: 500m -> 300m',)
 
 
-def test_items_are_told_apart_by_name_and_not_by_place() -> None:
-    one = template(env=[{"name": "A", "value": "1"}, {"name": "B", "value": "2"}])
-    two = template(env=[{"name": "B", "value": "2"}, {"name": "C", "value": "3"}])
-    assert [(d.path, d.before, d.after) for d in diff_documents(one, two)] == [
+def test_list_items_are_matched_by_name() -> None:
+    before = make_template(env=[{"name": "A", "value": "1"}, {"name": "B", "value": "2"}])
+    after = make_template(env=[{"name": "B", "value": "2"}, {"name": "C", "value": "3"}])
+    assert [(d.path, d.before, d.after) for d in diff_documents(before, after)] == [
         ('.spec.containers[name="zk"].env[name="A"].name', "A", None),
         ('.spec.containers[name="zk"].env[name="A"].value', "1", None),
         ('.spec.containers[name="zk"].env[name="C"].name', None, "C"),
@@ -35,40 +35,40 @@ def test_items_are_told_apart_by_name_and_not_by_place() -> None:
     ]
 
 
-def test_lists_of_words_are_one_value() -> None:
-    (found,) = diff_documents(template(command=["a", "b"]), template(command=["a"]))
-    assert (found.before, found.after) == ('["a", "b"]', '["a"]')
+def test_string_list_is_compared_as_one_value() -> None:
+    (difference,) = diff_documents(make_template(command=["a", "b"]), make_template(command=["a"]))
+    assert (difference.before, difference.after) == ('["a", "b"]', '["a"]')
 
 
-def test_what_only_the_server_sets_is_left_out() -> None:
-    one = {"metadata": {"generation": 1, "resourceVersion": "1", "labels": {"a": "b"}}, "status": {"replicas": 1}}
-    two = {"metadata": {"generation": 2, "resourceVersion": "2", "labels": {"a": "c"}}, "status": {"replicas": 2}}
-    assert [d.path for d in diff_documents(one, two)] == [".metadata.labels.a"]
+def test_server_set_fields_are_ignored() -> None:
+    before = {"metadata": {"generation": 1, "resourceVersion": "1", "labels": {"a": "b"}}, "status": {"replicas": 1}}
+    after = {"metadata": {"generation": 2, "resourceVersion": "2", "labels": {"a": "c"}}, "status": {"replicas": 2}}
+    assert [d.path for d in diff_documents(before, after)] == [".metadata.labels.a"]
 
 
-def test_something_new_and_something_removed() -> None:
-    added, removed = diff_documents({"data": {"old": "1"}}, {"data": {"new.key": "2"}})
-    assert (added.format_lines(), removed.format_lines()) == (
+def test_added_and_removed_fields_are_labeled() -> None:
+    removed_field, added_field = diff_documents({"data": {"old": "1"}}, {"data": {"new.key": "2"}})
+    assert (removed_field.format_lines(), added_field.format_lines()) == (
         (".data.old: 1 (removed)",),
         ('.data["new.key"]: 2 (new)',),
     )
 
 
-def test_everything_is_new_where_nothing_was() -> None:
-    assert [d.path for d in diff_documents(None, template())] == [
+def test_every_field_is_new_without_old_document() -> None:
+    assert [d.path for d in diff_documents(None, make_template())] == [
         '.spec.containers[name="zk"].name',
         '.spec.containers[name="zk"].image',
         '.spec.containers[name="zk"].resources.requests.cpu',
     ]
 
 
-def test_texts_of_several_lines_are_shown_as_a_diff() -> None:
-    (found,) = diff_documents({"data": {"script": "a\nb\nc\n"}}, {"data": {"script": "a\nB\nc\n"}})
-    assert found.format_lines() == (".data.script", "    @@ -1,3 +1,3 @@", "     a", "    -b", "    +B", "     c")
+def test_multiline_text_is_shown_as_unified_diff() -> None:
+    (difference,) = diff_documents({"data": {"script": "a\nb\nc\n"}}, {"data": {"script": "a\nB\nc\n"}})
+    assert difference.format_lines() == (".data.script", "    @@ -1,3 +1,3 @@", "     a", "    -b", "    +B", "     c")
 
 
 @pytest.mark.parametrize("value", [0, False, ""])
-def test_what_is_false_is_not_absent(value: object) -> None:
-    (found,) = diff_documents({"spec": {}}, {"spec": {"partition": value}})
-    assert found.before is None
-    assert found.after is not None
+def test_falsy_value_differs_from_absent_field(value: object) -> None:
+    (difference,) = diff_documents({"spec": {}}, {"spec": {"partition": value}})
+    assert difference.before is None
+    assert difference.after is not None

@@ -1,4 +1,4 @@
-"""The manifests as they are applied: every word of what they promise, and the options."""
+"""Tests for the rendered manifests and the deploy options."""
 
 from __future__ import annotations
 
@@ -20,20 +20,22 @@ from zktui.operations.rollout.manifest import (
     to_yaml,
 )
 
-PLAIN = DeploySpec("default")
-BOTH = pytest.mark.parametrize("wanted", [PLAIN, DeploySpec("default", tutorial=True)], ids=["modern", "tutorial"])
+DEFAULT_SPEC = DeploySpec("default")
+FOR_BOTH_MANIFESTS = pytest.mark.parametrize(
+    "wanted", [DEFAULT_SPEC, DeploySpec("default", tutorial=True)], ids=["modern", "tutorial"]
+)
 
 
-def of_kind(documents: tuple[Document, ...], kind: str) -> Any:
+def find_by_kind(documents: tuple[Document, ...], kind: str) -> Any:
     return next(d for d in documents if d["kind"] == kind)
 
 
-def pod_spec(wanted: DeploySpec) -> Any:
-    return of_kind(render_manifest(wanted), "StatefulSet")["spec"]["template"]["spec"]
+def render_pod_spec(deploy_spec: DeploySpec) -> Any:
+    return find_by_kind(render_manifest(deploy_spec), "StatefulSet")["spec"]["template"]["spec"]
 
 
-def test_the_objects_in_the_order_in_which_they_are_applied() -> None:
-    assert [format_title(d) for d in render_manifest(PLAIN)] == [
+def test_objects_are_rendered_in_apply_order() -> None:
+    assert [format_title(d) for d in render_manifest(DEFAULT_SPEC)] == [
         "service/zk-hs",
         "service/zk-cs",
         "poddisruptionbudget.policy/zk-pdb",
@@ -49,7 +51,7 @@ def test_the_objects_in_the_order_in_which_they_are_applied() -> None:
 
 
 @pytest.mark.parametrize(
-    ("fields", "words"),
+    ("fields", "message"),
     [
         ({"name": "Zoo"}, "'Zoo' is no name"),
         ({"name": "../zk"}, "is no name"),
@@ -62,41 +64,44 @@ def test_the_objects_in_the_order_in_which_they_are_applied() -> None:
         ({"memory": "512Mi", "tutorial": True}, "the heap of 512 MiB does not fit the 512Mi of memory"),
     ],
 )
-def test_what_can_not_be_is_refused_in_words(fields: dict[str, Any], words: str) -> None:
-    assert words in find_spec_error(replace(PLAIN, **fields))
+def test_find_spec_error_describes_invalid_spec(fields: dict[str, Any], message: str) -> None:
+    assert message in find_spec_error(replace(DEFAULT_SPEC, **fields))
 
 
-def test_what_can_be_is_not_refused() -> None:
-    most = DeploySpec(
+def test_find_spec_error_accepts_valid_spec() -> None:
+    customized = DeploySpec(
         "default", "z" * 52, 5, "gp3-fast.io", "20Gi", "registry:5000/zookeeper:3.9.4@sha256:1f", "1", "4Gi", "2G"
     )
     assert (
-        find_spec_error(most) == find_spec_error(PLAIN) == find_spec_error(DeploySpec("default", memory="640Mi")) == ""
+        find_spec_error(customized)
+        == find_spec_error(DEFAULT_SPEC)
+        == find_spec_error(DeploySpec("default", memory="640Mi"))
+        == ""
     )
 
 
-@BOTH
-def test_a_budget_of_today_and_an_anti_affinity_that_matches_its_own_pods(wanted: DeploySpec) -> None:
+@FOR_BOTH_MANIFESTS
+def test_pdb_and_anti_affinity_select_own_pods(wanted: DeploySpec) -> None:
     documents = render_manifest(wanted)
-    budget, statefulset = of_kind(documents, "PodDisruptionBudget"), of_kind(documents, "StatefulSet")
+    budget, statefulset = find_by_kind(documents, "PodDisruptionBudget"), find_by_kind(documents, "StatefulSet")
     assert (budget["apiVersion"], budget["spec"]["maxUnavailable"]) == ("policy/v1", 1)
     labels = statefulset["spec"]["template"]["metadata"]["labels"]
     assert budget["spec"]["selector"]["matchLabels"].items() <= labels.items()
-    (term,) = pod_spec(wanted)["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    (term,) = render_pod_spec(wanted)["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
     selector = term["labelSelector"]
-    by_label = selector.get("matchLabels", {}).items() <= labels.items()
-    assert by_label and all(labels[e["key"]] in e["values"] for e in selector.get("matchExpressions", ()))
+    labels_match = selector.get("matchLabels", {}).items() <= labels.items()
+    assert labels_match and all(labels[e["key"]] in e["values"] for e in selector.get("matchExpressions", ()))
     assert term["topologyKey"] == "kubernetes.io/hostname"
-    assert pod_spec(wanted)["securityContext"]["runAsUser"] == 1000
-    assert pod_spec(wanted)["securityContext"]["fsGroup"] == 1000
+    assert render_pod_spec(wanted)["securityContext"]["runAsUser"] == 1000
+    assert render_pod_spec(wanted)["securityContext"]["fsGroup"] == 1000
 
 
-def test_what_brings_a_member_back_in_seconds() -> None:
-    documents = render_manifest(PLAIN)
-    headless = of_kind(documents, "Service")
+def test_default_manifest_has_settings_for_fast_rejoin() -> None:
+    documents = render_manifest(DEFAULT_SPEC)
+    headless = find_by_kind(documents, "Service")
     assert (headless["spec"]["clusterIP"], headless["spec"]["publishNotReadyAddresses"]) == ("None", True)
-    assert of_kind(documents, "StatefulSet")["spec"]["podManagementPolicy"] == "Parallel"
-    spec = pod_spec(PLAIN)
+    assert find_by_kind(documents, "StatefulSet")["spec"]["podManagementPolicy"] == "Parallel"
+    spec = render_pod_spec(DEFAULT_SPEC)
     assert spec["securityContext"]["runAsNonRoot"] is True
     (container,) = spec["containers"]
     assert container["image"] == "zookeeper:3.9"
@@ -105,16 +110,16 @@ def test_what_brings_a_member_back_in_seconds() -> None:
     assert "serving" not in container["startupProbe"]["exec"]["command"]
     flags = container["env"][0]["value"]
     assert "-Dsun.net.inetaddr.ttl=1" in flags
-    scripts = of_kind(documents, "ConfigMap")["data"]
+    scripts = find_by_kind(documents, "ConfigMap")["data"]
     assert "-Djava.security.properties=/opt/scripts/dns.security" in flags
     assert "networkaddress.cache.negative.ttl=0" in scripts["dns.security"]
     assert {"start-zookeeper", "zookeeper-ready"} <= scripts.keys()
     mounted = {volume["name"]: volume["configMap"]["name"] for volume in spec["volumes"]}
-    assert mounted == {"scripts": get_text(of_kind(documents, "ConfigMap"), "metadata", "name")}
+    assert mounted == {"scripts": get_text(find_by_kind(documents, "ConfigMap"), "metadata", "name")}
 
 
-def test_the_tutorial_s_own_fields() -> None:
-    (container,) = pod_spec(DeploySpec("default", tutorial=True))["containers"]
+def test_tutorial_manifest_matches_tutorial() -> None:
+    (container,) = render_pod_spec(DeploySpec("default", tutorial=True))["containers"]
     assert container["image"].endswith("kubernetes-zookeeper:1.0-3.4.10")
     flags = container["command"][2].split()
     assert flags[0] == "start-zookeeper"
@@ -128,12 +133,12 @@ def test_the_tutorial_s_own_fields() -> None:
     assert container["readinessProbe"]["exec"]["command"] == ["sh", "-c", "zookeeper-ready 2181"]
 
 
-def test_options() -> None:
-    wanted = DeploySpec("prod", "zoo", 5, "fast", "2048Mi", "registry.example/zk:3.9", "0.25", "2Gi", "1G")
-    documents = render_manifest(wanted)
+def test_deploy_options_are_applied() -> None:
+    deploy_spec = DeploySpec("prod", "zoo", 5, "fast", "2048Mi", "registry.example/zk:3.9", "0.25", "2Gi", "1G")
+    documents = render_manifest(deploy_spec)
     assert {get_text(d, "metadata", "namespace") for d in documents} == {"prod"}
     assert {get_text(d, "metadata", "name") for d in documents} == {"zoo-hs", "zoo-cs", "zoo-pdb", "zoo-scripts", "zoo"}
-    spec = of_kind(documents, "StatefulSet")["spec"]
+    spec = find_by_kind(documents, "StatefulSet")["spec"]
     assert (spec["replicas"], spec["serviceName"]) == (5, "zoo-hs")
     (claim,) = spec["volumeClaimTemplates"]
     assert claim["spec"]["storageClassName"] == "fast"
@@ -149,10 +154,10 @@ def test_options() -> None:
     assert "zk-" not in yaml.safe_dump([d for d in documents if d["kind"] != "ConfigMap"])
 
 
-def test_no_option_leaves_everything_but_the_spelling() -> None:
-    written = {entry["metadata"]["name"]: entry for entry in yaml.safe_load_all(read_manifest(DEFAULT_MANIFEST))}
-    for document in render_manifest(PLAIN):
-        entry = written[get_text(document, "metadata", "name")]
+def test_default_spec_only_sets_namespace_and_normalizes_cpu() -> None:
+    originals = {entry["metadata"]["name"]: entry for entry in yaml.safe_load_all(read_manifest(DEFAULT_MANIFEST))}
+    for document in render_manifest(DEFAULT_SPEC):
+        entry = originals[get_text(document, "metadata", "name")]
         if entry["kind"] == "StatefulSet":
             (container,) = entry["spec"]["template"]["spec"]["containers"]
             container["resources"]["requests"]["cpu"] = "500m"
@@ -161,18 +166,18 @@ def test_no_option_leaves_everything_but_the_spelling() -> None:
 
 
 @pytest.mark.parametrize("file", [DEFAULT_MANIFEST, TUTORIAL_MANIFEST])
-def test_no_name_is_missed(file: str) -> None:
-    """A name that a later hand adds begins with zk as well, or renaming would miss it."""
+def test_object_names_start_with_zk(file: str) -> None:
+    """Renaming an ensemble would miss a new object whose name does not start with zk."""
     names = [entry["metadata"]["name"] for entry in yaml.safe_load_all(read_manifest(file))]
     assert all(name == "zk" or name.startswith("zk-") for name in names)
 
 
-def test_yaml_for_people() -> None:
+def test_to_yaml_drops_server_fields_and_uses_block_scalars() -> None:
     document: Document = {
         "metadata": {"name": "a", "uid": "x", "managedFields": []},
         "data": {"s": "a\nb\n"},
         "status": {},
     }
     assert to_yaml(document) == "metadata:\n  name: a\ndata:\n  s: |\n    a\n    b\n"
-    (container,) = get_objects(render_manifest(PLAIN)[-1], "spec", "template", "spec", "containers")
+    (container,) = get_objects(render_manifest(DEFAULT_SPEC)[-1], "spec", "template", "spec", "containers")
     assert yaml.safe_load(to_yaml(container)) == container

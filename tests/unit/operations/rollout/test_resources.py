@@ -1,4 +1,4 @@
-"""What is asked for, and what speaks against it."""
+"""Tests for parsing and validating resource requests and limits."""
 
 from __future__ import annotations
 
@@ -16,45 +16,51 @@ from zktui.operations.rollout.resources import (
 )
 
 
-def container(heap: str = "--heap=512M", **resources: dict[str, str]) -> dict[str, Any]:
+def make_container(heap: str = "--heap=512M", **resources: dict[str, str]) -> dict[str, Any]:
     return {"name": "zk", "command": ["sh", "-c", f"exec start-zookeeper {heap}"], "resources": resources}
 
 
-def test_as_kubectl_takes_it_in_the_server_s_spelling() -> None:
+def test_parse_resources_normalizes_quantities() -> None:
     assert parse_resources("cpu=0.3,memory=2048Mi") == {"cpu": "300m", "memory": "2Gi"}
     assert parse_resources("") == {}
 
 
-@pytest.mark.parametrize("given", ["cpu", "cpu=", "cpu=x", "disk=1Gi", "cpu=0", "memory=-1Gi", "cpu=1 memory=2"])
-def test_no_amounts(given: str) -> None:
+@pytest.mark.parametrize("text", ["cpu", "cpu=", "cpu=x", "disk=1Gi", "cpu=0", "memory=-1Gi", "cpu=1 memory=2"])
+def test_parse_resources_rejects_invalid_input(text: str) -> None:
     with pytest.raises(InvalidQuantityError):
-        parse_resources(given)
+        parse_resources(text)
 
 
-def test_the_patch_names_what_is_asked_for_only() -> None:
+def test_resources_patch_contains_only_requested_fields() -> None:
     assert build_resources_patch("zk", ResourceRequirements({"cpu": "300m"})) == {
         "spec": {"template": {"spec": {"containers": [{"name": "zk", "resources": {"requests": {"cpu": "300m"}}}]}}}
     }
 
 
 @pytest.mark.parametrize(
-    ("held", "wish", "words"),
+    ("container", "desired", "message"),
     [
-        (container(requests={"cpu": "500m"}), ResourceRequirements({"cpu": "300m"}), ""),
+        (make_container(requests={"cpu": "500m"}), ResourceRequirements({"cpu": "300m"}), ""),
         (
-            container(requests={"memory": "1Gi"}),
+            make_container(requests={"memory": "1Gi"}),
             ResourceRequirements(limits={"memory": "512Mi"}),
             "more than the limit of 512Mi",
         ),
-        (container(limits={"cpu": "1"}), ResourceRequirements({"cpu": "2"}), "more than the limit of 1"),
-        (container(), ResourceRequirements({"memory": "256Mi"}, {"memory": "512Mi"}), "heap of 512 MiB does not fit"),
-        (container(), ResourceRequirements({"memory": "256Mi"}, {"memory": "1Gi"}), ""),
-        (container(heap=""), ResourceRequirements(limits={"memory": "64Mi"}), ""),
+        (make_container(limits={"cpu": "1"}), ResourceRequirements({"cpu": "2"}), "more than the limit of 1"),
+        (
+            make_container(),
+            ResourceRequirements({"memory": "256Mi"}, {"memory": "512Mi"}),
+            "heap of 512 MiB does not fit",
+        ),
+        (make_container(), ResourceRequirements({"memory": "256Mi"}, {"memory": "1Gi"}), ""),
+        (make_container(heap=""), ResourceRequirements(limits={"memory": "64Mi"}), ""),
     ],
 )
-def test_objections(held: dict[str, Any], wish: ResourceRequirements, words: str) -> None:
-    found = find_resources_error(held, wish)
-    assert (words in found) if words else not found
+def test_find_resources_error_checks_limits_and_heap(
+    container: dict[str, Any], desired: ResourceRequirements, message: str
+) -> None:
+    error = find_resources_error(container, desired)
+    assert (message in error) if message else not error
 
 
 @pytest.mark.parametrize(
@@ -67,6 +73,8 @@ def test_objections(held: dict[str, Any], wish: ResourceRequirements, words: str
         (["zkServer.sh"], {}, None),
     ],
 )
-def test_heaps(command: list[str], env: dict[str, str], mebibytes: int | None) -> None:
-    found = find_max_heap(command, env)
-    assert (None if found is None else found >> 20) == mebibytes
+def test_find_max_heap_reads_flags_and_environment(
+    command: list[str], env: dict[str, str], mebibytes: int | None
+) -> None:
+    heap_bytes = find_max_heap(command, env)
+    assert (None if heap_bytes is None else heap_bytes >> 20) == mebibytes

@@ -1,4 +1,4 @@
-"""A StatefulSet's history: what changed from each revision to the next, and which one an undo goes back to."""
+"""Tests for a StatefulSet's revision history, and for selecting the target of an undo."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from zktui.core.interfaces import Rejection
 from zktui.operations.rollout.revisions import CHANGE_CAUSE_ANNOTATION, parse_revisions, select_undo_target
 
 
-def revision(number: int, cpu: str, owner: str = "sts-zk", cause: str = "") -> dict[str, Any]:
+def make_revision(number: int, cpu: str, owner: str = "sts-zk", cause: str = "") -> dict[str, Any]:
     requests = {"requests": {"cpu": cpu}}
     template = {"$patch": "replace", "spec": {"containers": [{"name": "zk", "resources": requests}]}}
     metadata: dict[str, Any] = {"name": f"zk-{number}", "ownerReferences": [{"uid": owner}]}
@@ -17,8 +17,12 @@ def revision(number: int, cpu: str, owner: str = "sts-zk", cause: str = "") -> d
     return {"metadata": metadata, "revision": number, "data": {"spec": {"template": template}}}
 
 
-def test_oldest_first_with_what_changed() -> None:
-    documents = [revision(2, "300m", cause="less"), revision(1, "500m"), revision(7, "1", owner="another")]
+def test_revisions_are_sorted_oldest_first_with_changes() -> None:
+    documents = [
+        make_revision(2, "300m", cause="less"),
+        make_revision(1, "500m"),
+        make_revision(7, "1", owner="another"),
+    ]
     first, second = parse_revisions(documents, "sts-zk")
     assert (first.number, first.changes, first.cause) == (1, (), "")
     (change,) = second.changes
@@ -28,11 +32,11 @@ def test_oldest_first_with_what_changed() -> None:
     assert second.data == documents[0]["data"], "what an undo sends"
 
 
-def test_an_undo_goes_to_the_one_before_or_to_the_one_named() -> None:
-    revisions = parse_revisions([revision(n, f"{n}") for n in (1, 2, 3)], "sts-zk")
+def test_undo_targets_previous_or_named_revision() -> None:
+    revisions = parse_revisions([make_revision(n, f"{n}") for n in (1, 2, 3)], "sts-zk")
     assert select_undo_target(revisions, None) is revisions[1]
     assert select_undo_target(revisions, 1) is revisions[0]
-    missing, alone = select_undo_target(revisions, 9), select_undo_target(revisions[:1], None)
+    missing, no_previous = select_undo_target(revisions, 9), select_undo_target(revisions[:1], None)
     assert isinstance(missing, Rejection)
     assert "there are 1, 2, 3" in missing.message
-    assert isinstance(alone, Rejection)
+    assert isinstance(no_previous, Rejection)

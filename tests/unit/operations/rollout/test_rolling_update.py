@@ -1,4 +1,4 @@
-"""A rolling update let go member by member, in virtual time."""
+"""Tests for a rolling update that releases one member at a time, in virtual time."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.rollout.simulator import NEW, World, _Cluster
+from tests.unit.operations.rollout.simulator import NEW_REVISION, RolloutSimulator, _FakeKubeClient
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Lease
 from zktui.core.zookeeper.types import MemberReport, ServerMode
@@ -18,131 +18,131 @@ from zktui.operations.rollout.preconditions import find_obstacles
 from zktui.operations.rollout.rolling_update import ProgressEvent, RollingUpdate, RolloutResult, RolloutStatus
 from zktui.operations.rollout.snapshot import READ_ATTEMPTS, read_snapshot, read_stable_snapshot
 
-CHANGE: dict[str, Any] = {"spec": {"template": {"metadata": {"annotations": {"a": "b"}}}}}
+TEMPLATE_PATCH: dict[str, Any] = {"spec": {"template": {"metadata": {"annotations": {"a": "b"}}}}}
 
 
-async def roll(
-    world: World, change: dict[str, Any] | None = CHANGE, **options: Any
+async def run_rollout(
+    sim: RolloutSimulator, patch: dict[str, Any] | None = TEMPLATE_PATCH, **options: Any
 ) -> tuple[RolloutResult, list[ProgressEvent]]:
-    told: list[ProgressEvent] = []
-    rolling = RollingUpdate(world.ensemble(), world.ports(), told.append, timeout=60.0, **options)
-    return await rolling.run(change), told
+    events: list[ProgressEvent] = []
+    update = RollingUpdate(sim.make_ensemble(), sim.make_clients(), events.append, timeout=60.0, **options)
+    return await update.run(patch), events
 
 
-async def test_one_after_another_from_the_highest_each_let_go_by_the_partition() -> None:
-    world = World()
-    end, told = await roll(world)
-    assert (end.status, end.replaced, end.outdated) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"), ())
-    assert world.partitions == [3, 2, 1, 0, 0]
-    assert world.born == ["zk-2", "zk-1", "zk-0"]
-    assert HELD_ANNOTATION not in world.annotations
-    assert all(patch["metadata"]["uid"] == "sts-zk" for patch in world.patches), "of this very StatefulSet"
-    words = "\n".join(t.text for t in told)
-    assert "The leader zk-2 is not the last" in words
-    assert "2 of 3 voters serve" in words
+async def test_partition_releases_members_one_by_one_from_highest_ordinal() -> None:
+    sim = RolloutSimulator()
+    result, events = await run_rollout(sim)
+    assert (result.status, result.replaced, result.outdated) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"), ())
+    assert sim.partitions == [3, 2, 1, 0, 0]
+    assert sim.recreated == ["zk-2", "zk-1", "zk-0"]
+    assert HELD_ANNOTATION not in sim.annotations
+    assert all(patch["metadata"]["uid"] == "sts-zk" for patch in sim.patches), "of this very StatefulSet"
+    output = "\n".join(event.text for event in events)
+    assert "The leader zk-2 is not the last" in output
+    assert "2 of 3 voters serve" in output
 
 
-async def test_the_template_is_held_by_the_very_patch_that_changes_it() -> None:
-    world = World()
-    await roll(world)
-    first = world.patches[0]
-    assert first["spec"]["template"] == CHANGE["spec"]["template"]
+async def test_template_change_and_hold_are_sent_in_one_patch() -> None:
+    sim = RolloutSimulator()
+    await run_rollout(sim)
+    first = sim.patches[0]
+    assert first["spec"]["template"] == TEMPLATE_PATCH["spec"]["template"]
     assert first["spec"]["updateStrategy"]["rollingUpdate"]["partition"] == 3
     assert first["metadata"]["annotations"] == {HELD_ANNOTATION: "0"}
 
 
-async def test_each_waits_for_the_one_before_to_have_served_for_the_dwell() -> None:
-    world = World()
-    at: dict[int | None, float] = {}
-    world.hooks.append(lambda w: at.setdefault(w.partition, w.time))
-    await roll(world, dwell=20.0)
-    assert at[1] - at[2] >= 20.0 + 7.0
-    assert at[0] - at[1] >= 20.0 + 7.0
+async def test_next_member_waits_for_stabilization_period() -> None:
+    sim = RolloutSimulator()
+    released_at: dict[int | None, float] = {}
+    sim.hooks.append(lambda s: released_at.setdefault(s.partition, s.time))
+    await run_rollout(sim, dwell=20.0)
+    assert released_at[1] - released_at[2] >= 20.0 + 7.0
+    assert released_at[0] - released_at[1] >= 20.0 + 7.0
 
 
-async def test_a_member_that_does_not_come_back_is_the_last_that_went() -> None:
-    world = World(comes_back=False)
-    end, _ = await roll(world)
-    assert (end.status, end.outdated) == (RolloutStatus.BLOCKED, ("zk-0", "zk-1"))
-    assert "in vain for zk-2 to be back" in end.message
-    assert (world.partition, world.annotations[HELD_ANNOTATION]) == (2, "0")
+async def test_rollout_blocks_when_member_does_not_rejoin() -> None:
+    sim = RolloutSimulator(replacements_start=False)
+    result, _ = await run_rollout(sim)
+    assert (result.status, result.outdated) == (RolloutStatus.BLOCKED, ("zk-0", "zk-1"))
+    assert "in vain for zk-2 to be back" in result.message
+    assert (sim.partition, sim.annotations[HELD_ANNOTATION]) == (2, "0")
 
 
 @pytest.mark.parametrize("request_name", ["statefulsets", "pods"])
-async def test_a_failed_read_never_releases_the_partition_early(monkeypatch, request_name: str) -> None:
+async def test_failed_read_never_releases_partition_early(monkeypatch, request_name: str) -> None:
     """Fail each read in turn. A failed read lists no outdated pods, which must not count as a finished update."""
-    send = getattr(_Cluster, request_name)
+    send = getattr(_FakeKubeClient, request_name)
     for failing in itertools.count():
         calls = itertools.count()
 
         async def fail_once(self, *args, calls=calls, failing=failing, **kwargs):
             return (
-                NoResponse("timed out", self.world.time)
-                if next(calls) == failing
-                else await send(self, *args, **kwargs)
+                NoResponse("timed out", self.sim.time) if next(calls) == failing else await send(self, *args, **kwargs)
             )
 
-        monkeypatch.setattr(_Cluster, request_name, fail_once)
-        world = World()
-        end, _ = await roll(world, dwell=2.0)
-        assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0")), f"read {failing} failed"
-        assert world.partitions[-2:] == [0, 0]
+        monkeypatch.setattr(_FakeKubeClient, request_name, fail_once)
+        sim = RolloutSimulator()
+        result, _ = await run_rollout(sim, dwell=2.0)
+        assert (result.status, result.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0")), (
+            f"read {failing} failed"
+        )
+        assert sim.partitions[-2:] == [0, 0]
         if next(calls) <= failing:
             break
 
 
-async def test_nobody_goes_while_the_others_are_no_quorum() -> None:
-    world = World()
-    world.servers["zk-0"].broken = True
-    end, _ = await roll(world)
-    assert (end.status, end.replaced, world.born) == (RolloutStatus.BLOCKED, (), [])
-    assert "zk-2 waits for the quorum gate: 1 of 3 serve without zk-2" in end.message
-    assert world.partition == 3
+async def test_no_member_is_released_without_quorum_of_others() -> None:
+    sim = RolloutSimulator()
+    sim.servers["zk-0"].broken = True
+    result, _ = await run_rollout(sim)
+    assert (result.status, result.replaced, sim.recreated) == (RolloutStatus.BLOCKED, (), [])
+    assert "zk-2 waits for the quorum gate: 1 of 3 serve without zk-2" in result.message
+    assert sim.partition == 3
 
 
-async def test_it_waits_for_the_others_and_goes_on() -> None:
-    world = World()
-    world.servers["zk-0"].broken = True
+async def test_rollout_continues_after_other_member_recovers() -> None:
+    sim = RolloutSimulator()
+    sim.servers["zk-0"].broken = True
 
-    def mended(w: World) -> None:
-        w.servers["zk-0"].broken = w.time < 1030
+    def recover(s: RolloutSimulator) -> None:
+        s.servers["zk-0"].broken = s.time < 1030
 
-    world.hooks.append(mended)
-    end, _ = await roll(world)
-    assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
-
-
-async def test_a_partition_of_its_own_stays() -> None:
-    world = World(partition=2)
-    end, _ = await roll(world)
-    assert (end.status, end.replaced, end.outdated) == (RolloutStatus.DONE, ("zk-2",), ("zk-0", "zk-1"))
-    assert (world.partitions, world.partition) == ([3, 2, 2], 2)
+    sim.hooks.append(recover)
+    result, _ = await run_rollout(sim)
+    assert (result.status, result.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
 
 
-async def test_where_there_was_no_partition_there_is_none_in_the_end() -> None:
-    """`kubectl rollout status` would speak of a partitioned roll out ever after, be the partition 0."""
-    world = World(partition=None)
-    end, _ = await roll(world)
-    assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
-    assert world.patches[0]["metadata"]["annotations"] == {HELD_ANNOTATION: "none"}
-    assert (world.partitions, world.annotations) == ([3, 2, 1, 0, None], {})
-    assert (world.partition, world.beside) == (None, {}), "nor what the server has filled in beside it"
+async def test_existing_partition_is_preserved() -> None:
+    sim = RolloutSimulator(partition=2)
+    result, _ = await run_rollout(sim)
+    assert (result.status, result.replaced, result.outdated) == (RolloutStatus.DONE, ("zk-2",), ("zk-0", "zk-1"))
+    assert (sim.partitions, sim.partition) == ([3, 2, 2], 2)
 
 
-async def test_what_was_held_without_a_partition_is_put_back_by_who_takes_it_up() -> None:
-    world = World(partition=2, annotations={HELD_ANNOTATION: "none"}, newest=NEW)
-    world.servers["zk-2"].revision = NEW
-    end, _ = await roll(world, None)
-    assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-1", "zk-0"))
-    assert world.patches[0]["metadata"]["annotations"] == {HELD_ANNOTATION: "none"}
-    assert (world.partition, world.annotations) == (None, {})
+async def test_absent_partition_is_removed_again_after_rollout() -> None:
+    """Even with a partition of 0, `kubectl rollout status` would keep reporting a partitioned rollout."""
+    sim = RolloutSimulator(partition=None)
+    result, _ = await run_rollout(sim)
+    assert (result.status, result.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
+    assert sim.patches[0]["metadata"]["annotations"] == {HELD_ANNOTATION: "none"}
+    assert (sim.partitions, sim.annotations) == ([3, 2, 1, 0, None], {})
+    assert (sim.partition, sim.rolling_update_fields) == (None, {}), "nor what the server has filled in beside it"
 
 
-async def test_what_somebody_sets_beside_the_partition_meanwhile_stays() -> None:
-    world = World(partition=None)
-    world.hooks.append(lambda w: w.beside.update(maxUnavailable=2) if w.partition == 1 else None)
-    end, _ = await roll(world)
-    assert (end.status, world.beside, world.partition, world.annotations) == (
+async def test_resumed_rollout_restores_absent_partition() -> None:
+    sim = RolloutSimulator(partition=2, annotations={HELD_ANNOTATION: "none"}, update_revision=NEW_REVISION)
+    sim.servers["zk-2"].revision = NEW_REVISION
+    result, _ = await run_rollout(sim, None)
+    assert (result.status, result.replaced) == (RolloutStatus.DONE, ("zk-1", "zk-0"))
+    assert sim.patches[0]["metadata"]["annotations"] == {HELD_ANNOTATION: "none"}
+    assert (sim.partition, sim.annotations) == (None, {})
+
+
+async def test_concurrent_change_to_rolling_update_fields_is_preserved() -> None:
+    sim = RolloutSimulator(partition=None)
+    sim.hooks.append(lambda s: s.rolling_update_fields.update(maxUnavailable=2) if s.partition == 1 else None)
+    result, _ = await run_rollout(sim)
+    assert (result.status, sim.rolling_update_fields, sim.partition, sim.annotations) == (
         RolloutStatus.DONE,
         {"maxUnavailable": 2},
         0,
@@ -150,344 +150,355 @@ async def test_what_somebody_sets_beside_the_partition_meanwhile_stays() -> None
     )
 
 
-async def test_what_is_held_is_taken_up_where_it_was() -> None:
-    world = World(partition=2, annotations={HELD_ANNOTATION: "0"}, newest=NEW)
-    world.servers["zk-2"].revision = NEW
-    end, _ = await roll(world, None)
-    assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-1", "zk-0"))
-    assert (world.partition, world.annotations) == (0, {})
+async def test_held_rollout_resumes_where_it_stopped() -> None:
+    sim = RolloutSimulator(partition=2, annotations={HELD_ANNOTATION: "0"}, update_revision=NEW_REVISION)
+    sim.servers["zk-2"].revision = NEW_REVISION
+    result, _ = await run_rollout(sim, None)
+    assert (result.status, result.replaced) == (RolloutStatus.DONE, ("zk-1", "zk-0"))
+    assert (sim.partition, sim.annotations) == (0, {})
 
 
-async def test_under_ondelete_they_are_evicted_the_leader_last() -> None:
-    world = World("OnDelete", leader="zk-2")
-    end, told = await roll(world)
-    assert (end.status, world.evicted) == (RolloutStatus.DONE, ["zk-1", "zk-0", "zk-2"])
-    assert all("updateStrategy" not in patch.get("spec", {}) for patch in world.patches)
-    assert any("the leader last: zk-1, zk-0, zk-2" in t.text for t in told)
+async def test_on_delete_evicts_members_with_leader_last() -> None:
+    sim = RolloutSimulator("OnDelete", leader="zk-2")
+    result, events = await run_rollout(sim)
+    assert (result.status, sim.evicted) == (RolloutStatus.DONE, ["zk-1", "zk-0", "zk-2"])
+    assert all("updateStrategy" not in patch.get("spec", {}) for patch in sim.patches)
+    assert any("the leader last: zk-1, zk-0, zk-2" in event.text for event in events)
 
 
-async def test_a_closed_budget_is_waited_for() -> None:
-    refused = Rejection(429, "TooManyRequests", "Cannot evict pod", 0.0, retry_after=3.0)
-    world = World("OnDelete", leader="zk-0", on_evict=[refused, refused])
-    end, told = await roll(world)
-    assert (end.status, world.evicted) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])
-    assert sum("may not go yet: Cannot evict pod" in t.text for t in told) == 2
+async def test_eviction_is_retried_while_pdb_rejects_it() -> None:
+    rejection = Rejection(429, "TooManyRequests", "Cannot evict pod", 0.0, retry_after=3.0)
+    sim = RolloutSimulator("OnDelete", leader="zk-0", eviction_rejections=[rejection, rejection])
+    result, events = await run_rollout(sim)
+    assert (result.status, sim.evicted) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])
+    assert sum("may not go yet: Cannot evict pod" in event.text for event in events) == 2
 
 
-async def test_an_eviction_that_is_not_permitted_ends_it() -> None:
-    world = World("OnDelete", on_evict=[Rejection(403, "Forbidden", "no evictions", 0.0)])
-    end, _ = await roll(world)
-    assert (end.status, end.forbidden, world.evicted) == (RolloutStatus.BLOCKED, True, [])
+async def test_forbidden_eviction_blocks_rollout() -> None:
+    sim = RolloutSimulator("OnDelete", eviction_rejections=[Rejection(403, "Forbidden", "no evictions", 0.0)])
+    result, _ = await run_rollout(sim)
+    assert (result.status, result.forbidden, sim.evicted) == (RolloutStatus.BLOCKED, True, [])
 
 
-async def test_stopping_leaves_the_rest_held() -> None:
-    world = World()
-    end, _ = await roll(world, should_stop=lambda: world.partition == 1)
-    assert (end.status, end.replaced, end.outdated) == (RolloutStatus.STOPPED, ("zk-2",), ("zk-0", "zk-1"))
-    assert world.annotations == {HELD_ANNOTATION: "0"}
+async def test_stop_leaves_remaining_members_held() -> None:
+    sim = RolloutSimulator()
+    result, _ = await run_rollout(sim, should_stop=lambda: sim.partition == 1)
+    assert (result.status, result.replaced, result.outdated) == (RolloutStatus.STOPPED, ("zk-2",), ("zk-0", "zk-1"))
+    assert sim.annotations == {HELD_ANNOTATION: "0"}
 
 
-async def test_who_sets_the_partition_meanwhile_has_the_update() -> None:
-    world = World()
+async def test_rollout_stops_when_someone_else_sets_partition() -> None:
+    sim = RolloutSimulator()
 
-    def paused(w: World) -> None:
-        if w.partition == 2:
-            w.partition = 7
+    def set_foreign_partition(s: RolloutSimulator) -> None:
+        if s.partition == 2:
+            s.partition = 7
 
-    world.hooks.append(paused)
-    end, _ = await roll(world)
-    assert (end.status, world.partition) == (RolloutStatus.STOPPED, 7)
-    assert "someone else has set the partition to 7" in end.message
+    sim.hooks.append(set_foreign_partition)
+    result, _ = await run_rollout(sim)
+    assert (result.status, sim.partition) == (RolloutStatus.STOPPED, 7)
+    assert "someone else has set the partition to 7" in result.message
 
 
-@pytest.mark.parametrize("carried_out", [True, False])
-async def test_a_lost_answer_is_settled_by_reading(carried_out: bool) -> None:
-    world = World(on_patch=[NoResponse("cut", 0.0)], carried_out=carried_out)
-    end, _ = await roll(world)
-    if carried_out:
-        assert (end.status, len(end.replaced)) == (RolloutStatus.DONE, 3)
+@pytest.mark.parametrize("applied", [True, False])
+async def test_lost_patch_reply_is_resolved_by_reading(applied: bool) -> None:
+    sim = RolloutSimulator(patch_failures=[NoResponse("cut", 0.0)], applies_lost_patch=applied)
+    result, _ = await run_rollout(sim)
+    if applied:
+        assert (result.status, len(result.replaced)) == (RolloutStatus.DONE, 3)
     else:
-        assert (end.status, world.patches) == (RolloutStatus.FAILED, [])
-        assert "not known" in end.message
-        assert "zktui rollout status zk" in end.message
+        assert (result.status, sim.patches) == (RolloutStatus.FAILED, [])
+        assert "not known" in result.message
+        assert "zktui rollout status zk" in result.message
 
 
-async def test_a_lost_change_of_what_is_held_already_lets_nobody_go() -> None:
-    """Partition and note read the same with it and without it; the generation tells."""
-    lost = [NoResponse("cut", 0.0)]
-    world = World(partition=3, annotations={HELD_ANNOTATION: "0"}, newest=NEW, on_patch=[*lost], carried_out=False)
-    end, _ = await roll(world)
-    assert (end.status, world.patches, world.partition) == (RolloutStatus.FAILED, [], 3)
-    assert "not known" in end.message
+async def test_lost_patch_on_already_held_statefulset_releases_no_member() -> None:
+    """The partition and annotation are the same whether or not the patch was applied. Only the generation differs."""
+    failures = [NoResponse("cut", 0.0)]
+    sim = RolloutSimulator(
+        partition=3,
+        annotations={HELD_ANNOTATION: "0"},
+        update_revision=NEW_REVISION,
+        patch_failures=[*failures],
+        applies_lost_patch=False,
+    )
+    result, _ = await run_rollout(sim)
+    assert (result.status, sim.patches, sim.partition) == (RolloutStatus.FAILED, [], 3)
+    assert "not known" in result.message
 
 
-@pytest.mark.parametrize("carried_out", [True, False])
-async def test_a_lost_release_is_settled_by_the_note(carried_out: bool) -> None:
-    world = World(partition=0)
+@pytest.mark.parametrize("applied", [True, False])
+async def test_lost_release_reply_is_resolved_by_annotation(applied: bool) -> None:
+    sim = RolloutSimulator(partition=0)
 
-    def last(w: World) -> None:
-        if w.born == ["zk-2", "zk-1", "zk-0"] and not w.on_patch:
-            w.on_patch, w.carried_out = [NoResponse("cut", 0.0)], carried_out
+    def lose_release_reply(s: RolloutSimulator) -> None:
+        if s.recreated == ["zk-2", "zk-1", "zk-0"] and not s.patch_failures:
+            s.patch_failures, s.applies_lost_patch = [NoResponse("cut", 0.0)], applied
 
-    world.hooks.append(last)
-    end, _ = await roll(world)
-    assert end.status is (RolloutStatus.DONE if carried_out else RolloutStatus.FAILED)
-    assert (HELD_ANNOTATION in world.annotations) is not carried_out
+    sim.hooks.append(lose_release_reply)
+    result, _ = await run_rollout(sim)
+    assert result.status is (RolloutStatus.DONE if applied else RolloutStatus.FAILED)
+    assert (HELD_ANNOTATION in sim.annotations) is not applied
 
 
-async def test_a_refused_change_changes_nothing() -> None:
-    world = World(on_patch=[Rejection(403, "Forbidden", "not allowed to patch", 0.0)])
-    end, _ = await roll(world)
-    assert (end.status, end.forbidden, world.patches) == (RolloutStatus.FAILED, True, [])
-    assert end.message.endswith("not allowed to patch. Nothing was changed")
+async def test_rejected_patch_changes_nothing() -> None:
+    sim = RolloutSimulator(patch_failures=[Rejection(403, "Forbidden", "not allowed to patch", 0.0)])
+    result, _ = await run_rollout(sim)
+    assert (result.status, result.forbidden, sim.patches) == (RolloutStatus.FAILED, True, [])
+    assert result.message.endswith("not allowed to patch. Nothing was changed")
 
 
 @pytest.mark.parametrize(("strategy", "elections"), [("RollingUpdate", 2), ("OnDelete", 1)])
-async def test_elections_are_counted_and_the_leader_last_saves_some(strategy: str, elections: int) -> None:
-    end, _ = await roll(World(strategy))
-    assert (end.elections, end.min_serving) == (elections, 2)
-    assert end.stats_summary.endswith("2 voters serving at worst")
+async def test_elections_are_counted_and_leader_last_needs_fewer(strategy: str, elections: int) -> None:
+    result, _ = await run_rollout(RolloutSimulator(strategy))
+    assert (result.elections, result.min_serving) == (elections, 2)
+    assert result.stats_summary.endswith("2 voters serving at worst")
 
 
 @pytest.mark.parametrize(
-    ("mode", "lowest", "said"),
+    ("mode", "min_serving", "summary"),
     [
         (ServerMode.UNKNOWN, 2, "2 voters serving at worst"),
         (ServerMode.LOOKING, 0, "no voters serving at worst"),
     ],
 )
-async def test_members_out_of_reach_are_not_reported_as_an_outage(monkeypatch, mode, lowest, said) -> None:
-    world = World()
-    members = type(world.ports().members)
-    usual, spoiled = members.poll, []
+async def test_unqueried_members_are_not_reported_as_outage(monkeypatch, mode, min_serving, summary) -> None:
+    sim = RolloutSimulator()
+    client_class = type(sim.make_clients().members)
+    original_poll, overridden = client_class.poll, []
 
     async def poll(self, ensemble, pod, *args, **kwargs):
-        if world.born and len(spoiled) < 6:
-            spoiled.append(pod)
-            return MemberReport(pod.key, world.time, mode)
-        return await usual(self, ensemble, pod)
+        if sim.recreated and len(overridden) < 6:
+            overridden.append(pod)
+            return MemberReport(pod.key, sim.time, mode)
+        return await original_poll(self, ensemble, pod)
 
-    monkeypatch.setattr(members, "poll", poll)
-    end, _ = await roll(world)
-    assert (end.status, end.min_serving) == (RolloutStatus.DONE, lowest)
-    assert end.stats_summary.endswith(said)
+    monkeypatch.setattr(client_class, "poll", poll)
+    result, _ = await run_rollout(sim)
+    assert (result.status, result.min_serving) == (RolloutStatus.DONE, min_serving)
+    assert result.stats_summary.endswith(summary)
 
 
-@pytest.mark.parametrize(("leader", "words"), [("zk-0", "for the last"), ("zk-1", "is not the last")])
-async def test_the_order_says_what_the_strategy_lets_us(leader: str, words: str) -> None:
-    world = World(leader=leader)
-    reading = await read_snapshot(world.ensemble(), world.ports())
-    names, why = plan_order(reading, tuple(reversed(reading.members)), on_delete=False)
+@pytest.mark.parametrize(("leader", "message"), [("zk-0", "for the last"), ("zk-1", "is not the last")])
+async def test_plan_order_puts_leader_last_only_under_on_delete(leader: str, message: str) -> None:
+    sim = RolloutSimulator(leader=leader)
+    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
+    names, reason = plan_order(snapshot, tuple(reversed(snapshot.members)), on_delete=False)
     assert names == ("zk-2", "zk-1", "zk-0")
-    assert words in why
-    names, why = plan_order(reading, tuple(reversed(reading.members)), on_delete=True)
+    assert message in reason
+    names, reason = plan_order(snapshot, tuple(reversed(snapshot.members)), on_delete=True)
     assert names[-1] == leader
 
 
-# -- the lease, and what is judged right before the controller acts ---------------------------------------
+# The Lease, and the gates right before the controller acts
 
 
-async def test_it_holds_the_lease_from_the_first_change_to_the_last() -> None:
-    world = World()
-    seen: list[str] = []
-    world.hooks.append(lambda w: seen.append(w.lease.holder if w.lease is not None else ""))
-    end, _ = await roll(world)
-    assert end.status is RolloutStatus.DONE and world.lease is not None
-    assert {holder.partition(" 2")[0] for holder in seen} == {"ann@laptop/1 (rollout"}
-    assert world.lease.holder == ""
-    assert world.versions > 2, "it is renewed meanwhile"
+async def test_lease_is_held_for_whole_rollout() -> None:
+    sim = RolloutSimulator()
+    holders: list[str] = []
+    sim.hooks.append(lambda s: holders.append(s.lease.holder if s.lease is not None else ""))
+    result, _ = await run_rollout(sim)
+    assert result.status is RolloutStatus.DONE and sim.lease is not None
+    assert {holder.partition(" 2")[0] for holder in holders} == {"ann@laptop/1 (rollout"}
+    assert sim.lease.holder == ""
+    assert sim.lease_version > 2, "it is renewed meanwhile"
 
 
-async def test_while_somebody_else_is_at_work_nothing_is_changed() -> None:
-    held = Lease("default", "zktui-maintenance", "uid", "v0", "bob@desk/7 (drill 20260101-1)", 40)
-    world = World(lease=held, renews=held.holder)
-    end, _ = await roll(world)
-    assert (end.status, end.forbidden, world.patches) == (RolloutStatus.BLOCKED, False, [])
-    assert "bob@desk/7 is running a drill" in end.message and "Nothing was changed" in end.message
+async def test_lease_held_by_another_user_blocks_rollout() -> None:
+    lease = Lease("default", "zktui-maintenance", "uid", "v0", "bob@desk/7 (drill 20260101-1)", 40)
+    sim = RolloutSimulator(lease=lease, renewing_holder=lease.holder)
+    result, _ = await run_rollout(sim)
+    assert (result.status, result.forbidden, sim.patches) == (RolloutStatus.BLOCKED, False, [])
+    assert "bob@desk/7 is running a drill" in result.message and "Nothing was changed" in result.message
 
 
-async def test_who_takes_the_lease_over_has_the_members() -> None:
-    world = World()
+async def test_lost_lease_blocks_rollout_and_keeps_members_held() -> None:
+    sim = RolloutSimulator()
 
-    def taken(w: World) -> None:
-        if w.partition == 2 and w.lease is not None and "ann" in w.lease.holder:
-            w.put_lease(replace(w.lease, holder="bob@desk/7 (20260101-1)"))
+    def steal_lease(s: RolloutSimulator) -> None:
+        if s.partition == 2 and s.lease is not None and "ann" in s.lease.holder:
+            s.put_lease(replace(s.lease, holder="bob@desk/7 (20260101-1)"))
 
-    world.hooks.append(taken)
-    end, _ = await roll(world)
-    assert (end.status, world.partition, world.annotations) == (RolloutStatus.BLOCKED, 2, {HELD_ANNOTATION: "0"})
-    assert "was lost: bob@desk/7 (20260101-1) holds the lease" in end.message
-    assert world.lease is not None and world.lease.holder.startswith("bob")
-
-
-async def test_a_dead_lease_is_waited_for_once() -> None:
-    """The gate has watched it for its whole duration: taking it does not begin anew."""
-    world = World()
-    world.put_lease(Lease("default", "zktui-maintenance", holder="bob@desk/7 (drill 20260101-2)", duration=40))
-    ports, begun = world.ports(), world.time
-    assert not await find_obstacles(await read_snapshot(world.ensemble(), ports), ports)
-    assert 40 <= world.time - begun < 50
-    watched = world.time
-    world.hooks.append(lambda w: let_go.append(w.time) if w.patches else None)
-    let_go: list[float] = []
-    end = await RollingUpdate(world.ensemble(), ports, lambda _: None, timeout=60.0).run(CHANGE)
-    assert end.status is RolloutStatus.DONE
-    assert let_go[0] - watched < 10
+    sim.hooks.append(steal_lease)
+    result, _ = await run_rollout(sim)
+    assert (result.status, sim.partition, sim.annotations) == (RolloutStatus.BLOCKED, 2, {HELD_ANNOTATION: "0"})
+    assert "was lost: bob@desk/7 (20260101-1) holds the lease" in result.message
+    assert sim.lease is not None and sim.lease.holder.startswith("bob")
 
 
-async def test_a_lease_that_was_watched_long_ago_and_has_changed_since_is_watched_anew() -> None:
-    world = World()
-    dead = Lease("default", "zktui-maintenance", holder="bob@desk/7 (drill 20260101-2)", duration=40)
-    world.put_lease(dead)
-    ports = world.ports()
-    assert not await find_obstacles(await read_snapshot(world.ensemble(), ports), ports)
-    world.put_lease(dead)
-    begun = world.time
-    assert not await find_obstacles(await read_snapshot(world.ensemble(), ports), ports)
-    assert world.time - begun >= 40
+async def test_stale_lease_is_waited_for_only_once() -> None:
+    """The gate has already watched the Lease for its whole duration, so acquiring it does not restart the wait."""
+    sim = RolloutSimulator()
+    sim.put_lease(Lease("default", "zktui-maintenance", holder="bob@desk/7 (drill 20260101-2)", duration=40))
+    clients, started_at = sim.make_clients(), sim.time
+    assert not await find_obstacles(await read_snapshot(sim.make_ensemble(), clients), clients)
+    assert 40 <= sim.time - started_at < 50
+    watched_until = sim.time
+    sim.hooks.append(lambda s: patched_at.append(s.time) if s.patches else None)
+    patched_at: list[float] = []
+    result = await RollingUpdate(sim.make_ensemble(), clients, lambda _: None, timeout=60.0).run(TEMPLATE_PATCH)
+    assert result.status is RolloutStatus.DONE
+    assert patched_at[0] - watched_until < 10
 
 
-def test_who_holds_or_releases_an_update_names_the_very_statefulset() -> None:
-    """One that was made anew under its name is refused by the server, and not held for ever."""
-    document = World().document()
+async def test_stale_lease_is_watched_again_after_it_changes() -> None:
+    sim = RolloutSimulator()
+    stale_lease = Lease("default", "zktui-maintenance", holder="bob@desk/7 (drill 20260101-2)", duration=40)
+    sim.put_lease(stale_lease)
+    clients = sim.make_clients()
+    assert not await find_obstacles(await read_snapshot(sim.make_ensemble(), clients), clients)
+    sim.put_lease(stale_lease)
+    started_at = sim.time
+    assert not await find_obstacles(await read_snapshot(sim.make_ensemble(), clients), clients)
+    assert sim.time - started_at >= 40
+
+
+def test_hold_and_release_patches_include_statefulset_uid() -> None:
+    """The API server then rejects the patch for a recreated StatefulSet, which would otherwise stay held forever."""
+    document = RolloutSimulator().make_document()
     for patch in (build_hold_patch(document), build_release_patch(document)):
         assert isinstance(patch["metadata"], dict) and patch["metadata"]["uid"] == "sts-zk"
 
 
-async def test_who_may_not_hold_the_lease_changes_nothing() -> None:
-    world = World(on_lease=Rejection(403, "Forbidden", "eve can't create leases", 0.0))
-    end, _ = await roll(world)
-    assert (end.status, end.forbidden, world.patches) == (RolloutStatus.BLOCKED, True, [])
-    assert "You may not create leases.coordination.k8s.io in default" in end.message
+async def test_forbidden_lease_write_changes_nothing() -> None:
+    sim = RolloutSimulator(lease_rejection=Rejection(403, "Forbidden", "eve can't create leases", 0.0))
+    result, _ = await run_rollout(sim)
+    assert (result.status, result.forbidden, sim.patches) == (RolloutStatus.BLOCKED, True, [])
+    assert "You may not create leases.coordination.k8s.io in default" in result.message
 
 
-async def test_a_member_that_is_not_available_yet_keeps_the_next_one_from_being_let_go() -> None:
-    """Else the controller would wait for it, and stop the next one by a judgement that is as old as that."""
-    world = World(min_ready=30)
-    let_go: dict[int | None, float] = {}
-    world.hooks.append(lambda w: let_go.setdefault(w.partition, w.time))
-    dying: dict[str, float] = {}
+async def test_next_member_is_not_released_until_previous_is_available() -> None:
+    """Otherwise the controller would wait for availability, and then stop the next member on a stale gate result."""
+    sim = RolloutSimulator(min_ready_seconds=30)
+    released_at: dict[int | None, float] = {}
+    sim.hooks.append(lambda s: released_at.setdefault(s.partition, s.time))
+    deleted_at: dict[str, float] = {}
 
-    def note(w: World) -> None:
-        for name, server in w.servers.items():
-            if server.dying_at is not None:
-                dying.setdefault(name, server.dying_at)
+    def record_deletions(s: RolloutSimulator) -> None:
+        for name, server in s.servers.items():
+            if server.deleted_at is not None:
+                deleted_at.setdefault(name, server.deleted_at)
 
-    world.hooks.append(note)
-    end, _ = await roll(world, dwell=4.0)
-    assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
-    assert dying["zk-1"] - let_go[1] <= 1.0 and dying["zk-0"] - let_go[0] <= 1.0
-
-
-async def test_while_the_controller_does_not_act_the_others_are_judged_on() -> None:
-    world = World(acts=False)
-    let_go: list[float] = []
-
-    def fails(w: World) -> None:
-        if w.partition == 2:
-            let_go.append(w.time)
-        if len(let_go) == 5:
-            w.servers["zk-0"].broken = True
-
-    world.hooks.append(fails)
-    end, told = await roll(world)
-    assert (end.status, world.born) == (RolloutStatus.BLOCKED, [])
-    assert world.partition == 3, "it is held again"
-    assert any("zk-2 waits for the quorum gate: 1 of 3 serve without zk-2" in t.text for t in told)
+    sim.hooks.append(record_deletions)
+    result, _ = await run_rollout(sim, dwell=4.0)
+    assert (result.status, result.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
+    assert deleted_at["zk-1"] - released_at[1] <= 1.0 and deleted_at["zk-0"] - released_at[0] <= 1.0
 
 
-async def test_whoever_was_started_anew_by_others_serves_for_the_dwell_as_well() -> None:
-    """zk-2 is evicted by somebody while zk-1 is away: zk-0 does not go as soon as that is back."""
-    world = World()
-    back: list[float] = []
+async def test_gates_are_rechecked_until_controller_acts() -> None:
+    sim = RolloutSimulator(controller_running=False)
+    release_ticks: list[float] = []
 
-    def evicted(w: World) -> None:
-        if w.born == ["zk-2", "zk-1"] and w.serves("zk-1") and w.servers["zk-2"].dying_at is None and not back:
-            w.servers["zk-2"].dying_at = w.time
-        if w.born == ["zk-2", "zk-1", "zk-2"] and w.serves("zk-2"):
-            back.append(w.time)
+    def break_other_member(s: RolloutSimulator) -> None:
+        if s.partition == 2:
+            release_ticks.append(s.time)
+        if len(release_ticks) == 5:
+            s.servers["zk-0"].broken = True
 
-    world.hooks.append(evicted)
-    at: dict[int | None, float] = {}
-    world.hooks.append(lambda w: at.setdefault(w.partition, w.time))
-    end, _ = await roll(world, dwell=20.0)
-    assert end.status is RolloutStatus.DONE
-    assert at[0] - back[0] >= 20.0
+    sim.hooks.append(break_other_member)
+    result, events = await run_rollout(sim)
+    assert (result.status, sim.recreated) == (RolloutStatus.BLOCKED, [])
+    assert sim.partition == 3, "it is held again"
+    assert any("zk-2 waits for the quorum gate: 1 of 3 serve without zk-2" in event.text for event in events)
 
 
-async def test_each_try_of_an_eviction_is_judged_anew() -> None:
-    refused = Rejection(429, "TooManyRequests", "Cannot evict pod", 0.0, retry_after=3.0)
-    world = World("OnDelete", leader="zk-0", on_evict=[refused])
-    world.hooks.append(lambda w: setattr(w.servers["zk-1"], "broken", True))
-    end, _ = await roll(world)
-    assert (end.status, world.evicted) == (RolloutStatus.BLOCKED, ["zk-1"]), "the broken member, and not zk-2 again"
+async def test_externally_restarted_member_also_needs_stabilization_period() -> None:
+    """Someone else evicts zk-2 just as zk-1 rejoins, so zk-0 must also wait for zk-2 to stabilize."""
+    sim = RolloutSimulator()
+    rejoined_at: list[float] = []
+
+    def evict_externally(s: RolloutSimulator) -> None:
+        if (
+            s.recreated == ["zk-2", "zk-1"]
+            and s.is_serving("zk-1")
+            and s.servers["zk-2"].deleted_at is None
+            and not rejoined_at
+        ):
+            s.servers["zk-2"].deleted_at = s.time
+        if s.recreated == ["zk-2", "zk-1", "zk-2"] and s.is_serving("zk-2"):
+            rejoined_at.append(s.time)
+
+    sim.hooks.append(evict_externally)
+    released_at: dict[int | None, float] = {}
+    sim.hooks.append(lambda s: released_at.setdefault(s.partition, s.time))
+    result, _ = await run_rollout(sim, dwell=20.0)
+    assert result.status is RolloutStatus.DONE
+    assert released_at[0] - rejoined_at[0] >= 20.0
 
 
-# -- gates -------------------------------------------------------------------------------------------
+async def test_gates_are_rechecked_before_each_eviction_retry() -> None:
+    rejection = Rejection(429, "TooManyRequests", "Cannot evict pod", 0.0, retry_after=3.0)
+    sim = RolloutSimulator("OnDelete", leader="zk-0", eviction_rejections=[rejection])
+    sim.hooks.append(lambda s: setattr(s.servers["zk-1"], "broken", True))
+    result, _ = await run_rollout(sim)
+    assert (result.status, sim.evicted) == (RolloutStatus.BLOCKED, ["zk-1"]), "the broken member, and not zk-2 again"
 
 
-async def codes(world: World, *, update_may_be_open: bool = False) -> list[str]:
-    reading = await read_snapshot(world.ensemble(), world.ports())
-    return [o.code for o in await find_obstacles(reading, world.ports(), allow_open_update=update_may_be_open)]
+# Obstacles
 
 
-async def test_a_whole_ensemble_may_be_changed() -> None:
-    assert await codes(World()) == []
+async def find_obstacle_codes(sim: RolloutSimulator, *, allow_open_update: bool = False) -> list[str]:
+    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
+    return [o.code for o in await find_obstacles(snapshot, sim.make_clients(), allow_open_update=allow_open_update)]
 
 
-async def test_a_member_that_does_not_serve_is_an_obstacle() -> None:
-    world = World()
-    world.servers["zk-1"].broken = True
-    assert set(await codes(world)) == {"members"}
+async def test_healthy_ensemble_has_no_obstacles() -> None:
+    assert await find_obstacle_codes(RolloutSimulator()) == []
 
 
-async def test_who_answers_late_once_is_asked_again_and_who_stays_away_is_an_obstacle() -> None:
-    world = World()
-    world.servers["zk-1"].broken = True
-    world.hooks.append(lambda w: setattr(w.servers["zk-1"], "broken", False))
-    assert (await read_stable_snapshot(world.ensemble(), world.ports())).quorum.serving == 3
-    world.hooks.clear()
-    world.servers["zk-1"].broken = True
-    looks: list[float] = []
-    world.hooks.append(lambda w: looks.append(w.time))
-    assert (await read_stable_snapshot(world.ensemble(), world.ports())).quorum.serving == 2
-    assert len(looks) == READ_ATTEMPTS - 1
+async def test_non_serving_member_is_obstacle() -> None:
+    sim = RolloutSimulator()
+    sim.servers["zk-1"].broken = True
+    assert set(await find_obstacle_codes(sim)) == {"members"}
 
 
-async def test_no_quorum_is_an_obstacle() -> None:
-    world = World()
-    world.servers["zk-1"].broken = world.servers["zk-2"].broken = True
-    assert "quorum" in await codes(world)
+async def test_read_stable_snapshot_retries_unreachable_member() -> None:
+    sim = RolloutSimulator()
+    sim.servers["zk-1"].broken = True
+    sim.hooks.append(lambda s: setattr(s.servers["zk-1"], "broken", False))
+    assert (await read_stable_snapshot(sim.make_ensemble(), sim.make_clients())).quorum.serving == 3
+    sim.hooks.clear()
+    sim.servers["zk-1"].broken = True
+    retries: list[float] = []
+    sim.hooks.append(lambda s: retries.append(s.time))
+    assert (await read_stable_snapshot(sim.make_ensemble(), sim.make_clients())).quorum.serving == 2
+    assert len(retries) == READ_ATTEMPTS - 1
 
 
-async def test_an_open_update_is_an_obstacle_but_for_what_ends_it() -> None:
-    world = World(partition=3, newest=NEW)
-    assert await codes(world) == ["update"]
-    assert await codes(world, update_may_be_open=True) == []
+async def test_lost_quorum_is_obstacle() -> None:
+    sim = RolloutSimulator()
+    sim.servers["zk-1"].broken = sim.servers["zk-2"].broken = True
+    assert "quorum" in await find_obstacle_codes(sim)
 
 
-async def test_a_maintenance_under_way_is_an_obstacle() -> None:
-    held = Lease("default", "zktui-maintenance", "uid", holder="bob@desk/7 (20260101-1)", duration=40)
-    assert await codes(World(lease=held, renews=held.holder)) == ["maintenance"]
-    assert await codes(World(lease=held)) == [], "whoever held it is gone: nobody renews it"
+async def test_update_in_progress_is_obstacle_unless_allowed() -> None:
+    sim = RolloutSimulator(partition=3, update_revision=NEW_REVISION)
+    assert await find_obstacle_codes(sim) == ["update"]
+    assert await find_obstacle_codes(sim, allow_open_update=True) == []
 
 
-async def test_a_member_that_was_replaced_while_it_was_held_again_is_not_awaited_once_more() -> None:
-    """Its controller had acted on the partition that stood a moment before."""
-    world = World(acts=False)
-    seen: list[int | None] = []
+async def test_running_maintenance_is_obstacle() -> None:
+    lease = Lease("default", "zktui-maintenance", "uid", holder="bob@desk/7 (20260101-1)", duration=40)
+    assert await find_obstacle_codes(RolloutSimulator(lease=lease, renewing_holder=lease.holder)) == ["maintenance"]
+    assert await find_obstacle_codes(RolloutSimulator(lease=lease)) == [], "whoever held it is gone: nobody renews it"
 
-    def race(w: World) -> None:
-        if not seen or seen[-1] != w.partition:
-            seen.append(w.partition)
-        if seen == [2]:
-            w.servers["zk-0"].broken = True
-        elif seen == [2, 3] and not w.acts:
-            w.servers["zk-0"].broken = False
-            w.servers["zk-2"].dying_at = w.time
-            w.acts = True
 
-    world.hooks.append(race)
-    end, told = await roll(world)
-    assert any("zk-2 waits for the quorum gate" in t.text for t in told)
-    assert (end.status, world.born) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])
+async def test_member_replaced_during_renewed_hold_is_not_awaited_again() -> None:
+    """The controller acted on the previous partition just before the hold was restored."""
+    sim = RolloutSimulator(controller_running=False)
+    partitions: list[int | None] = []
+
+    def race(s: RolloutSimulator) -> None:
+        if not partitions or partitions[-1] != s.partition:
+            partitions.append(s.partition)
+        if partitions == [2]:
+            s.servers["zk-0"].broken = True
+        elif partitions == [2, 3] and not s.controller_running:
+            s.servers["zk-0"].broken = False
+            s.servers["zk-2"].deleted_at = s.time
+            s.controller_running = True
+
+    sim.hooks.append(race)
+    result, events = await run_rollout(sim)
+    assert any("zk-2 waits for the quorum gate" in event.text for event in events)
+    assert (result.status, sim.recreated) == (RolloutStatus.DONE, ["zk-2", "zk-1", "zk-0"])

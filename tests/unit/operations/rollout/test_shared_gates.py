@@ -1,4 +1,4 @@
-"""A rollout passes the gates and the stops of a maintenance, and repairs a broken member first."""
+"""Tests that a rollout uses the gates and stop findings of a maintenance, and repairs a broken member first."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import statefulset
-from tests.unit.operations.rollout.simulator import NEW, OLD, World
-from tests.unit.operations.rollout.test_rolling_update import roll
+from tests.unit.core.builders import make_statefulset
+from tests.unit.operations.rollout.simulator import NEW_REVISION, OLD_REVISION, RolloutSimulator
+from tests.unit.operations.rollout.test_rolling_update import run_rollout
 from zktui.cli.handlers.rollout_common import format_result, get_exit_code
 from zktui.core.interfaces import NoResponse, Rejection
 from zktui.core.kube.objects import Container, Node, PodSpec, Taint
@@ -26,164 +26,176 @@ from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
 from zktui.operations.rollout.template_change import UpdateAction, UpdatePlan, UpdateRequest
 
-UNDO: dict[str, Any] = {"spec": {"template": {"revision": OLD}}}
-DATA_LOSS = "data-loss:default/zk-0"
-NO_VOLUME = PodSpec(containers=(Container("zookeeper", "zookeeper:3.9"),), durable_volumes=())
+UNDO_PATCH: dict[str, Any] = {"spec": {"template": {"revision": OLD_REVISION}}}
+DATA_LOSS_CODE = "data-loss:default/zk-0"
+SPEC_WITHOUT_VOLUME = PodSpec(containers=(Container("zookeeper", "zookeeper:3.9"),), durable_volumes=())
 
 
-async def review(world: World, verb: UpdateAction = UpdateAction.RESTART) -> UpdatePlan:
-    return await RolloutService(world.ports(), read_only=False).plan_update(world.ensemble(), UpdateRequest(verb))
-
-
-async def restart(world: World, *codes: str) -> RolloutResult:
-    """Run `rollout restart --yes --override zk`, with these codes acknowledged."""
-    reviewed = await review(world)
-    waivers = Waivers(acknowledged=frozenset(codes))
-    workloads = RolloutService(world.ports(), read_only=False)
-    return await workloads.execute_update(
-        reviewed, reviewed.confirmation, lambda _: None, timeout=60.0, waivers=waivers
+async def plan_update(sim: RolloutSimulator, action: UpdateAction = UpdateAction.RESTART) -> UpdatePlan:
+    return await RolloutService(sim.make_clients(), read_only=False).plan_update(
+        sim.make_ensemble(), UpdateRequest(action)
     )
 
 
-def create_stuck_rollout(**fields: Any) -> World:
+async def run_restart(sim: RolloutSimulator, *acknowledged: str) -> RolloutResult:
+    """Run `rollout restart --yes --override zk`, with these codes acknowledged."""
+    plan = await plan_update(sim)
+    waivers = Waivers(acknowledged=frozenset(acknowledged))
+    service = RolloutService(sim.make_clients(), read_only=False)
+    return await service.execute_update(plan, plan.confirmation, lambda _: None, timeout=60.0, waivers=waivers)
+
+
+def make_stuck_rollout(**fields: Any) -> RolloutSimulator:
     """Return a held rollout in which zk-2 runs the new template, and zk-1 does not start with it."""
-    world = World(partition=1, annotations={HELD_ANNOTATION: "0"}, newest=NEW, fails_on=("zk-1", NEW), **fields)
-    world.servers["zk-2"].revision = world.servers["zk-1"].revision = NEW
-    world.servers["zk-1"].broken = True
-    return world
+    sim = RolloutSimulator(
+        partition=1,
+        annotations={HELD_ANNOTATION: "0"},
+        update_revision=NEW_REVISION,
+        fails_on=("zk-1", NEW_REVISION),
+        **fields,
+    )
+    sim.servers["zk-2"].revision = sim.servers["zk-1"].revision = NEW_REVISION
+    sim.servers["zk-1"].broken = True
+    return sim
 
 
 @pytest.mark.parametrize(("spare", "partitions"), [(None, [5]), (0, [5, 4, 5])])
-async def test_five_voters_keep_one_to_spare_unless_told_otherwise(spare: int | None, partitions: list[int]) -> None:
-    world = World(replicas=5)
-    world.servers["zk-0"].broken = True
-    end, _ = await roll(world, waivers=Waivers(spare=spare))
-    assert world.partitions == partitions
-    assert ("or --spare 0" in end.message) is (spare is None)
-    assert ("does not replace zk-4 while zk-0 is not Ready" in end.message) is (spare == 0)
+async def test_five_voters_keep_one_spare_by_default(spare: int | None, partitions: list[int]) -> None:
+    sim = RolloutSimulator(replicas=5)
+    sim.servers["zk-0"].broken = True
+    result, _ = await run_rollout(sim, waivers=Waivers(spare=spare))
+    assert sim.partitions == partitions
+    assert ("or --spare 0" in result.message) is (spare is None)
+    assert ("does not replace zk-4 while zk-0 is not Ready" in result.message) is (spare == 0)
 
 
-async def test_a_stopped_rollout_takes_back_a_release_that_the_controller_has_not_acted_on() -> None:
-    world = World(acts=False)
-    end, _ = await roll(world, should_stop=lambda: world.partition == 2 or len(world.partitions) > 2)
-    assert (end.status, world.partitions) == (RolloutStatus.STOPPED, [3, 2, 3])
+async def test_stop_reverts_release_that_controller_has_not_acted_on() -> None:
+    sim = RolloutSimulator(controller_running=False)
+    result, _ = await run_rollout(sim, should_stop=lambda: sim.partition == 2 or len(sim.partitions) > 2)
+    assert (result.status, sim.partitions) == (RolloutStatus.STOPPED, [3, 2, 3])
 
 
-async def test_override_does_not_give_up_the_spare_voter() -> None:
-    world = World(replicas=5)
-    world.servers["zk-0"].broken = True
-    end = await restart(world)
-    assert (end.status, world.partitions) == (RolloutStatus.BLOCKED, [5])
+async def test_override_does_not_waive_spare_voter() -> None:
+    sim = RolloutSimulator(replicas=5)
+    sim.servers["zk-0"].broken = True
+    result = await run_restart(sim)
+    assert (result.status, sim.partitions) == (RolloutStatus.BLOCKED, [5])
 
 
-async def test_a_leader_with_an_unsynced_follower_holds_the_rollout() -> None:
-    world = World(synced_followers=1)
-    end, _ = await roll(world)
-    assert (end.status, world.born) == (RolloutStatus.BLOCKED, [])
-    assert "counts 1 of 2 followers as synced" in end.message
+async def test_unsynced_follower_blocks_rollout() -> None:
+    sim = RolloutSimulator(synced_followers=1)
+    result, _ = await run_rollout(sim)
+    assert (result.status, sim.recreated) == (RolloutStatus.BLOCKED, [])
+    assert "counts 1 of 2 followers as synced" in result.message
 
 
-async def test_a_foreign_disruption_holds_the_rollout_unless_it_was_overridden() -> None:
+async def test_foreign_disruption_blocks_rollout_unless_overridden() -> None:
     nodes = (Node("node-1", "uid", taints=(Taint("ToBeDeletedByClusterAutoscaler", "NoSchedule"),)),)
-    end, _ = await roll(World(nodes=nodes))
-    assert (end.status, end.replaced) == (RolloutStatus.BLOCKED, ())
-    assert "alone gate: node-1 carries the taint" in end.message
-    assert [obstacle.code for obstacle in (await review(World(nodes=nodes))).obstacles] == [ObstacleCode.DISRUPTED]
-    assert (await restart(World(nodes=nodes))).status is RolloutStatus.DONE
+    result, _ = await run_rollout(RolloutSimulator(nodes=nodes))
+    assert (result.status, result.replaced) == (RolloutStatus.BLOCKED, ())
+    assert "alone gate: node-1 carries the taint" in result.message
+    assert [obstacle.code for obstacle in (await plan_update(RolloutSimulator(nodes=nodes))).obstacles] == [
+        ObstacleCode.DISRUPTED
+    ]
+    assert (await run_restart(RolloutSimulator(nodes=nodes))).status is RolloutStatus.DONE
 
 
-async def test_a_member_that_fails_on_the_new_template_keeps_it_from_the_others() -> None:
-    world = World(replicas=5, partition=4, annotations={HELD_ANNOTATION: "0"}, newest=NEW)
-    world.servers["zk-4"].revision, world.servers["zk-4"].broken = NEW, True
-    end, _ = await roll(world, None, waivers=Waivers(spare=0))
-    assert (end.status, world.partitions) == (RolloutStatus.BLOCKED, [5])
-    assert "settled gate: zk-4" in end.message
+async def test_member_failing_on_new_template_blocks_rollout() -> None:
+    sim = RolloutSimulator(replicas=5, partition=4, annotations={HELD_ANNOTATION: "0"}, update_revision=NEW_REVISION)
+    sim.servers["zk-4"].revision, sim.servers["zk-4"].broken = NEW_REVISION, True
+    result, _ = await run_rollout(sim, None, waivers=Waivers(spare=0))
+    assert (result.status, sim.partitions) == (RolloutStatus.BLOCKED, [5])
+    assert "settled gate: zk-4" in result.message
 
 
-async def test_an_undo_repairs_the_broken_member_first_with_the_partition_held() -> None:
-    world = create_stuck_rollout()
-    held_at: list[int | None] = []
-    world.hooks.append(lambda w: held_at.append(w.partition) if w.servers["zk-1"].dying_at else None)
-    end, _ = await roll(world, UNDO, rollback=True)
-    assert (end.status, end.replaced, world.born) == (RolloutStatus.DONE, ("zk-1", "zk-2"), ["zk-1", "zk-2"])
-    assert (world.evicted, set(held_at), end.min_serving) == (["zk-1"], {3}, 2)
-    assert (world.partition, world.annotations) == (0, {})
+async def test_undo_repairs_broken_member_first_with_partition_held() -> None:
+    sim = make_stuck_rollout()
+    held_partitions: list[int | None] = []
+    sim.hooks.append(lambda s: held_partitions.append(s.partition) if s.servers["zk-1"].deleted_at else None)
+    result, _ = await run_rollout(sim, UNDO_PATCH, rollback=True)
+    assert (result.status, result.replaced, sim.recreated) == (RolloutStatus.DONE, ("zk-1", "zk-2"), ["zk-1", "zk-2"])
+    assert (sim.evicted, set(held_partitions), result.min_serving) == (["zk-1"], {3}, 2)
+    assert (sim.partition, sim.annotations) == (0, {})
 
 
-async def test_a_corrected_template_reaches_a_repaired_member_in_its_turn() -> None:
-    world = create_stuck_rollout()
-    end, _ = await roll(world, {"spec": {"template": {"revision": "zk-fixed"}}})
-    assert (end.status, end.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
-    assert world.born == ["zk-1", "zk-2", "zk-1", "zk-0"]
+async def test_corrected_template_reaches_repaired_member_in_ordinal_order() -> None:
+    sim = make_stuck_rollout()
+    result, _ = await run_rollout(sim, {"spec": {"template": {"revision": "zk-fixed"}}})
+    assert (result.status, result.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
+    assert sim.recreated == ["zk-1", "zk-2", "zk-1", "zk-0"]
 
 
-async def test_under_ordered_ready_an_undo_evicts_a_broken_highest_member() -> None:
-    world = World(partition=2, annotations={HELD_ANNOTATION: "0"}, newest=NEW, management="OrderedReady")
-    world.servers["zk-2"].revision, world.servers["zk-2"].broken, world.leader = NEW, True, "zk-0"
-    end, _ = await roll(world, UNDO, rollback=True)
-    assert (end.status, world.evicted, world.born) == (RolloutStatus.DONE, ["zk-2"], ["zk-2"])
+async def test_undo_evicts_broken_highest_member_under_ordered_ready() -> None:
+    sim = RolloutSimulator(
+        partition=2, annotations={HELD_ANNOTATION: "0"}, update_revision=NEW_REVISION, pod_management="OrderedReady"
+    )
+    sim.servers["zk-2"].revision, sim.servers["zk-2"].broken, sim.leader = NEW_REVISION, True, "zk-0"
+    result, _ = await run_rollout(sim, UNDO_PATCH, rollback=True)
+    assert (result.status, sim.evicted, sim.recreated) == (RolloutStatus.DONE, ["zk-2"], ["zk-2"])
 
 
-async def test_without_the_right_to_evict_a_repair_waits_for_a_manual_deletion() -> None:
-    world = create_stuck_rollout(on_evict=[Rejection(403, "Forbidden", "no evictions", 0.0)])
-    world.hooks.append(lambda w: setattr(w.servers["zk-1"], "dying_at", w.time) if w.time == 1010 else None)
-    end, lines = await roll(world, UNDO, rollback=True)
-    assert (end.status, world.evicted, world.born) == (RolloutStatus.DONE, [], ["zk-1", "zk-2"])
+async def test_repair_waits_for_manual_deletion_without_evict_permission() -> None:
+    sim = make_stuck_rollout(eviction_rejections=[Rejection(403, "Forbidden", "no evictions", 0.0)])
+    sim.hooks.append(lambda s: setattr(s.servers["zk-1"], "deleted_at", s.time) if s.time == 1010 else None)
+    result, lines = await run_rollout(sim, UNDO_PATCH, rollback=True)
+    assert (result.status, sim.evicted, sim.recreated) == (RolloutStatus.DONE, [], ["zk-1", "zk-2"])
     assert sum("delete pod zk-1" in line.text for line in lines) == 1
 
 
-async def test_a_failed_undo_repairs_once_and_does_not_recommend_undo() -> None:
-    world = create_stuck_rollout(comes_back=False)
-    end, _ = await roll(world, UNDO, rollback=True)
-    assert (end.status, world.born, end.outdated) == (RolloutStatus.BLOCKED, ["zk-1"], ("zk-2",))
-    assert "rollout resume" in format_result(end, "zk")
-    assert "undo" not in format_result(end, "zk")
-    assert (await review(world, UpdateAction.RESUME)).rollback, "nor does the resume that follows it"
-    assert "undo" not in " ".join(obstacle.text for obstacle in (await review(world)).obstacles)
+async def test_failed_undo_repairs_once_and_does_not_recommend_undo() -> None:
+    sim = make_stuck_rollout(replacements_start=False)
+    result, _ = await run_rollout(sim, UNDO_PATCH, rollback=True)
+    assert (result.status, sim.recreated, result.outdated) == (RolloutStatus.BLOCKED, ["zk-1"], ("zk-2",))
+    assert "rollout resume" in format_result(result, "zk")
+    assert "undo" not in format_result(result, "zk")
+    assert (await plan_update(sim, UpdateAction.RESUME)).rollback, "nor does the resume that follows it"
+    assert "undo" not in " ".join(obstacle.text for obstacle in (await plan_update(sim)).obstacles)
 
 
-def test_an_update_to_a_reused_revision_is_a_rollback() -> None:
+def test_update_to_reused_revision_is_rollback() -> None:
     older, newer = (Revision(1, "", f"2026-01-0{day}T00:00:00Z", {}, {}) for day in (1, 2))
-    sts = statefulset(current_revision="a", update_revision="b")
+    sts = make_statefulset(current_revision="a", update_revision="b")
     assert (is_rollback(sts, (older, newer)), is_rollback(sts, (newer, older))) == (False, True)
 
 
 @pytest.mark.parametrize("strategy", ["RollingUpdate", "OnDelete"])
-async def test_a_standalone_member_is_restarted_only_with_its_data_loss_code(strategy: str) -> None:
-    world = World(strategy)
-    world.servers["zk-0"].standalone = True
+async def test_standalone_member_is_restarted_only_with_data_loss_code(strategy: str) -> None:
+    sim = RolloutSimulator(strategy)
+    sim.servers["zk-0"].standalone = True
     with pytest.raises(UnacknowledgedFindingError, match="zk-0 runs in standalone mode"):
-        await restart(world, "data-loss:default/zk-1")
-    assert world.patches == []
-    end = await restart(world, DATA_LOSS)
-    assert (end.status, world.born[0], end.min_serving) == (RolloutStatus.DONE, "zk-0", 2)
+        await run_restart(sim, "data-loss:default/zk-1")
+    assert sim.patches == []
+    result = await run_restart(sim, DATA_LOSS_CODE)
+    assert (result.status, sim.recreated[0], result.min_serving) == (RolloutStatus.DONE, "zk-0", 2)
 
 
-async def test_a_data_loss_that_the_review_did_not_see_stops_the_rollout() -> None:
-    world = World("OnDelete")
-    world.servers["zk-0"].standalone = True
-    end, _ = await roll(world)
-    assert (end.status, world.evicted) == (RolloutStatus.BLOCKED, [])
-    assert f"--acknowledge {DATA_LOSS}" in end.message
+async def test_data_loss_missed_by_review_blocks_rollout() -> None:
+    sim = RolloutSimulator("OnDelete")
+    sim.servers["zk-0"].standalone = True
+    result, _ = await run_rollout(sim)
+    assert (result.status, sim.evicted) == (RolloutStatus.BLOCKED, [])
+    assert f"--acknowledge {DATA_LOSS_CODE}" in result.message
 
 
-async def test_override_accepts_the_outage_of_a_single_server_but_not_the_loss_of_its_data() -> None:
-    assert (await restart(World(replicas=1))).replaced == ("zk-0",)
-    world = World(replicas=1, spec=NO_VOLUME)
+async def test_override_accepts_single_server_outage_but_not_data_loss() -> None:
+    assert (await run_restart(RolloutSimulator(replicas=1))).replaced == ("zk-0",)
+    sim = RolloutSimulator(replicas=1, spec=SPEC_WITHOUT_VOLUME)
     with pytest.raises(UnacknowledgedFindingError, match="zk-0 would lose its data"):
-        await restart(world)
-    assert (await restart(world, DATA_LOSS)).replaced == ("zk-0",)
+        await run_restart(sim)
+    assert (await run_restart(sim, DATA_LOSS_CODE)).replaced == ("zk-0",)
 
 
-@pytest.mark.parametrize(("codes", "code"), [((), 1), ((DATA_LOSS,), 0)])
-async def test_a_single_server_that_returns_with_a_lower_zxid_is_a_data_loss(codes: tuple[str, ...], code: int) -> None:
-    world = World(replicas=1)
-    world.hooks.append(lambda w: setattr(w, "counter", 0) if w.born else None)
-    end = await restart(world, *codes)
-    assert (get_exit_code(end), "lost data" in end.message) == (code, not codes)
+@pytest.mark.parametrize(("acknowledged", "exit_code"), [((), 1), ((DATA_LOSS_CODE,), 0)])
+async def test_single_server_restarting_with_lower_zxid_is_data_loss(
+    acknowledged: tuple[str, ...], exit_code: int
+) -> None:
+    sim = RolloutSimulator(replicas=1)
+    sim.hooks.append(lambda s: setattr(s, "zxid_counter", 0) if s.recreated else None)
+    result = await run_restart(sim, *acknowledged)
+    assert (get_exit_code(result), "lost data" in result.message) == (exit_code, not acknowledged)
 
 
-async def test_an_expired_certificate_needs_its_own_code(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_expired_certificate_needs_its_own_code(monkeypatch: pytest.MonkeyPatch) -> None:
     async def report_expiry(*_: object) -> tuple[Finding, ...]:
         return (
             Finding(
@@ -196,32 +208,32 @@ async def test_an_expired_certificate_needs_its_own_code(monkeypatch: pytest.Mon
         )
 
     monkeypatch.setattr(findings, "check_certificates", report_expiry)
-    world = World()
+    sim = RolloutSimulator()
     executor: Any = object()
-    workloads = RolloutService(replace(world.ports(), executor=executor), read_only=False)
-    reviewed = await workloads.plan_update(world.ensemble(), UpdateRequest(UpdateAction.RESTART))
+    service = RolloutService(replace(sim.make_clients(), executor=executor), read_only=False)
+    plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))
     with pytest.raises(UnacknowledgedFindingError, match="expired"):
-        await workloads.execute_update(reviewed, reviewed.confirmation, lambda _: None)
-    assert world.patches == []
+        await service.execute_update(plan, plan.confirmation, lambda _: None)
+    assert sim.patches == []
     waivers = Waivers(acknowledged=frozenset({"expired-certificate"}))
     assert (
-        await workloads.execute_update(reviewed, reviewed.confirmation, lambda _: None, waivers=waivers)
+        await service.execute_update(plan, plan.confirmation, lambda _: None, waivers=waivers)
     ).status is RolloutStatus.DONE
 
 
-async def test_override_does_not_pass_a_review_that_could_not_list_the_pods(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_override_does_not_bypass_failed_pod_list(monkeypatch: pytest.MonkeyPatch) -> None:
     async def time_out(*_: object, **__: object) -> NoResponse:
         return NoResponse("timed out", 0.0)
 
-    world = World()
-    monkeypatch.setattr(type(world.ports().cluster), "list_pods", time_out)
+    sim = RolloutSimulator()
+    monkeypatch.setattr(type(sim.make_clients().cluster), "list_pods", time_out)
     with pytest.raises(RunStartError, match="pods can't be read"):
-        await restart(world)
-    assert world.patches == []
+        await run_restart(sim)
+    assert sim.patches == []
 
 
-async def test_an_unknown_quorum_is_not_described_as_a_count() -> None:
-    world = World()
-    reading = await read_snapshot(world.ensemble(), world.ports())
-    unknown = replace(reading, quorum=QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, reason="nothing new from zk-0"))
+async def test_unknown_quorum_is_not_described_as_count() -> None:
+    sim = RolloutSimulator()
+    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
+    unknown = replace(snapshot, quorum=QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, reason="nothing new from zk-0"))
     assert describe_quorum(unknown) == "quorum not known: nothing new from zk-0"

@@ -1,27 +1,27 @@
-"""A rollout stops every member: by groups and weights that may be an outage."""
+"""Tests for rollouts under a hierarchical quorum, where stopping one heavily weighted member can be an outage."""
 
 from __future__ import annotations
 
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.rollout.simulator import World
+from tests.unit.operations.rollout.simulator import RolloutSimulator
 from zktui.operations.rollout.preconditions import find_obstacles
 from zktui.operations.rollout.snapshot import read_snapshot
 
 
 @pytest.mark.parametrize(
-    ("weights", "told"),
+    ("weights", "messages"),
     [
         ((10, 1, 1), ["by groups and weights, stopping zk-0 is an outage"]),
         ((3, 2, 2), []),
     ],
 )
-async def test_a_member_without_which_there_is_no_quorum_is_named(weights: tuple[int, ...], told: list[str]) -> None:
-    world = World()
-    reading = await read_snapshot(world.ensemble(), world.ports())
-    assert reading.config is not None
-    pairs = zip(reading.config.servers, weights, strict=True)
-    weighed = replace(reading.config, servers=tuple(replace(s, group=1, weight=w) for s, w in pairs))
-    found = await find_obstacles(replace(reading, config=weighed), world.ports())
-    assert [(o.code, o.text) for o in found] == [("outage", text) for text in told]
+async def test_member_required_for_weighted_quorum_is_obstacle(weights: tuple[int, ...], messages: list[str]) -> None:
+    sim = RolloutSimulator()
+    snapshot = await read_snapshot(sim.make_ensemble(), sim.make_clients())
+    assert snapshot.config is not None
+    pairs = zip(snapshot.config.servers, weights, strict=True)
+    weighted = replace(snapshot.config, servers=tuple(replace(s, group=1, weight=w) for s, w in pairs))
+    obstacles = await find_obstacles(replace(snapshot, config=weighted), sim.make_clients())
+    assert [(o.code, o.text) for o in obstacles] == [("outage", text) for text in messages]

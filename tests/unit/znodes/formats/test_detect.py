@@ -1,4 +1,4 @@
-"""Values in layers: what is taken off, what is inside, and that nothing of it is obeyed or fills the memory."""
+"""Tests for decoding layered znode values, within a memory limit and without emitting control characters."""
 
 from __future__ import annotations
 
@@ -20,16 +20,16 @@ from zktui.znodes.formats.detect import decode_value
 from zktui.znodes.formats.known_apps import describe_known_znode
 from zktui.znodes.formats.render import DisplayFormat, render_value
 
-JAVA = (
+JAVA_OBJECT = (
     b"\xac\xed\x00\x05sr\x00\x07a.b.Foo" + b"\0" * 8 + b"\x02\x00\x02"
     b"I\x00\x03ageL\x00\x04namet\x00\x12Ljava/lang/String;xp"
     b"\x00\x00\x00\x07t\x00\x05Alice"
 )
-HBASE = b"\xff\x00\x00\x00\x05ab:12PBUF\n\x10\n\x04host\x10\xea}\x18\x91\xa2\xb4\xc5\xd0.\x18\x01"
+HBASE_PROTOBUF = b"\xff\x00\x00\x00\x05ab:12PBUF\n\x10\n\x04host\x10\xea}\x18\x91\xa2\xb4\xc5\xd0.\x18\x01"
 
 
 @pytest.mark.parametrize(
-    ("data", "said", "first"),
+    ("data", "label", "first_row"),
     [
         (base64.b64encode(gzip.compress(b'{"a":1}', mtime=0)), "base64 › gzip › json", "{"),
         (zlib.compress(b"x=1\ny=2"), "zlib › properties", "x=1"),
@@ -42,11 +42,11 @@ HBASE = b"\xff\x00\x00\x00\x05ab:12PBUF\n\x10\n\x04host\x10\xea}\x18\x91\xa2\xb4
         (b"\xef\xbb\xbfhi", "utf-8 with BOM › text", "hi"),
         (b"a: 1\nb:\n  - x\n", "yaml", "a: 1"),
         (b"<a><b x='1'>t</b><c/></a>", "xml", "<a>"),
-        (JAVA, "java", "Java serialization, version 5"),
-        (HBASE, "HBase protobuf", "1 {"),
+        (JAVA_OBJECT, "java", "Java serialization, version 5"),
+        (HBASE_PROTOBUF, "HBase protobuf", "1 {"),
         (b"\x0a\x04host\x10\x05", "protobuf", '1: "host"'),
         (b"\x28\xb5\x2f\xfd\x00\x01", "zstd, not unpacked › hex", "000000  28b52ffd 0001"),
-        # What only looks like it:
+        # Values that only resemble an encoded format.
         (b"abcdefghijklmnopqrstuvwx", "text", "abcdefghijklmnopqrstuvwx"),
         (b"0123456789012345", "text", "0123456789012345"),
         (b"kafka-0.kafka:9092", "text", "kafka-0.kafka:9092"),
@@ -54,15 +54,15 @@ HBASE = b"\xff\x00\x00\x00\x05ab:12PBUF\n\x10\n\x04host\x10\xea}\x18\x91\xa2\xb4
         (b"\x08\x96\x01", "hex", "000000  089601"),
     ],
 )
-def test_layers_are_taken_off_and_told(data: bytes, said: str, first: str) -> None:
-    shown = render_value(data)
+def test_layers_are_decoded_and_labeled(data: bytes, label: str, first_row: str) -> None:
+    rendered = render_value(data)
     if data == b"x\x9c cut":
-        assert shown.display_format is DisplayFormat.HEX, "a zlib stream that is cut is none, and 0x9c is no letter"
+        assert rendered.display_format is DisplayFormat.HEX, "a zlib stream that is cut is none, and 0x9c is no letter"
         return
-    assert (shown.label, shown.rows[0].split("   ")[0]) == (said, first)
+    assert (rendered.label, rendered.rows[0].split("   ")[0]) == (label, first_row)
 
 
-def test_xml_of_one_line_has_a_row_for_each_element() -> None:
+def test_single_line_xml_gets_one_row_per_element() -> None:
     text = b"<?xml version='1.0'?><a><b x='1'>t</b><c/><d><e></e></d></a>"
     assert render_value(text).rows == [
         "<?xml version='1.0'?>",
@@ -76,42 +76,42 @@ def test_xml_of_one_line_has_a_row_for_each_element() -> None:
     ]
 
 
-def test_the_fields_of_a_java_object_are_named() -> None:
-    rows = list(render_value(JAVA).rows)
+def test_java_object_fields_are_listed() -> None:
+    rows = list(render_value(JAVA_OBJECT).rows)
     assert rows[1:4] == ["an object of a.b.Foo", "  int age", "  java.lang.String name"]
     assert any("Alice" in row for row in rows)
 
 
-def test_a_small_value_does_not_fill_the_memory(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_decompression_bomb_is_truncated(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(detect, "MAX_DECOMPRESSED_BYTES", 100_000)
     bomb = gzip.compress(gzip.compress(b"0" * (50 << 20)))
     tracemalloc.start()
     try:
-        shown = render_value(bomb)
+        rendered = render_value(bomb)
         assert tracemalloc.get_traced_memory()[1] < 10 << 20
     finally:
         tracemalloc.stop()
-    assert shown.label.startswith("gzip › gzip › text, cut at ")
+    assert rendered.label.startswith("gzip › gzip › text, cut at ")
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_whatever_a_value_is_wrapped_in_comes_off_again(seed: int) -> None:
-    chance = random.Random(seed)
-    wraps = {"gzip": gzip.compress, "bzip2": bz2.compress, "xz": lzma.compress, "zlib": zlib.compress}
+def test_nested_encodings_round_trip(seed: int) -> None:
+    rng = random.Random(seed)
+    compressors = {"gzip": gzip.compress, "bzip2": bz2.compress, "xz": lzma.compress, "zlib": zlib.compress}
     for _ in range(20):
-        inner = json.dumps({"n": [chance.randrange(99) for _ in range(9)]}).encode()
+        inner = json.dumps({"n": [rng.randrange(99) for _ in range(9)]}).encode()
         data, names = inner, ["json"]
-        for _ in range(chance.randrange(3)):
-            name = chance.choice(list(wraps))
-            data, names = base64.b64encode(wraps[name](data)), ["base64", name, *names]
-        found = decode_value(data)
-        assert (list(found.layers), found.data) == (names, inner)
+        for _ in range(rng.randrange(3)):
+            name = rng.choice(list(compressors))
+            data, names = base64.b64encode(compressors[name](data)), ["base64", name, *names]
+        decoded = decode_value(data)
+        assert (list(decoded.layers), decoded.data) == (names, inner)
 
 
 @pytest.mark.parametrize("seed", range(10))
-def test_bytes_that_begin_like_a_known_format_are_shown_whatever_follows(seed: int) -> None:
-    chance = random.Random(seed)
-    starts = (
+def test_garbage_after_known_magic_renders_without_control_characters(seed: int) -> None:
+    rng = random.Random(seed)
+    prefixes = (
         b"\x1f\x8b\x08",
         b"x\x9c",
         b"BZh9",
@@ -120,14 +120,14 @@ def test_bytes_that_begin_like_a_known_format_are_shown_whatever_follows(seed: i
         b"\xffPBUF",
         b"PBUF",
         b"\n",
-        JAVA,
+        JAVA_OBJECT,
     )
     for _ in range(100):
-        start = chance.choice(starts)
-        data = start[: chance.randrange(1, len(start) + 1)] + chance.randbytes(chance.randrange(40))
+        prefix = rng.choice(prefixes)
+        data = prefix[: rng.randrange(1, len(prefix) + 1)] + rng.randbytes(rng.randrange(40))
         for row in render_value(data).rows:
             assert not {unicodedata.category(char) for char in sanitize(row, 8)} & {"Cc", "Cf", "Cs"}, (seed, data)
 
 
-def test_a_topic_whose_partitions_are_not_lists_is_not_described() -> None:
+def test_topic_with_malformed_partitions_is_not_described() -> None:
     assert describe_known_znode("/brokers/topics/orders", '{"partitions": {"0": 1}}') == ""

@@ -1,4 +1,4 @@
-"""Format detection takes linear time. Quadratic code cannot finish these inputs within the test timeout."""
+"""Tests that format detection takes linear time. Quadratic code cannot finish these inputs within the test timeout."""
 
 from __future__ import annotations
 
@@ -11,11 +11,11 @@ from zktui.znodes.formats.detect import decode_value, detect_text_format
 from zktui.znodes.formats.known_apps import describe_known_znode, parse_sequence_number
 from zktui.znodes.formats.render import indent_json, indent_xml, render_value
 
-SIZE = 1 << 20
+VALUE_SIZE = 1 << 20
 
 
 def repeat(unit: str) -> str:
-    return unit * (SIZE // len(unit))
+    return unit * (VALUE_SIZE // len(unit))
 
 
 @pytest.mark.parametrize(
@@ -36,12 +36,12 @@ def repeat(unit: str) -> str:
         ("", "[", "", "text"),
     ],
 )
-def test_a_long_run_is_detected(prefix: str, unit: str, suffix: str, kind: str) -> None:
+def test_format_is_detected_despite_long_run(prefix: str, unit: str, suffix: str, kind: str) -> None:
     assert render_value((prefix + repeat(unit) + suffix).encode()).layers == kind
 
 
 @pytest.mark.parametrize(("line", "kind"), [(" : x", "yaml"), (": x", "text"), ("\f: x", "text"), ("c d: x", "yaml")])
-def test_a_yaml_key_may_hold_blanks(line: str, kind: str) -> None:
+def test_yaml_key_may_contain_spaces(line: str, kind: str) -> None:
     assert detect_text_format(f"a: 1\nb: 2\n{line}") == kind
 
 
@@ -49,9 +49,9 @@ def test_base64_may_end_in_many_line_breaks() -> None:
     assert decode_value(("aGVsbG8sIHdvcmxkIQ" + repeat("\n") + " ").encode()).text == "hello, world!"
 
 
-def test_xml_with_one_long_row_of_many_parts() -> None:
-    """A compressed value can unpack to more than a znode holds."""
-    value = gzip.compress(f"<a>{'x' * 2 * SIZE}{repeat('<>')}</a>".encode())
+def test_xml_with_one_very_long_row_is_rendered() -> None:
+    """A compressed value can expand beyond the size limit of a znode."""
+    value = gzip.compress(f"<a>{'x' * 2 * VALUE_SIZE}{repeat('<>')}</a>".encode())
     rows = render_value(value).rows
     assert rows[0].startswith("<a>xxx") and "".join(rows).endswith("></a>")
 
@@ -60,13 +60,13 @@ def test_xml_with_unclosed_tags_is_not_indented() -> None:
     assert indent_xml("<a>" + repeat("<")) is None
 
 
-def test_folded_indents_count_towards_the_limit(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_wrapped_indents_count_toward_size_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(render, "WRAP_WIDTH", 100)
     assert indent_json("[" * 500 + "1," * 10_000 + "1" + "]" * 500) is None
 
 
 @pytest.mark.parametrize("unit", [".", ".-", "_."])
-def test_the_hbase_master_is_found_after_a_long_run(unit: str) -> None:
+def test_hbase_master_is_found_after_long_run(unit: str) -> None:
     value = f"a{repeat(unit)} _master-1.example.com. 16000"
     assert describe_known_znode("/hbase/master", value) == "The active HBase master, master-1.example.com"
 
@@ -74,14 +74,14 @@ def test_the_hbase_master_is_found_after_a_long_run(unit: str) -> None:
 @pytest.mark.parametrize(
     "unit", ["/tables", "/tables/t/replicas/r/x", "/hbase", "/brokers/topics", "/live_nodes/_solr"]
 )
-def test_a_long_path_of_no_known_shape(unit: str) -> None:
+def test_long_unknown_path_is_not_described(unit: str) -> None:
     assert describe_known_znode(repeat(unit) + "/a/b", "") == ""
 
 
-def test_a_clickhouse_table_is_named_from_the_first_tables_segment() -> None:
+def test_clickhouse_table_is_named_from_first_tables_segment() -> None:
     assert describe_known_znode("/ch/tables/01/tables/t/replicas/r1", "") == "ClickHouse replica r1 of 01/tables/t"
 
 
 @pytest.mark.parametrize("unit", ["1", "-", "_-1"])
-def test_a_long_name_without_a_sequence_number(unit: str) -> None:
+def test_long_name_without_sequence_number_parses_as_none(unit: str) -> None:
     assert parse_sequence_number(repeat(unit) + "x") is None

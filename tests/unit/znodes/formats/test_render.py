@@ -1,3 +1,5 @@
+"""Tests for rendering the values and stats of znodes."""
+
 from __future__ import annotations
 
 import json
@@ -9,7 +11,7 @@ import pytest
 from zktui.core.interfaces import Znode
 from zktui.core.zookeeper.types import Stat
 from zktui.util.text import sanitize
-from zktui.znodes.formats import render as znodetext
+from zktui.znodes.formats import render
 from zktui.znodes.formats.render import (
     DisplayFormat,
     build_stat_rows,
@@ -25,7 +27,7 @@ NOW = 1_790_000_000.0
 
 
 @pytest.mark.parametrize(
-    ("data", "form", "rows"),
+    ("data", "display_format", "rows"),
     [
         (
             b'{"a": [1, {}], "b": null}',
@@ -42,12 +44,12 @@ NOW = 1_790_000_000.0
         (b"", DisplayFormat.AUTO, []),
     ],
 )
-def test_data_is_shown_in_the_form_that_fits(data: bytes, form: DisplayFormat, rows: list[str]) -> None:
-    shown = render_value(data)
-    assert (shown.display_format, [row.rstrip() for row in shown.rows]) == (form, rows)
+def test_display_format_is_chosen_from_data(data: bytes, display_format: DisplayFormat, rows: list[str]) -> None:
+    rendered = render_value(data)
+    assert (rendered.display_format, [row.rstrip() for row in rendered.rows]) == (display_format, rows)
 
 
-def test_a_form_wished_for_is_used_where_it_can_be() -> None:
+def test_requested_format_is_used_if_possible() -> None:
     assert render_value(b"{}", DisplayFormat.TEXT).rows == ["{}"]
     assert render_value(b"\xff", DisplayFormat.TEXT).rows == ["\\xff"]
     assert render_value(b"12", DisplayFormat.JSON).display_format is DisplayFormat.JSON
@@ -59,11 +61,11 @@ def test_hex_rows_hold_every_byte() -> None:
     data = bytes(range(256)) + b"tail"
     for columns in (8, 16):
         rows = render_value(data, DisplayFormat.HEX, columns).rows
-        back = "".join(row[8 : 8 + 2 * columns + columns // 4] for row in rows)
-        assert bytes.fromhex(back) == data
+        hex_digits = "".join(row[8 : 8 + 2 * columns + columns // 4] for row in rows)
+        assert bytes.fromhex(hex_digits) == data
 
 
-def test_json_keeps_its_tokens_as_they_were_written() -> None:
+def test_indent_json_preserves_tokens() -> None:
     text = '{"n": 1.10, "big": 12345678901234567890123, "e": 1e400, "n": 2, "esc": "\\u001b[31m \\" {[,:"}'
     assert indent_json(text) == [
         "{",
@@ -76,23 +78,23 @@ def test_json_keeps_its_tokens_as_they_were_written() -> None:
     ]
 
 
-def test_indented_json_says_the_same_as_pythons_own() -> None:
-    chance = random.Random(3)
+def test_indent_json_matches_json_dumps() -> None:
+    rng = random.Random(3)
 
-    def value(depth: int) -> object:
-        kind = chance.randrange(7 if depth < 4 else 5)
+    def make_value(depth: int) -> object:
+        kind = rng.randrange(7 if depth < 4 else 5)
         if kind == 5:
-            return [value(depth + 1) for _ in range(chance.randrange(4))]
+            return [make_value(depth + 1) for _ in range(rng.randrange(4))]
         if kind == 6:
-            return {f'k{n}"{{': value(depth + 1) for n in range(chance.randrange(4))}
-        return chance.choice((None, True, -1.5, 7, "", 'a "quoted", [text]: {x}'))
+            return {f'k{n}"{{': make_value(depth + 1) for n in range(rng.randrange(4))}
+        return rng.choice((None, True, -1.5, 7, "", 'a "quoted", [text]: {x}'))
 
     for _ in range(300):
-        made = value(0)
-        assert indent_json(json.dumps(made)) == json.dumps(made, indent=2).split("\n")
+        document = make_value(0)
+        assert indent_json(json.dumps(document)) == json.dumps(document, indent=2).split("\n")
 
 
-def test_json_that_nests_to_fill_the_memory_is_not_indented() -> None:
+def test_deeply_nested_json_is_not_indented() -> None:
     assert indent_json("[" * 100_000 + "]" * 100_000) is None
     deep = "[" * 300 + ",".join("1" * 50_000) + "]" * 300
     assert json.loads(deep)
@@ -100,20 +102,20 @@ def test_json_that_nests_to_fill_the_memory_is_not_indented() -> None:
     assert render_value(deep.encode()).display_format is DisplayFormat.TEXT
 
 
-def test_long_json_is_indented_only_when_asked_for(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_long_json_is_indented_only_on_request(monkeypatch: pytest.MonkeyPatch) -> None:
     data = json.dumps(["x" * 20] * 20).encode()
-    monkeypatch.setattr(znodetext, "MAX_AUTO_INDENT_BYTES", len(data) - 1)
+    monkeypatch.setattr(render, "MAX_AUTO_INDENT_BYTES", len(data) - 1)
     assert render_value(data).display_format is DisplayFormat.TEXT
     assert render_value(data, DisplayFormat.JSON).display_format is DisplayFormat.JSON
 
 
-def test_long_lines_are_folded() -> None:
-    rows = render_value(b"x" * (2 * znodetext.WRAP_WIDTH + 1)).rows
-    assert [len(row) for row in rows] == [znodetext.WRAP_WIDTH, znodetext.WRAP_WIDTH, 1]
+def test_long_lines_are_wrapped() -> None:
+    rows = render_value(b"x" * (2 * render.WRAP_WIDTH + 1)).rows
+    assert [len(row) for row in rows] == [render.WRAP_WIDTH, render.WRAP_WIDTH, 1]
 
 
 @pytest.mark.parametrize(
-    ("value", "words"),
+    ("value", "expected"),
     [
         (0, ""),
         (0x1000_0A3B_4C5D_0001, "ephemeral 0x10000a3b4c5d0001"),
@@ -121,11 +123,11 @@ def test_long_lines_are_folded() -> None:
         (-0x0100_0000_0000_0000 + 60_000, "TTL 60 s"),
     ],
 )
-def test_the_ephemeral_owner_field_is_read_for_what_it_is(value: int, words: str) -> None:
-    assert format_owner(Stat(ephemeral_owner=value)) == words
+def test_format_owner_decodes_ephemeral_owner_field(value: int, expected: str) -> None:
+    assert format_owner(Stat(ephemeral_owner=value)) == expected
 
 
-def test_a_stat_names_everything() -> None:
+def test_stat_rows_list_every_field() -> None:
     stat = Stat(
         0xC_0000_0001, 0xC_0000_0002, int((NOW - 7200) * 1000), int(NOW * 1000), 3, 4, 5, 0, 214, 6, 0xC_0000_0003
     )
@@ -149,39 +151,39 @@ def test_a_stat_names_everything() -> None:
     assert summarize_znode(Znode("/a", b"", stat), DisplayFormat.JSON) == ["json", "v3", "214 B"]
 
 
-def test_times_that_are_none_are_said_so() -> None:
+def test_format_stat_time_handles_zero_and_out_of_range() -> None:
     assert format_stat_time(0, NOW) == "never (since the beginning)"
     assert format_stat_time(1 << 62, NOW) == f"{1 << 62} ms"
 
 
-def test_sizes() -> None:
+def test_format_size() -> None:
     assert [format_size(n) for n in (0, 9_999, 20_480, 3 << 20)] == ["0 B", "9,999 B", "20 KiB", "3.0 MiB"]
 
 
-def some_data(chance: random.Random) -> bytes | None:
-    """What clients write: nothing, null, text in any encoding, JSON that was cut, control sequences, plain bytes."""
-    text = "".join(chance.choice('aß\u202e€😀{}[]",:\\\n\r\t \x1b\x07\x00\x9b0') for _ in range(chance.randrange(60)))
-    made = chance.choice(
+def make_random_data(rng: random.Random) -> bytes | None:
+    """Return data as clients write it: empty, null, encoded text, truncated JSON, control sequences or raw bytes."""
+    text = "".join(rng.choice('aß\u202e€😀{}[]",:\\\n\r\t \x1b\x07\x00\x9b0') for _ in range(rng.randrange(60)))
+    encoded = rng.choice(
         (text.encode(), text.encode("utf-16"), json.dumps([text, {text: None}]).encode(), b"[" + text.encode())
     )
-    kind = chance.randrange(8)
+    kind = rng.randrange(8)
     if kind == 0:
         return None
-    return chance.randbytes(chance.randrange(80)) if kind < 4 else made[: chance.randrange(len(made) + 1)]
+    return rng.randbytes(rng.randrange(80)) if kind < 4 else encoded[: rng.randrange(len(encoded) + 1)]
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_any_data_can_be_shown_in_every_form_and_nothing_of_it_is_obeyed(seed: int) -> None:
-    chance = random.Random(seed)
+def test_any_data_renders_in_every_format_without_control_characters(seed: int) -> None:
+    rng = random.Random(seed)
     for _ in range(200):
-        data = some_data(chance)
+        data = make_random_data(rng)
         stat = Stat(data_length=len(data or b""))
         znode = Znode("/a", data, stat)
-        said = [*summarize_znode(znode, DisplayFormat.AUTO), *(value for _, value in build_stat_rows(znode, NOW))]
-        assert any("null" in words for words in said) is (data is None)
-        for form in DisplayFormat:
-            shown = render_value(data or b"", form, chance.choice((8, 16)))
-            assert bool(shown.rows) is bool(data)
-            for row in shown.rows:
-                seen = {unicodedata.category(char) for char in sanitize(row, 8)}
-                assert not seen & {"Cc", "Cf", "Cs", "Zl", "Zp"}, (seed, data, row)
+        texts = [*summarize_znode(znode, DisplayFormat.AUTO), *(value for _, value in build_stat_rows(znode, NOW))]
+        assert any("null" in text for text in texts) is (data is None)
+        for display_format in DisplayFormat:
+            rendered = render_value(data or b"", display_format, rng.choice((8, 16)))
+            assert bool(rendered.rows) is bool(data)
+            for row in rendered.rows:
+                categories = {unicodedata.category(char) for char in sanitize(row, 8)}
+                assert not categories & {"Cc", "Cf", "Cs", "Zl", "Zp"}, (seed, data, row)

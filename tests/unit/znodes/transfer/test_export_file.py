@@ -1,4 +1,4 @@
-"""Export files: what is accepted, what is refused, and that files of released versions still open."""
+"""Tests for accepting and rejecting export files, including the files of released versions."""
 
 from __future__ import annotations
 
@@ -11,8 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.znodes.editing import apply, undo_last
-from tests.unit.znodes.memory_client import Memory
+from tests.unit.znodes.editing import apply_edit, undo_last
+from tests.unit.znodes.memory_client import FakeZnodeClient
 from zktui.core.interfaces.znodes import ConnectionLostError
 from zktui.znodes.acl import OPEN_ACL, InvalidAclError, parse_acl, parse_entry
 from zktui.znodes.edit.backup import BackupEntry, list_backups, read_entries
@@ -23,9 +23,9 @@ from zktui.znodes.transfer.diff import DifferenceKind, diff_trees
 from zktui.znodes.transfer.export_file import ExportStream, load_export, save_export
 from zktui.znodes.transfer.export_format import read_subtree
 
-RELEASED = Path(__file__).parents[1] / "released"
+RELEASED_DIR = Path(__file__).parents[1] / "released"
 HEADER, ROOT, END = b'{"format": "zktui/znodes/v1"}\n', b'{"path": "/", "text": "v"}\n', b'{"end": 1}\n'
-VALID = HEADER + ROOT + END
+VALID_EXPORT = HEADER + ROOT + END
 SAMPLE = {"/": b'{"colour":"green"}', "/binary": b"\0\xff\x1f binary", "/empty": b"", "/null": None}
 
 
@@ -39,11 +39,11 @@ def load(file: Path, content: bytes | None = None) -> dict[str, bytes | None]:
 @pytest.mark.parametrize(
     "content",
     [
-        VALID,
-        VALID.rstrip(),
-        b"\n" + VALID.replace(b"\n", b"\n \n"),
-        b"\xef\xbb\xbf" + VALID.replace(b"\n", b"\r\n"),
-        gzip.compress(VALID),
+        VALID_EXPORT,
+        VALID_EXPORT.rstrip(),
+        b"\n" + VALID_EXPORT.replace(b"\n", b"\n \n"),
+        b"\xef\xbb\xbf" + VALID_EXPORT.replace(b"\n", b"\r\n"),
+        gzip.compress(VALID_EXPORT),
     ],
     ids=["plain", "no last line end", "blank lines", "saved on Windows", "gzip"],
 )
@@ -84,7 +84,7 @@ def test_harmless_variations_are_accepted(tmp_path, content, through_pipe):
     ],
     ids=lambda value: value[:40] if isinstance(value, bytes) else "",
 )
-def test_a_bad_line_is_refused_with_its_number_and_cause(tmp_path, line, message):
+def test_invalid_line_is_rejected_with_its_number_and_cause(tmp_path, line, message):
     with pytest.raises(InvalidExportError, match=f"^Line 2 .*{message}"):
         load(tmp_path / "export", HEADER + line + b"\n" + END)
 
@@ -95,65 +95,68 @@ def test_a_bad_line_is_refused_with_its_number_and_cause(tmp_path, line, message
         (b"", "empty.*zktui/znodes/v1"),
         (b'{\n  "/app": {"content": "dg=="}\n}\n', "Line 1 .*zktui/znodes/v1"),
         (b'{"/app": {"content": "dg=="}}\n', "Line 1 .*zktui/znodes/v1"),
-        (VALID.decode().encode("utf-16"), "Line 1 is UTF-16"),
-        (VALID + b"\n" + VALID, "Line 5 starts a second export"),
-        (gzip.compress(VALID) * 2, "Line 4 starts a second export"),
-        (VALID + ROOT, "Line 4 comes after the end"),
+        (VALID_EXPORT.decode().encode("utf-16"), "Line 1 is UTF-16"),
+        (VALID_EXPORT + b"\n" + VALID_EXPORT, "Line 5 starts a second export"),
+        (gzip.compress(VALID_EXPORT) * 2, "Line 4 starts a second export"),
+        (VALID_EXPORT + ROOT, "Line 4 comes after the end"),
         (HEADER + ROOT + ROOT + b'{"end": 2}', "Line 3 repeats the path /"),
         (HEADER + ROOT, "truncated after 1 znodes"),
-        (gzip.compress(VALID)[:-4], "cannot be decompressed"),
+        (gzip.compress(VALID_EXPORT)[:-4], "cannot be decompressed"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
-def test_a_bad_file_is_refused(tmp_path, content, message):
+def test_invalid_file_is_rejected(tmp_path, content, message):
     with pytest.raises(InvalidExportError, match=message):
         load(tmp_path / "export", content)
 
 
-def test_an_endless_line_is_refused():
+def test_endless_line_is_rejected():
     with pytest.raises(InvalidExportError, match="Line 1 is longer than the limit of 64 MiB"):
         load(Path("/dev/zero"))
 
 
-def test_a_large_value_that_looks_like_json_structure_is_accepted(tmp_path):
-    memory = Memory().make(a=b'[{"a\\": "\\"}],' * 50_000)
-    assert load(tmp_path / "export", b"".join(ExportStream(memory, "/a", Progress()))) == {"/": memory.nodes["/a"].data}
+def test_large_value_that_looks_like_json_structure_is_accepted(tmp_path):
+    client = FakeZnodeClient().populate(a=b'[{"a\\": "\\"}],' * 50_000)
+    assert load(tmp_path / "export", b"".join(ExportStream(client, "/a", Progress()))) == {"/": client.nodes["/a"].data}
 
 
-def test_a_failed_export_leaves_the_previous_file(tmp_path):
-    memory, file = Memory().make(a=b"1"), tmp_path / "export.gz"
-    assert not save_export(file, ExportStream(memory, "/", Progress())).replaced
-    assert save_export(file, ExportStream(memory, "/", Progress())).replaced
+def test_failed_export_leaves_previous_file(tmp_path):
+    client, file = FakeZnodeClient().populate(a=b"1"), tmp_path / "export.gz"
+    assert not save_export(file, ExportStream(client, "/", Progress())).replaced
+    assert save_export(file, ExportStream(client, "/", Progress())).replaced
     before = file.read_bytes()
-    memory.close()
+    client.close()
     with pytest.raises(ConnectionLostError):
-        save_export(file, ExportStream(memory, "/", Progress()))
+        save_export(file, ExportStream(client, "/", Progress()))
     assert [(path, path.read_bytes()) for path in tmp_path.iterdir()] == [(file, before)]
 
 
 @pytest.mark.parametrize(
     "acl", [["world:anyone:w"], ["world:anyone:r", "digest:ann:x:cdrwa"]], ids=["unread", "masked"]
 )
-def test_an_incomplete_export_replaces_only_an_incomplete_one(tmp_path, acl):
-    memory, file = Memory().make(a=b"1"), tmp_path / "export.jsonl"
-    save_export(file, ExportStream(memory, "/", Progress()))
+def test_incomplete_export_replaces_only_incomplete_one(tmp_path, acl):
+    client, file = FakeZnodeClient().populate(a=b"1"), tmp_path / "export.jsonl"
+    save_export(file, ExportStream(client, "/", Progress()))
     before = file.read_bytes()
-    memory.nodes["/a"].acl = parse_acl(acl)
-    incomplete = save_export(file, ExportStream(memory, "/", Progress())).file
+    client.nodes["/a"].acl = parse_acl(acl)
+    incomplete = save_export(file, ExportStream(client, "/", Progress())).file
     assert (file.read_bytes(), incomplete.name) == (before, "export.incomplete.jsonl")
     assert {"unread", "aclMasked"} & set(json.loads(incomplete.read_text().splitlines()[2]))
-    assert save_export(incomplete, ExportStream(memory, "/", Progress())) == (incomplete, True)
+    assert save_export(incomplete, ExportStream(client, "/", Progress())) == (incomplete, True)
 
 
-def test_an_export_follows_a_symbolic_link(tmp_path):
+def test_export_follows_symbolic_link(tmp_path):
     (tmp_path / "latest").symlink_to("monday")
-    save_export(tmp_path / "latest", ExportStream(Memory(), "/", Progress()))
+    save_export(tmp_path / "latest", ExportStream(FakeZnodeClient(), "/", Progress()))
     assert (tmp_path / "latest").is_symlink()
     assert load(tmp_path / "monday") == {"/": b""}
 
 
-def test_differences_name_what_differs_and_ignore_masked_hashes():
-    left, right = Memory().make(a=b"1", b__c=b"2", d=b"3"), Memory().make(a=b"1", b=None, d=b"4", e=b"5")
+def test_diff_names_what_differs_and_ignores_masked_hashes():
+    left, right = (
+        FakeZnodeClient().populate(a=b"1", b__c=b"2", d=b"3"),
+        FakeZnodeClient().populate(a=b"1", b=None, d=b"4", e=b"5"),
+    )
     right.nodes["/a"].acl = parse_acl(["world:anyone:r"])
     left.nodes["/b"].acl, right.nodes["/b"].acl = parse_acl(["digest:a:x:r"]), parse_acl(["digest:a:hash=:r"])
     assert [
@@ -167,29 +170,29 @@ def test_differences_name_what_differs_and_ignore_masked_hashes():
 
 
 @pytest.mark.parametrize("text", ["a:b", "a:b:x", "world:anyone", ":b:r"])
-def test_invalid_acl_entries_are_refused(text):
+def test_invalid_acl_entries_are_rejected(text):
     with pytest.raises(InvalidAclError):
         parse_entry(text)
 
 
 @pytest.mark.parametrize("name", ["sample.jsonl", "sample.jsonl.gz", "sample-no-acl.jsonl"])
 def test_exports_of_version_0_1_open(name):
-    assert load(RELEASED / "exports" / name) == SAMPLE
+    assert load(RELEASED_DIR / "exports" / name) == SAMPLE
 
 
 def test_backups_of_version_0_1_can_be_undone(tmp_path):
-    shutil.copytree(RELEASED / "znodes", tmp_path / "znodes")
+    shutil.copytree(RELEASED_DIR / "znodes", tmp_path / "znodes")
     backups = {backup.description: backup for backup in list_backups(tmp_path)}
     assert len(backups) == 10
     assert all(isinstance(entry, BackupEntry) for backup in backups.values() for entry in read_entries(backup))
-    memory = Memory(backups["rm -r /copy"].ensemble_id).make(sample=SAMPLE["/"])
+    client = FakeZnodeClient(backups["rm -r /copy"].ensemble_id).populate(sample=SAMPLE["/"])
 
-    assert apply(memory, tmp_path, build_undo_edit(backups["rm -r /copy"])).applied == 4
-    assert memory.nodes["/copy/empty"].acl == parse_acl(["world:anyone:r"])
+    assert apply_edit(client, tmp_path, build_undo_edit(backups["rm -r /copy"])).applied == 4
+    assert client.nodes["/copy/empty"].acl == parse_acl(["world:anyone:r"])
     for _ in ("mv", "acl"):
-        assert undo_last(memory, tmp_path) == {}
-    restored = {record.path: (record.data, record.acl) for record in read_subtree(memory.reopen(), "/copy")}
+        assert undo_last(client, tmp_path) == {}
+    restored = {record.path: (record.data, record.acl) for record in read_subtree(client.reopen(), "/copy")}
     assert restored == {path: (data, OPEN_ACL) for path, data in SAMPLE.items()}
     for _ in ("cp", "set"):
-        assert undo_last(memory, tmp_path) == {}
-    assert memory.tree() == Memory().make(sample=b'{"colour":"blue"}').tree()
+        assert undo_last(client, tmp_path) == {}
+    assert client.dump() == FakeZnodeClient().populate(sample=b'{"colour":"blue"}').dump()

@@ -24,21 +24,21 @@ def read_password(path: Path | str) -> str:
 
 @pytest.mark.parametrize("ending", ["", "\n", "\r\n", "\r", "\r\nsecond line\r\n"])
 @pytest.mark.parametrize(
-    ("mark", "encoding"), [("", "utf-8"), ("\ufeff", "utf-8"), ("\ufeff", "utf-16-le"), ("\ufeff", "utf-16-be")]
+    ("bom", "encoding"), [("", "utf-8"), ("\ufeff", "utf-8"), ("\ufeff", "utf-16-le"), ("\ufeff", "utf-16-be")]
 )
-def test_the_first_line_is_the_password(tmp_path: Path, mark: str, encoding: str, ending: str) -> None:
-    (tmp_path / "password").write_bytes((mark + PASSWORD + ending).encode(encoding))
+def test_first_line_is_password(tmp_path: Path, bom: str, encoding: str, ending: str) -> None:
+    (tmp_path / "password").write_bytes((bom + PASSWORD + ending).encode(encoding))
     assert read_password(tmp_path / "password") == PASSWORD
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-16"])
 @pytest.mark.parametrize("padding", ["", "x"])
-def test_the_limit_may_split_a_character_after_the_first_line(tmp_path: Path, encoding: str, padding: str) -> None:
+def test_read_limit_may_split_character_after_first_line(tmp_path: Path, encoding: str, padding: str) -> None:
     (tmp_path / "password").write_bytes(f"{PASSWORD}\n{padding}{'🔑' * 100_000}".encode(encoding))
     assert read_password(tmp_path / "password") == PASSWORD
 
 
-def test_a_pipe_is_accepted() -> None:
+def test_pipe_is_accepted() -> None:
     reader, writer = os.pipe()
     with os.fdopen(reader, "rb"):
         with os.fdopen(writer, "wb") as stream:
@@ -47,20 +47,20 @@ def test_a_pipe_is_accepted() -> None:
 
 
 @pytest.mark.parametrize("encoding", ["latin-1", "utf-16-le", "utf-32"])
-def test_another_encoding_is_refused_without_showing_the_password(tmp_path: Path, encoding: str) -> None:
+def test_unsupported_encoding_is_rejected_without_showing_password(tmp_path: Path, encoding: str) -> None:
     (tmp_path / "password").write_bytes(PASSWORD.encode(encoding))
-    with pytest.raises(UsageError, match="Save it as UTF-8") as refusal:
+    with pytest.raises(UsageError, match="Save it as UTF-8") as exc_info:
         read_password(tmp_path / "password")
-    assert "wörd" not in str(refusal.value)
+    assert "wörd" not in str(exc_info.value)
 
 
-def test_a_missing_file_is_named(tmp_path: Path) -> None:
+def test_missing_file_error_names_file(tmp_path: Path) -> None:
     with pytest.raises(UsageError, match="missing: No such file"):
         read_password(tmp_path / "missing")
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux enforces RLIMIT_AS")
-def test_an_endless_file_is_refused() -> None:
+def test_endless_file_is_rejected() -> None:
     """The memory limit keeps an unbounded read from harming the machine."""
     code = (
         "import resource; resource.setrlimit(resource.RLIMIT_AS, (1 << 29, 1 << 29));"

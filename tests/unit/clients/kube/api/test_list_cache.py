@@ -1,4 +1,4 @@
-"""A list that is asked for again: listed once, then watched, and never older than what was read beside it."""
+"""Tests for the list cache, which serves repeated lists from a watch but never lags behind other reads."""
 
 from __future__ import annotations
 
@@ -11,200 +11,230 @@ import pytest
 from aiohttp import web
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import ApiServer, Handler, always, event, in_turn, node, page, refusal, streaming
+from tests.unit.clients.kube.apiserver import (
+    FakeApiServer,
+    Handler,
+    in_sequence,
+    make_error_response,
+    make_node,
+    make_page,
+    make_watch_event,
+    respond_with,
+    stream_chunks,
+)
 from zktui.clients.kube.api import list_cache
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Success
 
-Open = Callable[..., ClusterConnection]
-ALL, ZOO = "/api/v1/pods", "/api/v1/namespaces/zoo/pods"
+ConnectionFactory = Callable[..., ClusterConnection]
+ALL_PODS_PATH, ZOO_PODS_PATH = "/api/v1/pods", "/api/v1/namespaces/zoo/pods"
 
 
 @pytest.fixture(autouse=True)
-def lists_stay_young(monkeypatch):
+def long_max_list_age(monkeypatch):
     monkeypatch.setattr(list_cache, "MAX_LIST_AGE", 3600.0)
 
 
-def pod(name: str, version: int) -> dict[str, Any]:
+def make_pod(name: str, version: int) -> dict[str, Any]:
     return {
         "metadata": {"name": name, "namespace": "zoo", "uid": f"uid-{name}", "resourceVersion": str(version)},
         "spec": {"nodeName": "node-1"},
     }
 
 
-def serve(server: ApiServer, watch: Handler, *pods: dict[str, Any]) -> list[str]:
-    """What is asked of all namespaces' pods: lists and watches."""
-    asked: list[str] = []
+def serve_pods(server: FakeApiServer, watch: Handler, *pods: dict[str, Any]) -> list[str]:
+    """Serve the pods of all namespaces, and return a live list of the verbs received ("list" or "watch")."""
+    verbs: list[str] = []
 
     async def handler(request: web.Request) -> web.StreamResponse:
         assert request.query["fieldSelector"] == "spec.nodeName=node-1"
-        asked.append("watch" if "watch" in request.query else "list")
-        return await (watch if "watch" in request.query else always(page(*pods, version="10")))(request)
+        verbs.append("watch" if "watch" in request.query else "list")
+        return await (watch if "watch" in request.query else respond_with(make_page(*pods, version="10")))(request)
 
-    server.on("GET", ALL, handler)
-    return asked
+    server.on("GET", ALL_PODS_PATH, handler)
+    return verbs
 
 
-async def names(connection: ClusterConnection) -> list[str]:
+async def list_pod_names(connection: ClusterConnection) -> list[str]:
     reply = await connection.cluster.list_pods_on_node("node-1")
     assert isinstance(reply, Success)
-    return sorted(found.name for found in reply.value)
+    return sorted(pod.name for pod in reply.value)
 
 
-async def test_a_node_is_watched_once_it_is_asked_for_again(server: ApiServer, open_to: Open) -> None:
-    more = asyncio.Event()
+async def test_repeated_list_is_served_from_watch(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    send_events = asyncio.Event()
 
     async def watch(request: web.Request) -> web.StreamResponse:
         assert request.query["resourceVersion"] == "10"
         response = web.StreamResponse()
         await response.prepare(request)
-        while not more.is_set():  # noqa: ASYNC110 - it is set from another loop
+        while not send_events.is_set():  # noqa: ASYNC110 - it is set from another loop
             await asyncio.sleep(0.005)
-        await response.write(event("ADDED", pod("b", 11)) + event("DELETED", pod("a", 12)))
+        await response.write(
+            make_watch_event("ADDED", make_pod("b", 11)) + make_watch_event("DELETED", make_pod("a", 12))
+        )
         await asyncio.sleep(3600)
         return response
 
-    asked = serve(server, watch, pod("a", 9))
-    connection = open_to()
+    verbs = serve_pods(server, watch, make_pod("a", 9))
+    connection = make_connection()
     for _ in range(20):
-        assert await names(connection) == ["a"]
-    assert asked.count("list") == 1
-    more.set()
+        assert await list_pod_names(connection) == ["a"]
+    assert verbs.count("list") == 1
+    send_events.set()
     async with asyncio.timeout(DEADLINE):
-        while await names(connection) != ["b"]:
+        while await list_pod_names(connection) != ["b"]:
             pass
-    assert asked == ["list", "watch"]
+    assert verbs == ["list", "watch"]
 
 
-async def test_a_watch_that_is_behind_what_was_read_is_not_believed(
-    server: ApiServer, open_to: Open, monkeypatch: pytest.MonkeyPatch
+async def test_watch_behind_other_reads_is_bypassed(
+    server: FakeApiServer, make_connection: ConnectionFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(list_cache, "CATCH_UP_TIMEOUT", 0.02)
-    asked = serve(server, streaming(), pod("a", 9))
-    connection = open_to()
+    verbs = serve_pods(server, stream_chunks(), make_pod("a", 9))
+    connection = make_connection()
     for _ in range(3):
-        await names(connection)
-    assert asked.count("list") == 1
-    server.on("GET", ZOO, always(page(pod("a", 15), version="15")))
+        await list_pod_names(connection)
+    assert verbs.count("list") == 1
+    server.on("GET", ZOO_PODS_PATH, respond_with(make_page(make_pod("a", 15), version="15")))
     await connection.cluster.list_pods("zoo")
-    await names(connection)
-    assert asked.count("list") == 2
+    await list_pod_names(connection)
+    assert verbs.count("list") == 2
 
 
-async def test_what_it_has_changed_itself_is_in_the_next_answer(server: ApiServer, open_to: Open) -> None:
-    """Whatever the watch has told by then."""
-    asked: list[str] = []
+async def test_list_includes_own_write(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    """The write must be visible even if the watch has not delivered it yet."""
+    verbs: list[str] = []
 
     async def handler(request: web.Request) -> web.StreamResponse:
-        asked.append("watch" if "watch" in request.query else "list")
-        return await (streaming() if "watch" in request.query else always(page(node("a", "9"), version="10")))(request)
+        verbs.append("watch" if "watch" in request.query else "list")
+        return await (
+            stream_chunks() if "watch" in request.query else respond_with(make_page(make_node("a", "9"), version="10"))
+        )(request)
 
     server.on("GET", "/api/v1/nodes", handler)
-    cluster = open_to().cluster
+    cluster = make_connection().cluster
     for _ in range(3):
         reply = await cluster.list_nodes()
-    assert asked == ["list", "watch"]
+    assert verbs == ["list", "watch"]
     assert isinstance(reply, Success)
-    server.on("PATCH", "/api/v1/nodes/a", always(node("a", "11", unschedulable=True)))
-    server.on("GET", "/api/v1/nodes", always(page(node("a", "11", unschedulable=True), version="11")))
+    server.on("PATCH", "/api/v1/nodes/a", respond_with(make_node("a", "11", unschedulable=True)))
+    server.on("GET", "/api/v1/nodes", respond_with(make_page(make_node("a", "11", unschedulable=True), version="11")))
     await cluster.cordon(reply.value[0], True)
     reply = await cluster.list_nodes()
     assert isinstance(reply, Success)
-    assert [each.unschedulable for each in reply.value] == [True]
+    assert [node.unschedulable for node in reply.value] == [True]
 
 
-async def test_a_node_that_was_read_and_has_gone_is_not_waited_for(server: ApiServer, open_to: Open) -> None:
-    asked: list[str] = []
+async def test_cache_does_not_wait_for_node_deleted_since_it_was_read(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    verbs: list[str] = []
 
     async def handler(request: web.Request) -> web.StreamResponse:
-        asked.append("watch" if "watch" in request.query else "list")
-        return await (streaming() if "watch" in request.query else always(page(node("a"))))(request)
+        verbs.append("watch" if "watch" in request.query else "list")
+        return await (stream_chunks() if "watch" in request.query else respond_with(make_page(make_node("a"))))(request)
 
     server.on("GET", "/api/v1/nodes", handler)
-    server.on("GET", "/api/v1/nodes/b", always(node("b")))
-    cluster = open_to().cluster
+    server.on("GET", "/api/v1/nodes/b", respond_with(make_node("b")))
+    cluster = make_connection().cluster
     await cluster.get_node("b")
     for _ in range(5):
         await cluster.list_nodes()
-    assert asked == ["list", "watch"]
+    assert verbs == ["list", "watch"]
 
 
 @pytest.mark.parametrize("code", [403, 500])
-async def test_without_a_watch_each_answer_is_a_list(server: ApiServer, open_to: Open, code: int) -> None:
-    async def refused(_: web.Request) -> web.StreamResponse:
-        return refusal(code, "", "pods can't be watched")
+async def test_every_call_lists_when_watch_is_rejected(
+    server: FakeApiServer, make_connection: ConnectionFactory, code: int
+) -> None:
+    async def reject(_: web.Request) -> web.StreamResponse:
+        return make_error_response(code, "", "pods can't be watched")
 
-    asked = serve(server, refused, pod("a", 9))
-    connection = open_to()
+    verbs = serve_pods(server, reject, make_pod("a", 9))
+    connection = make_connection()
     async with asyncio.timeout(DEADLINE):
-        while asked.count("list") < 5:
-            assert await names(connection) == ["a"]
+        while verbs.count("list") < 5:
+            assert await list_pod_names(connection) == ["a"]
 
 
-async def test_a_watch_is_no_answer_of_a_server_that_is_silent(server: ApiServer, open_to: Open) -> None:
-    asked = serve(server, streaming(), pod("a", 9))
-    connection = open_to()
+async def test_watch_is_not_used_while_server_is_failing(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    verbs = serve_pods(server, stream_chunks(), make_pod("a", 9))
+    connection = make_connection()
     for _ in range(3):
-        await names(connection)
-    server.on("GET", "/version", in_turn(always({}, 500)))
-    server.on("GET", ALL, always({}, 500))
+        await list_pod_names(connection)
+    server.on("GET", "/version", in_sequence(respond_with({}, 500)))
+    server.on("GET", ALL_PODS_PATH, respond_with({}, 500))
     assert not isinstance(await connection.cluster.list_pods_on_node("node-1"), Success)
-    assert asked.count("list") == 1
+    assert verbs.count("list") == 1
 
 
-async def test_pods_are_listed_for_a_decision_and_watched_while_it_is_waited(server: ApiServer, open_to: Open) -> None:
-    """The watch still has the pod that a list did without: it has gone."""
-    asked: list[str] = []
+async def test_pods_come_from_watch_only_when_cache_is_allowed(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    """A pod that a fresh list omits is deleted, even though the watch still has it."""
+    verbs: list[str] = []
 
     async def handler(request: web.Request) -> web.StreamResponse:
-        asked.append("watch" if "watch" in request.query else "list")
-        there = [pod("b", 9)] if len(asked) > 2 else [pod("a", 9), pod("b", 9)]
-        return await (streaming() if "watch" in request.query else always(page(*there, version="10")))(request)
+        verbs.append("watch" if "watch" in request.query else "list")
+        pods = [make_pod("b", 9)] if len(verbs) > 2 else [make_pod("a", 9), make_pod("b", 9)]
+        return await (stream_chunks() if "watch" in request.query else respond_with(make_page(*pods, version="10")))(
+            request
+        )
 
-    server.on("GET", ZOO, handler)
-    cluster = open_to().cluster
+    server.on("GET", ZOO_PODS_PATH, handler)
+    cluster = make_connection().cluster
 
-    async def seen(*, waiting: bool) -> list[str]:
-        reply = await cluster.list_pods("zoo", allow_cached=waiting)
+    async def list_names(*, allow_cached: bool) -> list[str]:
+        reply = await cluster.list_pods("zoo", allow_cached=allow_cached)
         assert isinstance(reply, Success)
-        return [each.name for each in reply.value]
+        return [pod.name for pod in reply.value]
 
-    assert await seen(waiting=False) == ["a", "b"]
+    assert await list_names(allow_cached=False) == ["a", "b"]
     for _ in range(10):
-        assert await seen(waiting=True) == ["a", "b"]
-    assert asked == ["list", "watch"]
-    assert await seen(waiting=False) == ["b"]
-    assert await seen(waiting=True) == ["b"]
-    assert asked.count("watch") == 1
+        assert await list_names(allow_cached=True) == ["a", "b"]
+    assert verbs == ["list", "watch"]
+    assert await list_names(allow_cached=False) == ["b"]
+    assert await list_names(allow_cached=True) == ["b"]
+    assert verbs.count("watch") == 1
 
 
-async def test_an_old_list_begins_no_watch(server, open_to, monkeypatch):
+async def test_expired_list_does_not_start_watch(server, make_connection, monkeypatch):
     monkeypatch.setattr(list_cache, "MAX_LIST_AGE", 0.0)
-    serve(server, streaming(), pod("a", 9))
-    connection = open_to()
-    assert await names(connection) == ["a"]
-    serve(server, streaming(), pod("b", 9))
-    assert await names(connection) == ["b"]
+    serve_pods(server, stream_chunks(), make_pod("a", 9))
+    connection = make_connection()
+    assert await list_pod_names(connection) == ["a"]
+    serve_pods(server, stream_chunks(), make_pod("b", 9))
+    assert await list_pod_names(connection) == ["b"]
 
 
-async def test_the_watch_behind_the_screen_answers_while_it_is_open_and_never_for_a_decision(server, open_to):
-    def budget(name, namespace):
+async def test_store_watch_serves_cached_reads_only_while_open(server, make_connection):
+    def make_budget(name, namespace):
         return {"metadata": {"name": name, "namespace": namespace, "uid": name}, "spec": {}}
 
-    async def everywhere(request):
-        listed = always(page(budget("watched", "zoo"), budget("foreign", "other")))
-        return await (streaming() if "watch" in request.query else listed)(request)
+    async def serve_all_namespaces(request):
+        list_handler = respond_with(make_page(make_budget("watched", "zoo"), make_budget("foreign", "other")))
+        return await (stream_chunks() if "watch" in request.query else list_handler)(request)
 
-    async def seen(waiting):
-        return [each.name for each in (await connection.cluster.list_budgets("zoo", allow_cached=waiting)).value]
+    async def list_names(allow_cached):
+        return [
+            budget.name for budget in (await connection.cluster.list_budgets("zoo", allow_cached=allow_cached)).value
+        ]
 
-    server.on("GET", "/apis/policy/v1/poddisruptionbudgets", everywhere)
-    server.on("GET", "/apis/policy/v1/namespaces/zoo/poddisruptionbudgets", always(page(budget("listed", "zoo"))))
-    connection = open_to()
-    (source,) = (each for each in connection.create_sources(None) if each.kinds == (SourceKind.BUDGETS,))
+    server.on("GET", "/apis/policy/v1/poddisruptionbudgets", serve_all_namespaces)
+    server.on(
+        "GET",
+        "/apis/policy/v1/namespaces/zoo/poddisruptionbudgets",
+        respond_with(make_page(make_budget("listed", "zoo"))),
+    )
+    connection = make_connection()
+    (source,) = (candidate for candidate in connection.create_sources(None) if candidate.kinds == (SourceKind.BUDGETS,))
     async with aclosing(source.open()) as batches:
         await anext(batches)
-        assert await seen(waiting=True) == ["watched"]
-        assert await seen(waiting=False) == ["listed"]
-    assert await seen(waiting=True) == ["listed"]
+        assert await list_names(allow_cached=True) == ["watched"]
+        assert await list_names(allow_cached=False) == ["listed"]
+    assert await list_names(allow_cached=True) == ["listed"]

@@ -1,4 +1,4 @@
-"""What one taint's patch leaves of the others', applied as the API server does."""
+"""Tests that a taint patch, applied as the API server applies it, leaves other taints intact."""
 
 from __future__ import annotations
 
@@ -11,43 +11,55 @@ from zktui.core.kube.objects import Node, Taint
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.patch import apply_json_patch
 
-OUT = Taint("node.kubernetes.io/out-of-service", "NoExecute", "nodeshutdown")
-BLUE = {"key": "team", "value": "blue", "effect": "NoSchedule"}
-SILENT = {"key": "node.kubernetes.io/unreachable", "effect": "NoExecute", "timeAdded": "2026-01-01T00:00:00Z"}
-OURS = {"key": OUT.key, "value": OUT.value, "effect": OUT.effect}
+OUT_OF_SERVICE = Taint("node.kubernetes.io/out-of-service", "NoExecute", "nodeshutdown")
+TEAM_TAINT = {"key": "team", "value": "blue", "effect": "NoSchedule"}
+UNREACHABLE_TAINT = {
+    "key": "node.kubernetes.io/unreachable",
+    "effect": "NoExecute",
+    "timeAdded": "2026-01-01T00:00:00Z",
+}
+OWN_TAINT = {"key": OUT_OF_SERVICE.key, "value": OUT_OF_SERVICE.value, "effect": OUT_OF_SERVICE.effect}
 
 
-def document(*taints: dict[str, str]) -> dict[str, Any]:
+def make_node_json(*taints: dict[str, str]) -> dict[str, Any]:
     metadata = {"name": "node-4", "uid": "u", "resourceVersion": "7"}
     return {"metadata": metadata, "spec": {"taints": [*taints]} if taints else {}}
 
 
-def read(*taints: dict[str, str]) -> Node:
-    found = tuple(Taint(each["key"], each["effect"], each.get("value", "")) for each in taints)
-    return Node("node-4", "u", "7", taints=found)
+def make_node(*taints: dict[str, str]) -> Node:
+    decoded = tuple(Taint(taint["key"], taint["effect"], taint.get("value", "")) for taint in taints)
+    return Node("node-4", "u", "7", taints=decoded)
 
 
-def test_others_keep_theirs_with_every_field() -> None:
-    put = apply_json_patch(document(BLUE, SILENT), build_taint_patch(read(BLUE, SILENT), OUT))
-    assert put["spec"]["taints"] == [BLUE, SILENT, OURS]
-    assert apply_json_patch(document(), build_taint_patch(read(), OUT))["spec"]["taints"] == [OURS]
-    assert apply_json_patch(put, build_taint_patch(read(BLUE, SILENT, OURS), OUT, present=False))["spec"]["taints"] == [
-        BLUE,
-        SILENT,
+def test_patch_preserves_other_taints_with_all_fields() -> None:
+    tainted = apply_json_patch(
+        make_node_json(TEAM_TAINT, UNREACHABLE_TAINT),
+        build_taint_patch(make_node(TEAM_TAINT, UNREACHABLE_TAINT), OUT_OF_SERVICE),
+    )
+    assert tainted["spec"]["taints"] == [TEAM_TAINT, UNREACHABLE_TAINT, OWN_TAINT]
+    assert apply_json_patch(make_node_json(), build_taint_patch(make_node(), OUT_OF_SERVICE))["spec"]["taints"] == [
+        OWN_TAINT
+    ]
+    assert apply_json_patch(
+        tainted, build_taint_patch(make_node(TEAM_TAINT, UNREACHABLE_TAINT, OWN_TAINT), OUT_OF_SERVICE, present=False)
+    )["spec"]["taints"] == [
+        TEAM_TAINT,
+        UNREACHABLE_TAINT,
     ]
 
 
-def test_one_that_came_meanwhile_stays_when_ours_goes() -> None:
-    now = document(BLUE, OURS, SILENT)
-    assert apply_json_patch(now, build_taint_patch(read(BLUE, OURS), OUT, present=False))["spec"]["taints"] == [
-        BLUE,
-        SILENT,
-    ]
+def test_removal_keeps_taint_added_concurrently() -> None:
+    current = make_node_json(TEAM_TAINT, OWN_TAINT, UNREACHABLE_TAINT)
+    assert apply_json_patch(
+        current, build_taint_patch(make_node(TEAM_TAINT, OWN_TAINT), OUT_OF_SERVICE, present=False)
+    )["spec"]["taints"] == [TEAM_TAINT, UNREACHABLE_TAINT]
 
 
-def test_ours_is_not_taken_for_another_that_stands_there_now() -> None:
-    """The node controller took its own off meanwhile: refused, to be read again, and nobody's is removed instead."""
-    now = document(OURS, BLUE)
-    with pytest.raises(ApiError) as refused:
-        apply_json_patch(now, build_taint_patch(read(SILENT, OURS), OUT, present=False))
-    assert refused.value.code == 422
+def test_removal_is_rejected_when_taint_index_has_shifted() -> None:
+    """The node controller has removed its own taint. The patch must fail and be rebuilt, not remove another taint."""
+    current = make_node_json(OWN_TAINT, TEAM_TAINT)
+    with pytest.raises(ApiError) as exc_info:
+        apply_json_patch(
+            current, build_taint_patch(make_node(UNREACHABLE_TAINT, OWN_TAINT), OUT_OF_SERVICE, present=False)
+        )
+    assert exc_info.value.code == 422

@@ -1,3 +1,5 @@
+"""Tests for the sources that list and then watch a resource, and for their recovery from failures."""
+
 from __future__ import annotations
 
 import asyncio
@@ -12,69 +14,74 @@ from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import (
-    ApiServer,
-    always,
-    by_query,
-    event,
-    in_turn,
-    node,
-    page,
-    refusal,
+    FakeApiServer,
+    in_sequence,
+    make_error_response,
+    make_node,
+    make_page,
+    make_status,
+    make_watch_event,
+    respond_with,
+    route_by_query,
     stall,
-    status,
-    streaming,
+    stream_chunks,
 )
-from tests.unit.clients.kube.conftest import QUICK
+from tests.unit.clients.kube.conftest import FAST_INTERVALS
 from zktui.clients.kube.api.heartbeat import HeartbeatIntervals
 from zktui.clients.kube.api.watch import WatchEventDecoder
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.rest.transport import Timeouts
 from zktui.core.deltas import Batch, Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
 
-Open = Callable[..., ClusterConnection]
-NODES = "/api/v1/nodes"
-HOLD = streaming()
+ConnectionFactory = Callable[..., ClusterConnection]
+NODES_PATH = "/api/v1/nodes"
+HOLD_OPEN = stream_chunks()
 
 
-async def gather(
-    connection: ClusterConnection, done: Callable[[list[Delta]], bool], kind: SourceKind = SourceKind.NODES
+async def collect_deltas(
+    connection: ClusterConnection, is_done: Callable[[list[Delta]], bool], kind: SourceKind = SourceKind.NODES
 ) -> list[Delta]:
-    """The deltas of a kind's source until `done`; whether its thread ends when it is closed is checked each time."""
+    """Collect a source's deltas until `is_done`, then close the source and check that its thread exits."""
     source = next(source for source in connection.create_sources(None) if source.kinds == (kind,))
-    found: list[Delta] = []
+    deltas: list[Delta] = []
     async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
         async for batch in batches:
-            found += batch
-            if done(found):
+            deltas += batch
+            if is_done(deltas):
                 break
     async with asyncio.timeout(DEADLINE):
         while any(thread.name == f"zktui-watch-{kind}" for thread in threading.enumerate()):  # noqa: ASYNC110 - a thread sets no event
             await asyncio.sleep(0.001)
-    return found
+    return deltas
 
 
-def kinds(deltas: list[Delta]) -> list[str]:
+def get_delta_types(deltas: list[Delta]) -> list[str]:
     return [type(delta).__name__ for delta in deltas if not isinstance(delta, SourceHeartbeat)]
 
 
-def watched_from(server: ApiServer) -> list[str]:
-    return [request.query["resourceVersion"] for request in server.requests(NODES) if "watch" in request.query]
+def get_watch_versions(server: FakeApiServer) -> list[str]:
+    return [request.query["resourceVersion"] for request in server.get_requests(NODES_PATH) if "watch" in request.query]
 
 
-def count(kind: type[Any], number: int) -> Callable[[list[Delta]], bool]:
-    return lambda found: sum(isinstance(delta, kind) for delta in found) >= number
+def until_count(delta_type: type[Any], count: int) -> Callable[[list[Delta]], bool]:
+    return lambda deltas: sum(isinstance(delta, delta_type) for delta in deltas) >= count
 
 
-async def test_a_list_and_then_what_changes(server: ApiServer, open_to: Open) -> None:
-    lines = (
-        event("ADDED", node("b", "11")) + event("MODIFIED", node("a", "12", unschedulable=True)),
-        event("DELETED", node("b", "13"))[:-20],
-        event("DELETED", node("b", "13"))[-20:],
+async def test_list_is_followed_by_watch_events(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    chunks = (
+        make_watch_event("ADDED", make_node("b", "11"))
+        + make_watch_event("MODIFIED", make_node("a", "12", unschedulable=True)),
+        make_watch_event("DELETED", make_node("b", "13"))[:-20],
+        make_watch_event("DELETED", make_node("b", "13"))[-20:],
     )
-    server.on("GET", NODES, by_query("watch", streaming(*lines), always(page(node("a"), version="10"))))
-    found = await gather(open_to(), count(Remove, 1))
-    assert kinds(found) == ["Reset", "Upsert", "Upsert", "Remove"]
-    reset, added, changed, removed = (delta for delta in found if not isinstance(delta, SourceHeartbeat))
+    server.on(
+        "GET",
+        NODES_PATH,
+        route_by_query("watch", stream_chunks(*chunks), respond_with(make_page(make_node("a"), version="10"))),
+    )
+    deltas = await collect_deltas(make_connection(), until_count(Remove, 1))
+    assert get_delta_types(deltas) == ["Reset", "Upsert", "Upsert", "Remove"]
+    reset, added, changed, removed = (delta for delta in deltas if not isinstance(delta, SourceHeartbeat))
     assert isinstance(reset, Reset)
     assert [item.uid for item in reset.items] == ["uid-a"]
     assert isinstance(added, Upsert)
@@ -82,104 +89,130 @@ async def test_a_list_and_then_what_changes(server: ApiServer, open_to: Open) ->
     assert isinstance(changed, Upsert)
     assert cast("Any", changed.item).unschedulable
     assert removed == Remove(SourceKind.NODES, "uid-b", removed.seen_at)
-    assert watched_from(server) == ["10"]
-    assert server.requests(NODES)[-1].query["allowWatchBookmarks"] == "true"
+    assert get_watch_versions(server) == ["10"]
+    assert server.get_requests(NODES_PATH)[-1].query["allowWatchBookmarks"] == "true"
 
 
-async def test_of_ten_thousand_pods_only_those_of_statefulsets_are_sent(server: ApiServer, open_to: Open) -> None:
-    member = {"metadata": {"name": "zk-0", "uid": "uid-0", "resourceVersion": "11"}}
-    lines = streaming(event("ADDED", member))
-    server.on("GET", "/api/v1/pods", by_query("watch", lines, always(page(version="10"))))
-    await gather(open_to(), count(Upsert, 1), SourceKind.PODS)
-    asked = [request.query.get("labelSelector") for request in server.requests("/api/v1/pods")]
-    assert asked == ["statefulset.kubernetes.io/pod-name"] * 2, "the list, and the watch that goes on from it"
-
-
-async def test_a_watch_that_ends_goes_on_from_its_last_bookmark_and_nothing_is_lost(
-    server: ApiServer, open_to: Open
+async def test_pod_source_selects_only_statefulset_pods(
+    server: FakeApiServer, make_connection: ConnectionFactory
 ) -> None:
-    bookmark = event("BOOKMARK", {"metadata": {"resourceVersion": "50"}})
-    watch = in_turn(streaming(bookmark, then="end"), streaming(event("ADDED", node("b", "51"))))
-    server.on("GET", NODES, by_query("watch", watch, always(page(node("a"), version="10"))))
-    found = await gather(open_to(), count(Upsert, 1))
-    assert kinds(found) == ["Reset", "Upsert"]
-    assert watched_from(server) == ["10", "50"]
+    member = {"metadata": {"name": "zk-0", "uid": "uid-0", "resourceVersion": "11"}}
+    watch = stream_chunks(make_watch_event("ADDED", member))
+    server.on("GET", "/api/v1/pods", route_by_query("watch", watch, respond_with(make_page(version="10"))))
+    await collect_deltas(make_connection(), until_count(Upsert, 1), SourceKind.PODS)
+    selectors = [request.query.get("labelSelector") for request in server.get_requests("/api/v1/pods")]
+    assert selectors == ["statefulset.kubernetes.io/pod-name"] * 2, "the list, and the watch that goes on from it"
 
 
-async def test_a_cut_is_lost_and_then_taken_up_without_a_new_list(server: ApiServer, open_to: Open) -> None:
-    watch = in_turn(
-        streaming(event("ADDED", node("b", "20")), event("ADDED", node("half", "21"))[:30], then="cut"),
-        streaming(event("ADDED", node("c", "22"))),
+async def test_ended_watch_resumes_from_last_bookmark(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    bookmark = make_watch_event("BOOKMARK", {"metadata": {"resourceVersion": "50"}})
+    watch = in_sequence(
+        stream_chunks(bookmark, then="end"), stream_chunks(make_watch_event("ADDED", make_node("b", "51")))
     )
-    server.on("GET", NODES, by_query("watch", watch, always(page(node("a"), version="10"))))
-    found = await gather(open_to(), count(Upsert, 2))
-    assert kinds(found) == ["Reset", "Upsert", "Lost", "Upsert"]
-    assert watched_from(server) == ["10", "20"]
-    lost = next(number for number, delta in enumerate(found) if isinstance(delta, SourceFailure))
-    assert isinstance(found[lost + 1], SourceHeartbeat)
+    server.on("GET", NODES_PATH, route_by_query("watch", watch, respond_with(make_page(make_node("a"), version="10"))))
+    deltas = await collect_deltas(make_connection(), until_count(Upsert, 1))
+    assert get_delta_types(deltas) == ["Reset", "Upsert"]
+    assert get_watch_versions(server) == ["10", "50"]
 
 
-async def test_all_three_forms_of_410_end_in_a_new_list(server: ApiServer, open_to: Open) -> None:
-    async def gone(_: web.Request) -> web.StreamResponse:
-        return refusal(410, "Expired", "too old resource version")
-
-    inside = streaming(event("ERROR", status(410, "Expired", "too old resource version")), then="end")
-    lists = in_turn(
-        always(page(node("a"), version="10")),
-        always(page(node("a"), node("b"), version="20")),
-        always(page(node("a"), version="30", more="token")),
-        gone,
-        always(page(node("c"), version="40")),
+async def test_connection_reset_reports_failure_and_resumes_without_relist(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    watch = in_sequence(
+        stream_chunks(
+            make_watch_event("ADDED", make_node("b", "20")),
+            make_watch_event("ADDED", make_node("half", "21"))[:30],
+            then="cut",
+        ),
+        stream_chunks(make_watch_event("ADDED", make_node("c", "22"))),
     )
-    server.on("GET", NODES, by_query("watch", in_turn(gone, inside, HOLD), lists))
-    found = await gather(open_to(), count(Reset, 3))
-    assert kinds(found) == ["Reset", "Reset", "Reset"]
-    last = found[-1]
+    server.on("GET", NODES_PATH, route_by_query("watch", watch, respond_with(make_page(make_node("a"), version="10"))))
+    deltas = await collect_deltas(make_connection(), until_count(Upsert, 2))
+    assert get_delta_types(deltas) == ["Reset", "Upsert", "Lost", "Upsert"]
+    assert get_watch_versions(server) == ["10", "20"]
+    failure_index = next(index for index, delta in enumerate(deltas) if isinstance(delta, SourceFailure))
+    assert isinstance(deltas[failure_index + 1], SourceHeartbeat)
+
+
+async def test_all_three_forms_of_410_trigger_relist(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    async def expired(_: web.Request) -> web.StreamResponse:
+        return make_error_response(410, "Expired", "too old resource version")
+
+    expired_in_stream = stream_chunks(
+        make_watch_event("ERROR", make_status(410, "Expired", "too old resource version")), then="end"
+    )
+    lists = in_sequence(
+        respond_with(make_page(make_node("a"), version="10")),
+        respond_with(make_page(make_node("a"), make_node("b"), version="20")),
+        respond_with(make_page(make_node("a"), version="30", continue_token="token")),
+        expired,
+        respond_with(make_page(make_node("c"), version="40")),
+    )
+    server.on("GET", NODES_PATH, route_by_query("watch", in_sequence(expired, expired_in_stream, HOLD_OPEN), lists))
+    deltas = await collect_deltas(make_connection(), until_count(Reset, 3))
+    assert get_delta_types(deltas) == ["Reset", "Reset", "Reset"]
+    last = deltas[-1]
     assert isinstance(last, Reset)
     assert [item.uid for item in last.items] == ["uid-c"]
 
 
-async def test_another_error_in_a_stream_is_lost(server: ApiServer, open_to: Open) -> None:
-    broken = streaming(event("ERROR", status(500, "InternalError", "etcd has no leader")), then="end")
-    server.on("GET", NODES, by_query("watch", in_turn(broken, HOLD), always(page(node("a"), version="10"))))
-    found = await gather(open_to(), count(SourceFailure, 1))
-    lost = next(delta for delta in found if isinstance(delta, SourceFailure))
-    assert lost.error == "etcd has no leader (500)"
-    assert not lost.permanent
+async def test_other_error_event_reports_transient_failure(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    broken = stream_chunks(
+        make_watch_event("ERROR", make_status(500, "InternalError", "etcd has no leader")), then="end"
+    )
+    server.on(
+        "GET",
+        NODES_PATH,
+        route_by_query("watch", in_sequence(broken, HOLD_OPEN), respond_with(make_page(make_node("a"), version="10"))),
+    )
+    deltas = await collect_deltas(make_connection(), until_count(SourceFailure, 1))
+    failure = next(delta for delta in deltas if isinstance(delta, SourceFailure))
+    assert failure.error == "etcd has no leader (500)"
+    assert not failure.permanent
 
 
-async def test_a_missing_permission_is_permanent_and_tried_again(server: ApiServer, open_to: Open) -> None:
+async def test_forbidden_list_is_permanent_failure_but_is_retried(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
     async def forbidden(_: web.Request) -> web.StreamResponse:
-        return refusal(403, "Forbidden", 'nodes is forbidden: User "u" cannot list resource "nodes"')
+        return make_error_response(403, "Forbidden", 'nodes is forbidden: User "u" cannot list resource "nodes"')
 
-    server.on("GET", NODES, by_query("watch", HOLD, in_turn(forbidden, always(page(node("a"))))))
-    found = await gather(open_to(), count(Reset, 1))
-    assert kinds(found) == ["Lost", "Reset"]
-    lost = found[0]
-    assert isinstance(lost, SourceFailure)
-    assert lost.permanent
-    assert "cannot list" in lost.error
+    server.on(
+        "GET",
+        NODES_PATH,
+        route_by_query("watch", HOLD_OPEN, in_sequence(forbidden, respond_with(make_page(make_node("a"))))),
+    )
+    deltas = await collect_deltas(make_connection(), until_count(Reset, 1))
+    assert get_delta_types(deltas) == ["Lost", "Reset"]
+    failure = deltas[0]
+    assert isinstance(failure, SourceFailure)
+    assert failure.permanent
+    assert "cannot list" in failure.error
 
 
-async def test_a_throttled_list_waits_as_long_as_it_is_told(server: ApiServer, open_to: Open) -> None:
+async def test_throttled_list_honors_retry_after(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
     times: list[float] = []
 
     async def throttled(_: web.Request) -> web.StreamResponse:
         times.append(asyncio.get_running_loop().time())
-        return refusal(429, "TooManyRequests", "slow down", headers={"Retry-After": "1"})
+        return make_error_response(429, "TooManyRequests", "slow down", headers={"Retry-After": "1"})
 
     async def granted(_: web.Request) -> web.StreamResponse:
         times.append(asyncio.get_running_loop().time())
-        return web.json_response(page(node("a")))
+        return web.json_response(make_page(make_node("a")))
 
-    server.on("GET", NODES, by_query("watch", HOLD, in_turn(throttled, granted)))
-    found = await gather(open_to(), count(Reset, 1))
-    assert kinds(found) == ["Lost", "Reset"]
+    server.on("GET", NODES_PATH, route_by_query("watch", HOLD_OPEN, in_sequence(throttled, granted)))
+    deltas = await collect_deltas(make_connection(), until_count(Reset, 1))
+    assert get_delta_types(deltas) == ["Lost", "Reset"]
     assert times[1] - times[0] >= 0.99
 
 
-async def test_a_server_that_freezes_is_noticed_by_the_heartbeat_although_the_stream_is_open(
-    server: ApiServer, open_to: Open
+async def test_heartbeat_detects_frozen_server_while_watch_is_open(
+    server: FakeApiServer, make_connection: ConnectionFactory
 ) -> None:
     frozen = threading.Event()
 
@@ -189,21 +222,25 @@ async def test_a_server_that_freezes_is_noticed_by_the_heartbeat_although_the_st
         return web.Response(text="ok")
 
     server.on("GET", "/livez", health)
-    server.on("GET", NODES, by_query("watch", HOLD, always(page(node("a")))))
+    server.on("GET", NODES_PATH, route_by_query("watch", HOLD_OPEN, respond_with(make_page(make_node("a")))))
 
-    def until_lost(found: list[Delta]) -> bool:
-        if any(isinstance(delta, SourceHeartbeat) for delta in found):
+    def has_failed(deltas: list[Delta]) -> bool:
+        if any(isinstance(delta, SourceHeartbeat) for delta in deltas):
             frozen.set()
-        return count(SourceFailure, 1)(found)
+        return until_count(SourceFailure, 1)(deltas)
 
-    found = await gather(open_to(intervals=replace(QUICK, heartbeat=HeartbeatIntervals(0.05, 0.5))), until_lost)
-    lost = found[-1]
-    assert isinstance(lost, SourceFailure)
-    assert "did not answer in time" in lost.error
-    assert len(watched_from(server)) == 1
+    deltas = await collect_deltas(
+        make_connection(intervals=replace(FAST_INTERVALS, heartbeat=HeartbeatIntervals(0.05, 0.5))), has_failed
+    )
+    failure = deltas[-1]
+    assert isinstance(failure, SourceFailure)
+    assert "did not answer in time" in failure.error
+    assert len(get_watch_versions(server)) == 1
 
 
-async def test_a_server_that_freezes_before_the_watch_is_open_is_noticed_too(server: ApiServer, open_to: Open) -> None:
+async def test_frozen_server_is_detected_before_watch_opens(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
     frozen = threading.Event()
 
     async def health(_: web.Request) -> web.StreamResponse:
@@ -214,97 +251,115 @@ async def test_a_server_that_freezes_before_the_watch_is_open_is_noticed_too(ser
         return await stall(_)
 
     server.on("GET", "/livez", health)
-    server.on("GET", NODES, by_query("watch", never_opens, always(page(node("a")))))
-    found = await gather(open_to(timeouts=Timeouts(DEADLINE, read=2.0)), count(SourceFailure, 1))
-    lost = found[-1]
-    assert isinstance(lost, SourceFailure)
-    assert "did not answer in time" in lost.error
+    server.on("GET", NODES_PATH, route_by_query("watch", never_opens, respond_with(make_page(make_node("a")))))
+    deltas = await collect_deltas(make_connection(timeouts=Timeouts(DEADLINE, read=2.0)), until_count(SourceFailure, 1))
+    failure = deltas[-1]
+    assert isinstance(failure, SourceFailure)
+    assert "did not answer in time" in failure.error
 
 
 async def unauthorized(_: web.Request) -> web.StreamResponse:
-    return refusal(401, "Unauthorized", "Unauthorized")
+    return make_error_response(401, "Unauthorized", "Unauthorized")
 
 
-async def test_the_end_of_a_login_is_noticed_while_its_watch_goes_on(server: ApiServer, open_to: Open) -> None:
+async def test_expired_credentials_are_detected_while_watch_is_open(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
     server.on("GET", "/livez", unauthorized)
     server.on("GET", "/version", unauthorized)
-    server.on("GET", NODES, by_query("watch", HOLD, always(page(node("a")))))
-    lost = (await gather(open_to(), count(SourceFailure, 1)))[-1]
-    assert isinstance(lost, SourceFailure)
-    assert lost.error == "the API server does not accept the credentials (401): log in again"
+    server.on("GET", NODES_PATH, route_by_query("watch", HOLD_OPEN, respond_with(make_page(make_node("a")))))
+    failure = (await collect_deltas(make_connection(), until_count(SourceFailure, 1)))[-1]
+    assert isinstance(failure, SourceFailure)
+    assert failure.error == "the API server does not accept the credentials (401): log in again"
 
 
-async def test_a_gateway_that_hides_the_health_behind_a_401_ends_no_watch(server: ApiServer, open_to: Open) -> None:
-    server.on("GET", "/livez", unauthorized)
-    server.on("GET", NODES, by_query("watch", HOLD, always(page(node("a")))))
-    assert kinds(await gather(open_to(), count(SourceHeartbeat, 3))) == ["Reset"]
-
-
-async def test_a_quiet_source_is_told_to_be_alive(server: ApiServer, open_to: Open) -> None:
-    server.on("GET", NODES, by_query("watch", HOLD, always(page(node("a")))))
-    found = await gather(open_to(), count(SourceHeartbeat, 3))
-    assert kinds(found) == ["Reset"]
-
-
-async def test_a_silent_watch_is_taken_up_anew_without_being_lost(server: ApiServer, open_to: Open) -> None:
-    watch = in_turn(HOLD, streaming(event("ADDED", node("b", "11"))))
-    server.on("GET", NODES, by_query("watch", watch, always(page(node("a"), version="10"))))
-    found = await gather(open_to(intervals=replace(QUICK, idle_timeout=0.2)), count(Upsert, 1))
-    assert kinds(found) == ["Reset", "Upsert"]
-    assert watched_from(server) == ["10", "10"]
-
-
-async def test_watches_that_end_at_once_do_not_spin(server: ApiServer, open_to: Open) -> None:
-    server.on("GET", NODES, by_query("watch", streaming(then="end"), always(page(node("a"), version="10"))))
-    await gather(open_to(), count(SourceHeartbeat, 10))  # beats come 0.05 s apart
-    assert 1 < len(watched_from(server)) < 30
-
-
-async def test_an_object_that_cannot_be_read_is_never_passed_over(server: ApiServer, open_to: Open) -> None:
-    odd = event("MODIFIED", {"metadata": {"name": "a", "uid": "uid-a"}, "spec": {"unschedulable": "perhaps"}})
-    watch = in_turn(streaming(odd), HOLD)
-    server.on("GET", NODES, by_query("watch", watch, always(page(node("a"), version="10"))))
-    found = await gather(open_to(), count(Reset, 2))
-    assert kinds(found) == ["Reset", "Lost", "Reset"]
-
-
-async def test_a_fault_of_our_own_is_a_loss_and_is_kept_and_the_watch_goes_on(
-    server: ApiServer, open_to: Open, monkeypatch: pytest.MonkeyPatch
+async def test_401_on_livez_alone_does_not_fail_watch(
+    server: FakeApiServer, make_connection: ConnectionFactory
 ) -> None:
-    """Otherwise its thread would end, and the nodes as they were would go on looking live."""
-    died: list[threading.ExceptHookArgs] = []
-    monkeypatch.setattr(threading, "excepthook", died.append)
-    real = WatchEventDecoder.feed
+    server.on("GET", "/livez", unauthorized)
+    server.on("GET", NODES_PATH, route_by_query("watch", HOLD_OPEN, respond_with(make_page(make_node("a")))))
+    assert get_delta_types(await collect_deltas(make_connection(), until_count(SourceHeartbeat, 3))) == ["Reset"]
+
+
+async def test_idle_source_emits_heartbeats(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    server.on("GET", NODES_PATH, route_by_query("watch", HOLD_OPEN, respond_with(make_page(make_node("a")))))
+    deltas = await collect_deltas(make_connection(), until_count(SourceHeartbeat, 3))
+    assert get_delta_types(deltas) == ["Reset"]
+
+
+async def test_idle_watch_is_reopened_without_failure(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    watch = in_sequence(HOLD_OPEN, stream_chunks(make_watch_event("ADDED", make_node("b", "11"))))
+    server.on("GET", NODES_PATH, route_by_query("watch", watch, respond_with(make_page(make_node("a"), version="10"))))
+    deltas = await collect_deltas(
+        make_connection(intervals=replace(FAST_INTERVALS, idle_timeout=0.2)), until_count(Upsert, 1)
+    )
+    assert get_delta_types(deltas) == ["Reset", "Upsert"]
+    assert get_watch_versions(server) == ["10", "10"]
+
+
+async def test_watches_that_end_immediately_do_not_spin(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    server.on(
+        "GET",
+        NODES_PATH,
+        route_by_query("watch", stream_chunks(then="end"), respond_with(make_page(make_node("a"), version="10"))),
+    )
+    await collect_deltas(make_connection(), until_count(SourceHeartbeat, 10))  # heartbeats are 0.05 s apart
+    assert 1 < len(get_watch_versions(server)) < 30
+
+
+async def test_undecodable_object_triggers_relist(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    malformed = make_watch_event(
+        "MODIFIED", {"metadata": {"name": "a", "uid": "uid-a"}, "spec": {"unschedulable": "perhaps"}}
+    )
+    watch = in_sequence(stream_chunks(malformed), HOLD_OPEN)
+    server.on("GET", NODES_PATH, route_by_query("watch", watch, respond_with(make_page(make_node("a"), version="10"))))
+    deltas = await collect_deltas(make_connection(), until_count(Reset, 2))
+    assert get_delta_types(deltas) == ["Reset", "Lost", "Reset"]
+
+
+async def test_internal_error_is_reported_and_watch_recovers(
+    server: FakeApiServer, make_connection: ConnectionFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Otherwise the thread would exit, and stale nodes would still look live."""
+    crashes: list[threading.ExceptHookArgs] = []
+    monkeypatch.setattr(threading, "excepthook", crashes.append)
+    real_feed = WatchEventDecoder.feed
 
     def feed(self: WatchEventDecoder, data: bytes, at: float) -> list[Delta]:
-        if not died:
+        if not crashes:
             raise LookupError("token='hunter2'")
-        return real(self, data, at)
+        return real_feed(self, data, at)
 
     monkeypatch.setattr(WatchEventDecoder, "feed", feed)
-    changes = streaming(event("MODIFIED", node("a", "11")))
-    server.on("GET", NODES, by_query("watch", changes, always(page(node("a"), version="10"))))
-    found = await gather(open_to(), count(Upsert, 1))
-    assert kinds(found)[:4] == ["Reset", "Lost", "Reset", "Upsert"]
-    assert [delta.error for delta in found if isinstance(delta, SourceFailure)] == [
+    changes = stream_chunks(make_watch_event("MODIFIED", make_node("a", "11")))
+    server.on(
+        "GET", NODES_PATH, route_by_query("watch", changes, respond_with(make_page(make_node("a"), version="10")))
+    )
+    deltas = await collect_deltas(make_connection(), until_count(Upsert, 1))
+    assert get_delta_types(deltas)[:4] == ["Reset", "Lost", "Reset", "Upsert"]
+    assert [delta.error for delta in deltas if isinstance(delta, SourceFailure)] == [
         "zktui failed to read it (LookupError)"
     ]
-    assert [thread.exc_type for thread in died] == [LookupError]
+    assert [crash.exc_type for crash in crashes] == [LookupError]
 
 
-async def test_namespaces_narrow_what_is_watched(open_to: Open, server: ApiServer) -> None:
-    sources = open_to().create_sources("zoo")
+async def test_namespace_limits_watched_paths(make_connection: ConnectionFactory, server: FakeApiServer) -> None:
+    sources = make_connection().create_sources("zoo")
     assert {kind for source in sources for kind in source.kinds} == set(SourceKind) - {
         SourceKind.MEMBERS,
         SourceKind.CONFIG,
     }
-    asked: set[str] = set()
+    paths: set[str] = set()
     for source in sources:
         async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
             batch = await anext(batches)
-            assert isinstance(batch[0], SourceFailure)  # a 404: the server has none of these
-    asked = {request.path for request in server.seen if request.path != "/livez"}
-    assert asked == {
+            assert isinstance(batch[0], SourceFailure)  # 404, because the server has no such routes
+    paths = {request.path for request in server.received if request.path != "/livez"}
+    assert paths == {
         "/api/v1/nodes",
         "/api/v1/persistentvolumes",
         "/api/v1/namespaces/zoo/pods",

@@ -1,3 +1,5 @@
+"""Tests for decoding API objects into the domain model."""
+
 from __future__ import annotations
 
 import json
@@ -16,22 +18,22 @@ T = TypeVar("T")
 EMPTY: dict[str, Any] = {}
 
 
-def decoded(body: Any, kind: type[T]) -> T:
-    return msgspec.json.decode(json.dumps(body).encode(), type=kind)
+def to_struct(body: Any, struct_type: type[T]) -> T:
+    return msgspec.json.decode(json.dumps(body).encode(), type=struct_type)
 
 
-def pod(**parts: Any) -> Pod:
+def make_pod(**parts: Any) -> Pod:
     body: dict[str, Any] = {"metadata": {"name": "p", "namespace": "zoo", "uid": "u"}, "spec": {}, "status": {}}
     for part, content in parts.items():
         body[part] = {**body[part], **content}
-    return decode.decode_pod(decoded(body, structs.Pod))
+    return decode.decode_pod(to_struct(body, structs.Pod))
 
 
 @pytest.mark.parametrize(
     ("text", "expected"),
     [("2", 2000), ("500m", 500), ("1.5", 1500), ("1u", 1), ("100n", 1), ("0", 0), ("1k", 1_000_000), ("1e1", 10_000)],
 )
-def test_cpu_in_millicores_rounded_up(text: str, expected: int) -> None:
+def test_cpu_is_parsed_as_millicores_rounded_up(text: str, expected: int) -> None:
     assert parse_millicores(text) == expected
 
 
@@ -51,11 +53,11 @@ def test_cpu_in_millicores_rounded_up(text: str, expected: int) -> None:
         ("NaN", 0),
     ],
 )
-def test_amounts(text: str, expected: int) -> None:
+def test_parse_int_quantity(text: str, expected: int) -> None:
     assert parse_int_quantity(text) == expected
 
 
-def test_times() -> None:
+def test_parse_and_format_timestamps() -> None:
     assert parse_timestamp("2026-01-01T00:00:00Z") == 1767225600.0
     assert parse_timestamp("2026-01-01T02:00:00.5+02:00") == 1767225600.5
     assert parse_timestamp("2026-01-01T00:00:00.123456789Z") == 1767225600.123456
@@ -63,15 +65,15 @@ def test_times() -> None:
     assert format_micro_time(1767225600.0) == "2026-01-01T00:00:00.000000Z"
 
 
-def running(name: str = "c", ready: bool = True) -> dict[str, Any]:
+def make_running_status(name: str = "c", ready: bool = True) -> dict[str, Any]:
     return {"name": name, "ready": ready, "restartCount": 1, "state": {"running": {}}}
 
 
-def waiting(reason: str, message: str = "") -> dict[str, Any]:
+def make_waiting_status(reason: str, message: str = "") -> dict[str, Any]:
     return {"name": "c", "state": {"waiting": {"reason": reason, "message": message}}}
 
 
-def ended(code: int, reason: str = "", signal: int = 0) -> dict[str, Any]:
+def make_terminated_status(code: int, reason: str = "", signal: int = 0) -> dict[str, Any]:
     return {"name": "e", "state": {"terminated": {"exitCode": code, "reason": reason, "signal": signal}}}
 
 
@@ -79,86 +81,112 @@ READY = {"type": "Ready", "status": "True", "lastTransitionTime": "2026-01-01T00
 
 
 @pytest.mark.parametrize(
-    ("status", "word"),
+    ("status", "expected"),
     [
-        ({"phase": "Running", "containerStatuses": [running()]}, "Running"),
-        ({"phase": "Pending", "containerStatuses": [waiting("ContainerCreating")]}, "ContainerCreating"),
-        ({"phase": "Running", "containerStatuses": [running(), waiting("CrashLoopBackOff")]}, "CrashLoopBackOff"),
-        ({"phase": "Failed", "reason": "Evicted"}, "Evicted"),
-        ({"phase": "Succeeded", "containerStatuses": [ended(0, "Completed")]}, "Completed"),
-        ({"phase": "Running", "containerStatuses": [ended(0, "Completed"), running()]}, "NotReady"),
+        ({"phase": "Running", "containerStatuses": [make_running_status()]}, "Running"),
+        ({"phase": "Pending", "containerStatuses": [make_waiting_status("ContainerCreating")]}, "ContainerCreating"),
         (
-            {"phase": "Running", "containerStatuses": [ended(0, "Completed"), running()], "conditions": [READY]},
+            {"phase": "Running", "containerStatuses": [make_running_status(), make_waiting_status("CrashLoopBackOff")]},
+            "CrashLoopBackOff",
+        ),
+        ({"phase": "Failed", "reason": "Evicted"}, "Evicted"),
+        ({"phase": "Succeeded", "containerStatuses": [make_terminated_status(0, "Completed")]}, "Completed"),
+        (
+            {"phase": "Running", "containerStatuses": [make_terminated_status(0, "Completed"), make_running_status()]},
+            "NotReady",
+        ),
+        (
+            {
+                "phase": "Running",
+                "containerStatuses": [make_terminated_status(0, "Completed"), make_running_status()],
+                "conditions": [READY],
+            },
             "Running",
         ),
-        ({"phase": "Failed", "containerStatuses": [ended(9, signal=9)]}, "Signal:9"),
-        ({"phase": "Failed", "containerStatuses": [ended(3)]}, "ExitCode:3"),
-        ({"phase": "Pending", "initContainerStatuses": [waiting("PodInitializing")]}, "Init:0/1"),
-        ({"phase": "Pending", "initContainerStatuses": [ended(0), running("d")]}, "Init:1/2"),
-        ({"phase": "Pending", "initContainerStatuses": [waiting("ImagePullBackOff")]}, "Init:ImagePullBackOff"),
-        ({"phase": "Pending", "initContainerStatuses": [ended(1, "Error")]}, "Init:Error"),
+        ({"phase": "Failed", "containerStatuses": [make_terminated_status(9, signal=9)]}, "Signal:9"),
+        ({"phase": "Failed", "containerStatuses": [make_terminated_status(3)]}, "ExitCode:3"),
+        ({"phase": "Pending", "initContainerStatuses": [make_waiting_status("PodInitializing")]}, "Init:0/1"),
+        (
+            {"phase": "Pending", "initContainerStatuses": [make_terminated_status(0), make_running_status("d")]},
+            "Init:1/2",
+        ),
+        (
+            {"phase": "Pending", "initContainerStatuses": [make_waiting_status("ImagePullBackOff")]},
+            "Init:ImagePullBackOff",
+        ),
+        ({"phase": "Pending", "initContainerStatuses": [make_terminated_status(1, "Error")]}, "Init:Error"),
     ],
 )
-def test_one_word_for_a_pod_as_kubectl_has_it(status: dict[str, Any], word: str) -> None:
-    assert pod(status=status).status == word
+def test_pod_status_matches_kubectl(status: dict[str, Any], expected: str) -> None:
+    assert make_pod(status=status).status == expected
 
 
-def test_a_pod_that_fits_nowhere_says_why() -> None:
+def test_unschedulable_pod_has_scheduler_message() -> None:
     scheduled = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "0/4 nodes"}
-    found = pod(status={"phase": "Pending", "conditions": [scheduled]})
-    assert (found.status, found.message) == ("Unschedulable", "0/4 nodes")
+    pod = make_pod(status={"phase": "Pending", "conditions": [scheduled]})
+    assert (pod.status, pod.message) == ("Unschedulable", "0/4 nodes")
 
 
-def test_a_dying_pod_is_terminating_since_its_deletion_was_asked_for() -> None:
+def test_deleted_pod_is_terminating_since_deletion_request() -> None:
     meta = {"deletionTimestamp": "2026-01-01T00:00:30Z", "deletionGracePeriodSeconds": 30}
-    found = pod(metadata=meta, status={"phase": "Failed", "containerStatuses": [ended(143, "Error")]})
-    assert found.deleting_since == parse_timestamp("2026-01-01T00:00:00Z")
-    assert found.deletion_grace == 30
-    assert (found.status, found.is_finished) == ("Terminating", False)
+    pod = make_pod(
+        metadata=meta, status={"phase": "Failed", "containerStatuses": [make_terminated_status(143, "Error")]}
+    )
+    assert pod.deleting_since == parse_timestamp("2026-01-01T00:00:00Z")
+    assert pod.deletion_grace == 30
+    assert (pod.status, pod.is_finished) == ("Terminating", False)
 
 
-def test_identity_owner_conditions_and_counts() -> None:
+def test_pod_owner_conditions_and_container_counts() -> None:
     references = [{"kind": "X", "name": "x"}, {"kind": "StatefulSet", "name": "zk", "uid": "s", "controller": True}]
     target = {"type": "DisruptionTarget", "status": "True", "reason": "EvictionByEvictionAPI"}
-    statuses = [running(), running("d", False)]
-    found = pod(
+    statuses = [make_running_status(), make_running_status("d", False)]
+    pod = make_pod(
         metadata={"ownerReferences": references, "annotations": {"kubernetes.io/config.mirror": "h"}},
         status={"conditions": [READY, target], "containerStatuses": statuses, "podIP": "10.0.0.1"},
     )
-    assert found.owner == OwnerReference("StatefulSet", "zk", "s")
-    assert (found.ready, found.ready_since) == (True, parse_timestamp("2026-01-01T00:00:00Z"))
-    assert (found.containers_ready, found.restarts) == (1, 2)
-    assert (found.mirror, found.disruption_target, found.ip) == (True, "EvictionByEvictionAPI", "10.0.0.1")
+    assert pod.owner == OwnerReference("StatefulSet", "zk", "s")
+    assert (pod.ready, pod.ready_since) == (True, parse_timestamp("2026-01-01T00:00:00Z"))
+    assert (pod.containers_ready, pod.restarts) == (1, 2)
+    assert (pod.mirror, pod.disruption_target, pod.ip) == (True, "EvictionByEvictionAPI", "10.0.0.1")
 
 
-def test_when_each_running_container_was_started() -> None:
-    started = {**running("zookeeper"), "state": {"running": {"startedAt": "2026-01-01T00:00:07Z"}}}
-    found = pod(status={"phase": "Running", "containerStatuses": [running("untold"), started, ended(0)]})
-    assert found.get_start_time("zookeeper") == parse_timestamp("2026-01-01T00:00:07Z")
-    assert found.get_start_time("untold") is found.get_start_time("e") is found.get_start_time("nobody") is None
+def test_start_time_is_known_only_for_running_containers() -> None:
+    started = {**make_running_status("zookeeper"), "state": {"running": {"startedAt": "2026-01-01T00:00:07Z"}}}
+    pod = make_pod(
+        status={
+            "phase": "Running",
+            "containerStatuses": [make_running_status("untold"), started, make_terminated_status(0)],
+        }
+    )
+    assert pod.get_start_time("zookeeper") == parse_timestamp("2026-01-01T00:00:07Z")
+    assert pod.get_start_time("untold") is pod.get_start_time("e") is pod.get_start_time("nobody") is None
 
 
-def requests(cpu: str, **more: Any) -> dict[str, Any]:
-    return {"name": "c", "resources": {"requests": {"cpu": cpu, "memory": "1Mi"}}, **more}
+def make_container(cpu: str, **fields: Any) -> dict[str, Any]:
+    return {"name": "c", "resources": {"requests": {"cpu": cpu, "memory": "1Mi"}}, **fields}
 
 
-def test_requests_as_the_scheduler_reserves_them() -> None:
-    sidecar = requests("100m", restartPolicy="Always")
-    spec = {"containers": [requests("200m"), requests("300m")], "initContainers": [sidecar, requests("700m")]}
-    assert pod(spec=spec).spec.cpu == 800  # the sidecar and the init container after it
-    assert pod(spec={**spec, "overhead": {"cpu": "50m"}}).spec.cpu == 850
-    assert pod(spec={**spec, "initContainers": [sidecar]}).spec.cpu == 600
-    assert pod(spec={**spec, "resources": {"requests": {"cpu": "2"}}}).spec.cpu == 2000
-    assert pod(spec=spec).spec.memory == 3 * 2**20
+def test_pod_requests_are_summed_like_scheduler() -> None:
+    sidecar = make_container("100m", restartPolicy="Always")
+    spec = {
+        "containers": [make_container("200m"), make_container("300m")],
+        "initContainers": [sidecar, make_container("700m")],
+    }
+    assert make_pod(spec=spec).spec.cpu == 800  # the sidecar plus the init container that follows it
+    assert make_pod(spec={**spec, "overhead": {"cpu": "50m"}}).spec.cpu == 850
+    assert make_pod(spec={**spec, "initContainers": [sidecar]}).spec.cpu == 600
+    assert make_pod(spec={**spec, "resources": {"requests": {"cpu": "2"}}}).spec.cpu == 2000
+    assert make_pod(spec=spec).spec.memory == 3 * 2**20
 
 
-def test_where_a_pod_can_run() -> None:
+def test_pod_affinity_spread_and_tolerations() -> None:
     terms: Any = [
         {"matchExpressions": [{"key": "zone", "operator": "In", "values": ["a"]}]},
         {},
         {"matchFields": [{"key": "metadata.name", "operator": "In", "values": ["node-1"]}]},
     ]
-    anti: Any = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "zk"}}}
+    anti_affinity_term: Any = {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "zk"}}}
     spread: Any = [
         {"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "ScheduleAnyway", "labelSelector": {}},
         {
@@ -172,9 +200,9 @@ def test_where_a_pod_can_run() -> None:
     required = "requiredDuringSchedulingIgnoredDuringExecution"
     affinity: Any = {
         "nodeAffinity": {required: {"nodeSelectorTerms": terms}},
-        "podAntiAffinity": {required: [anti, {"topologyKey": "zone", "namespaceSelector": EMPTY}]},
+        "podAntiAffinity": {required: [anti_affinity_term, {"topologyKey": "zone", "namespaceSelector": EMPTY}]},
     }
-    spec = pod(
+    spec = make_pod(
         metadata={"labels": {"rev": "7"}},
         spec={"affinity": affinity, "topologySpreadConstraints": spread, "tolerations": [{"key": "k", "value": "v"}]},
     ).spec
@@ -192,7 +220,7 @@ def test_where_a_pod_can_run() -> None:
     assert not spec.tolerations[0].tolerates(Taint("k", "NoSchedule", "w"))
 
 
-def test_what_a_pod_keeps_its_data_on() -> None:
+def test_pod_volumes_mounts_and_containers() -> None:
     volumes: Any = [
         {"name": "data", "persistentVolumeClaim": {"claimName": "data-p"}},
         {"name": "scratch", "ephemeral": {"volumeClaimTemplate": {}}},
@@ -211,23 +239,23 @@ def test_what_a_pod_keeps_its_data_on() -> None:
         "volumeMounts": [{"name": "data", "mountPath": "/data"}],
         "readinessProbe": probe,
     }
-    spec = pod(spec={"volumes": volumes, "containers": [container], "terminationGracePeriodSeconds": 0}).spec
+    spec = make_pod(spec={"volumes": volumes, "containers": [container], "terminationGracePeriodSeconds": 0}).spec
     assert spec.claims == ("data-p", "p-scratch")
     assert spec.empty_dirs == ("tmp",)
     assert spec.durable_volumes == ("data", "node")
     assert spec.mounts == (("data", "/data"),)
     assert spec.grace_period == 0
-    (only,) = spec.containers
-    assert (only.command, only.ports, only.env) == (("sh", "-c", "run"), (("client", 2181),), (("A", "1"),))
-    assert only.readiness == "sh -c zk ready 2181 every 5 s"
-    assert only.mounts == spec.get_mounts("c") == (("data", "/data"),)
+    (decoded,) = spec.containers
+    assert (decoded.command, decoded.ports, decoded.env) == (("sh", "-c", "run"), (("client", 2181),), (("A", "1"),))
+    assert decoded.readiness == "sh -c zk ready 2181 every 5 s"
+    assert decoded.mounts == spec.get_mounts("c") == (("data", "/data"),)
 
 
-def test_nodes_budgets_and_sets() -> None:
+def test_node_pdb_and_statefulset_fields() -> None:
     conditions = [{"type": "Ready", "status": "Unknown"}, {"type": "DiskPressure", "status": "True"}]
     status = {"allocatable": {"cpu": "4", "memory": "1Ki", "pods": "110"}, "conditions": conditions}
     body: Any = {"metadata": {"name": "n"}, "spec": {"taints": [{"key": "t", "effect": "NoExecute"}]}, "status": status}
-    node = decode.decode_node(decoded(body, structs.Node))
+    node = decode.decode_node(to_struct(body, structs.Node))
     assert (node.ready, node.pressures, node.cpu, node.memory, node.pod_limit) == (
         None,
         ("DiskPressure",),
@@ -240,7 +268,7 @@ def test_nodes_budgets_and_sets() -> None:
         "spec": {"maxUnavailable": 1, "selector": {"matchExpressions": [{"key": "a", "operator": "Exists"}]}},
         "status": {"observedGeneration": 1, "disruptedPods": {"zk-0": "2026-01-01T00:00:00Z"}},
     }
-    budget = decode.decode_budget(decoded(body, structs.PodDisruptionBudget))
+    budget = decode.decode_budget(to_struct(body, structs.PodDisruptionBudget))
     assert (budget.max_unavailable, budget.min_available, budget.is_current) == ("1", "", False)
     assert budget.selector == Selector((Requirement("a", "Exists"),))
     assert budget.disrupted_pods == {"zk-0": 1767225600.0}
@@ -254,41 +282,43 @@ def test_nodes_budgets_and_sets() -> None:
         },
         "status": {"replicas": 1, "readyReplicas": 1, "availableReplicas": 0},
     }
-    found = decode.decode_statefulset(decoded(body, structs.StatefulSet))
-    assert (found.replicas, found.partition, found.template_labels) == (1, 2, {"app": "zk"})
-    assert (found.min_ready_seconds, found.ready_replicas, found.available_replicas) == (30, 1, 0)
-    assert found.first_ordinal == 1
+    statefulset = decode.decode_statefulset(to_struct(body, structs.StatefulSet))
+    assert (statefulset.replicas, statefulset.partition, statefulset.template_labels) == (1, 2, {"app": "zk"})
+    assert (statefulset.min_ready_seconds, statefulset.ready_replicas, statefulset.available_replicas) == (30, 1, 0)
+    assert statefulset.first_ordinal == 1
 
 
-def test_a_volume_without_affinity_can_go_anywhere_and_one_of_an_empty_term_nowhere() -> None:
-    free = decode.decode_volume(decoded({"metadata": {}, "spec": {}}, structs.PersistentVolume))
+def test_volume_distinguishes_missing_affinity_from_empty_term() -> None:
+    unconstrained = decode.decode_volume(to_struct({"metadata": {}, "spec": {}}, structs.PersistentVolume))
     required: Any = {"nodeAffinity": {"required": {"nodeSelectorTerms": [EMPTY]}}}
-    nowhere = decode.decode_volume(decoded({"metadata": {}, "spec": required}, structs.PersistentVolume))
-    assert free.node_affinity is None
-    assert nowhere.node_affinity == ()
+    unsatisfiable = decode.decode_volume(to_struct({"metadata": {}, "spec": required}, structs.PersistentVolume))
+    assert unconstrained.node_affinity is None
+    assert unsatisfiable.node_affinity == ()
 
 
-def test_what_else_a_pod_takes_of_its_node() -> None:
+def test_other_resource_requests_and_host_ports() -> None:
     ports: Any = [{"containerPort": 2181, "hostPort": 2181}, {"containerPort": 8080}]
-    main = requests("1", ports=ports)
+    main = make_container("1", ports=ports)
     main["resources"]["requests"] |= {"ephemeral-storage": "1Gi", "hugepages-2Mi": "4Mi"}
-    sidecar = requests("1", restartPolicy="Always", ports=[{"hostPort": 53, "protocol": "UDP", "hostIP": "10.0.0.1"}])
-    passing = requests("1", ports=[{"hostPort": 99}])
-    passing["resources"]["requests"] |= {"ephemeral-storage": "3Gi"}
-    spec = pod(spec={"containers": [main], "initContainers": [sidecar, passing]}).spec
+    sidecar = make_container(
+        "1", restartPolicy="Always", ports=[{"hostPort": 53, "protocol": "UDP", "hostIP": "10.0.0.1"}]
+    )
+    init_container = make_container("1", ports=[{"hostPort": 99}])
+    init_container["resources"]["requests"] |= {"ephemeral-storage": "3Gi"}
+    spec = make_pod(spec={"containers": [main], "initContainers": [sidecar, init_container]}).spec
     assert spec.other_requests == (("ephemeral-storage", 3 * 2**30), ("hugepages-2Mi", 4 * 2**20))
     assert spec.host_ports == (HostPort(2181), HostPort(53, "UDP", "10.0.0.1"))
     body: Any = {"status": {"allocatable": {"cpu": "4", "pods": "110", "ephemeral-storage": "1Ki"}}}
-    assert decode.decode_node(decoded(body, structs.Node)).other_allocatable == {"ephemeral-storage": 1024}
+    assert decode.decode_node(to_struct(body, structs.Node)).other_allocatable == {"ephemeral-storage": 1024}
 
 
-def test_policies_of_a_spread_and_namespaces_of_a_term() -> None:
+def test_spread_policies_and_affinity_namespace_selector() -> None:
     hard = {"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}
     policies = {"minDomains": 3, "nodeAffinityPolicy": "Ignore", "nodeTaintsPolicy": "Honor"}
-    named = {"matchLabels": {"team": "a"}}
+    namespace_selector = {"matchLabels": {"team": "a"}}
     required = "requiredDuringSchedulingIgnoredDuringExecution"
-    affinity: Any = {"podAffinity": {required: [{"topologyKey": "zone", "namespaceSelector": named}]}}
-    spec = pod(spec={"topologySpreadConstraints": [hard, hard | policies], "affinity": affinity}).spec
+    affinity: Any = {"podAffinity": {required: [{"topologyKey": "zone", "namespaceSelector": namespace_selector}]}}
+    spec = make_pod(spec={"topologySpreadConstraints": [hard, hard | policies], "affinity": affinity}).spec
     assert spec.spread == (
         SpreadConstraint(1, "zone", None),
         SpreadConstraint(1, "zone", None, 3, honours_affinity=False, honours_taints=True),
@@ -305,21 +335,21 @@ def test_policies_of_a_spread_and_namespaces_of_a_term() -> None:
         ({"hostPath": {"path": "/d"}}, ""),
     ],
 )
-def test_who_attaches_a_volume(spec: Any, driver: str) -> None:
-    assert decode.decode_volume(decoded({"metadata": {}, "spec": spec}, structs.PersistentVolume)).driver == driver
+def test_volume_driver_covers_csi_and_in_tree_plugins(spec: Any, driver: str) -> None:
+    assert decode.decode_volume(to_struct({"metadata": {}, "spec": spec}, structs.PersistentVolume)).driver == driver
 
 
-def test_where_a_volume_is_and_whose() -> None:
-    old, region = "failure-domain.beta.kubernetes.io/zone", "topology.kubernetes.io/region"
+def test_volume_topology_claim_ref_and_attach_limits() -> None:
+    legacy_zone, region = "failure-domain.beta.kubernetes.io/zone", "topology.kubernetes.io/region"
     body: Any = {
-        "metadata": {"labels": {old: "a__b", region: "r__", "zone": "z"}},
+        "metadata": {"labels": {legacy_zone: "a__b", region: "r__", "zone": "z"}},
         "spec": {"claimRef": {"namespace": "zoo", "name": "data-zk-0"}},
     }
-    volume = decode.decode_volume(decoded(body, structs.PersistentVolume))
-    assert volume.topology == (Requirement(old, "In", ("a", "b")),), "a list with an empty zone says nothing"
+    volume = decode.decode_volume(to_struct(body, structs.PersistentVolume))
+    assert volume.topology == (Requirement(legacy_zone, "In", ("a", "b")),), "a list with an empty zone says nothing"
     assert volume.claim == ("zoo", "data-zk-0")
     drivers = [{"name": "x", "allocatable": {"count": 25}}, {"name": "y", "allocatable": None}, {"name": "z"}]
-    found = decode.decode_attach_limits(
-        decoded({"metadata": {"name": "n"}, "spec": {"drivers": drivers}}, structs.CsiNode)
+    limits = decode.decode_attach_limits(
+        to_struct({"metadata": {"name": "n"}, "spec": {"drivers": drivers}}, structs.CsiNode)
     )
-    assert found == AttachLimits("n", {"x": 25})
+    assert limits == AttachLimits("n", {"x": 25})

@@ -1,4 +1,4 @@
-"""Decoders, made by many threads at once."""
+"""Tests that msgspec decoders can be created from many threads at once."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pathlib import Path
 
 import zktui.clients.kube
 
-SIDE_BY_SIDE = """
+CONCURRENT_DECODE_SCRIPT = """
 import sys, threading
 from zktui.clients.kube.codec import structs
 
@@ -32,14 +32,19 @@ print(len(read))
 """
 
 
-def test_threads_that_list_different_kinds_at_once() -> None:
-    """A process each: what msgspec knows of a struct it learns once. Without the lock two of three end by SIGSEGV."""
+def test_concurrent_decoder_creation_does_not_crash() -> None:
+    """Each attempt needs a new process, because msgspec analyzes a struct only once.
+
+    Without the lock, two out of three attempts end with SIGSEGV.
+    """
     for _ in range(6):
-        done = subprocess.run([sys.executable, "-c", SIDE_BY_SIDE], capture_output=True, text=True, check=False)
-        assert (done.returncode, done.stdout) == (0, "10\n"), done
+        result = subprocess.run(
+            [sys.executable, "-c", CONCURRENT_DECODE_SCRIPT], capture_output=True, text=True, check=False
+        )
+        assert (result.returncode, result.stdout) == (0, "10\n"), result
 
 
-def test_decoders_come_from_one_place() -> None:
+def test_only_structs_module_creates_decoders() -> None:
     folder = Path(zktui.clients.kube.__file__).parent
-    making = [path.name for path in folder.rglob("*.py") if re.search(r"json\.(Decoder|decode)\(", path.read_text())]
-    assert making == ["structs.py"]
+    modules = [path.name for path in folder.rglob("*.py") if re.search(r"json\.(Decoder|decode)\(", path.read_text())]
+    assert modules == ["structs.py"]

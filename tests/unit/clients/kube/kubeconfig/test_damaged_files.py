@@ -1,4 +1,4 @@
-"""A kubeconfig, however damaged, is read or refused, and a refusal quotes no secret."""
+"""Fuzz tests: a damaged kubeconfig is either loaded or rejected, and no error quotes a secret."""
 
 import random
 
@@ -24,7 +24,7 @@ users:
     as-groups: [ a , b ]
     as-user-extra: { a: [ b ] }
 """
-PIECES = (
+YAML_FRAGMENTS = (
     *(
         "&a",
         "*a",
@@ -49,27 +49,29 @@ PIECES = (
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_a_kubeconfig_is_read_or_refused(seed, tmp_path):
+def test_mutated_kubeconfig_is_loaded_or_rejected_without_leak(seed, tmp_path):
     rng, file = random.Random(seed), tmp_path / "config"
-    servers, refusals = [], []
+    servers, errors = [], []
     for _ in range(400):
-        words = CONFIG.split(" ")
+        tokens = CONFIG.split(" ")
         for _ in range(rng.randint(1, 2)):
-            at = rng.randrange(len(words))
-            words[at : at + rng.randint(0, 1)] = [rng.choice(PIECES)]
-        file.write_text(" ".join(words), encoding="utf-8")
+            index = rng.randrange(len(tokens))
+            tokens[index : index + rng.randint(0, 1)] = [rng.choice(YAML_FRAGMENTS)]
+        file.write_text(" ".join(tokens), encoding="utf-8")
         try:
             servers.append(load_context(str(file), None, None).context.server)
         except UsageError as error:
-            refusals.append(str(error))
+            errors.append(str(error))
     assert "https://127.0.0.1:1" in servers
-    assert refusals
-    assert [text for text in refusals if "PLANTED" in text] == []
+    assert errors
+    assert [text for text in errors if "PLANTED" in text] == []
 
 
-def test_a_certificate_is_found_beside_one_that_is_cut_anywhere():
-    whole, other = (KeyPair.create_self_signed("127.0.0.1").certificate.encode() for _ in range(2))
-    for at in range(1, len(other) - 1):
+def test_certificate_is_extracted_next_to_truncated_one():
+    intact, other = (KeyPair.create_self_signed("127.0.0.1").certificate.encode() for _ in range(2))
+    for index in range(1, len(other) - 1):
         assert (
-            pem.extract_certificates(other[:at] + b"\n" + whole + other[at:]) == pem.extract_certificates(whole) != []
+            pem.extract_certificates(other[:index] + b"\n" + intact + other[index:])
+            == pem.extract_certificates(intact)
+            != []
         )

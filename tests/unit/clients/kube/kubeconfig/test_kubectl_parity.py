@@ -1,4 +1,8 @@
-"""If `kubectl get nodes` works, zktui works, as the same user; what kubectl refuses is refused, and no secret told."""
+"""Tests that zktui treats a kubeconfig as kubectl does.
+
+If `kubectl get nodes` works, zktui works as the same user. If kubectl rejects the file, zktui rejects it too. No output
+contains a secret.
+"""
 
 from __future__ import annotations
 
@@ -20,116 +24,125 @@ import pytest
 from aiohttp import web
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import ANY, ApiServer, always
-from tests.unit.clients.kube.kubeconfigs import FILES, SERVERS, Case
-from tests.unit.clients.kube.logins import LOGINS, PLUGINS
+from tests.unit.clients.kube.apiserver import ANY_PATH, FakeApiServer, respond_with
+from tests.unit.clients.kube.kubeconfigs import FILE_CASES, SERVER_CASES, KubeconfigCase
+from tests.unit.clients.kube.logins import LOGIN_CASES, PLUGIN_CASES
 from zktui.cli.main import main
 from zktui.demo.certificates import CertificateAuthority, KeyPair
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_USAGE
 
-# Threads of a command that has ended may tell of unverified connections a moment later.
+# Threads of a finished command may still warn about unverified connections.
 pytestmark = pytest.mark.filterwarnings("ignore::urllib3.exceptions.InsecureRequestWarning")
 KUBECTL = shutil.which("kubectl")
-CASES: dict[str, Case] = {
+CASES: dict[str, KubeconfigCase] = {
     f"{group}: {name}": case
-    for group, cases in (("file", FILES), ("server", SERVERS), ("login", LOGINS), ("plugin", PLUGINS))
+    for group, cases in (
+        ("file", FILE_CASES),
+        ("server", SERVER_CASES),
+        ("login", LOGIN_CASES),
+        ("plugin", PLUGIN_CASES),
+    )
     for name, case in cases.items()
 }
 
 
-def encoded(text: str) -> str:
+def to_base64(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
 
-class Ground:
-    """API servers with and without TLS, and what is written for a case to lead there."""
+class ParityHarness:
+    """Fake API servers with and without TLS, and the files that point a case at them."""
 
     def __init__(self) -> None:
-        own, other = KeyPair.create_self_signed("127.0.0.1"), KeyPair.create_self_signed("other")
+        server_key_pair, other = KeyPair.create_self_signed("127.0.0.1"), KeyPair.create_self_signed("other")
         alice = CertificateAuthority().issue(["alice"])
-        self.secure, self.plain = ApiServer(own), ApiServer()
+        self.tls_server, self.plain_server = FakeApiServer(server_key_pair), FakeApiServer()
         root = CertificateAuthority()
         leaf = root.issue(["127.0.0.1"])
-        self.issued = ApiServer(leaf)
-        assert self.secure.tls is not None
-        self.secure.tls.verify_mode = ssl.CERT_OPTIONAL
-        # It trusts alice's certificate itself: OpenSSL takes that authority for one of servers alone.
-        self.secure.tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
-        self.secure.tls.load_verify_locations(cadata=alice.certificate)
-        self.asked: list[str] = []
-        self.dead = socket.socket()
-        self.dead.bind(("127.0.0.1", 0))  # and does not listen: every connection is refused
-        claims = encoded(json.dumps({"exp": int(time.time()) + 86_400, "sub": "PLANTED"})).rstrip("=")
+        self.ca_signed_server = FakeApiServer(leaf)
+        assert self.tls_server.tls is not None
+        self.tls_server.tls.verify_mode = ssl.CERT_OPTIONAL
+        # Trust alice's certificate directly, because OpenSSL accepts her CA only for server certificates.
+        self.tls_server.tls.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+        self.tls_server.tls.load_verify_locations(cadata=alice.certificate)
+        self.identities: list[str] = []
+        self.closed_port = socket.socket()
+        self.closed_port.bind(("127.0.0.1", 0))  # not listening, so every connection is refused
+        claims = to_base64(json.dumps({"exp": int(time.time()) + 86_400, "sub": "PLANTED"})).rstrip("=")
         token = f"e30.{claims}.PLANTED"
-        for server in (self.secure, self.plain, self.issued):
+        for server in (self.tls_server, self.plain_server, self.ca_signed_server):
             server.start()
-            server.on("GET", "/version", self._version)
-            server.on("GET", "//version", self._version)
-            server.on("GET", ANY, self._gateway)
-        self.secure.on(
-            "GET", "/.well-known/openid-configuration", always({"token_endpoint": f"{self.secure.url}/token"})
+            server.on("GET", "/version", self._serve_version)
+            server.on("GET", "//version", self._serve_version)
+            server.on("GET", ANY_PATH, self._echo_headers)
+        self.tls_server.on(
+            "GET", "/.well-known/openid-configuration", respond_with({"token_endpoint": f"{self.tls_server.url}/token"})
         )
-        self.secure.on("POST", "/token", always({"id_token": token, "access_token": "PLANTED", "token_type": "Bearer"}))
-        self.values = {
-            "SERVER": self.secure.url,
-            "CAPITALS": self.secure.url.replace("https", "HTTPS"),
-            "LOGIN": self.secure.url.replace("//", "//me:PLANTED-url@"),
-            "PLAIN": self.plain.url,
-            "HOST": self.plain.url.removeprefix("http://"),
-            "DEAD": f"127.0.0.1:{self.dead.getsockname()[1]}",
-            "CA": own.to_base64(),
-            "PEM": own.certificate,
-            "SPACED": own.certificate.replace("\n", "\n\n"),
-            "ISSUED": self.issued.url,
+        self.tls_server.on(
+            "POST", "/token", respond_with({"id_token": token, "access_token": "PLANTED", "token_type": "Bearer"})
+        )
+        self.placeholders = {
+            "SERVER": self.tls_server.url,
+            "CAPITALS": self.tls_server.url.replace("https", "HTTPS"),
+            "LOGIN": self.tls_server.url.replace("//", "//me:PLANTED-url@"),
+            "PLAIN": self.plain_server.url,
+            "HOST": self.plain_server.url.removeprefix("http://"),
+            "DEAD": f"127.0.0.1:{self.closed_port.getsockname()[1]}",
+            "CA": server_key_pair.to_base64(),
+            "PEM": server_key_pair.certificate,
+            "SPACED": server_key_pair.certificate.replace("\n", "\n\n"),
+            "ISSUED": self.ca_signed_server.url,
             "LEAF": leaf.to_base64(),
             "SIBLING": root.issue(["127.0.0.1"]).to_base64(),
             "ALICE": alice.certificate,
             "CERT": alice.to_base64(),
-            "KEY": encoded(alice.key),
-            "OTHER": encoded(other.key),
+            "KEY": to_base64(alice.key),
+            "OTHER": to_base64(other.key),
             "PEMCERT": json.dumps(alice.certificate)[1:-1],
             "PEMKEY": json.dumps(alice.key)[1:-1],
             "JWT": token,
         }
         self.files = {
-            "ca.pem": own.certificate,
+            "ca.pem": server_key_pair.certificate,
             "cert.pem": alice.certificate,
             "key.pem": alice.key,
             "token": "PLANTED-in-a-file\n",
         }
         logins = [
-            case.works.split(",")[0].partition(" ")[2] for case in CASES.values() if case.works.startswith("Basic")
+            case.identity.split(",")[0].partition(" ")[2]
+            for case in CASES.values()
+            if case.identity.startswith("Basic")
         ]
-        self.secrets = ["PLANTED", *logins, *alice.key.splitlines()[1:-1], encoded(alice.key)]
+        self.secrets = ["PLANTED", *logins, *alice.key.splitlines()[1:-1], to_base64(alice.key)]
 
     def stop(self) -> None:
-        self.dead.close()
-        self.secure.stop()
-        self.plain.stop()
-        self.issued.stop()
+        self.closed_port.close()
+        self.tls_server.stop()
+        self.plain_server.stop()
+        self.ca_signed_server.stop()
 
-    async def _version(self, request: web.Request) -> web.StreamResponse:
+    async def _serve_version(self, request: web.Request) -> web.StreamResponse:
         assert request.transport is not None
         certificate = request.transport.get_extra_info("peercert")
-        found = [value for name, value in request.headers.items() if name == "Authorization"]
+        parts = [value for name, value in request.headers.items() if name == "Authorization"]
         if certificate:
-            found.append(f"certificate of {certificate['subjectAltName'][0][1]}")
-        seen = [
+            parts.append(f"certificate of {certificate['subjectAltName'][0][1]}")
+        impersonation = [
             (name.title(), value) for name, value in request.headers.items() if name.lower().startswith("impersonate")
         ]
-        found += [f"{name}: {value}" for name, value in sorted(seen)]
-        self.asked.append(", ".join(found) or "nobody")
+        parts += [f"{name}: {value}" for name, value in sorted(impersonation)]
+        self.identities.append(", ".join(parts) or "nobody")
         return web.json_response({"gitVersion": "v1.33.1", "major": "1", "minor": "33"})
 
-    async def _gateway(self, request: web.Request) -> web.StreamResponse:
-        """Such gateways are about."""
+    async def _echo_headers(self, request: web.Request) -> web.StreamResponse:
+        """Respond like a gateway whose error page repeats the request headers. Such gateways exist."""
         return web.Response(status=403, text=f"the gateway saw {dict(request.headers)}")
 
-    def filled(self, text: str) -> str:
-        return Template(text).safe_substitute(self.values)
+    def substitute(self, text: str) -> str:
+        return Template(text).safe_substitute(self.placeholders)
 
-    def write(self, case: Case, folder: Path) -> None:
-        config = self.filled(
+    def write_files(self, case: KubeconfigCase, folder: Path) -> None:
+        config = self.substitute(
             "apiVersion: v1\nkind: Config\ncurrent-context: here\n"
             f"clusters: [{{name: c, cluster: {case.cluster}}}]\n"
             f"users: [{{name: u, user: {case.user}}}]\n"
@@ -138,72 +151,75 @@ class Ground:
         for name, text in {**self.files, **case.files}.items():
             file = folder / name
             file.parent.mkdir(exist_ok=True)
-            file.write_text(config if text == "$CONFIG" else self.filled(text))
+            file.write_text(config if text == "$CONFIG" else self.substitute(text))
             file.chmod(0o700)
-        changed = case.change(config)
-        (folder / "config").write_bytes(changed if isinstance(changed, bytes) else changed.encode())
+        content = case.transform(config)
+        (folder / "config").write_bytes(content if isinstance(content, bytes) else content.encode())
 
 
 @pytest.fixture(scope="module")
-def ground() -> Iterator[Ground]:
-    made = Ground()
-    yield made
-    made.stop()
+def harness() -> Iterator[ParityHarness]:
+    instance = ParityHarness()
+    yield instance
+    instance.stop()
 
 
-def wanted(case: Case, ground: Ground) -> str:
-    """As the server reads it: aiohttp takes headers for UTF-8."""
-    return re.sub(r"(?<=-)\S+?(?=: )", lambda name: name[0].title(), ground.filled(case.works))
+def get_expected_identity(case: KubeconfigCase, ground: ParityHarness) -> str:
+    """Return the case's identity as the server records it. aiohttp decodes headers as UTF-8."""
+    return re.sub(r"(?<=-)\S+?(?=: )", lambda name: name[0].title(), ground.substitute(case.identity))
 
 
-def flags(case: Case) -> list[str]:
-    given = {"--kubeconfig": case.flag, "--context": case.context}
-    return [f"{flag}={value}" for flag, value in given.items() if value]
+def build_flags(case: KubeconfigCase) -> list[str]:
+    options = {"--kubeconfig": case.kubeconfig_flag, "--context": case.context}
+    return [f"{flag}={value}" for flag, value in options.items() if value]
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_zktui(
-    name: str, ground: Ground, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capfd: pytest.CaptureFixture[str]
+def test_zktui_matches_table(
+    name: str,
+    harness: ParityHarness,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capfd: pytest.CaptureFixture[str],
 ) -> None:
     case = CASES[name]
-    ground.write(case, tmp_path)
+    harness.write_files(case, tmp_path)
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("KUBECONFIG", case.kubeconfig)
+    monkeypatch.setenv("KUBECONFIG", case.kubeconfig_env)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
-    ground.asked.clear()
-    code = main(["status", *flags(case)])
-    told = "".join(capfd.readouterr())
-    if case.zktui:
-        assert re.search(case.zktui, told), told
-        assert ground.asked == []
-        assert code in {EXIT_FAILED, EXIT_USAGE, EXIT_FORBIDDEN}
+    harness.identities.clear()
+    exit_code = main(["status", *build_flags(case)])
+    output = "".join(capfd.readouterr())
+    if case.zktui_error:
+        assert re.search(case.zktui_error, output), output
+        assert harness.identities == []
+        assert exit_code in {EXIT_FAILED, EXIT_USAGE, EXIT_FORBIDDEN}
     else:
-        assert "the gateway saw" in told
-        assert ground.asked == [wanted(case, ground)]
-    assert "fault of zktui's own" not in told
-    told += "".join(file.read_text() for file in (tmp_path / "state").rglob("*") if file.is_file())
-    assert [secret for secret in ground.secrets if secret in told] == []
+        assert "the gateway saw" in output
+        assert harness.identities == [get_expected_identity(case, harness)]
+    assert "fault of zktui's own" not in output
+    output += "".join(file.read_text() for file in (tmp_path / "state").rglob("*") if file.is_file())
+    assert [secret for secret in harness.secrets if secret in output] == []
 
 
 @pytest.mark.skipif(KUBECTL is None, reason="needs kubectl")
 @pytest.mark.parametrize("name", CASES)
 @pytest.mark.slow
-def test_kubectl(name: str, ground: Ground, tmp_path: Path) -> None:
-    """What the table says of kubectl is so."""
+def test_kubectl_matches_table(name: str, harness: ParityHarness, tmp_path: Path) -> None:
     case = CASES[name]
-    ground.write(case, tmp_path)
-    ground.asked.clear()
+    harness.write_files(case, tmp_path)
+    harness.identities.clear()
     assert KUBECTL is not None
-    # Where a file names no server, kubectl goes to this one.
+    # kubectl falls back to KUBERNETES_MASTER if the kubeconfig names no server.
     environment: dict[str, Any] = {
         "PATH": os.environ["PATH"],
         "HOME": str(tmp_path),
-        "KUBECONFIG": case.kubeconfig,
-        "KUBERNETES_MASTER": ground.plain.url,
+        "KUBECONFIG": case.kubeconfig_env,
+        "KUBERNETES_MASTER": harness.plain_server.url,
     }
-    done = subprocess.run(
-        [KUBECTL, *flags(case), "get", "--raw", "/version"],
+    result = subprocess.run(
+        [KUBECTL, *build_flags(case), "get", "--raw", "/version"],
         env=environment,
         cwd=tmp_path,
         stdin=subprocess.DEVNULL,
@@ -212,9 +228,9 @@ def test_kubectl(name: str, ground: Ground, tmp_path: Path) -> None:
         timeout=DEADLINE,
         check=False,
     )
-    if case.works:
-        assert done.returncode == 0, done.stderr
-        assert ground.asked[-1] == wanted(case, ground)
+    if case.identity:
+        assert result.returncode == 0, result.stderr
+        assert harness.identities[-1] == get_expected_identity(case, harness)
     else:
-        assert done.returncode != 0
-        assert case.kubectl in done.stderr
+        assert result.returncode != 0
+        assert case.kubectl_error in result.stderr

@@ -14,7 +14,7 @@ import time
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.streaming.test_portforward import KEY
+from tests.unit.clients.kube.streaming.test_portforward import POD_KEY
 from zktui.clients.kube.connect import connect
 from zktui.clients.kube.streaming.websocket import compute_accept
 from zktui.core.interfaces import DialError
@@ -24,7 +24,7 @@ PORT_ANNOUNCEMENTS = b"\x82\x03\x00\x85\x08" + b"\x82\x03\x01\x85\x08"
 
 
 @pytest.fixture
-def dialer_for(tmp_path):
+def make_dialer(tmp_path):
     """Start a server that calls `script(sock)` for each connection, and return a dialer for it."""
 
     def serve(listener, script):
@@ -60,19 +60,19 @@ def dialer_for(tmp_path):
 def read_request(sock):
     request = b""
     while not request.endswith(b"\r\n\r\n"):
-        if not (more := sock.recv(65536)):
+        if not (chunk := sock.recv(65536)):
             raise ConnectionResetError
-        request += more
+        request += chunk
     return request.decode()
 
 
-def switching_protocols(request, connection="Upgrade"):
+def make_upgrade_response(request, connection="Upgrade"):
     accept = compute_accept(re.search(r"Sec-WebSocket-Key: (\S+)", request)[1])
     return f"HTTP/1.1 101 OK\r\nConnection: {connection}\r\nSec-WebSocket-Accept: {accept}\r\n\r\n".encode()
 
 
 @pytest.mark.parametrize(
-    "start",
+    "prefix",
     [
         b"HTTP/1.1 404 ",
         b"HTTP/1.1 404 No\r\nServer: ",
@@ -81,13 +81,13 @@ def switching_protocols(request, connection="Upgrade"):
     ],
     ids=["status line", "header", "body", "chunk size"],
 )
-def test_a_response_that_arrives_byte_by_byte_does_not_extend_the_timeout(dialer_for, start):
+def test_slow_drip_response_does_not_extend_timeout(make_dialer, prefix):
     """Each byte arrives well within the timeout, so a timeout for each read would never expire."""
     client_waited = threading.Event()
 
     def drip(sock):
         read_request(sock)
-        sock.sendall(start)
+        sock.sendall(prefix)
         end = time.monotonic() + DEADLINE
         while time.monotonic() < end:
             sock.sendall(b"x")
@@ -95,47 +95,47 @@ def test_a_response_that_arrives_byte_by_byte_does_not_extend_the_timeout(dialer
         client_waited.set()
 
     with pytest.raises(DialError, match="did not answer in time"):
-        dialer_for(drip).dial(KEY, 2181, 0.3)
+        make_dialer(drip).dial(POD_KEY, 2181, 0.3)
     assert not client_waited.is_set()
 
 
 @pytest.mark.parametrize("tls", [False, True], ids=["plain", "tls"])
 @pytest.mark.parametrize("connection", ["Upgrade", "Upgrade, close"])
 @pytest.mark.parametrize("size", [5, 60_000])
-def test_data_that_arrives_with_the_headers_is_kept(dialer_for, tls, connection, size):
+def test_data_received_with_headers_is_kept(make_dialer, tls, connection, size):
     certificate = KeyPair.create_self_signed("127.0.0.1") if tls else None
-    early = random.Random(size).randbytes(size)
+    early_data = random.Random(size).randbytes(size)
 
-    def accept(plain):
-        with certificate.create_server_context().wrap_socket(plain, server_side=True) if tls else plain as sock:
-            message = b"\x82\x7e" + (size + 1).to_bytes(2, "big") + b"\x00" + early
-            sock.sendall(switching_protocols(read_request(sock), connection) + PORT_ANNOUNCEMENTS + message)
+    def accept(raw_sock):
+        with certificate.create_server_context().wrap_socket(raw_sock, server_side=True) if tls else raw_sock as sock:
+            message = b"\x82\x7e" + (size + 1).to_bytes(2, "big") + b"\x00" + early_data
+            sock.sendall(make_upgrade_response(read_request(sock), connection) + PORT_ANNOUNCEMENTS + message)
             sock.recv(100)
             sock.sendall(b"\x82\x05\x00imok")
             while sock.recv(100):
                 pass
 
-    with dialer_for(accept, certificate).dial(KEY, 2181, DEADLINE) as sock, sock.makefile("rb") as reader:
+    with make_dialer(accept, certificate).dial(POD_KEY, 2181, DEADLINE) as sock, sock.makefile("rb") as reader:
         sock.settimeout(DEADLINE)
-        assert reader.read(size) == early
+        assert reader.read(size) == early_data
         sock.sendall(b"ruok")
         assert reader.read(4) == b"imok"
 
 
-def test_a_refused_connection_is_not_reused(dialer_for):
-    after_refusal = []
+def test_connection_is_not_reused_after_rejected_upgrade(make_dialer):
+    after_rejection = []
 
-    def refuse(sock):
+    def reject(sock):
         read_request(sock)
         sock.sendall(b"HTTP/1.1 400 No\r\nContent-Length: 2\r\n\r\nno")
-        after_refusal.append(sock.recv(100))
+        after_rejection.append(sock.recv(100))
 
     with pytest.raises(DialError, match="refuses WebSocket and SPDY: no"):
-        dialer_for(refuse).dial(KEY, 2181, DEADLINE)
-    assert after_refusal[:2] == [b"", b""]
+        make_dialer(reject).dial(POD_KEY, 2181, DEADLINE)
+    assert after_rejection[:2] == [b"", b""]
 
 
-def test_a_reset_during_the_tls_handshake_is_not_a_refusal_of_the_protocol(dialer_for):
+def test_reset_during_tls_handshake_does_not_trigger_protocol_fallback(make_dialer):
     """A load balancer does this while the API server behind it is down."""
     connections = []
 
@@ -144,11 +144,11 @@ def test_a_reset_during_the_tls_handshake_is_not_a_refusal_of_the_protocol(diale
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
     with pytest.raises(DialError, match="was cut"):
-        dialer_for(reset, KeyPair.create_self_signed("127.0.0.1")).dial(KEY, 2181, DEADLINE)
+        make_dialer(reset, KeyPair.create_self_signed("127.0.0.1")).dial(POD_KEY, 2181, DEADLINE)
     assert len(connections) == 1
 
 
-def test_any_malformed_response_is_a_dial_error(dialer_for):
+def test_malformed_response_raises_dial_error(make_dialer):
     rng = random.Random(28)
     starts = [b"", b"SSH-2.0\r\n", b"HTTP/9 200\r\n", *(b"HTTP/1.1 %d X\r\n" % code for code in (100, 101, 302, 404))]
     headers = [b"Transfer-Encoding: chunked", b"Content-Length: -1", b"Content-Length: 1, 2", b"Content-Length: 9"]
@@ -160,9 +160,9 @@ def test_any_malformed_response_is_a_dial_error(dialer_for):
         lines = [rng.choice(starts), *(header + b"\r\n" for header in rng.sample(headers, rng.randrange(3))), b"\r\n"]
         sock.sendall(b"".join([*lines, *rng.choices(body, k=rng.randrange(8))]))
 
-    dialer = dialer_for(garble)
+    dialer = make_dialer(garble)
     for _ in range(500):
         with pytest.raises(DialError) as error:
-            dialer.dial(KEY, 2181, DEADLINE)
+            dialer.dial(POD_KEY, 2181, DEADLINE)
         assert "in time" not in str(error.value)
         assert str(error.value).isprintable()

@@ -11,22 +11,21 @@ import pytest
 from aiohttp import web
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import ANY, always, streaming
-from tests.unit.clients.kube.conftest import SECURE
-from tests.unit.clients.kube.streaming.test_pod_exec import PATH as EXEC
-from tests.unit.clients.kube.streaming.test_portforward import KEY
-from tests.unit.clients.kube.streaming.test_portforward import PATH as PORT_FORWARD
-from tests.unit.clients.kube.streaming.test_upgrade import pod_of
+from tests.unit.clients.kube.apiserver import ANY_PATH, respond_with, stream_chunks
+from tests.unit.clients.kube.conftest import WITH_TLS
+from tests.unit.clients.kube.streaming.test_pod_exec import EXEC_PATH
+from tests.unit.clients.kube.streaming.test_portforward import POD_KEY, PORT_FORWARD_PATH
+from tests.unit.clients.kube.streaming.test_upgrade import make_pod_handler
 from zktui.clients.kube.connect import connect
 from zktui.clients.kube.rest import official_client
 from zktui.core.interfaces import Rejection, Success
 from zktui.demo.apiserver.pod_exec import serve_exec
 from zktui.demo.apiserver.portforward import serve_portforward
 
-WHOLE_CLIENT = {"kubernetes.config", "kubernetes.dynamic", "pydantic", "requests"}
+FULL_CLIENT_MODULES = {"kubernetes.config", "kubernetes.dynamic", "pydantic", "requests"}
 """Some of the modules that the package's `__init__` imports."""
 
-SEND_A_REQUEST = """
+REQUEST_SCRIPT = """
 import sys
 from zktui.clients.kube.connect import connect
 connection = connect(sys.argv[1])
@@ -54,20 +53,20 @@ sys.meta_path.insert(0, RequirePackageInit)
 
 @pytest.mark.parametrize(
     ("prelude", "loaded"),
-    [("", set()), (REQUIRE_PACKAGE_INIT, WHOLE_CLIENT), ("import kubernetes", WHOLE_CLIENT)],
+    [("", set()), (REQUIRE_PACKAGE_INIT, FULL_CLIENT_MODULES), ("import kubernetes", FULL_CLIENT_MODULES)],
     ids=["submodules only", "fallback", "already imported"],
 )
-def test_the_client_works_however_it_was_imported(server, tmp_path, prelude, loaded):
-    command = [sys.executable, "-c", prelude + SEND_A_REQUEST, server.kubeconfig(tmp_path)]
+def test_client_works_with_every_import_method(server, tmp_path, prelude, loaded):
+    command = [sys.executable, "-c", prelude + REQUEST_SCRIPT, server.write_kubeconfig(tmp_path)]
     result = subprocess.run(command, capture_output=True, text=True, check=False, timeout=DEADLINE)
     assert (result.returncode, result.stderr) == (0, "")
     version, *modules = result.stdout.split()
     assert version == "v1.37.2"
-    assert WHOLE_CLIENT & set(modules) == loaded
+    assert FULL_CLIENT_MODULES & set(modules) == loaded
 
 
-@SECURE
-async def test_every_kind_of_request_goes_through_the_official_client(server, tmp_path, monkeypatch):
+@WITH_TLS
+async def test_all_request_types_use_official_client(server, tmp_path, monkeypatch):
     sent, request = [], official_client.RESTClientObject.request
 
     def record(self, method, url, *args, **kwargs):
@@ -75,49 +74,55 @@ async def test_every_kind_of_request_goes_through_the_official_client(server, tm
         return request(self, method, url, *args, **kwargs)
 
     monkeypatch.setattr(official_client.RESTClientObject, "request", record)
-    server.on("PATCH", "/change", always({}))
-    server.on("GET", "/stream", streaming(b"line\n", then="end"))
-    server.on("GET", EXEC, pod_of(serve_exec))
-    server.on("GET", PORT_FORWARD, pod_of(serve_portforward))
+    server.on("PATCH", "/change", respond_with({}))
+    server.on("GET", "/stream", stream_chunks(b"line\n", then="end"))
+    server.on("GET", EXEC_PATH, make_pod_handler(serve_exec))
+    server.on("GET", PORT_FORWARD_PATH, make_pod_handler(serve_portforward))
     user = "{token: secret, as: ann, as-groups: [dev, ops]}"
-    with contextlib.closing(connect(server.kubeconfig(tmp_path, user))) as connection:
+    with contextlib.closing(connect(server.write_kubeconfig(tmp_path, user))) as connection:
         connection.prepare()
         connection._transport.write("PATCH", "/change", {}, bytes)
         connection._transport.open_stream("/stream", {}, DEADLINE).release()
-        assert isinstance(await connection.executor.run(KEY, "zookeeper", ["both"]), Success)
-        connection.dialer.dial(KEY, server.port, DEADLINE).close()
+        assert isinstance(await connection.executor.run(POD_KEY, "zookeeper", ["both"]), Success)
+        connection.dialer.dial(POD_KEY, server.port, DEADLINE).close()
 
-    expected = [("GET", "/version"), ("PATCH", "/change"), ("GET", "/stream"), ("GET", EXEC), ("GET", PORT_FORWARD)]
-    assert sent == [(seen.method, seen.path) for seen in server.seen] == expected
-    for seen in server.seen:
-        assert (seen.headers["Authorization"], seen.headers["Impersonate-User"]) == ("Bearer secret", "ann")
-        assert seen.headers.getall("Impersonate-Group") == ["dev", "ops"]
+    expected = [
+        ("GET", "/version"),
+        ("PATCH", "/change"),
+        ("GET", "/stream"),
+        ("GET", EXEC_PATH),
+        ("GET", PORT_FORWARD_PATH),
+    ]
+    assert sent == [(received.method, received.path) for received in server.received] == expected
+    for received in server.received:
+        assert (received.headers["Authorization"], received.headers["Impersonate-User"]) == ("Bearer secret", "ann")
+        assert received.headers.getall("Impersonate-Group") == ["dev", "ops"]
 
 
-def test_a_json_patch_given_as_a_tuple_keeps_its_content_type(server, open_to):
-    server.on("PATCH", "/change", always({}))
+def test_json_patch_as_tuple_keeps_content_type(server, make_connection):
+    server.on("PATCH", "/change", respond_with({}))
     operation = {"op": "test", "path": "/a", "value": 1}
-    open_to()._transport.write("PATCH", "/change", (operation,), bytes, official_client.JSON_PATCH)
-    assert (server.seen[-1].content_type, server.bodies[-1]) == (official_client.JSON_PATCH, [operation])
+    make_connection()._transport.write("PATCH", "/change", (operation,), bytes, official_client.JSON_PATCH)
+    assert (server.received[-1].content_type, server.bodies[-1]) == (official_client.JSON_PATCH, [operation])
 
 
 @pytest.mark.parametrize("status", [303, 307])
 @pytest.mark.parametrize("location", ["/login", "http://[", "http://127.0.0.1:99999/"])
-def test_a_redirected_change_is_refused_and_sent_once(server, open_to, status, location):
+def test_redirected_write_is_rejected_and_sent_once(server, make_connection, status, location):
     async def redirect(_):
         return web.Response(status=status, headers={"Location": location})
 
-    server.on("POST", ANY, redirect)
-    reply = open_to()._transport.write("POST", "/change", {}, bytes)
+    server.on("POST", ANY_PATH, redirect)
+    reply = make_connection()._transport.write("POST", "/change", {}, bytes)
     assert isinstance(reply, Rejection)
-    assert (reply.code, len(server.seen)) == (status, 1)
+    assert (reply.code, len(server.received)) == (status, 1)
 
 
-@SECURE
-def test_a_tls_failure_keeps_its_cause(server, open_to):
+@WITH_TLS
+def test_tls_failure_keeps_its_cause(server, make_connection):
     server.certificate = type(server.certificate).create_self_signed(
         "127.0.0.1"
     )  # the kubeconfig trusts a different CA
-    reply = open_to()._transport.write("POST", "/change", {}, bytes)
+    reply = make_connection()._transport.write("POST", "/change", {}, bytes)
     assert "shows a certificate that can't be trusted" in reply.error
     assert not reply.sent

@@ -1,4 +1,4 @@
-"""A server that has too much to do: questions are put again as client-go does, and an eviction never is."""
+"""Tests that throttled and interrupted requests are retried as in client-go."""
 
 from __future__ import annotations
 
@@ -10,45 +10,74 @@ from collections.abc import Awaitable, Callable
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import ApiServer, Handler, always, cut, in_turn, node, page, refusal, streaming
+from tests.unit.clients.kube.apiserver import (
+    FakeApiServer,
+    Handler,
+    in_sequence,
+    make_error_response,
+    make_node,
+    make_page,
+    reset_connection,
+    respond_with,
+    stream_chunks,
+)
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.rest.transport import MAX_RETRIES
 from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
 from zktui.util.errors import ConnectionFailedError
 
-Open = Callable[..., ClusterConnection]
-ASK = ApiResource("/api/v1", "nodes", namespaced=False)
-REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
+ConnectionFactory = Callable[..., ClusterConnection]
+NODES = ApiResource("/api/v1", "nodes", namespaced=False)
+ACCESS_REVIEWS_PATH = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
 
-def busy(code: int = 429, seconds: str = "0") -> Handler:
+def throttle(code: int = 429, retry_after: str = "0") -> Handler:
     async def handler(_: object) -> object:
-        return refusal(code, "", "Too many requests", headers={"Retry-After": seconds} if seconds else None)
+        return make_error_response(
+            code, "", "Too many requests", headers={"Retry-After": retry_after} if retry_after else None
+        )
 
     return handler  # type: ignore[return-value]
 
 
 REQUESTS: dict[str, tuple[str, str, object, Callable[[ClusterConnection], Awaitable[Reply[object]]]]] = {
-    "an object": ("GET", "/api/v1/nodes/a", node("a"), lambda to: to.cluster.get_node("a")),
-    "a list": ("GET", "/api/v1/nodes", page(node("a")), lambda to: to.cluster.list_nodes()),
-    "the version": ("GET", "/version", {"gitVersion": "v1.37.2"}, lambda to: to.cluster.version()),
-    "a right": ("POST", REVIEWS, {"status": {"allowed": True}}, lambda to: to.cluster.check_access("list", "nodes")),
-    "a document": ("GET", "/api/v1/nodes/a", node("a"), lambda to: to.objects.read(ASK, "", "a")),
-    "documents": ("GET", "/api/v1/nodes", page(node("a")), lambda to: to.objects.list(ASK)),
-    "a manifest": ("PATCH", "/api/v1/nodes/a", node("a"), lambda to: to.objects.apply(ASK, node("a"))),
+    "an object": ("GET", "/api/v1/nodes/a", make_node("a"), lambda connection: connection.cluster.get_node("a")),
+    "a list": ("GET", "/api/v1/nodes", make_page(make_node("a")), lambda connection: connection.cluster.list_nodes()),
+    "the version": ("GET", "/version", {"gitVersion": "v1.37.2"}, lambda connection: connection.cluster.version()),
+    "a right": (
+        "POST",
+        ACCESS_REVIEWS_PATH,
+        {"status": {"allowed": True}},
+        lambda connection: connection.cluster.check_access("list", "nodes"),
+    ),
+    "a document": (
+        "GET",
+        "/api/v1/nodes/a",
+        make_node("a"),
+        lambda connection: connection.objects.read(NODES, "", "a"),
+    ),
+    "documents": ("GET", "/api/v1/nodes", make_page(make_node("a")), lambda connection: connection.objects.list(NODES)),
+    "a manifest": (
+        "PATCH",
+        "/api/v1/nodes/a",
+        make_node("a"),
+        lambda connection: connection.objects.apply(NODES, make_node("a")),
+    ),
 }
 
 
-@pytest.mark.parametrize("what", REQUESTS)
-async def test_a_throttled_request_is_sent_again(server: ApiServer, open_to: Open, what: str) -> None:
-    method, path, body, ask = REQUESTS[what]
-    server.on(method, path, in_turn(busy(), busy(), always(body)))
-    assert isinstance(await ask(open_to()), Success)
-    assert len(server.requests(path)) == 3
+@pytest.mark.parametrize("name", REQUESTS)
+async def test_throttled_request_is_retried(
+    server: FakeApiServer, make_connection: ConnectionFactory, name: str
+) -> None:
+    method, path, body, send = REQUESTS[name]
+    server.on(method, path, in_sequence(throttle(), throttle(), respond_with(body)))
+    assert isinstance(await send(make_connection()), Success)
+    assert len(server.get_requests(path)) == 3
 
 
 @pytest.mark.parametrize(
-    ("code", "seconds", "times"),
+    ("code", "retry_after", "attempts"),
     [
         (429, "0", 1 + MAX_RETRIES),
         (503, "0", 1 + MAX_RETRIES),
@@ -58,52 +87,60 @@ async def test_a_throttled_request_is_sent_again(server: ApiServer, open_to: Ope
         (429, "3600", 1),
     ],
 )
-async def test_how_often_it_is_asked(server: ApiServer, open_to: Open, code: int, seconds: str, times: int) -> None:
-    """As long as it is told to, and not where it would wait for nothing."""
-    server.on("GET", "/api/v1/nodes/a", busy(code, seconds))
-    reply = await open_to().cluster.get_node("a")
+async def test_retry_count_depends_on_status_and_retry_after(
+    server: FakeApiServer, make_connection: ConnectionFactory, code: int, retry_after: str, attempts: int
+) -> None:
+    """A retry needs a Retry-After header, and is skipped if the wait would be pointless."""
+    server.on("GET", "/api/v1/nodes/a", throttle(code, retry_after))
+    reply = await make_connection().cluster.get_node("a")
     assert isinstance(reply, Rejection)
     assert reply.code == code
-    assert len(server.seen) == times
+    assert len(server.received) == attempts
 
 
-async def test_it_waits_for_as_long_as_it_is_told_and_its_evidence_is_new(server: ApiServer, open_to: Open) -> None:
-    server.on("GET", "/api/v1/nodes", in_turn(busy(seconds="1"), always(page(node("a")))))
-    asked = time.monotonic()
-    reply = await open_to().cluster.list_nodes()
+async def test_retry_honors_retry_after_and_reply_time_is_fresh(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    server.on("GET", "/api/v1/nodes", in_sequence(throttle(retry_after="1"), respond_with(make_page(make_node("a")))))
+    started = time.monotonic()
+    reply = await make_connection().cluster.list_nodes()
     assert isinstance(reply, Success)
-    assert reply.at - asked >= 0.99
+    assert reply.at - started >= 0.99
 
 
-async def test_a_question_is_put_again_where_its_connection_breaks(server: ApiServer, open_to: Open) -> None:
-    """Also one that was answered in part, as by a proxy that is started anew."""
-    server.on("GET", "/api/v1/nodes/a", in_turn(cut, cut, always(node("a"))))
-    server.on("GET", "/api/v1/nodes/b", in_turn(streaming(b'{"meta', then="cut"), always(node("b"))))
-    cluster = open_to().cluster
+async def test_read_is_retried_after_connection_reset(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    """This includes a partial response, as from a proxy that restarts."""
+    server.on("GET", "/api/v1/nodes/a", in_sequence(reset_connection, reset_connection, respond_with(make_node("a"))))
+    server.on("GET", "/api/v1/nodes/b", in_sequence(stream_chunks(b'{"meta', then="cut"), respond_with(make_node("b"))))
+    cluster = make_connection().cluster
     replies = await asyncio.gather(cluster.get_node("a"), cluster.get_node("b"))
     assert [reply.value.name for reply in replies if isinstance(reply, Success)] == ["a", "b"]
 
 
-async def test_a_wait_ends_with_its_asker(server: ApiServer, open_to: Open, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_retry_wait_ends_when_caller_is_cancelled(
+    server: FakeApiServer, make_connection: ConnectionFactory, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("zktui.clients.kube.rest.transport.RETRY_TIMEOUT", 20 * DEADLINE)
-    server.on("GET", "/api/v1/nodes", busy(seconds=f"{10 * DEADLINE:.0f}"))
-    connection = open_to()
-    question = asyncio.ensure_future(connection.cluster.list_nodes())
+    server.on("GET", "/api/v1/nodes", throttle(retry_after=f"{10 * DEADLINE:.0f}"))
+    connection = make_connection()
+    task = asyncio.ensure_future(connection.cluster.list_nodes())
     async with asyncio.timeout(DEADLINE):
-        while not server.seen:  # noqa: ASYNC110 - a thread sets no event
+        while not server.received:  # noqa: ASYNC110 - a thread sets no event
             await asyncio.sleep(0.005)
-        question.cancel()
+        task.cancel()
         connection.cluster.close()
         while any(thread.name.startswith("zktui-read") for thread in threading.enumerate()):  # noqa: ASYNC110
             await asyncio.sleep(0.005)
-    assert len(server.seen) == 1
+    assert len(server.received) == 1
 
 
-def test_the_first_question_waits_too(server: ApiServer, open_to: Open) -> None:
-    server.on("GET", "/version", in_turn(busy(), always({"gitVersion": "v1.37.2"})))
-    connection = open_to()
+def test_prepare_retries_when_throttled(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    server.on("GET", "/version", in_sequence(throttle(), respond_with({"gitVersion": "v1.37.2"})))
+    connection = make_connection()
     connection.prepare()
     assert connection.version == "v1.37.2"
-    server.on("GET", "/version", busy(seconds="3600"))
+    server.on("GET", "/version", throttle(retry_after="3600"))
     with pytest.raises(ConnectionFailedError, match=r"has too much to do .*429"):
         connection.prepare()

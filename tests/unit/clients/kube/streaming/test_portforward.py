@@ -1,3 +1,5 @@
+"""Tests for port-forwarding over WebSocket, and for the WebSocket frame reader."""
+
 from __future__ import annotations
 
 import asyncio
@@ -12,20 +14,20 @@ import pytest
 from aiohttp import WSMsgType, web
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import ApiServer, refusal, stall
-from tests.unit.clients.kube.conftest import SECURE
+from tests.unit.clients.kube.apiserver import FakeApiServer, make_error_response, stall
+from tests.unit.clients.kube.conftest import WITH_TLS
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.streaming.websocket import BINARY, FrameError, FrameReader
 from zktui.core.interfaces import DialError
 from zktui.core.interfaces.zookeeper import AckingSocket, TrackingDialer, TunnelLostError
 from zktui.core.kube.objects import PodKey
 
-Open = Callable[..., ClusterConnection]
-KEY = PodKey("zoo", "zk-0", "uid-0")
-PATH = "/api/v1/namespaces/zoo/pods/zk-0/portforward"
+ConnectionFactory = Callable[..., ClusterConnection]
+POD_KEY = PodKey("zoo", "zk-0", "uid-0")
+PORT_FORWARD_PATH = "/api/v1/namespaces/zoo/pods/zk-0/portforward"
 
 
-async def accept(request: web.Request) -> web.WebSocketResponse:
+async def accept_port_forward(request: web.Request) -> web.WebSocketResponse:
     ws = web.WebSocketResponse(protocols=["v4.channel.k8s.io"])
     await ws.prepare(request)
     port = int(request.query["ports"]).to_bytes(2, "little")
@@ -35,70 +37,70 @@ async def accept(request: web.Request) -> web.WebSocketResponse:
 
 
 async def echo(request: web.Request) -> web.StreamResponse:
-    ws = await accept(request)
+    ws = await accept_port_forward(request)
     async for message in ws:
         if message.type is WSMsgType.BINARY:
             await ws.send_bytes(message.data)
     return ws
 
 
-def dialled(connection: ClusterConnection) -> socket.socket:
-    sock = connection.dialer.dial(KEY, 2181, DEADLINE)
+def dial_pod(connection: ClusterConnection) -> socket.socket:
+    sock = connection.dialer.dial(POD_KEY, 2181, DEADLINE)
     sock.settimeout(DEADLINE)
     return sock
 
 
 def read_all(sock: socket.socket) -> bytes:
-    found = b""
+    received = b""
     while data := sock.recv(65536):
-        found += data
-    return found
+        received += data
+    return received
 
 
-@SECURE
-def test_bytes_go_both_ways(server: ApiServer, open_to: Open) -> None:
-    server.on("GET", PATH, echo)
-    data = bytes(range(256)) * 8192  # 2 MiB: more than any buffer on the way
-    with dialled(open_to()) as sock:
+@WITH_TLS
+def test_data_flows_in_both_directions(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    server.on("GET", PORT_FORWARD_PATH, echo)
+    data = bytes(range(256)) * 8192  # 2 MiB, more than any buffer along the path
+    with dial_pod(make_connection()) as sock:
         writer = threading.Thread(target=sock.sendall, args=(data,))
         writer.start()
-        found = b""
-        while len(found) < len(data):
-            found += sock.recv(65536)
+        received = b""
+        while len(received) < len(data):
+            received += sock.recv(65536)
         writer.join()
-    assert found == data
-    assert server.seen[0].headers["Authorization"] == "Bearer secret"
+    assert received == data
+    assert server.received[0].headers["Authorization"] == "Bearer secret"
 
 
-def test_a_reply_comes_after_the_caller_has_closed_its_writing_half(server: ApiServer, open_to: Open) -> None:
-    async def answer(request: web.Request) -> web.StreamResponse:
-        ws = await accept(request)
-        asked = (await ws.receive_bytes())[1:]
-        await ws.send_bytes(b"\0reply to " + asked)
+def test_reply_arrives_after_half_close(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    async def respond(request: web.Request) -> web.StreamResponse:
+        ws = await accept_port_forward(request)
+        command = (await ws.receive_bytes())[1:]
+        await ws.send_bytes(b"\0reply to " + command)
         await ws.close()
         return ws
 
-    server.on("GET", PATH, answer)
-    with dialled(open_to()) as sock:
+    server.on("GET", PORT_FORWARD_PATH, respond)
+    with dial_pod(make_connection()) as sock:
         sock.sendall(b"srvr")
         sock.shutdown(socket.SHUT_WR)
         assert read_all(sock) == b"reply to srvr"
 
 
 @pytest.mark.parametrize("data", [b"", b"half"])
-def test_a_lost_websocket_is_an_end_and_an_error_where_no_data_came(
-    server: ApiServer, open_to: Open, data: bytes
+def test_lost_websocket_is_eof_after_data_and_error_before(
+    server: FakeApiServer, make_connection: ConnectionFactory, data: bytes
 ) -> None:
-    async def lose(request: web.Request) -> web.StreamResponse:
-        ws = await accept(request)
+    async def drop_connection(request: web.Request) -> web.StreamResponse:
+        ws = await accept_port_forward(request)
         await ws.send_bytes(b"\0" + data)
-        await asyncio.sleep(0.05)  # or what was written would be lost with the connection
+        await asyncio.sleep(0.05)  # otherwise the reset would discard the written data
         assert request.transport is not None
         request.transport.abort()
         return ws
 
-    server.on("GET", PATH, lose)
-    with dialled(open_to()) as sock:
+    server.on("GET", PORT_FORWARD_PATH, drop_connection)
+    with dial_pod(make_connection()) as sock:
         if data:
             assert read_all(sock) == data
         else:
@@ -106,44 +108,48 @@ def test_a_lost_websocket_is_an_end_and_an_error_where_no_data_came(
                 sock.recv(100)
 
 
-def test_a_way_that_is_lost_before_the_question_is_no_broken_pipe(server: ApiServer, open_to: Open) -> None:
-    """Which would count as the member's silence, and stand in a run's report as an outage."""
+def test_send_on_lost_tunnel_raises_tunnel_lost_error(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    """A broken pipe would count as an unresponsive member, and appear as an outage in the run's report."""
 
-    async def lose(request: web.Request) -> web.StreamResponse:
-        ws = await accept(request)
+    async def drop_connection(request: web.Request) -> web.StreamResponse:
+        ws = await accept_port_forward(request)
         await asyncio.sleep(0.05)
         assert request.transport is not None
         request.transport.abort()
         return ws
 
-    server.on("GET", PATH, lose)
-    with dialled(open_to()) as sock:
+    server.on("GET", PORT_FORWARD_PATH, drop_connection)
+    with dial_pod(make_connection()) as sock:
         assert select.select([sock], [], [], DEADLINE)[0]
         with pytest.raises(TunnelLostError, match="without a reply"):
             sock.sendall(b"srvr")
 
 
-def test_an_error_of_the_kubelet_is_told_where_data_was_expected(server: ApiServer, open_to: Open) -> None:
+def test_kubelet_error_is_raised_from_recv(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
     async def refuse(request: web.Request) -> web.StreamResponse:
-        ws = await accept(request)
+        ws = await accept_port_forward(request)
         await ws.send_bytes(b"\1error forwarding port 2181: connection refused\n")
         await asyncio.sleep(3600)
         return ws
 
-    server.on("GET", PATH, refuse)
+    server.on("GET", PORT_FORWARD_PATH, refuse)
     with (
-        dialled(open_to()) as sock,
+        dial_pod(make_connection()) as sock,
         pytest.raises(DialError, match=r"^error forwarding port 2181: connection refused$") as error,
     ):
         sock.recv(100)
     assert not isinstance(error.value, TunnelLostError)
 
 
-def test_the_way_confirms_a_question_that_the_server_leaves_unanswered(server: ApiServer, open_to: Open) -> None:
+def test_tunnel_acknowledges_request_that_server_does_not_answer(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
     pings: list[bytes] = []
 
-    async def mute(request: web.Request) -> web.StreamResponse:
-        """As golang.org/x/net/websocket in the kubelet: an empty ping ends the connection."""
+    async def answer_pings_only(request: web.Request) -> web.StreamResponse:
+        """Close the connection on an empty ping, as golang.org/x/net/websocket does in the kubelet."""
         ws = web.WebSocketResponse(protocols=["v4.channel.k8s.io"], autoping=False)
         await ws.prepare(request)
         async for message in ws:
@@ -154,16 +160,16 @@ def test_the_way_confirms_a_question_that_the_server_leaves_unanswered(server: A
                 await ws.pong(message.data)
         return ws
 
-    server.on("GET", PATH, mute)
-    with dialled(open_to()) as sock:
+    server.on("GET", PORT_FORWARD_PATH, answer_pings_only)
+    with dial_pod(make_connection()) as sock:
         assert isinstance(sock, AckingSocket)
         assert sock.get_ack_time() is None
-        asked = time.monotonic()
+        sent_at = time.monotonic()
         sock.sendall(b"srvr")
-        while (confirmed := sock.get_ack_time()) is None:
-            assert time.monotonic() < asked + DEADLINE
+        while (acked_at := sock.get_ack_time()) is None:
+            assert time.monotonic() < sent_at + DEADLINE
             time.sleep(0.005)
-        assert asked <= confirmed <= time.monotonic()
+        assert sent_at <= acked_at <= time.monotonic()
         sock.sendall(b"more")
         sock.settimeout(0.05)
         with pytest.raises(TimeoutError):
@@ -171,90 +177,98 @@ def test_the_way_confirms_a_question_that_the_server_leaves_unanswered(server: A
     assert len(pings) == 1
 
 
-def test_what_the_api_server_says_when_it_refuses(server: ApiServer, open_to: Open) -> None:
+def test_dial_error_includes_api_server_message(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
     async def forbidden(_: web.Request) -> web.StreamResponse:
-        return refusal(403, "Forbidden", "pods/portforward is forbidden")
+        return make_error_response(403, "Forbidden", "pods/portforward is forbidden")
 
-    server.on("GET", PATH, forbidden)
+    server.on("GET", PORT_FORWARD_PATH, forbidden)
     with pytest.raises(DialError, match=r"pods/portforward is forbidden \(403\)"):
-        open_to().dialer.dial(KEY, 2181, DEADLINE)
+        make_connection().dialer.dial(POD_KEY, 2181, DEADLINE)
 
 
-def test_a_dial_keeps_its_time(server: ApiServer, open_to: Open, socket_timeouts: list[float]) -> None:
-    server.on("GET", PATH, stall)
+def test_dial_honors_timeout(
+    server: FakeApiServer, make_connection: ConnectionFactory, socket_timeouts: list[float]
+) -> None:
+    server.on("GET", PORT_FORWARD_PATH, stall)
     with pytest.raises(DialError, match="in time"):
-        open_to().dialer.dial(KEY, 2181, 0.3)
+        make_connection().dialer.dial(POD_KEY, 2181, 0.3)
     assert max(socket_timeouts) <= 0.3
 
 
-def test_nobody_listens(server: ApiServer, open_to: Open) -> None:
-    connection = open_to()
+def test_dial_fails_when_connection_is_refused(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    connection = make_connection()
     server.stop()
     with pytest.raises(DialError, match="refuses connections"):
-        connection.dialer.dial(KEY, 2181, 1.0)
+        connection.dialer.dial(POD_KEY, 2181, 1.0)
 
 
-def test_closing_the_dialer_ends_its_connections(server: ApiServer, open_to: Open) -> None:
-    server.on("GET", PATH, echo)
-    connection = open_to()
-    with dialled(connection) as sock:
+def test_closing_dialer_closes_its_connections(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    server.on("GET", PORT_FORWARD_PATH, echo)
+    connection = make_connection()
+    with dial_pod(connection) as sock:
         connection.dialer.close()
         assert read_all(sock) == b""
     with pytest.raises(DialError):
-        connection.dialer.dial(KEY, 2181, 1.0)
+        connection.dialer.dial(POD_KEY, 2181, 1.0)
 
 
-def test_open_connections_are_counted_by_pod_and_port(server: ApiServer, open_to: Open) -> None:
-    server.on("GET", PATH, echo)
-    dialer = open_to().dialer
+def test_open_connections_are_counted_by_pod_and_port(
+    server: FakeApiServer, make_connection: ConnectionFactory
+) -> None:
+    server.on("GET", PORT_FORWARD_PATH, echo)
+    dialer = make_connection().dialer
     assert isinstance(dialer, TrackingDialer)
-    with dialer.dial(KEY, 2181, DEADLINE), dialer.dial(KEY, 2181, DEADLINE), dialer.dial(KEY, 8080, DEADLINE):
-        assert (dialer.count_connections(KEY, 2181), dialer.count_connections(KEY, 8080)) == (2, 1)
+    with (
+        dialer.dial(POD_KEY, 2181, DEADLINE),
+        dialer.dial(POD_KEY, 2181, DEADLINE),
+        dialer.dial(POD_KEY, 8080, DEADLINE),
+    ):
+        assert (dialer.count_connections(POD_KEY, 2181), dialer.count_connections(POD_KEY, 8080)) == (2, 1)
         assert dialer.count_connections(PodKey("zoo", "zk-0", "uid-1"), 2181) == 0
     deadline = time.monotonic() + DEADLINE
-    while dialer.count_connections(KEY, 2181) and time.monotonic() < deadline:
+    while dialer.count_connections(POD_KEY, 2181) and time.monotonic() < deadline:
         time.sleep(0.001)  # the pump's thread closes them
-    assert dialer.count_connections(KEY, 2181) == 0
+    assert dialer.count_connections(POD_KEY, 2181) == 0
 
 
-def test_the_callers_close_reaches_the_server(server: ApiServer, open_to: Open) -> None:
+def test_closing_socket_closes_websocket(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
     ended = threading.Event()
 
     async def handler(request: web.Request) -> web.StreamResponse:
-        ws = await accept(request)
+        ws = await accept_port_forward(request)
         async for _ in ws:
             pass
         ended.set()
         return ws
 
-    server.on("GET", PATH, handler)
-    dialled(open_to()).close()
+    server.on("GET", PORT_FORWARD_PATH, handler)
+    dial_pod(make_connection()).close()
     assert ended.wait(DEADLINE)
 
 
-def test_descriptors_beyond_select_are_served(server: ApiServer, open_to: Open) -> None:
-    server.on("GET", PATH, echo)
+def test_descriptors_above_select_limit_work(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
+    server.on("GET", PORT_FORWARD_PATH, echo)
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     if hard < 2048:
         pytest.skip("this machine allows no descriptor above 1024")
     resource.setrlimit(resource.RLIMIT_NOFILE, (2048, hard))
-    held = [socket.socket() for _ in range(1100)]
+    fillers = [socket.socket() for _ in range(1100)]
     try:
-        with dialled(open_to()) as sock:
+        with dial_pod(make_connection()) as sock:
             assert sock.fileno() > 1024
             sock.sendall(b"ruok")
             assert sock.recv(4) == b"ruok"
     finally:
-        for item in held:
-            item.close()
+        for filler in fillers:
+            filler.close()
         resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
 
 
-def test_frames_come_in_any_pieces() -> None:
-    whole = b"\x82\x03abc" + b"\x82\x7e\x01\x00" + b"z" * 256
+def test_frames_are_reassembled_from_single_bytes() -> None:
+    data = b"\x82\x03abc" + b"\x82\x7e\x01\x00" + b"z" * 256
     reader = FrameReader()
-    found = [frame for byte in whole for frame in reader.feed(bytes((byte,)))]
-    assert found == [(BINARY, True, b"abc"), (BINARY, True, b"z" * 256)]
+    frames = [frame for byte in data for frame in reader.feed(bytes((byte,)))]
+    assert frames == [(BINARY, True, b"abc"), (BINARY, True, b"z" * 256)]
 
 
 @pytest.mark.parametrize(
@@ -262,7 +276,7 @@ def test_frames_come_in_any_pieces() -> None:
     [b"\x88\x02\x03\xee", b"\x82\x81maskx", b"\xc2\x00", b"\x83\x00", b"\x82\x7f" + (2**40).to_bytes(8, "big")],
     ids=["close code 1006", "masked", "reserved bit", "unknown opcode", "1 TB"],
 )
-def test_frames_before_an_invalid_frame_are_delivered(invalid: bytes) -> None:
+def test_frames_before_invalid_frame_are_delivered(invalid: bytes) -> None:
     with pytest.raises(FrameError):
         FrameReader().feed(invalid)
     reader = FrameReader()

@@ -1,4 +1,4 @@
-"""A slow way is told from a silent server by what the way confirms."""
+"""Tests that tunnel acknowledgments distinguish a slow tunnel from an unresponsive server."""
 
 from __future__ import annotations
 
@@ -16,63 +16,65 @@ from zktui.core.interfaces.zookeeper import TunnelLostError
 SRVR = b"Mode: follower\nNode count: 5\n"
 
 
-class Confirmed(socket.socket):
-    """A forwarded socket whose way confirms when it is told to."""
+class FakeAckingSocket(socket.socket):
+    """A port-forwarded socket whose acknowledgment time and tunnel failure the test sets."""
 
-    at: float | None = None
-    lost = ""
+    ack_time: float | None = None
+    tunnel_error = ""
 
     def get_ack_time(self) -> float | None:
-        return self.at
+        return self.ack_time
 
     def recv(self, bufsize: int, flags: int = 0, /) -> bytes:
         data = super().recv(bufsize, flags)
-        if not data and self.lost:
-            raise TunnelLostError(self.lost)
+        if not data and self.tunnel_error:
+            raise TunnelLostError(self.tunnel_error)
         return data
 
 
 @pytest.fixture
-def ends() -> Iterator[tuple[Confirmed, socket.socket]]:
-    near, far = socket.socketpair()
-    sock = Confirmed(fileno=near.detach())
-    with sock, far:
-        yield sock, far
+def socket_pair() -> Iterator[tuple[FakeAckingSocket, socket.socket]]:
+    client_sock, server_sock = socket.socketpair()
+    sock = FakeAckingSocket(fileno=client_sock.detach())
+    with sock, server_sock:
+        yield sock, server_sock
 
 
-def test_nothing_comes_back_and_nothing_confirms_that_the_question_came(ends: tuple[Confirmed, socket.socket]) -> None:
+def test_no_reply_and_no_ack_raises_dial_error(socket_pair: tuple[FakeAckingSocket, socket.socket]) -> None:
     with pytest.raises(DialError, match="slow or broken"):
-        exchange(ends[0], "srvr", 0.05, max_wait=0.1)
+        exchange(socket_pair[0], "srvr", 0.05, max_wait=0.1)
 
 
-def test_a_server_that_had_the_question_and_says_nothing(ends: tuple[Confirmed, socket.socket]) -> None:
-    ends[0].at = time.monotonic()
+def test_no_reply_after_ack_raises_no_reply_error(socket_pair: tuple[FakeAckingSocket, socket.socket]) -> None:
+    socket_pair[0].ack_time = time.monotonic()
     with pytest.raises(NoReplyError, match=r"no answer in 0\.05 s"):
-        exchange(ends[0], "srvr", 0.05, max_wait=60)
+        exchange(socket_pair[0], "srvr", 0.05, max_wait=60)
 
 
-def test_a_late_answer_is_awaited_while_the_way_is_slow(ends: tuple[Confirmed, socket.socket]) -> None:
-    sock, far = ends
+def test_late_reply_is_awaited_while_request_is_unacknowledged(
+    socket_pair: tuple[FakeAckingSocket, socket.socket],
+) -> None:
+    sock, server_sock = socket_pair
 
-    def answer() -> None:
-        far.recv(4)
-        time.sleep(0.1)  # past the server's own time
-        far.sendall(SRVR)
+    def reply_late() -> None:
+        server_sock.recv(4)
+        time.sleep(0.1)  # longer than the server's timeout
+        server_sock.sendall(SRVR)
 
-    server = threading.Thread(target=answer)
+    server = threading.Thread(target=reply_late)
     server.start()
     assert exchange(sock, "srvr", 0.01, max_wait=60) == SRVR.decode()
     server.join()
 
 
-def test_a_way_that_breaks_is_not_the_servers_end(ends: tuple[Confirmed, socket.socket]) -> None:
-    ends[0].lost = "the API server closed the connection without a reply"
-    ends[1].shutdown(socket.SHUT_WR)
+def test_lost_tunnel_raises_tunnel_lost_error(socket_pair: tuple[FakeAckingSocket, socket.socket]) -> None:
+    socket_pair[0].tunnel_error = "the API server closed the connection without a reply"
+    socket_pair[1].shutdown(socket.SHUT_WR)
     with pytest.raises(TunnelLostError, match="without a reply"):
-        exchange(ends[0], "srvr", 5)
+        exchange(socket_pair[0], "srvr", 5)
 
 
-def test_a_server_that_closes_without_an_answer(ends: tuple[Confirmed, socket.socket]) -> None:
-    ends[1].shutdown(socket.SHUT_WR)
+def test_server_close_raises_closed_without_reply_error(socket_pair: tuple[FakeAckingSocket, socket.socket]) -> None:
+    socket_pair[1].shutdown(socket.SHUT_WR)
     with pytest.raises(ClosedWithoutReplyError, match="closed without an answer"):
-        exchange(ends[0], "srvr", 5)
+        exchange(socket_pair[0], "srvr", 5)

@@ -1,5 +1,7 @@
-"""A look at a member whose way is long, or breaks: its evidence is as old as its question, and no fault of the way is
-the member's."""
+"""Tests for polling a member through a slow or broken tunnel.
+
+A report is dated by its request, and a tunnel failure is never blamed on the member.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, Scripted, make_pod
+from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ScriptedServer, make_pod
 from zktui.clients.zookeeper.admin import member_poll
 from zktui.clients.zookeeper.admin.member_poll import MemberPoller
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
@@ -20,139 +22,150 @@ from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, ServerMode
 
 SRVR = (Path(__file__).parents[1] / "replies" / "srvr-3.9.4-leader.txt").read_bytes()
-POD = make_pod("zk-0").key
-Make = Callable[[Callable[[bytes, socket.socket], bytes | None]], Scripted]
+POD_KEY = make_pod("zk-0").key
+ServerFactory = Callable[[Callable[[bytes, socket.socket], bytes | None]], ScriptedServer]
 
 
-class Later(RealClock):
-    """A clock that dialling moves."""
+class OffsetClock(RealClock):
+    """A real clock with an offset that each dial advances."""
 
-    ahead = 0.0
+    offset = 0.0
 
     def now(self) -> float:
-        return super().now() + self.ahead
+        return super().now() + self.offset
 
 
-class Long(LoopbackDialer):
-    """Each connection takes `takes` seconds by the clock."""
+class SlowDialer(LoopbackDialer):
+    """A Dialer that advances the clock by `latency` seconds for each connection."""
 
-    def __init__(self, clock: Later, takes: float) -> None:
+    def __init__(self, clock: OffsetClock, latency: float) -> None:
         super().__init__({})
         self.clock = clock
-        self.takes = takes
-        self.broken = ""
+        self.latency = latency
+        self.tunnel_error = ""
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
         sock = super().dial(pod, port, timeout)
-        self.clock.ahead += self.takes
-        return Broken(sock, self.broken) if self.broken else sock
+        self.clock.offset += self.latency
+        return BrokenTunnelSocket(sock, self.tunnel_error) if self.tunnel_error else sock
 
 
-class Broken(socket.socket):
-    """A forwarded connection that breaks on the way."""
+class BrokenTunnelSocket(socket.socket):
+    """A port-forwarded socket whose tunnel is lost."""
 
-    def __init__(self, sock: socket.socket, why: str) -> None:
+    def __init__(self, sock: socket.socket, error: str) -> None:
         super().__init__(fileno=sock.detach())
-        self.why = why
+        self.error = error
 
     def recv(self, bufsize: int, flags: int = 0, /) -> bytes:
-        raise TunnelLostError(self.why)
+        raise TunnelLostError(self.error)
 
 
 @pytest.fixture
-def clock() -> Later:
-    return Later()
+def clock() -> OffsetClock:
+    return OffsetClock()
 
 
 @pytest.fixture
-def dialer(clock: Later) -> Long:
-    return Long(clock, 1.2)
+def dialer(clock: OffsetClock) -> SlowDialer:
+    return SlowDialer(clock, 1.2)
 
 
 @pytest.fixture
-def pool(dialer: Long, clock: Later) -> Iterator[PredialPool]:
+def pool(dialer: SlowDialer, clock: OffsetClock) -> Iterator[PredialPool]:
     pool = PredialPool(dialer, clock)
     yield pool
     pool.close()
 
 
 @pytest.fixture
-def looker(pool: PredialPool, clock: Later) -> MemberPoller:
+def poller(pool: PredialPool, clock: OffsetClock) -> MemberPoller:
     return MemberPoller(pool, clock)
 
 
-def test_evidence_is_as_old_as_its_question_not_as_its_connection(
-    looker: MemberPoller, dialer: Long, clock: Later, scripted: Make
+def test_report_is_dated_by_request_not_by_dial(
+    poller: MemberPoller, dialer: SlowDialer, clock: OffsetClock, make_server: ServerFactory
 ) -> None:
-    asked: list[float] = []
+    request_times: list[float] = []
 
-    def answer(_word: bytes, _sock: socket.socket) -> bytes:
-        asked.append(clock.now())
+    def reply(_word: bytes, _sock: socket.socket) -> bytes:
+        request_times.append(clock.now())
         return SRVR
 
-    dialer.addresses["zk-0"] = scripted(answer).address
-    began = clock.now()
-    report, reached = looker.poll(Endpoint(2181), POD, 1.5, detail=False)
+    dialer.addresses["zk-0"] = make_server(reply).address
+    started = clock.now()
+    report, reached = poller.poll(Endpoint(2181), POD_KEY, 1.5, detail=False)
     assert (report.mode, reached) == (ServerMode.LEADER, True)
-    assert began + dialer.takes <= report.at <= asked[0]
+    assert started + dialer.latency <= report.at <= request_times[0]
 
 
-def test_a_kept_connection_that_lost_its_server_is_not_the_new_servers_silence(
-    looker: MemberPoller, pool: PredialPool, dialer: Long, scripted: Make
+def test_predialed_connection_to_restarted_server_is_retried(
+    poller: MemberPoller, pool: PredialPool, dialer: SlowDialer, make_server: ServerFactory
 ) -> None:
-    """The container restarted: what was dialled before ends without an answer, once it is asked."""
+    """After a container restart, a connection that was dialed earlier closes without a reply on first use."""
 
-    def outlived(word: bytes, _sock: socket.socket) -> bytes | None:
-        return None if len(server.asked) == 2 else SRVR
+    def close_second_connection(word: bytes, _sock: socket.socket) -> bytes | None:
+        return None if len(server.received) == 2 else SRVR
 
-    dialer.takes = 0.1
-    server = scripted(outlived)
+    dialer.latency = 0.1
+    server = make_server(close_second_connection)
     dialer.addresses["zk-0"] = server.address
-    assert looker.poll(Endpoint(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
-    while len(dialer.dialled) < 2 or pool.estimate_wait(POD, 2181):
+    assert poller.poll(Endpoint(2181), POD_KEY, 1.5, detail=False).report.mode is ServerMode.LEADER
+    while len(dialer.dialed) < 2 or pool.estimate_wait(POD_KEY, 2181):
         time.sleep(0.002)
-    assert looker.poll(Endpoint(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
-    assert server.asked.count(b"srvr") == 3
+    assert poller.poll(Endpoint(2181), POD_KEY, 1.5, detail=False).report.mode is ServerMode.LEADER
+    assert server.received.count(b"srvr") == 3
 
 
-def test_a_kept_connection_that_lost_its_way_is_replaced(
-    looker: MemberPoller, pool: PredialPool, dialer: Long, scripted: Make, monkeypatch: pytest.MonkeyPatch
+def test_predialed_connection_with_lost_tunnel_is_replaced(
+    poller: MemberPoller,
+    pool: PredialPool,
+    dialer: SlowDialer,
+    make_server: ServerFactory,
+    monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     def dial(pod: PodKey, port: int, timeout: float) -> socket.socket:
-        sock = Long.dial(dialer, pod, port, timeout)
-        return Broken(sock, "the proxy was restarted") if len(dialer.dialled) == 2 else sock
+        sock = SlowDialer.dial(dialer, pod, port, timeout)
+        return BrokenTunnelSocket(sock, "the proxy was restarted") if len(dialer.dialed) == 2 else sock
 
     monkeypatch.setattr(dialer, "dial", dial)
-    dialer.takes = 0.1
-    dialer.addresses["zk-0"] = scripted(lambda _word, _sock: SRVR).address
-    assert looker.poll(Endpoint(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
-    while len(dialer.dialled) < 2 or pool.estimate_wait(POD, 2181):
+    dialer.latency = 0.1
+    dialer.addresses["zk-0"] = make_server(lambda _word, _sock: SRVR).address
+    assert poller.poll(Endpoint(2181), POD_KEY, 1.5, detail=False).report.mode is ServerMode.LEADER
+    while len(dialer.dialed) < 2 or pool.estimate_wait(POD_KEY, 2181):
         time.sleep(0.002)
-    assert looker.poll(Endpoint(2181), POD, 1.5, detail=False).report.mode is ServerMode.LEADER
+    assert poller.poll(Endpoint(2181), POD_KEY, 1.5, detail=False).report.mode is ServerMode.LEADER
 
 
-@pytest.mark.parametrize(("takes", "latest"), [(0.01, 0.7), (0.25, EVIDENCE_MAX_AGE)])
-def test_only_a_slow_way_has_more_time_than_its_server(
-    looker: MemberPoller, dialer: Long, scripted: Make, monkeypatch: pytest.MonkeyPatch, takes: float, latest: float
+@pytest.mark.parametrize(("latency", "expected_max_wait"), [(0.01, 0.7), (0.25, EVIDENCE_MAX_AGE)])
+def test_only_slow_tunnel_extends_max_wait(
+    poller: MemberPoller,
+    dialer: SlowDialer,
+    make_server: ServerFactory,
+    monkeypatch: pytest.MonkeyPatch,
+    latency: float,
+    expected_max_wait: float,
 ) -> None:
-    """A frozen server takes no connections any more after a while: who waited for it would have old answers of all."""
-    dialer.takes = takes
-    dialer.addresses["zk-0"] = scripted(lambda _word, _sock: SRVR).address
-    given: list[float] = []
+    """A frozen server eventually stops accepting connections, and waiting for it would make all other replies stale."""
+    dialer.latency = latency
+    dialer.addresses["zk-0"] = make_server(lambda _word, _sock: SRVR).address
+    max_waits: list[float] = []
 
     def exchange(sock: socket.socket, *_: object, max_wait: float) -> str:
         sock.close()
-        given.append(max_wait)
+        max_waits.append(max_wait)
         return SRVR.decode()
 
     monkeypatch.setattr(member_poll, "exchange", exchange)
-    looker.poll(Endpoint(2181), POD, 0.7, detail=False)
-    assert given == [latest]
+    poller.poll(Endpoint(2181), POD_KEY, 0.7, detail=False)
+    assert max_waits == [expected_max_wait]
 
 
-def test_a_way_that_breaks_leaves_the_member_unknown(looker: MemberPoller, dialer: Long, scripted: Make) -> None:
-    dialer.takes = 0.1
-    dialer.broken = "the API server closed the connection without a reply"
-    dialer.addresses["zk-0"] = scripted(lambda _word, _sock: SRVR).address
-    report, reached = looker.poll(Endpoint(2181), POD, 1.5, detail=False)
-    assert (report.mode, report.error, reached) == (ServerMode.UNKNOWN, dialer.broken, False)
+def test_lost_tunnel_leaves_member_unknown(
+    poller: MemberPoller, dialer: SlowDialer, make_server: ServerFactory
+) -> None:
+    dialer.latency = 0.1
+    dialer.tunnel_error = "the API server closed the connection without a reply"
+    dialer.addresses["zk-0"] = make_server(lambda _word, _sock: SRVR).address
+    report, reached = poller.poll(Endpoint(2181), POD_KEY, 1.5, detail=False)
+    assert (report.mode, report.error, reached) == (ServerMode.UNKNOWN, dialer.tunnel_error, False)

@@ -1,4 +1,4 @@
-"""A refused port-forward is a server that is down, unless the server listens on its pod's address only."""
+"""Tests for servers that are bound to the pod IP, where a refused port-forward does not mean that they are down."""
 
 from __future__ import annotations
 
@@ -11,9 +11,15 @@ from collections.abc import AsyncIterator, Sequence
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.clients.zookeeper.adminservers import VOTERS, Make, Ports, admin, stats
-from tests.unit.clients.zookeeper.servers import RealClock, Scripted, make_ensemble, make_pod
-from tests.unit.clients.zookeeper.status.test_member_client import recorded, saying
+from tests.unit.clients.zookeeper.adminservers import (
+    VOTERS,
+    FakePortDialer,
+    ServerFactory,
+    make_admin_handler,
+    make_server_stats,
+)
+from tests.unit.clients.zookeeper.servers import RealClock, ScriptedServer, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.status.test_member_client import load_reply, reply_with
 from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success
@@ -21,41 +27,43 @@ from zktui.core.kube.objects import Container, Pod, PodKey, PodSpec
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 
 pytestmark = pytest.mark.skipif(shutil.which("bash") is None, reason="bash is not on the PATH")
-REPLIES = {b"srvr": recorded("srvr-3.9.4-leader"), b"conf": recorded("conf-3.9.4")}
+REPLIES = {b"srvr": load_reply("srvr-3.9.4-leader"), b"conf": load_reply("conf-3.9.4")}
 
 
-class LocalExec:
-    """Runs the bash client on this machine. The pod's IP is 127.0.0.1 here, and port-forwards never reach it."""
+class LocalExecutor:
+    """An executor that runs the bash client locally. The pod IP is 127.0.0.1, and port-forwards never reach it."""
 
     def __init__(self) -> None:
         self.forbidden = False
-        self.nc: ExecResult | None = None
-        """If set, the container has no bash, and nc ends like this."""
-        self.clients = 0
+        self.nc_result: ExecResult | None = None
+        """If set, the container has no bash, and nc returns this result."""
+        self.client_runs = 0
 
     async def run(
         self, pod: PodKey, container: str, command: Sequence[str], *, timeout: float = 10.0, limit: int = 262_144
     ) -> Reply[ExecResult]:
         is_client = command[0] == "bash" or "| nc " in command[-1]
-        self.clients += is_client
+        self.client_runs += is_client
         if self.forbidden:
             return Rejection(403, "Forbidden", "pods/exec is forbidden", 0.0)
         if not is_client:
             return NoResponse("not played here", 0.0)
-        if self.nc is not None:
+        if self.nc_result is not None:
             return (
-                Rejection(500, "", "executable file not found", 0.0) if command[0] == "bash" else Success(self.nc, 0.0)
+                Rejection(500, "", "executable file not found", 0.0)
+                if command[0] == "bash"
+                else Success(self.nc_result, 0.0)
             )
         process = await asyncio.create_subprocess_exec(*command, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         out, err = await process.communicate()
         return Success(ExecResult(out.decode(), err.decode(), process.returncode or 0), 0.0)
 
 
-class Bench:
-    def __init__(self, server: Scripted) -> None:
+class Harness:
+    def __init__(self, server: ScriptedServer) -> None:
         self.server = server
-        self.ports, self.exec = Ports(), LocalExec()
-        self.members = PodMemberClient(self.ports, RealClock(), executor=self.exec)
+        self.dialer, self.executor = FakePortDialer(), LocalExecutor()
+        self.members = PodMemberClient(self.dialer, RealClock(), executor=self.executor)
         self.ensemble = replace(make_ensemble(), client_port=server.address[1])
         self.pod = replace(make_pod("zk-0", started=1.0), ip="127.0.0.1", ready=True)
 
@@ -63,99 +71,99 @@ class Bench:
         return await self.members.poll(self.ensemble, pod or self.pod, detail=False)
 
     async def add_peer_on_localhost(self) -> None:
-        self.ports.open["zk-1", self.ensemble.client_port] = self.server.address
+        self.dialer.addresses["zk-1", self.ensemble.client_port] = self.server.address
         assert (await self.poll(make_pod("zk-1"))).mode is ServerMode.LEADER
 
 
 @pytest.fixture
-async def bench(scripted: Make) -> AsyncIterator[Bench]:
-    bench = Bench(scripted(saying(REPLIES)))
-    yield bench
-    bench.members.close(1.0)
+async def harness(make_server: ServerFactory) -> AsyncIterator[Harness]:
+    harness = Harness(make_server(reply_with(REPLIES)))
+    yield harness
+    harness.members.close(1.0)
 
 
-async def test_a_bound_server_is_asked_by_exec_and_counts_as_down_once_it_exits(bench: Bench) -> None:
+async def test_bound_server_is_polled_by_exec_and_unreachable_after_exit(harness: Harness) -> None:
     for _ in range(2):
-        report = await bench.poll()
+        report = await harness.poll()
         assert (report.mode, report.source) == (ServerMode.LEADER, "srvr")
         assert "clientPortAddress" in report.note
     with pytest.raises(UnusablePortError, match="clientPortAddress"):
-        bench.members.session_dialer.dial(bench.pod.key, bench.ensemble.client_port, 1.0)
-    assert isinstance(await bench.members.send_command(bench.ensemble, bench.pod, "conf"), Success)
-    bench.server.close()
-    report = await bench.poll()
+        harness.members.session_dialer.dial(harness.pod.key, harness.ensemble.client_port, 1.0)
+    assert isinstance(await harness.members.send_command(harness.ensemble, harness.pod, "conf"), Success)
+    harness.server.close()
+    report = await harness.poll()
     assert (report.mode, report.error) == (ServerMode.UNREACHABLE, "connection refused")
 
 
-async def test_the_membership_of_a_bound_server_is_read_before_any_poll(bench: Bench) -> None:
-    reply = await bench.members.read_config(bench.ensemble, [bench.pod])
+async def test_bound_server_membership_is_read_before_first_poll(harness: Harness) -> None:
+    reply = await harness.members.read_config(harness.ensemble, [harness.pod])
     assert isinstance(reply, Success), reply
-    assert (len(reply.value.voters), reply.value.server_ids) == (3, {bench.pod.uid: 1})
+    assert (len(reply.value.voters), reply.value.server_ids) == (3, {harness.pod.uid: 1})
 
 
-async def test_admin_server_stands_in_without_exec(bench: Bench, scripted: Make) -> None:
-    bench.exec.forbidden = True
+async def test_adminserver_is_fallback_when_exec_is_forbidden(harness: Harness, make_server: ServerFactory) -> None:
+    harness.executor.forbidden = True
     replies = {
-        "configuration": {"server_id": 1, "client_port": bench.ensemble.client_port},
+        "configuration": {"server_id": 1, "client_port": harness.ensemble.client_port},
         "voting_view": {"current_config": VOTERS},
-        "server_stats": stats("follower"),
+        "server_stats": make_server_stats("follower"),
     }
-    bench.ports.open["zk-0", 8080] = scripted(admin(replies, [])).address
-    report = await bench.poll()
+    harness.dialer.addresses["zk-0", 8080] = make_server(make_admin_handler(replies, [])).address
+    report = await harness.poll()
     assert (report.mode, report.source) == (ServerMode.FOLLOWER, "AdminServer")
-    assert isinstance(await bench.members.read_config(bench.ensemble, [bench.pod]), Success)
-    del bench.ports.open["zk-0", 8080]
-    assert (await bench.poll()).mode is ServerMode.UNREACHABLE
+    assert isinstance(await harness.members.read_config(harness.ensemble, [harness.pod]), Success)
+    del harness.dialer.addresses["zk-0", 8080]
+    assert (await harness.poll()).mode is ServerMode.UNREACHABLE
 
 
-async def test_the_admin_server_of_another_server_is_not_believed(bench: Bench, scripted: Make) -> None:
-    bench.server.close()
-    replies = {"configuration": {"server_id": 1, "client_port": 1}, "server_stats": stats("leader")}
-    bench.ports.open["zk-0", 8080] = scripted(admin(replies, [])).address
-    assert (await bench.poll()).mode is ServerMode.UNREACHABLE
+async def test_adminserver_with_other_client_port_is_ignored(harness: Harness, make_server: ServerFactory) -> None:
+    harness.server.close()
+    replies = {"configuration": {"server_id": 1, "client_port": 1}, "server_stats": make_server_stats("leader")}
+    harness.dialer.addresses["zk-0", 8080] = make_server(make_admin_handler(replies, [])).address
+    assert (await harness.poll()).mode is ServerMode.UNREACHABLE
 
 
-async def test_without_a_fallback_a_ready_pod_is_unknown_with_the_cause(bench: Bench) -> None:
-    bench.exec.forbidden = True
+async def test_ready_pod_without_fallback_is_unknown_with_cause(harness: Harness) -> None:
+    harness.executor.forbidden = True
     for _ in range(3):
-        report = await bench.poll()
+        report = await harness.poll()
         assert report.mode is ServerMode.UNKNOWN
         assert "clientPortAddress" in report.error
         assert report.error.endswith("AdminServer: connection refused; exec: pods/exec is forbidden")
-    assert bench.exec.clients == 1, "a forbidden exec is not repeated at every poll"
+    assert harness.executor.client_runs == 1, "a forbidden exec is not repeated at every poll"
 
 
-async def test_without_a_fallback_other_evidence_decides(bench: Bench) -> None:
-    bench.exec.forbidden = True
-    assert (await bench.poll(replace(bench.pod, ready=False))).mode is ServerMode.UNREACHABLE
-    assert (await bench.poll(replace(bench.pod, start_times=()))).mode is ServerMode.UNREACHABLE
-    await bench.add_peer_on_localhost()
-    assert (await bench.poll()).mode is ServerMode.UNREACHABLE
+async def test_without_fallback_pod_status_peers_and_env_decide_mode(harness: Harness) -> None:
+    harness.executor.forbidden = True
+    assert (await harness.poll(replace(harness.pod, ready=False))).mode is ServerMode.UNREACHABLE
+    assert (await harness.poll(replace(harness.pod, start_times=()))).mode is ServerMode.UNREACHABLE
+    await harness.add_peer_on_localhost()
+    assert (await harness.poll()).mode is ServerMode.UNREACHABLE
     spec = PodSpec((Container("zookeeper", env=(("ZOO_CFG_EXTRA", "clientPortAddress=$(POD_IP)"),)),))
-    assert (await bench.poll(replace(bench.pod, uid="another", spec=spec))).mode is ServerMode.UNKNOWN
+    assert (await harness.poll(replace(harness.pod, uid="another", spec=spec))).mode is ServerMode.UNKNOWN
 
 
-async def test_a_member_that_is_starting_beside_ordinary_peers_costs_no_exec(bench: Bench) -> None:
-    await bench.add_peer_on_localhost()
-    assert (await bench.poll(replace(bench.pod, ready=False))).mode is ServerMode.UNREACHABLE
-    assert bench.exec.clients == 0
+async def test_starting_member_with_unbound_peers_needs_no_exec(harness: Harness) -> None:
+    await harness.add_peer_on_localhost()
+    assert (await harness.poll(replace(harness.pod, ready=False))).mode is ServerMode.UNREACHABLE
+    assert harness.executor.client_runs == 0
 
 
-async def test_a_server_that_has_just_finished_starting_is_not_taken_for_bound(bench: Bench, scripted: Make) -> None:
+async def test_server_that_just_started_is_not_mistaken_for_bound(harness: Harness, make_server: ServerFactory) -> None:
     def open_port(_: bytes, __: socket.socket) -> bytes:
-        bench.ports.open["zk-0", bench.ensemble.client_port] = bench.server.address
+        harness.dialer.addresses["zk-0", harness.ensemble.client_port] = harness.server.address
         return REPLIES[b"srvr"].encode()
 
-    bench.ensemble = replace(bench.ensemble, client_port=scripted(open_port).address[1])
-    report = await bench.poll()
+    harness.ensemble = replace(harness.ensemble, client_port=make_server(open_port).address[1])
+    report = await harness.poll()
     assert report.mode is ServerMode.LEADER
     assert "clientPortAddress" not in report.note
 
 
-async def test_a_bound_server_that_hangs_is_down_and_the_command_ends(bench: Bench) -> None:
+async def test_hung_bound_server_times_out_as_unreachable(harness: Harness) -> None:
     with socket.create_server(("127.0.0.1", 0)) as hung:
-        bench.ensemble = replace(bench.ensemble, client_port=hung.getsockname()[1])
-        report = await bench.members.poll(bench.ensemble, bench.pod, 1.0)
+        harness.ensemble = replace(harness.ensemble, client_port=hung.getsockname()[1])
+        report = await harness.members.poll(harness.ensemble, harness.pod, 1.0)
     assert (report.mode, report.error) == (ServerMode.UNREACHABLE, "no answer in 1 s")
 
 
@@ -169,6 +177,6 @@ async def test_a_bound_server_that_hangs_is_down_and_the_command_ends(bench: Ben
     ],
     ids=["reply", "refused", "closed at the connection limit", "no nc"],
 )
-async def test_nc_stands_in_for_bash(bench: Bench, result: ExecResult, mode: ServerMode) -> None:
-    bench.exec.nc = result
-    assert (await bench.poll()).mode is mode
+async def test_nc_is_fallback_without_bash(harness: Harness, result: ExecResult, mode: ServerMode) -> None:
+    harness.executor.nc_result = result
+    assert (await harness.poll()).mode is mode

@@ -1,4 +1,4 @@
-"""Connections that are dialled ahead, by a clock that only dials and the tests move."""
+"""Tests for the pool of pre-dialed connections, with a clock that only dials and the tests advance."""
 
 from __future__ import annotations
 
@@ -11,17 +11,17 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.zookeeper.servers import left_behind
+from tests.unit.clients.zookeeper.servers import find_leaked_threads
 from zktui.clients.zookeeper.connection import predial
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import PodKey
 
-POD = PodKey("default", "zk-0", "uid-0")
+POD_KEY = PodKey("default", "zk-0", "uid-0")
 
 
-class Hands:
-    """A clock that is set."""
+class FakeClock:
+    """A clock that the test sets."""
 
     def __init__(self) -> None:
         self.at = 1000.0
@@ -36,146 +36,143 @@ class Hands:
         await asyncio.sleep(seconds)
 
 
-class Far:
-    """A Dialer whose connections take `takes` seconds by the clock; the servers' ends are kept."""
+class SlowDialer:
+    """A Dialer that advances the clock by `latency` seconds for each connection, and keeps the server ends."""
 
-    def __init__(self, clock: Hands, takes: float) -> None:
+    def __init__(self, clock: FakeClock, latency: float) -> None:
         self.clock = clock
-        self.takes = takes
-        self.last = 1000
-        """The number of the last dial that takes any time."""
-        self.servers: list[socket.socket] = []
-        self.open = threading.Event()
-        self.open.set()
-        self.refuse: DialError | None = None
+        self.latency = latency
+        self.slow_dials = 1000
+        """The number of dials that take time. Later dials are instant."""
+        self.server_socks: list[socket.socket] = []
+        self.unblocked = threading.Event()
+        self.unblocked.set()
+        self.error: DialError | None = None
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        assert self.open.wait(DEADLINE)
-        if self.refuse is not None:
-            raise self.refuse
-        self.clock.at += self.takes if len(self.servers) < self.last else 0.0
-        near, far = socket.socketpair()
-        self.servers.append(far)
-        return near
+        assert self.unblocked.wait(DEADLINE)
+        if self.error is not None:
+            raise self.error
+        self.clock.at += self.latency if len(self.server_socks) < self.slow_dials else 0.0
+        client_sock, server_sock = socket.socketpair()
+        self.server_socks.append(server_sock)
+        return client_sock
 
 
-def until(true: Callable[[], bool]) -> None:
+def wait_until(condition: Callable[[], bool]) -> None:
     deadline = time.monotonic() + DEADLINE
-    while not true():
+    while not condition():
         assert time.monotonic() < deadline
         time.sleep(0.002)
 
 
 @pytest.fixture
-def clock() -> Hands:
-    return Hands()
+def clock() -> FakeClock:
+    return FakeClock()
 
 
 @pytest.fixture
-def far(clock: Hands) -> Iterator[Far]:
-    far = Far(clock, 0.3)
-    yield far
-    far.open.set()
-    for server in far.servers:
-        server.close()
+def dialer(clock: FakeClock) -> Iterator[SlowDialer]:
+    dialer = SlowDialer(clock, 0.3)
+    yield dialer
+    dialer.unblocked.set()
+    for server_sock in dialer.server_socks:
+        server_sock.close()
 
 
 @pytest.fixture
-def pool(far: Far, clock: Hands) -> Iterator[PredialPool]:
+def pool(dialer: SlowDialer, clock: FakeClock) -> Iterator[PredialPool]:
     before = set(threading.enumerate())
-    pool = PredialPool(far, clock)
+    pool = PredialPool(dialer, clock)
     yield pool
     pool.close()
-    far.open.set()
-    assert left_behind(before) == []
+    dialer.unblocked.set()
+    assert find_leaked_threads(before) == []
 
 
-def ended(server: socket.socket) -> bool:
-    """The client has closed."""
-    server.settimeout(DEADLINE)
-    return server.recv(1) == b""
+def is_closed_by_client(server_sock: socket.socket) -> bool:
+    server_sock.settimeout(DEADLINE)
+    return server_sock.recv(1) == b""
 
 
-def test_the_next_connection_stands_before_it_is_asked_for(pool: PredialPool, far: Far) -> None:
-    first = pool.acquire(POD, 2181, 1.5)
-    until(lambda: len(far.servers) == 2)
-    until(lambda: pool.estimate_wait(POD, 2181) == 0.0)
-    far.open.clear()  # nothing more can be dialled
-    second = pool.acquire(POD, 2181, 1.5)
+def test_next_connection_is_dialed_in_advance(pool: PredialPool, dialer: SlowDialer) -> None:
+    first = pool.acquire(POD_KEY, 2181, 1.5)
+    wait_until(lambda: len(dialer.server_socks) == 2)
+    wait_until(lambda: pool.estimate_wait(POD_KEY, 2181) == 0.0)
+    dialer.unblocked.clear()  # block further dials
+    second = pool.acquire(POD_KEY, 2181, 1.5)
     assert (first.predialed, second.predialed) == (False, True)
     second.sock.sendall(b"srvr")
-    assert far.servers[1].recv(4) == b"srvr"
+    assert dialer.server_socks[1].recv(4) == b"srvr"
     first.sock.close()
     second.sock.close()
 
 
-def test_what_is_dialled_quickly_is_not_dialled_ahead(pool: PredialPool, far: Far) -> None:
-    far.takes = 0.01
+def test_fast_dials_are_not_predialed(pool: PredialPool, dialer: SlowDialer) -> None:
+    dialer.latency = 0.01
     for count in range(1, 4):
-        pool.acquire(POD, 2181, 1.5).sock.close()
-        assert len(far.servers) == count
+        pool.acquire(POD_KEY, 2181, 1.5).sock.close()
+        assert len(dialer.server_socks) == count
 
 
-def test_a_dial_outlives_the_question_that_could_not_wait(
-    pool: PredialPool, far: Far, monkeypatch: pytest.MonkeyPatch
+def test_dial_outlives_timed_out_request(
+    pool: PredialPool, dialer: SlowDialer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(predial, "MAX_DIAL_WAIT", 0.0)
-    far.open.clear()
+    dialer.unblocked.clear()
     with pytest.raises(DialError, match="no connection"):
-        pool.acquire(POD, 2181, 0.0)
-    far.open.set()
-    until(lambda: bool(far.servers) and pool.estimate_wait(POD, 2181) == 0.0)
-    taken = pool.acquire(POD, 2181, 0.0)
-    assert taken.predialed
-    taken.sock.close()
+        pool.acquire(POD_KEY, 2181, 0.0)
+    dialer.unblocked.set()
+    wait_until(lambda: bool(dialer.server_socks) and pool.estimate_wait(POD_KEY, 2181) == 0.0)
+    connection = pool.acquire(POD_KEY, 2181, 0.0)
+    assert connection.predialed
+    connection.sock.close()
 
 
-def test_a_connection_that_ended_or_waited_too_long_is_not_used(pool: PredialPool, far: Far, clock: Hands) -> None:
-    pool.acquire(POD, 2181, 1.5).sock.close()
-    until(lambda: len(far.servers) == 2 and pool.estimate_wait(POD, 2181) == 0.0)
-    far.servers[1].close()  # its server ended
-    taken = pool.acquire(POD, 2181, 1.5)
-    assert not taken.predialed
-    taken.sock.close()
-    until(lambda: len(far.servers) == 4 and pool.estimate_wait(POD, 2181) == 0.0)
+def test_closed_or_expired_connection_is_not_used(pool: PredialPool, dialer: SlowDialer, clock: FakeClock) -> None:
+    pool.acquire(POD_KEY, 2181, 1.5).sock.close()
+    wait_until(lambda: len(dialer.server_socks) == 2 and pool.estimate_wait(POD_KEY, 2181) == 0.0)
+    dialer.server_socks[1].close()  # the server has exited
+    connection = pool.acquire(POD_KEY, 2181, 1.5)
+    assert not connection.predialed
+    connection.sock.close()
+    wait_until(lambda: len(dialer.server_socks) == 4 and pool.estimate_wait(POD_KEY, 2181) == 0.0)
     clock.at += predial.MAX_IDLE_SECONDS  # ZooKeeper is about to close it
-    taken = pool.acquire(POD, 2181, 1.5)
-    assert not taken.predialed
-    assert ended(far.servers[3])
-    taken.sock.close()
+    connection = pool.acquire(POD_KEY, 2181, 1.5)
+    assert not connection.predialed
+    assert is_closed_by_client(dialer.server_socks[3])
+    connection.sock.close()
 
 
-def test_an_unused_connection_is_closed_in_time(pool: PredialPool, far: Far, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_idle_connection_is_closed(pool: PredialPool, dialer: SlowDialer, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(predial, "MAX_IDLE_SECONDS", 0.05)
-    pool.acquire(POD, 2181, 1.5).sock.close()
-    until(lambda: len(far.servers) == 2)
-    assert ended(far.servers[1])
+    pool.acquire(POD_KEY, 2181, 1.5).sock.close()
+    wait_until(lambda: len(dialer.server_socks) == 2)
+    assert is_closed_by_client(dialer.server_socks[1])
 
 
-def test_closing_ends_what_is_open(pool: PredialPool, far: Far) -> None:
-    taken = pool.acquire(POD, 2181, 1.5)
-    until(lambda: len(far.servers) == 2)
+def test_close_closes_idle_connections_and_rejects_requests(pool: PredialPool, dialer: SlowDialer) -> None:
+    connection = pool.acquire(POD_KEY, 2181, 1.5)
+    wait_until(lambda: len(dialer.server_socks) == 2)
     pool.close()
-    assert ended(far.servers[1])
+    assert is_closed_by_client(dialer.server_socks[1])
     with pytest.raises(DialError, match="closing"):
-        pool.acquire(POD, 2181, 1.5)
-    taken.sock.close()
+        pool.acquire(POD_KEY, 2181, 1.5)
+    connection.sock.close()
 
 
-def test_a_refusal_is_the_dialers_own(pool: PredialPool, far: Far) -> None:
-    far.refuse = DialError("pods zk-0 is forbidden (403)")
+def test_dial_error_is_propagated(pool: PredialPool, dialer: SlowDialer) -> None:
+    dialer.error = DialError("pods zk-0 is forbidden (403)")
     with pytest.raises(DialError, match="forbidden"):
-        pool.acquire(POD, 2181, 1.5)
-    far.refuse = None
-    pool.acquire(POD, 2181, 1.5).sock.close()
+        pool.acquire(POD_KEY, 2181, 1.5)
+    dialer.error = None
+    pool.acquire(POD_KEY, 2181, 1.5).sock.close()
 
 
-def test_as_many_are_under_way_as_questions_come_while_one_is_dialled(
-    pool: PredialPool, far: Far, clock: Hands
-) -> None:
-    far.takes, far.last = 2.4, 1  # three round trips of 800 ms
-    pool.acquire(POD, 2181, 1.5, wait_for_dial=True).sock.close()
-    until(lambda: len(far.servers) == 4 and pool.estimate_wait(POD, 2181) == 0.0)
-    taken = pool.acquire(POD, 2181, 1.5)
-    assert taken.predialed
-    taken.sock.close()
+def test_number_of_predials_scales_with_dial_latency(pool: PredialPool, dialer: SlowDialer, clock: FakeClock) -> None:
+    dialer.latency, dialer.slow_dials = 2.4, 1  # three round trips of 800 ms
+    pool.acquire(POD_KEY, 2181, 1.5, wait_for_dial=True).sock.close()
+    wait_until(lambda: len(dialer.server_socks) == 4 and pool.estimate_wait(POD_KEY, 2181) == 0.0)
+    connection = pool.acquire(POD_KEY, 2181, 1.5)
+    assert connection.predialed
+    connection.sock.close()

@@ -1,4 +1,4 @@
-"""What is left of sessions when the end comes at an awkward moment: nothing."""
+"""Tests that no session leaks when shutdown races with its use."""
 
 from __future__ import annotations
 
@@ -17,77 +17,77 @@ from zktui.clients.zookeeper.protocol.types import SessionLostError
 from zktui.clients.zookeeper.status.leader_check import LeaderLivenessCheck
 from zktui.core.kube.objects import PodKey
 
-pytestmark = pytest.mark.usefixtures("no_threads_left")
+pytestmark = pytest.mark.usefixtures("thread_leak_check")
 
 
-class Silent:
-    """Dials a server that takes connections and says nothing."""
+class UnresponsiveDialer:
+    """A Dialer whose server accepts connections and never replies."""
 
     def __init__(self) -> None:
-        self.servers: list[socket.socket] = []
+        self.server_socks: list[socket.socket] = []
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        near, far = socket.socketpair()
-        self.servers.append(far)
-        return near
+        client_sock, server_sock = socket.socketpair()
+        self.server_socks.append(server_sock)
+        return client_sock
 
 
-def test_one_that_is_closed_while_it_begins_leaves_nothing_open(monkeypatch: pytest.MonkeyPatch) -> None:
-    silent = Silent()
-    session = ZooKeeperSession(silent, make_pod("zk-0").key, 2181)
-    begin: Any = KazooClient.start_async
-    make: Any = SequentialThreadingHandler.create_socket_pair
-    made: list[socket.socket] = []
+def test_session_closed_while_opening_leaks_no_sockets(monkeypatch: pytest.MonkeyPatch) -> None:
+    dialer = UnresponsiveDialer()
+    session = ZooKeeperSession(dialer, make_pod("zk-0").key, 2181)
+    real_start_async: Any = KazooClient.start_async
+    real_create_socket_pair: Any = SequentialThreadingHandler.create_socket_pair
+    sockets: list[socket.socket] = []
 
-    def beginning(client: Any) -> Any:
-        closing = threading.Thread(target=session.close, args=(5.0,))
-        closing.start()
-        closing.join(0.5)  # it may have to wait for the beginning
-        return begin(client)
+    def start_while_closing(client: Any) -> Any:
+        closer = threading.Thread(target=session.close, args=(5.0,))
+        closer.start()
+        closer.join(0.5)  # close may block until the start has finished
+        return real_start_async(client)
 
-    def making(handler: Any) -> Any:
-        made.extend(make(handler))
-        return made[-2:]
+    def record_socket_pair(handler: Any) -> Any:
+        sockets.extend(real_create_socket_pair(handler))
+        return sockets[-2:]
 
-    monkeypatch.setattr(KazooClient, "start_async", beginning)
-    monkeypatch.setattr(SequentialThreadingHandler, "create_socket_pair", making)
+    monkeypatch.setattr(KazooClient, "start_async", start_while_closing)
+    monkeypatch.setattr(SequentialThreadingHandler, "create_socket_pair", record_socket_pair)
     with pytest.raises(SessionLostError):
         session.open(5.0)
     session.close(20.0)
-    for server in silent.servers:
-        server.close()
-    assert [sock for sock in made if sock.fileno() >= 0] == []
+    for server_sock in dialer.server_socks:
+        server_sock.close()
+    assert [sock for sock in sockets if sock.fileno() >= 0] == []
 
 
 @pytest.fixture
-def closed(monkeypatch: pytest.MonkeyPatch) -> list[ZooKeeperSession]:
-    closed: list[ZooKeeperSession] = []
+def closed_sessions(monkeypatch: pytest.MonkeyPatch) -> list[ZooKeeperSession]:
+    sessions: list[ZooKeeperSession] = []
 
     def close(session: ZooKeeperSession) -> None:
-        closed.append(session)
+        sessions.append(session)
 
     monkeypatch.setattr(ZooKeeperSession, "close", close)
-    return closed
+    return sessions
 
 
-def test_one_whose_question_outlasts_the_end_is_closed(
-    monkeypatch: pytest.MonkeyPatch, closed: list[ZooKeeperSession]
+def test_session_in_use_at_shutdown_is_closed(
+    monkeypatch: pytest.MonkeyPatch, closed_sessions: list[ZooKeeperSession]
 ) -> None:
-    vouching = LeaderLivenessCheck(Silent(), RealClock())
+    leader_check = LeaderLivenessCheck(UnresponsiveDialer(), RealClock())
 
-    def answered(session: ZooKeeperSession, *_: object) -> None:
-        assert vouching.take_sessions() == []  # the program ends here
+    def shut_down_during_call(session: ZooKeeperSession, *_: object) -> None:
+        assert leader_check.take_sessions() == []  # simulates shutdown
 
     monkeypatch.setattr(ZooKeeperSession, "open", lambda *_: None)
-    monkeypatch.setattr(ZooKeeperSession, "call", answered)
-    vouching.check(make_ensemble(), make_pod("zk-0").key, 1.0)
-    assert len(closed) == 1
-    assert vouching.take_sessions() == []
+    monkeypatch.setattr(ZooKeeperSession, "call", shut_down_during_call)
+    leader_check.check(make_ensemble(), make_pod("zk-0").key, 1.0)
+    assert len(closed_sessions) == 1
+    assert leader_check.take_sessions() == []
 
 
-def test_one_that_was_lost_while_nobody_asked_is_closed(closed: list[ZooKeeperSession]) -> None:
-    kept = SessionPool[str]()
-    lost = ZooKeeperSession(Silent(), make_pod("zk-0").key, 2181)
-    kept.put("zk-0", lost)
-    assert kept.take("zk-0") is None
-    assert closed == [lost]
+def test_pooled_session_lost_while_idle_is_closed(closed_sessions: list[ZooKeeperSession]) -> None:
+    pool = SessionPool[str]()
+    lost = ZooKeeperSession(UnresponsiveDialer(), make_pod("zk-0").key, 2181)
+    pool.put("zk-0", lost)
+    assert pool.take("zk-0") is None
+    assert closed_sessions == [lost]

@@ -1,4 +1,4 @@
-"""A leader that can't be asked itself, on three real ZooKeeper servers."""
+"""Tests for checking an unreachable leader through a follower, on three real ZooKeeper servers."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ZooKeepers, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, RealClock, make_ensemble, make_pod
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
 from zktui.clients.zookeeper.admin.parsers import parse_srvr
 from zktui.clients.zookeeper.protocol.types import SessionLostError
@@ -25,70 +25,70 @@ ENSEMBLE = make_ensemble()
 
 
 @pytest.fixture
-def vouching(zookeepers: ZooKeepers) -> Iterator[LeaderLivenessCheck]:
-    vouching = LeaderLivenessCheck(LoopbackDialer(zookeepers.addresses), RealClock())
-    yield vouching
-    for session in vouching.take_sessions():
+def leader_check(local_ensemble: LocalEnsemble) -> Iterator[LeaderLivenessCheck]:
+    leader_check = LeaderLivenessCheck(LoopbackDialer(local_ensemble.addresses), RealClock())
+    yield leader_check
+    for session in leader_check.take_sessions():
         session.close(1.0)
 
 
-def roles(servers: ZooKeepers) -> dict[ServerMode, str]:
-    """Once one leads and all others follow."""
+def wait_for_roles(servers: LocalEnsemble) -> dict[ServerMode, str]:
+    """Wait until one server leads and all others follow, and return a server's name for each role."""
     dialer = LoopbackDialer(servers.addresses)
     deadline = time.monotonic() + CLUSTER_DEADLINE
     while True:
-        found: dict[ServerMode, str] = {}
+        roles: dict[ServerMode, str] = {}
         for name in servers.hosts:
             try:
-                found[parse_srvr(send_word(dialer, make_pod(name).key, 2181, "srvr", 2.0)).mode] = name
+                roles[parse_srvr(send_word(dialer, make_pod(name).key, 2181, "srvr", 2.0)).mode] = name
             except (NoReplyError, OSError):
-                found[ServerMode.UNREACHABLE] = name
-        if found.keys() == {ServerMode.LEADER, ServerMode.FOLLOWER}:
-            return found
-        assert time.monotonic() < deadline, found
+                roles[ServerMode.UNREACHABLE] = name
+        if roles.keys() == {ServerMode.LEADER, ServerMode.FOLLOWER}:
+            return roles
+        assert time.monotonic() < deadline, roles
         time.sleep(0.1)
 
 
-def test_a_follower_tells_a_leader_that_lives_from_a_frozen_one(
-    vouching: LeaderLivenessCheck, zookeepers: ZooKeepers
+def test_check_through_follower_detects_frozen_leader(
+    leader_check: LeaderLivenessCheck, local_ensemble: LocalEnsemble
 ) -> None:
-    found = roles(zookeepers)
-    follower = make_pod(found[ServerMode.FOLLOWER]).key
-    began = time.monotonic()
-    assert vouching.check(ENSEMBLE, follower, 5.0) >= began
-    zookeepers.freeze(found[ServerMode.LEADER])
+    roles = wait_for_roles(local_ensemble)
+    follower = make_pod(roles[ServerMode.FOLLOWER]).key
+    started = time.monotonic()
+    assert leader_check.check(ENSEMBLE, follower, 5.0) >= started
+    local_ensemble.freeze(roles[ServerMode.LEADER])
     try:
         with pytest.raises(SessionLostError):
-            vouching.check(ENSEMBLE, follower, 1.0)
+            leader_check.check(ENSEMBLE, follower, 1.0)
     finally:
-        zookeepers.thaw(found[ServerMode.LEADER])
+        local_ensemble.thaw(roles[ServerMode.LEADER])
 
 
-async def test_a_leader_behind_a_slow_way_is_no_lost_quorum(zookeepers: ZooKeepers) -> None:
-    """And a frozen one is, although its followers go on saying that they follow."""
-    found = roles(zookeepers)
-    dialer = LoopbackDialer(zookeepers.addresses)
-    pods = [make_pod(name) for name in zookeepers.hosts]
-    servers = tuple(Server(number, pod.name) for number, pod in enumerate(pods, 1))
+async def test_leader_behind_slow_tunnel_does_not_mean_lost_quorum(local_ensemble: LocalEnsemble) -> None:
+    """A frozen leader does mean a lost quorum, although its followers still report that they follow."""
+    roles = wait_for_roles(local_ensemble)
+    dialer = LoopbackDialer(local_ensemble.addresses)
+    pods = [make_pod(name) for name in local_ensemble.hosts]
+    servers = tuple(Server(myid, pod.name) for myid, pod in enumerate(pods, 1))
     members = PodMemberClient(dialer, RealClock())
 
-    async def health() -> QuorumHealth:
+    async def read_health() -> QuorumHealth:
         reports = [await members.poll(ENSEMBLE, pod, 0.5, detail=False) for pod in pods]
-        known = {report.pod.uid: report for report in reports}
+        by_uid = {report.pod.uid: report for report in reports}
         config = EnsembleConfig(servers)
-        return evaluate_quorum(assemble_members(pods, known, config), config, time.monotonic()).health
+        return evaluate_quorum(assemble_members(pods, by_uid, config), config, time.monotonic()).health
 
     try:
-        dialer.refuse[found[ServerMode.LEADER]] = DialError("no connection to it in 1.5 s")
+        dialer.errors[roles[ServerMode.LEADER]] = DialError("no connection to it in 1.5 s")
         deadline = time.monotonic() + DEADLINE
-        while await health() is not QuorumHealth.QUORUM:
+        while await read_health() is not QuorumHealth.QUORUM:
             assert time.monotonic() < deadline
             await asyncio.sleep(0.1)
-        zookeepers.freeze(found[ServerMode.LEADER])
+        local_ensemble.freeze(roles[ServerMode.LEADER])
         await asyncio.sleep(EVIDENCE_MAX_AGE)
-        assert await health() is QuorumHealth.UNKNOWN
-        dialer.refuse.clear()
-        assert await health() is QuorumHealth.NO_QUORUM
+        assert await read_health() is QuorumHealth.UNKNOWN
+        dialer.errors.clear()
+        assert await read_health() is QuorumHealth.NO_QUORUM
     finally:
-        zookeepers.thaw(found[ServerMode.LEADER])
+        local_ensemble.thaw(roles[ServerMode.LEADER])
         members.close(1.0)

@@ -1,4 +1,4 @@
-"""Quiet members are asked for their role over connections that stay, and by `srvr` wherever that leaves a doubt."""
+"""Tests for polling an idle member's role over a persistent AdminServer connection, with `srvr` as the fallback."""
 
 from __future__ import annotations
 
@@ -15,10 +15,10 @@ import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.clients.zookeeper.servers import (
+    LocalEnsemble,
     LoopbackDialer,
-    Scripted,
-    ZooKeepers,
-    left_behind,
+    ScriptedServer,
+    find_leaked_threads,
     make_ensemble,
     make_pod,
 )
@@ -28,18 +28,18 @@ from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, ServerMode
 from zktui.demo.kubelet import zk_distribution
 
-REPLIES = Path(__file__).parents[1] / "replies"
+REPLIES_DIR = Path(__file__).parents[1] / "replies"
 ENSEMBLE, POD = make_ensemble(), make_pod("zk-0")
 
 
-class Clock:
-    """Real seconds, and those that were skipped."""
+class OffsetClock:
+    """A real clock with an offset that the test advances."""
 
     def __init__(self) -> None:
-        self.skipped = 0.0
+        self.offset = 0.0
 
     def now(self) -> float:
-        return time.monotonic() + self.skipped
+        return time.monotonic() + self.offset
 
     def timestamp(self) -> float:
         return time.time()
@@ -48,12 +48,12 @@ class Clock:
         await asyncio.sleep(seconds)
 
 
-class AdminServer:
-    """Answers every request on a connection with `says`; silent while that is None."""
+class FakeAdminServer:
+    """A keep-alive AdminServer that answers every request with `reply`, or not at all while that is None."""
 
     def __init__(self) -> None:
-        self.says: dict[str, object] | None = {"is_leader": True, "leader_id": 1, "error": None}
-        self.asked = 0
+        self.reply: dict[str, object] | None = {"is_leader": True, "leader_id": 1, "error": None}
+        self.request_count = 0
         self.connections: list[socket.socket] = []
         self._listener = socket.create_server(("127.0.0.1", 0))
         self.address: tuple[str, int] = self._listener.getsockname()[:2]
@@ -68,9 +68,9 @@ class AdminServer:
     def _serve(self, sock: socket.socket) -> None:
         with suppress(OSError):
             while sock.recv(4096):
-                self.asked += 1
-                if self.says is not None:
-                    body = json.dumps(self.says).encode()
+                self.request_count += 1
+                if self.reply is not None:
+                    body = json.dumps(self.reply).encode()
                     sock.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(body))
                     sock.sendall(body)
 
@@ -81,32 +81,32 @@ class AdminServer:
             sock.close()
 
 
-class Member:
-    """One server with both its ports, and who looks at it."""
+class FakeMember:
+    """One server with its client port and AdminServer, and a client that polls it."""
 
     def __init__(self) -> None:
-        self.clock = Clock()
-        self.admin = AdminServer()
-        self.srvr = (REPLIES / "srvr-3.9.4-leader.txt").read_text()
-        self.server = Scripted(lambda word, _: self.srvr.encode() if word == b"srvr" else None)
+        self.clock = OffsetClock()
+        self.admin = FakeAdminServer()
+        self.srvr = (REPLIES_DIR / "srvr-3.9.4-leader.txt").read_text()
+        self.server = ScriptedServer(lambda word, _: self.srvr.encode() if word == b"srvr" else None)
         self.dialer = LoopbackDialer({"zk-0": self.server.address})
-        self.dialer.admin["zk-0"] = self.admin.address
+        self.dialer.admin_addresses["zk-0"] = self.admin.address
         self.members = PodMemberClient(self.dialer, self.clock)
 
     @property
-    def words(self) -> int:
-        return self.server.asked.count(b"srvr")
+    def srvr_count(self) -> int:
+        return self.server.received.count(b"srvr")
 
-    async def look(self) -> MemberReport:
+    async def poll(self) -> MemberReport:
         report, reached = await self.members.poll_for_display(ENSEMBLE, POD, detail=False)
         assert reached
         return report
 
-    async def settled(self) -> None:
-        """Look until it is asked over the connection that stays."""
+    async def wait_for_admin_polling(self) -> None:
+        """Poll until the client uses the persistent AdminServer connection."""
         async with asyncio.timeout(DEADLINE):
-            while not self.admin.asked:
-                assert (await self.look()).mode is ServerMode.LEADER
+            while not self.admin.request_count:
+                assert (await self.poll()).mode is ServerMode.LEADER
                 await asyncio.sleep(0.01)
 
     def close(self) -> None:
@@ -116,43 +116,43 @@ class Member:
 
 
 @pytest.fixture
-async def member() -> AsyncIterator[Member]:
+async def member() -> AsyncIterator[FakeMember]:
     before = set(threading.enumerate())
-    member = Member()
+    member = FakeMember()
     yield member
     member.close()
-    assert [name for name in left_behind(before) if name.startswith("zk-")] == []
+    assert [name for name in find_leaked_threads(before) if name.startswith("zk-")] == []
 
 
-async def test_a_quiet_member_is_asked_over_one_connection_and_its_report_is_as_old_as_that_answer(
-    member: Member,
+async def test_idle_member_is_polled_over_one_connection_with_fresh_reports(
+    member: FakeMember,
 ) -> None:
-    await member.settled()
-    words = member.words
+    await member.wait_for_admin_polling()
+    srvr_count = member.srvr_count
     for _ in range(5):
-        asked = member.clock.now()
-        report = await member.look()
+        started = member.clock.now()
+        report = await member.poll()
         assert (report.mode, report.znodes, report.source) == (ServerMode.LEADER, 5, "srvr")
-        assert report.at >= asked
+        assert report.at >= started
         assert report.metrics_age == STATS_MAX_AGE, "only its role was asked for"
-    assert member.words == words
+    assert member.srvr_count == srvr_count
     assert len(member.admin.connections) == 1
 
 
-async def test_its_figures_are_asked_for_by_the_clients_port_from_time_to_time(member: Member) -> None:
-    await member.settled()
-    words = member.words
-    member.clock.skipped += STATS_MAX_AGE
+async def test_stats_are_refreshed_periodically_by_srvr(member: FakeMember) -> None:
+    await member.wait_for_admin_polling()
+    srvr_count = member.srvr_count
+    member.clock.offset += STATS_MAX_AGE
     member.srvr = member.srvr.replace("Node count: 5", "Node count: 6")
-    report = await member.look()
+    report = await member.poll()
     assert (report.znodes, report.metrics_age) == (6, 0.0)
-    assert member.words == words + 1
-    assert (await member.look()).znodes == 6
-    assert member.words == words + 2, "what changes is asked for each time"
+    assert member.srvr_count == srvr_count + 1
+    assert (await member.poll()).znodes == 6
+    assert member.srvr_count == srvr_count + 2, "what changes is asked for each time"
 
 
 @pytest.mark.parametrize(
-    "says",
+    "reply",
     [
         {"is_leader": False, "leader_id": 2, "error": None},
         {"command": "leader", "error": "This ZooKeeper instance is not currently serving requests"},
@@ -160,55 +160,55 @@ async def test_its_figures_are_asked_for_by_the_clients_port_from_time_to_time(m
     ],
     ids=["another role", "not serving", "silent"],
 )
-async def test_whatever_else_it_says_it_is_asked_by_srvr_at_once(
-    member: Member, says: dict[str, object] | None
+async def test_unexpected_adminserver_reply_triggers_srvr_immediately(
+    member: FakeMember, reply: dict[str, object] | None
 ) -> None:
-    await member.settled()
-    member.admin.says = says
+    await member.wait_for_admin_polling()
+    member.admin.reply = reply
     member.srvr = "This ZooKeeper instance is not currently serving requests\n"
-    asked = member.clock.now()
-    assert (await member.look()).mode is ServerMode.LOOKING
-    assert member.clock.now() - asked < EVIDENCE_MAX_AGE
+    started = member.clock.now()
+    assert (await member.poll()).mode is ServerMode.LOOKING
+    assert member.clock.now() - started < EVIDENCE_MAX_AGE
 
 
-async def test_another_leader_of_the_same_follower_is_a_doubt(member: Member) -> None:
+async def test_changed_leader_id_triggers_srvr(member: FakeMember) -> None:
     member.srvr = member.srvr.replace("Mode: leader", "Mode: follower")
-    member.admin.says = {"is_leader": False, "leader_id": 2, "error": None}
+    member.admin.reply = {"is_leader": False, "leader_id": 2, "error": None}
     async with asyncio.timeout(DEADLINE):
-        while member.admin.asked < 2:
-            assert (await member.look()).mode is ServerMode.FOLLOWER
+        while member.admin.request_count < 2:
+            assert (await member.poll()).mode is ServerMode.FOLLOWER
             await asyncio.sleep(0.01)
-    words = member.words
-    member.admin.says = {"is_leader": False, "leader_id": 3, "error": None}
-    await member.look()
-    assert member.words == words + 1
+    srvr_count = member.srvr_count
+    member.admin.reply = {"is_leader": False, "leader_id": 3, "error": None}
+    await member.poll()
+    assert member.srvr_count == srvr_count + 1
 
 
-async def test_a_server_that_ended_is_not_taken_for_one_that_serves(member: Member) -> None:
-    await member.settled()
+async def test_stopped_server_is_unreachable(member: FakeMember) -> None:
+    await member.wait_for_admin_polling()
     member.admin.close()
     member.server.close()
-    assert (await member.look()).mode is ServerMode.UNREACHABLE
+    assert (await member.poll()).mode is ServerMode.UNREACHABLE
 
 
-async def test_who_is_to_be_evicted_is_always_asked_by_srvr(member: Member) -> None:
-    await member.settled()
-    words, asked = member.words, member.admin.asked
+async def test_safety_poll_always_uses_srvr(member: FakeMember) -> None:
+    await member.wait_for_admin_polling()
+    srvr_count, admin_count = member.srvr_count, member.admin.request_count
     assert (await member.members.poll(ENSEMBLE, POD, detail=False)).mode is ServerMode.LEADER
-    assert (member.words, member.admin.asked) == (words + 1, asked)
+    assert (member.srvr_count, member.admin.request_count) == (srvr_count + 1, admin_count)
 
 
-async def test_without_an_adminserver_it_is_asked_by_srvr_and_that_port_is_left_alone(member: Member) -> None:
-    del member.dialer.admin["zk-0"]
+async def test_missing_adminserver_falls_back_to_srvr_and_is_not_redialed(member: FakeMember) -> None:
+    del member.dialer.admin_addresses["zk-0"]
     for count in range(1, 8):
-        assert (await member.look()).mode is ServerMode.LEADER
-        assert member.words == count
+        assert (await member.poll()).mode is ServerMode.LEADER
+        assert member.srvr_count == count
         await asyncio.sleep(0.02)
-    assert len(member.dialer.dialled) <= 7 + 1
+    assert len(member.dialer.dialed) <= 7 + 1
 
 
 @pytest.mark.parametrize(
-    ("reply", "told"),
+    ("reply", "expected"),
     [
         (b"", None),
         (b"HTTP/1.1 200 OK\r\nContent-Length: 36\r\n\r\n{", None),
@@ -220,16 +220,16 @@ async def test_without_an_adminserver_it_is_asked_by_srvr_and_that_port_is_left_
         (b"x" * 70_000, False),
     ],
 )
-def test_replies_are_read_as_far_as_they_are_understood(reply: bytes, told: object) -> None:
-    assert parse_leader_reply(reply) == told
-    assert type(parse_leader_reply(reply)) is type(told)
+def test_parse_leader_reply_handles_partial_and_invalid_responses(reply: bytes, expected: object) -> None:
+    assert parse_leader_reply(reply) == expected
+    assert type(parse_leader_reply(reply)) is type(expected)
 
 
 @pytest.fixture(scope="module")
 def servers(
     distribution: zk_distribution.ZooKeeperDistribution, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[ZooKeepers]:
-    servers = ZooKeepers(distribution, tmp_path_factory.mktemp("standing"), 3, admin=True)
+) -> Iterator[LocalEnsemble]:
+    servers = LocalEnsemble(distribution, tmp_path_factory.mktemp("standing"), 3, admin=True)
     try:
         yield servers
     finally:
@@ -237,8 +237,8 @@ def servers(
 
 
 @pytest.mark.cluster
-async def test_real_servers_say_whom_they_follow_over_one_connection(servers: ZooKeepers) -> None:
-    members = PodMemberClient(LoopbackDialer(servers.addresses), Clock())
+async def test_real_servers_report_leader_over_one_connection(servers: LocalEnsemble) -> None:
+    members = PodMemberClient(LoopbackDialer(servers.addresses), OffsetClock())
     pods = [make_pod(name) for name in servers.hosts]
     modes: list[ServerMode] = []
     try:
@@ -248,8 +248,10 @@ async def test_real_servers_say_whom_they_follow_over_one_connection(servers: Zo
                 modes = [report.mode for report in await asyncio.gather(*(members.poll(ENSEMBLE, p) for p in pods))]
     finally:
         members.close(1.0)
-    leader = modes.index(ServerMode.LEADER) + 1
+    leader_id = modes.index(ServerMode.LEADER) + 1
     for host, mode in zip(servers.hosts.values(), modes, strict=True):
-        _, line = await asyncio.get_running_loop().create_connection(AdminConnection, host, DEFAULT_ADMIN_PORT)
-        assert [await line.query_leader(10) for _ in range(3)] == [LeaderReply(mode is ServerMode.LEADER, leader)] * 3
-        line.close()
+        _, connection = await asyncio.get_running_loop().create_connection(AdminConnection, host, DEFAULT_ADMIN_PORT)
+        assert [await connection.query_leader(10) for _ in range(3)] == [
+            LeaderReply(mode is ServerMode.LEADER, leader_id)
+        ] * 3
+        connection.close()

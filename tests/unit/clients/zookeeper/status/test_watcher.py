@@ -1,4 +1,4 @@
-"""The watcher in virtual time: when it asks, what it yields, what it leaves behind."""
+"""Tests for the member watcher in virtual time: its polling schedule, its deltas and its cleanup."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from zktui.core.zookeeper.types import (
 
 
 class VirtualClock:
-    """Time that moves only in `run`."""
+    """A clock that moves only in `advance`."""
 
     def __init__(self) -> None:
         self.time = 1000.0
@@ -45,7 +45,7 @@ class VirtualClock:
         self._sleepers.append((self.time + seconds, done))
         await done
 
-    async def run(self, seconds: float) -> None:
+    async def advance(self, seconds: float) -> None:
         end = self.time + seconds
         await self._settle()
         while due := [s for s in self._sleepers if s[0] <= end and not s[1].done()]:
@@ -64,53 +64,55 @@ class VirtualClock:
 CONFIG = EnsembleConfig(tuple(Server(n + 1, f"zk-{n}.zk-hs") for n in range(3)), "1", "/zookeeper/config")
 
 
-class FakeMembers:
-    """Answers after `takes` seconds by name; counts how many questions each member has at once."""
+class FakeMemberClient:
+    """A member client that replies after a per-pod latency and tracks concurrent polls of each member."""
 
     def __init__(self, clock: VirtualClock) -> None:
         self.clock = clock
-        self.takes: dict[str, float] = {}
-        self.unreached: set[str] = set()
-        self.asked: list[tuple[float, str, bool]] = []
-        self.at_once: dict[str, int] = {}
-        self.most_at_once = 0
-        self.why = "the API server is slow"
-        self.configs: list[tuple[float, tuple[str, ...]]] = []
+        self.latency: dict[str, float] = {}
+        self.unreachable: set[str] = set()
+        self.polls: list[tuple[float, str, bool]] = []
+        self.in_flight: dict[str, int] = {}
+        self.peak_in_flight = 0
+        self.error = "the API server is slow"
+        self.config_reads: list[tuple[float, tuple[str, ...]]] = []
         self.config_reply: EnsembleConfig | None = CONFIG
 
     async def poll_for_display(
         self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5, *, detail: bool = True
     ) -> PollOutcome:
-        asked = self.clock.now()
-        self.asked.append((asked - 1000.0, pod.name, detail))
-        self.at_once[pod.name] = self.at_once.get(pod.name, 0) + 1
-        self.most_at_once = max(self.most_at_once, self.at_once[pod.name])
+        sent_at = self.clock.now()
+        self.polls.append((sent_at - 1000.0, pod.name, detail))
+        self.in_flight[pod.name] = self.in_flight.get(pod.name, 0) + 1
+        self.peak_in_flight = max(self.peak_in_flight, self.in_flight[pod.name])
         try:
-            await self.clock.sleep(self.takes.get(pod.name, 0.01))
+            await self.clock.sleep(self.latency.get(pod.name, 0.01))
         finally:
-            self.at_once[pod.name] -= 1
-        if pod.name in self.unreached:
-            return PollOutcome(MemberReport(pod.key, asked, ServerMode.UNREACHABLE, error=self.why), reached=False)
+            self.in_flight[pod.name] -= 1
+        if pod.name in self.unreachable:
+            return PollOutcome(MemberReport(pod.key, sent_at, ServerMode.UNREACHABLE, error=self.error), reached=False)
         mode = ServerMode.LEADER if pod.name == "zk-2" else ServerMode.FOLLOWER
-        told = MemberDetail(watches=7) if detail else None
-        took = self.clock.now() - asked
-        return PollOutcome(MemberReport(pod.key, asked, mode, source="srvr", duration=took, detail=told), reached=True)
+        member_detail = MemberDetail(watches=7) if detail else None
+        duration = self.clock.now() - sent_at
+        return PollOutcome(
+            MemberReport(pod.key, sent_at, mode, source="srvr", duration=duration, detail=member_detail), reached=True
+        )
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
-        asked = self.clock.now()
-        self.configs.append((asked - 1000.0, tuple(pod.name for pod in pods)))
+        sent_at = self.clock.now()
+        self.config_reads.append((sent_at - 1000.0, tuple(pod.name for pod in pods)))
         await self.clock.sleep(0.01)
         if self.config_reply is None:
-            return NoResponse("no member tells", asked)
-        return Success(self.config_reply, asked)
+            return NoResponse("no member tells", sent_at)
+        return Success(self.config_reply, sent_at)
 
 
-class Watched:
-    """A watcher on three pods, and what it said."""
+class WatcherHarness:
+    """A watcher of three pods, and the batches that it has yielded."""
 
     def __init__(self) -> None:
         self.clock = VirtualClock()
-        self.members = FakeMembers(self.clock)
+        self.members = FakeMemberClient(self.clock)
         self.ensemble = make_ensemble()
         self.pods = [make_pod(f"zk-{n}") for n in range(3)]
         self.watcher = MemberWatcher(self.members, self.clock, lambda: [(self.ensemble, self.pods)])
@@ -120,142 +122,142 @@ class Watched:
         async for batch in self.watcher.open():
             self.batches.append((self.clock.now() - 1000.0, batch))
 
-    def of(
-        self, kind: type[PollResult | ConfigUpdate | SourceFailure]
+    def get_deltas(
+        self, delta_type: type[PollResult | ConfigUpdate | SourceFailure]
     ) -> list[PollResult | ConfigUpdate | SourceFailure]:
-        return [delta for _, batch in self.batches for delta in batch if isinstance(delta, kind)]
+        return [delta for _, batch in self.batches for delta in batch if isinstance(delta, delta_type)]
 
-    def times(self, name: str) -> list[float]:
-        return [round(at, 2) for at, asked, _ in self.members.asked if asked == name]
+    def get_poll_times(self, name: str) -> list[float]:
+        return [round(at, 2) for at, pod_name, _ in self.members.polls if pod_name == name]
 
 
 @asynccontextmanager
-async def watching() -> AsyncGenerator[Watched]:
-    watched = Watched()
-    task = asyncio.create_task(watched.consume())
-    yield watched
+async def run_watcher() -> AsyncGenerator[WatcherHarness]:
+    harness = WatcherHarness()
+    task = asyncio.create_task(harness.consume())
+    yield harness
     task.cancel()
     await asyncio.gather(task, return_exceptions=True)
     assert {t for t in asyncio.all_tasks() if t is not asyncio.current_task()} == set()
 
 
-async def test_each_member_is_asked_every_second_and_answers_come_in_one_batch() -> None:
-    async with watching() as watched:
-        await watched.clock.run(5.5)
-    assert watched.watcher.kinds == (SourceKind.MEMBERS, SourceKind.CONFIG)
+async def test_members_are_polled_every_second_and_reported_in_one_batch() -> None:
+    async with run_watcher() as harness:
+        await harness.clock.advance(5.5)
+    assert harness.watcher.kinds == (SourceKind.MEMBERS, SourceKind.CONFIG)
     for name in ("zk-0", "zk-1", "zk-2"):
-        times = watched.times(name)
+        times = harness.get_poll_times(name)
         assert len(times) in (5, 6)
         assert max(b - a for a, b in pairwise(times)) < EVIDENCE_MAX_AGE * 0.6
-    polled = [delta for delta in watched.of(PollResult) if isinstance(delta, PollResult)]
+    polled = [delta for delta in harness.get_deltas(PollResult) if isinstance(delta, PollResult)]
     assert {len(delta.reports) for delta in polled} == {3}
-    assert {delta.ensemble for delta in polled} == {watched.ensemble.key}
+    assert {delta.ensemble for delta in polled} == {harness.ensemble.key}
 
 
-async def test_a_silent_member_holds_up_nobody_and_is_asked_one_question_at_a_time() -> None:
-    async with watching() as watched:
-        watched.members.takes["zk-1"] = 1.5
-        await watched.clock.run(6.2)
-    assert watched.members.most_at_once == 1
-    assert len(watched.times("zk-0")) >= 6
-    silent = watched.times("zk-1")
-    assert all(1.5 <= b - a < 1.6 for a, b in pairwise(silent))
+async def test_slow_member_delays_no_other_and_has_one_poll_in_flight() -> None:
+    async with run_watcher() as harness:
+        harness.members.latency["zk-1"] = 1.5
+        await harness.clock.advance(6.2)
+    assert harness.members.peak_in_flight == 1
+    assert len(harness.get_poll_times("zk-0")) >= 6
+    slow_times = harness.get_poll_times("zk-1")
+    assert all(1.5 <= b - a < 1.6 for a, b in pairwise(slow_times))
 
 
-async def test_the_interval_can_be_set_while_it_runs() -> None:
-    async with watching() as watched:
-        await watched.clock.run(2.1)
-        watched.watcher.interval = 0.5
-        await watched.clock.run(3.0)
-    late = [at for at in watched.times("zk-0") if at > 2.1]
+async def test_interval_can_be_changed_while_running() -> None:
+    async with run_watcher() as harness:
+        await harness.clock.advance(2.1)
+        harness.watcher.interval = 0.5
+        await harness.clock.advance(3.0)
+    late = [at for at in harness.get_poll_times("zk-0") if at > 2.1]
     assert len(late) in (5, 6)
 
 
-async def test_details_are_asked_every_five_seconds_and_carried_along() -> None:
-    async with watching() as watched:
-        await watched.clock.run(9.5)
-    detailed = [round(at) for at, name, detail in watched.members.asked if name == "zk-0" and detail]
+async def test_detail_is_polled_every_five_seconds_and_carried_forward() -> None:
+    async with run_watcher() as harness:
+        await harness.clock.advance(9.5)
+    detailed = [round(at) for at, name, detail in harness.members.polls if name == "zk-0" and detail]
     assert detailed == [0, 5]
-    for delta in watched.of(PollResult):
+    for delta in harness.get_deltas(PollResult):
         assert isinstance(delta, PollResult)
         assert all(report.detail == MemberDetail(watches=7) for report in delta.reports)
 
 
-async def test_the_configuration_is_read_every_15_seconds_and_when_a_pod_is_reborn() -> None:
-    async with watching() as watched:
-        await watched.clock.run(20.0)
-        watched.pods[0] = make_pod("zk-0", uid="reborn")
-        await watched.clock.run(5.0)
-        told = watched.of(ConfigUpdate)
-    assert [round(at) for at, _ in watched.members.configs] == [0, 15, 20]
-    assert watched.members.configs[-1][1] == ("zk-1", "zk-2", "zk-0")  # nothing is known of the new one yet
-    assert [delta.config for delta in told if isinstance(delta, ConfigUpdate)] == [CONFIG] * 3
+async def test_config_is_read_every_15_seconds_and_when_pod_is_replaced() -> None:
+    async with run_watcher() as harness:
+        await harness.clock.advance(20.0)
+        harness.pods[0] = make_pod("zk-0", uid="reborn")
+        await harness.clock.advance(5.0)
+        updates = harness.get_deltas(ConfigUpdate)
+    assert [round(at) for at, _ in harness.members.config_reads] == [0, 15, 20]
+    assert harness.members.config_reads[-1][1] == ("zk-1", "zk-2", "zk-0")  # the new pod has no report yet
+    assert [delta.config for delta in updates if isinstance(delta, ConfigUpdate)] == [CONFIG] * 3
 
 
-async def test_the_leader_and_the_silent_are_asked_last_for_the_configuration() -> None:
-    async with watching() as watched:
-        watched.pods.reverse()
-        await watched.clock.run(16.0)
-    assert watched.members.configs[-1][1] == ("zk-1", "zk-0", "zk-2")
+async def test_leader_is_queried_last_for_config() -> None:
+    async with run_watcher() as harness:
+        harness.pods.reverse()
+        await harness.clock.advance(16.0)
+    assert harness.members.config_reads[-1][1] == ("zk-1", "zk-0", "zk-2")
 
 
-async def test_a_configuration_that_cannot_be_read_is_told_and_tried_again_soon() -> None:
-    async with watching() as watched:
-        watched.members.config_reply = None
-        await watched.clock.run(7.0)
-    assert [round(at) for at, _ in watched.members.configs] == [0, 3, 6]
-    first = watched.of(ConfigUpdate)[0]
+async def test_failed_config_read_is_reported_and_retried_soon() -> None:
+    async with run_watcher() as harness:
+        harness.members.config_reply = None
+        await harness.clock.advance(7.0)
+    assert [round(at) for at, _ in harness.members.config_reads] == [0, 3, 6]
+    first = harness.get_deltas(ConfigUpdate)[0]
     assert isinstance(first, ConfigUpdate)
     assert (first.config, first.error) == (None, "no member tells")
 
 
-async def test_what_a_member_has_not_told_yet_is_asked_for_again_soon() -> None:
-    async with watching() as watched:
-        watched.members.config_reply = replace(CONFIG, voter_views={watched.pods[0].uid: VoterView(pending=True)})
-        await watched.clock.run(4.0)
-        watched.members.config_reply = CONFIG
-        await watched.clock.run(6.0)
-    assert [round(at) for at, _ in watched.members.configs] == [0, 3, 6]
+async def test_pending_voter_view_is_retried_soon() -> None:
+    async with run_watcher() as harness:
+        harness.members.config_reply = replace(CONFIG, voter_views={harness.pods[0].uid: VoterView(pending=True)})
+        await harness.clock.advance(4.0)
+        harness.members.config_reply = CONFIG
+        await harness.clock.advance(6.0)
+    assert [round(at) for at, _ in harness.members.config_reads] == [0, 3, 6]
 
 
-async def test_no_way_to_any_member_is_lost_once_and_ends_with_the_first_answer() -> None:
-    async with watching() as watched:
-        await watched.clock.run(2.5)
-        watched.members.unreached = {"zk-0", "zk-1", "zk-2"}
-        watched.members.takes["zk-2"] = 0.5
-        await watched.clock.run(5.0)
-        lost = [delta for delta in watched.of(SourceFailure) if isinstance(delta, SourceFailure)]
-        assert [delta.kind for delta in lost] == [SourceKind.MEMBERS, SourceKind.CONFIG]
-        assert {delta.error for delta in lost} == {"the API server is slow"}
-        at, last = watched.batches[-1]
+async def test_losing_all_members_reports_one_failure_until_next_reply() -> None:
+    async with run_watcher() as harness:
+        await harness.clock.advance(2.5)
+        harness.members.unreachable = {"zk-0", "zk-1", "zk-2"}
+        harness.members.latency["zk-2"] = 0.5
+        await harness.clock.advance(5.0)
+        failures = [delta for delta in harness.get_deltas(SourceFailure) if isinstance(delta, SourceFailure)]
+        assert [delta.kind for delta in failures] == [SourceKind.MEMBERS, SourceKind.CONFIG]
+        assert {delta.error for delta in failures} == {"the API server is slow"}
+        at, last = harness.batches[-1]
         assert at < 4.2
         assert isinstance(last[0], PollResult)
         assert [(report.mode, report.error) for report in last[0].reports] == [
             (ServerMode.UNKNOWN, "the API server is slow")
         ] * 3
         assert isinstance(last[-1], SourceFailure)
-        watched.members.unreached = set()
-        await watched.clock.run(2.0)
-    again = [delta for at, batch in watched.batches if at > 7.5 for delta in batch]
-    assert {type(delta) for delta in again} == {PollResult, ConfigUpdate}
+        harness.members.unreachable = set()
+        await harness.clock.advance(2.0)
+    after_recovery = [delta for at, batch in harness.batches if at > 7.5 for delta in batch]
+    assert {type(delta) for delta in after_recovery} == {PollResult, ConfigUpdate}
 
 
-async def test_the_reason_why_none_is_reached_is_the_present_one() -> None:
-    async with watching() as watched:
-        watched.members.unreached = {"zk-0", "zk-1", "zk-2"}
-        await watched.clock.run(4.0)
-        watched.members.why = "not permitted"
-        await watched.clock.run(6.0)
-    told = [delta.error for delta in watched.of(SourceFailure) if delta.kind is SourceKind.MEMBERS]
-    assert told == ["the API server is slow", "not permitted"]
+async def test_source_failure_is_updated_when_reason_changes() -> None:
+    async with run_watcher() as harness:
+        harness.members.unreachable = {"zk-0", "zk-1", "zk-2"}
+        await harness.clock.advance(4.0)
+        harness.members.error = "not permitted"
+        await harness.clock.advance(6.0)
+    errors = [delta.error for delta in harness.get_deltas(SourceFailure) if delta.kind is SourceKind.MEMBERS]
+    assert errors == ["the API server is slow", "not permitted"]
 
 
-async def test_one_member_that_is_reached_makes_the_silence_of_the_others_theirs() -> None:
-    async with watching() as watched:
-        watched.members.unreached = {"zk-0", "zk-1"}
-        await watched.clock.run(4.0)
-    assert watched.of(SourceFailure) == []
-    last = watched.batches[-1][1][0]
+async def test_other_members_are_unreachable_while_one_is_reached() -> None:
+    async with run_watcher() as harness:
+        harness.members.unreachable = {"zk-0", "zk-1"}
+        await harness.clock.advance(4.0)
+    assert harness.get_deltas(SourceFailure) == []
+    last = harness.batches[-1][1][0]
     assert isinstance(last, PollResult)
     assert {report.pod.name: report.mode for report in last.reports} == {
         "zk-0": ServerMode.UNREACHABLE,
@@ -264,28 +266,28 @@ async def test_one_member_that_is_reached_makes_the_silence_of_the_others_theirs
     }
 
 
-async def test_pods_that_go_are_asked_no_more() -> None:
-    async with watching() as watched:
-        await watched.clock.run(1.5)
-        watched.pods.pop()
-        await watched.clock.run(3.0)
-    assert max(watched.times("zk-2")) < 1.5
-    assert max(watched.times("zk-0")) > 3.0
+async def test_removed_pods_are_no_longer_polled() -> None:
+    async with run_watcher() as harness:
+        await harness.clock.advance(1.5)
+        harness.pods.pop()
+        await harness.clock.advance(3.0)
+    assert max(harness.get_poll_times("zk-2")) < 1.5
+    assert max(harness.get_poll_times("zk-0")) > 3.0
 
 
-async def test_the_next_answer_comes_before_the_last_one_is_no_evidence_any_more() -> None:
-    async with watching() as watched:
-        watched.members.takes = {pod.name: 0.8 for pod in watched.pods}
-        await watched.clock.run(10)
-    for pod in watched.pods:
-        assert max(later - earlier for earlier, later in pairwise(watched.times(pod.name))) < 0.9
+async def test_slow_members_are_repolled_before_reports_go_stale() -> None:
+    async with run_watcher() as harness:
+        harness.members.latency = {pod.name: 0.8 for pod in harness.pods}
+        await harness.clock.advance(10)
+    for pod in harness.pods:
+        assert max(later - earlier for earlier, later in pairwise(harness.get_poll_times(pod.name))) < 0.9
 
 
-async def test_a_member_that_begins_to_serve_is_asked_for_its_voters_at_once():
-    """Until it has answered, the screen says that no member may be lost."""
-    async with watching() as watched:
-        watched.members.unreached = {"zk-0"}
-        await watched.clock.run(2.5)
-        watched.members.unreached = set()
-        await watched.clock.run(5)
-        assert [int(at) for at, _ in watched.members.configs] == [0, 3]
+async def test_config_is_read_immediately_when_member_starts_serving():
+    """Until its voter view is known, the screen shows that no member can be lost."""
+    async with run_watcher() as harness:
+        harness.members.unreachable = {"zk-0"}
+        await harness.clock.advance(2.5)
+        harness.members.unreachable = set()
+        await harness.clock.advance(5)
+        assert [int(at) for at, _ in harness.members.config_reads] == [0, 3]

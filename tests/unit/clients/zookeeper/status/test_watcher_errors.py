@@ -1,4 +1,4 @@
-"""One answer that zktui itself fails to read: that member is unknown, and the others are asked as before."""
+"""Tests that an internal error while reading one member makes it unknown and leaves the others unaffected."""
 
 from __future__ import annotations
 
@@ -7,54 +7,58 @@ from typing import Any
 
 import pytest
 
-from tests.unit.clients.zookeeper.status.test_watcher import watching
+from tests.unit.clients.zookeeper.status.test_watcher import run_watcher
 from zktui.core.deltas import ConfigUpdate, PollResult
 from zktui.core.zookeeper.types import ServerMode
 from zktui.util.concurrency import HANDLED_KEY
 
-WHY = "zktui failed to read it (LookupError)"
+INTERNAL_ERROR_MESSAGE = "zktui failed to read it (LookupError)"
 
 
 @pytest.fixture
-async def told() -> list[dict[str, Any]]:
-    """What the loop's exception handler heard."""
-    heard: list[dict[str, Any]] = []
-    asyncio.get_running_loop().set_exception_handler(lambda _, context: heard.append(context))
-    return heard
+async def loop_errors() -> list[dict[str, Any]]:
+    """The contexts that the event loop's exception handler has received."""
+    contexts: list[dict[str, Any]] = []
+    asyncio.get_running_loop().set_exception_handler(lambda _, context: contexts.append(context))
+    return contexts
 
 
-async def test_an_answer_that_cannot_be_read_is_one_members(
-    told: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+async def test_internal_error_in_poll_affects_only_that_member(
+    loop_errors: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with watching() as watched:
-        real = watched.members.poll_for_display
+    async with run_watcher() as harness:
+        real_poll = harness.members.poll_for_display
 
-        async def look(ensemble: Any, pod: Any, timeout: float = 1.5, *, detail: bool = True) -> Any:
+        async def poll_or_fail(ensemble: Any, pod: Any, timeout: float = 1.5, *, detail: bool = True) -> Any:
             if pod.name == "zk-1":
                 raise LookupError("an answer like no other")
-            return await real(ensemble, pod, timeout, detail=detail)
+            return await real_poll(ensemble, pod, timeout, detail=detail)
 
-        monkeypatch.setattr(watched.members, "poll_for_display", look)
-        await watched.clock.run(3.2)
-        reports = [r for delta in watched.of(PollResult) if isinstance(delta, PollResult) for r in delta.reports]
-    assert {(r.mode, r.error) for r in reports if r.pod.name == "zk-1"} == {(ServerMode.UNKNOWN, WHY)}
+        monkeypatch.setattr(harness.members, "poll_for_display", poll_or_fail)
+        await harness.clock.advance(3.2)
+        reports = [
+            r for delta in harness.get_deltas(PollResult) if isinstance(delta, PollResult) for r in delta.reports
+        ]
+    assert {(r.mode, r.error) for r in reports if r.pod.name == "zk-1"} == {
+        (ServerMode.UNKNOWN, INTERNAL_ERROR_MESSAGE)
+    }
     assert len([r for r in reports if r.pod.name == "zk-1"]) >= 3, "it is asked again"
     assert {r.mode for r in reports if r.pod.name == "zk-2"} == {ServerMode.LEADER}
-    assert all(context[HANDLED_KEY] for context in told)
-    assert told
+    assert all(context[HANDLED_KEY] for context in loop_errors)
+    assert loop_errors
 
 
-async def test_a_configuration_that_cannot_be_read_is_said_to_be_unknown(
-    told: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+async def test_internal_error_in_config_read_is_reported(
+    loop_errors: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async with watching() as watched:
+    async with run_watcher() as harness:
 
         async def config(*_: object) -> Any:
             raise LookupError("a configuration like no other")
 
-        monkeypatch.setattr(watched.members, "read_config", config)
-        await watched.clock.run(1.0)
-        (configured,) = watched.of(ConfigUpdate)
-    assert isinstance(configured, ConfigUpdate)
-    assert (configured.config, configured.error) == (None, WHY)
-    assert len(told) == 1
+        monkeypatch.setattr(harness.members, "read_config", config)
+        await harness.clock.advance(1.0)
+        (update,) = harness.get_deltas(ConfigUpdate)
+    assert isinstance(update, ConfigUpdate)
+    assert (update.config, update.error) == (None, INTERNAL_ERROR_MESSAGE)
+    assert len(loop_errors) == 1

@@ -1,11 +1,11 @@
-"""Where a server's logging is set, when that is not beside its configuration."""
+"""Tests for finding a logging configuration outside the config directory, and for reading log tails."""
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator
 
-from tests.unit.core.builders import pod
-from tests.unit.operations.checks.inventories import ran
+from tests.unit.core.builders import make_pod
+from tests.unit.operations.checks.inventories import make_exec_result
 from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogCursor, LogLine
@@ -18,24 +18,24 @@ from zktui.operations.checks.inventory.log_files import (
 from zktui.operations.checks.inventory.member_paths import MemberPaths
 from zktui.operations.checks.inventory.model import ContainerInspection
 
-MISSING = ran(code=1, err="No such file or directory")
+FILE_MISSING = make_exec_result(code=1, stderr="No such file or directory")
 
 
-def test_the_file_that_the_process_names_and_those_beside_its_configuration() -> None:
-    found = build_log_config_commands(MemberPaths("/conf/zoo.cfg", log_config_file="/etc/kafka/log4j.properties"))
-    assert found == {
+def test_log_config_is_read_from_jvm_property_and_config_dir() -> None:
+    commands = build_log_config_commands(MemberPaths("/conf/zoo.cfg", log_config_file="/etc/kafka/log4j.properties"))
+    assert commands == {
         "logback.xml": ("cat", "/conf/logback.xml"),
         "log4j.properties": ("cat", "/etc/kafka/log4j.properties"),
     }
     assert build_log_config_commands(MemberPaths()) == {}
 
 
-def test_the_first_file_of_the_class_path_counts() -> None:
-    inside = ContainerInspection(
-        {"logback.xml": MISSING}, MemberPaths("/data/conf/zoo.cfg", class_path_dirs=("/data/conf", "/a", "/b"))
+def test_first_log_config_on_class_path_wins() -> None:
+    inspection = ContainerInspection(
+        {"logback.xml": FILE_MISSING}, MemberPaths("/data/conf/zoo.cfg", class_path_dirs=("/data/conf", "/a", "/b"))
     )
-    asked = build_class_path_commands(inside)
-    assert [command[1] for command in asked.values()] == [
+    commands = build_class_path_commands(inspection)
+    assert [command[1] for command in commands.values()] == [
         "/a/logback.xml",
         "/a/log4j.properties",
         "/a/log4j2.xml",
@@ -45,13 +45,19 @@ def test_the_first_file_of_the_class_path_counts() -> None:
         "/b/log4j2.xml",
         "/b/log4j2.properties",
     ]
-    found = dict(zip(asked, (*[MISSING] * 4, ran("<b/>"), ran("b"), *[MISSING] * 2), strict=True))
-    assert with_class_path_config(inside, found).get_output("logback.xml").value == "<b/>"
-    assert build_class_path_commands(with_class_path_config(inside, found)) == {}
+    outcomes = dict(
+        zip(
+            commands,
+            (*[FILE_MISSING] * 4, make_exec_result("<b/>"), make_exec_result("b"), *[FILE_MISSING] * 2),
+            strict=True,
+        )
+    )
+    assert with_class_path_config(inspection, outcomes).get_output("logback.xml").value == "<b/>"
+    assert build_class_path_commands(with_class_path_config(inspection, outcomes)) == {}
 
 
-class Logs:
-    """One pod's log has some lines and goes on for ever; another's can't be read."""
+class StubLogReader:
+    """A log reader that denies access to zk-1 and yields `tail` lines for any other pod."""
 
     async def follow(
         self, pod: PodKey, container: str, *, cursor: LogCursor | None = None, tail: int = 500
@@ -63,7 +69,7 @@ class Logs:
             yield LogBatch((LogLine(pod.name, pod.uid, "", "a line"),), None)
 
 
-async def test_the_last_lines() -> None:
-    found = await read_log_tails(Logs(), [(pod("zk-0"), "zookeeper"), (pod("zk-1"), "zookeeper")])
-    assert found["zk-0"].value == ("a line",) * 300
-    assert (found["zk-1"].value, found["zk-1"].reason) == (None, "its log: not permitted")
+async def test_read_log_tails_returns_last_lines_or_error() -> None:
+    tails = await read_log_tails(StubLogReader(), [(make_pod("zk-0"), "zookeeper"), (make_pod("zk-1"), "zookeeper")])
+    assert tails["zk-0"].value == ("a line",) * 300
+    assert (tails["zk-1"].value, tails["zk-1"].reason) == (None, "its log: not permitted")

@@ -1,3 +1,5 @@
+"""Tests for the checks of an ensemble's members, Services, PDB and pod management policy."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -6,176 +8,210 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import config, report
-from tests.unit.operations.checks.inventories import check_of, ensemble, healthy, results
+from tests.unit.core.builders import make_config, make_report
+from tests.unit.operations.checks.inventories import (
+    get_member_results,
+    make_ensemble,
+    make_healthy_inventory,
+    run_check,
+)
 from zktui.core.zookeeper.types import EnsembleConfig, Member, Server, ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.deploy import check_deployment
 
-APP = {"app": "zk"}
+APP_LABELS = {"app": "zk"}
 
 
-def service(name: str, cluster_ip: str, port: int, selector: Mapping[str, str] = APP) -> dict[str, Any]:
+def make_service(name: str, cluster_ip: str, port: int, selector: Mapping[str, str] = APP_LABELS) -> dict[str, Any]:
     return {
         "metadata": {"name": name},
         "spec": {"clusterIP": cluster_ip, "selector": selector, "ports": [{"port": port}]},
     }
 
 
-def budget(name: str = "zk-pdb", selector: Any = None, **spec: Any) -> dict[str, Any]:
+def make_pdb(name: str = "zk-pdb", selector: Any = None, **spec: Any) -> dict[str, Any]:
     fields = spec or {"maxUnavailable": 1}
-    selector = {"matchLabels": APP} if selector is None else selector
+    selector = {"matchLabels": APP_LABELS} if selector is None else selector
     return {"apiVersion": "policy/v1", "metadata": {"name": name}, "spec": {"selector": selector, **fields}}
 
 
-HEADLESS, CLIENT = service("zk-hs", "None", 2888), service("zk-cs", "10.96.0.10", 2181)
+HEADLESS_SERVICE, CLIENT_SERVICE = make_service("zk-hs", "None", 2888), make_service("zk-cs", "10.96.0.10", 2181)
 
 
-def well(**changes: Any) -> Inventory:
-    inventory = healthy()
+def make_deployed_inventory(**overrides: Any) -> Inventory:
+    inventory = make_healthy_inventory()
     modes = (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.FOLLOWER)
     fields: dict[str, Any] = {
-        "members": tuple(Member(p, report(p.key, m)) for p, m in zip(inventory.pods, modes, strict=True)),
-        "services": Lookup((HEADLESS, CLIENT), ""),
-        "budgets": Lookup((budget(),), ""),
+        "members": tuple(Member(p, make_report(p.key, m)) for p, m in zip(inventory.pods, modes, strict=True)),
+        "services": Lookup((HEADLESS_SERVICE, CLIENT_SERVICE), ""),
+        "budgets": Lookup((make_pdb(),), ""),
         "statefulset": Lookup({"spec": {"podManagementPolicy": "Parallel"}}, ""),
-        **changes,
+        **overrides,
     }
     return replace(inventory, **fields)
 
 
-def of(inventory: Inventory, name: str) -> Check:
-    return check_of(check_deployment, inventory, f"deploy.{name}")
+def run_deploy_check(inventory: Inventory, name: str) -> Check:
+    return run_check(check_deployment, inventory, f"deploy.{name}")
 
 
-def test_a_healthy_ensemble_passes() -> None:
-    assert {c.code: c.result for c in check_deployment(well())} == {
+def test_healthy_ensemble_passes() -> None:
+    assert {c.code: c.result for c in check_deployment(make_deployed_inventory())} == {
         f"deploy.{name}": CheckResult.PASS for name in ("members", "services", "budget", "management")
     }
 
 
-def test_nothing_is_known_of_what_was_not_read() -> None:
-    nothing = Lookup[Any](None, "not permitted")
-    found = list(check_deployment(well(services=nothing, budgets=nothing, statefulset=nothing, config=nothing)))
-    assert {c.result for c in found} == {CheckResult.UNKNOWN}
+def test_checks_are_unknown_when_reads_fail() -> None:
+    denied = Lookup[Any](None, "not permitted")
+    checks = list(
+        check_deployment(make_deployed_inventory(services=denied, budgets=denied, statefulset=denied, config=denied))
+    )
+    assert {c.result for c in checks} == {CheckResult.UNKNOWN}
 
 
-def test_a_missing_member_fails() -> None:
-    inventory = well()
-    found = of(replace(inventory, pods=inventory.pods[:2], members=inventory.members[:2]), "members")
-    assert found.evidence[0].text == "2 of 3 pods exist"
-    assert found.evidence[0].result is CheckResult.FAIL
+def test_missing_member_fails() -> None:
+    inventory = make_deployed_inventory()
+    check = run_deploy_check(replace(inventory, pods=inventory.pods[:2], members=inventory.members[:2]), "members")
+    assert check.evidence[0].text == "2 of 3 pods exist"
+    assert check.evidence[0].result is CheckResult.FAIL
 
 
-def test_a_member_that_does_not_serve_fails() -> None:
-    inventory = well()
-    silent = Member(inventory.pods[1], replace(report(inventory.pods[1].key, ServerMode.UNREACHABLE), error="refused"))
-    found = of(replace(inventory, members=(inventory.members[0], silent, inventory.members[2])), "members")
-    assert results(found)["zk-1"] is CheckResult.FAIL
-    assert "silent: refused" in found.evidence[3].text
+def test_unreachable_member_fails() -> None:
+    inventory = make_deployed_inventory()
+    unreachable = Member(
+        inventory.pods[1], replace(make_report(inventory.pods[1].key, ServerMode.UNREACHABLE), error="refused")
+    )
+    check = run_deploy_check(
+        replace(inventory, members=(inventory.members[0], unreachable, inventory.members[2])), "members"
+    )
+    assert get_member_results(check)["zk-1"] is CheckResult.FAIL
+    assert "silent: refused" in check.evidence[3].text
 
 
-def test_a_member_that_there_is_no_way_to_is_not_known() -> None:
-    """Whoever may not forward a port is told of nothing; a member's own silence is a failure."""
-    inventory = well()
-    shut = Member(inventory.pods[1], replace(report(inventory.pods[1].key, ServerMode.UNKNOWN), error="not permitted"))
-    found = of(replace(inventory, members=(inventory.members[0], shut, inventory.members[2])), "members")
-    assert results(found)["zk-1"] is CheckResult.UNKNOWN
-    assert found.evidence[3].text == "Running, Ready, unknown: not permitted"
+def test_member_that_cannot_be_queried_is_unknown() -> None:
+    """Without permission to port-forward, the status is unknown. Only an unresponsive member is a failure."""
+    inventory = make_deployed_inventory()
+    denied = Member(
+        inventory.pods[1], replace(make_report(inventory.pods[1].key, ServerMode.UNKNOWN), error="not permitted")
+    )
+    check = run_deploy_check(
+        replace(inventory, members=(inventory.members[0], denied, inventory.members[2])), "members"
+    )
+    assert get_member_results(check)["zk-1"] is CheckResult.UNKNOWN
+    assert check.evidence[3].text == "Running, Ready, unknown: not permitted"
 
 
-def test_a_voter_without_a_pod_is_told() -> None:
-    """Scaled down by its replicas alone: two of two pods are there, and one more would be the end of quorum."""
-    inventory = well()
-    two = replace(
+def test_voter_without_pod_fails() -> None:
+    """After a scale-down of `replicas` alone, both pods exist, but losing one more would lose quorum."""
+    inventory = make_deployed_inventory()
+    scaled_down = replace(
         inventory,
         pods=inventory.pods[:2],
         members=inventory.members[:2],
-        ensemble=ensemble(replicas=2),
+        ensemble=make_ensemble(replicas=2),
         config=inventory.config,
     )
-    found = of(two, "members")
-    assert [(e.result, e.text) for e in found.evidence[:3]] == [
+    check = run_deploy_check(scaled_down, "members")
+    assert [(e.result, e.text) for e in check.evidence[:3]] == [
         (CheckResult.PASS, "2 of 2 pods exist"),
         (CheckResult.PASS, "3 voters, 2 are a quorum"),
         (CheckResult.FAIL, "voter 3 (zk-2) has no pod: the quorum is counted with it all the same"),
     ]
-    assert of(two, "budget").evidence[0].text.endswith("1 of 2 may be away, and the rest is no quorum")
-    elsewhere = EnsembleConfig((*config(3).servers, Server(4, "zk.elsewhere")))
-    assert of(well(config=Lookup(elsewhere, "")), "members").result is CheckResult.UNKNOWN
+    assert (
+        run_deploy_check(scaled_down, "budget")
+        .evidence[0]
+        .text.endswith("1 of 2 may be away, and the rest is no quorum")
+    )
+    with_remote_voter = EnsembleConfig((*make_config(3).servers, Server(4, "zk.elsewhere")))
+    assert (
+        run_deploy_check(make_deployed_inventory(config=Lookup(with_remote_voter, "")), "members").result
+        is CheckResult.UNKNOWN
+    )
 
 
-def test_a_budget_is_held_against_the_voters() -> None:
-    """Scaled up by its replicas alone: two more pods, and no more votes."""
-    inventory = well(budgets=Lookup((budget(maxUnavailable=2),), ""))
-    found = of(replace(inventory, ensemble=ensemble(replicas=5)), "budget")
-    assert found.result is CheckResult.FAIL
-    assert found.evidence[0].text.endswith("2 of 3 may be away, and the rest is no quorum")
+def test_pdb_is_checked_against_voter_count() -> None:
+    """A scale-up of `replicas` alone adds two pods but no voters."""
+    inventory = make_deployed_inventory(budgets=Lookup((make_pdb(maxUnavailable=2),), ""))
+    check = run_deploy_check(replace(inventory, ensemble=make_ensemble(replicas=5)), "budget")
+    assert check.result is CheckResult.FAIL
+    assert check.evidence[0].text.endswith("2 of 3 may be away, and the rest is no quorum")
 
 
-def test_an_even_number_of_voters_is_warned_of() -> None:
-    found = of(well(config=Lookup(config(4), "")), "members")
-    assert found.evidence[1].text == "4 voters, 3 are a quorum, as with one fewer"
-    assert found.evidence[1].result is CheckResult.WARN
+def test_even_voter_count_warns() -> None:
+    check = run_deploy_check(make_deployed_inventory(config=Lookup(make_config(4), "")), "members")
+    assert check.evidence[1].text == "4 voters, 3 are a quorum, as with one fewer"
+    assert check.evidence[1].result is CheckResult.WARN
 
 
 @pytest.mark.parametrize(
     ("services", "result"),
     [
-        ((HEADLESS, CLIENT), CheckResult.PASS),
-        ((HEADLESS,), CheckResult.WARN),
-        ((CLIENT,), CheckResult.FAIL),
-        ((service("zk-hs", "10.96.0.11", 2888), CLIENT), CheckResult.FAIL),
-        ((service("zk-hs", "None", 2888, {"app": "other"}), CLIENT), CheckResult.FAIL),
+        ((HEADLESS_SERVICE, CLIENT_SERVICE), CheckResult.PASS),
+        ((HEADLESS_SERVICE,), CheckResult.WARN),
+        ((CLIENT_SERVICE,), CheckResult.FAIL),
+        ((make_service("zk-hs", "10.96.0.11", 2888), CLIENT_SERVICE), CheckResult.FAIL),
+        ((make_service("zk-hs", "None", 2888, {"app": "other"}), CLIENT_SERVICE), CheckResult.FAIL),
     ],
 )
-def test_services(services: tuple[Any, ...], result: CheckResult) -> None:
-    assert of(well(services=Lookup(services, "")), "services").result is result
+def test_services_check_requires_headless_and_client_service(services: tuple[Any, ...], result: CheckResult) -> None:
+    assert run_deploy_check(make_deployed_inventory(services=Lookup(services, "")), "services").result is result
 
 
 @pytest.mark.parametrize(
-    ("budgets", "result", "words"),
+    ("budgets", "result", "message"),
     [
-        ((budget(),), CheckResult.PASS, "maxUnavailable 1"),
-        ((budget(minAvailable=2),), CheckResult.PASS, "minAvailable 2"),
-        ((budget(minAvailable="60%"),), CheckResult.PASS, "minAvailable 60%"),
-        ((budget(maxUnavailable=2),), CheckResult.FAIL, "no quorum"),
-        ((budget(minAvailable=1),), CheckResult.FAIL, "no quorum"),
-        ((budget(maxUnavailable=0),), CheckResult.WARN, "no member may ever go"),
-        ((budget(minAvailable=3),), CheckResult.WARN, "no member may ever go"),
+        ((make_pdb(),), CheckResult.PASS, "maxUnavailable 1"),
+        ((make_pdb(minAvailable=2),), CheckResult.PASS, "minAvailable 2"),
+        ((make_pdb(minAvailable="60%"),), CheckResult.PASS, "minAvailable 60%"),
+        ((make_pdb(maxUnavailable=2),), CheckResult.FAIL, "no quorum"),
+        ((make_pdb(minAvailable=1),), CheckResult.FAIL, "no quorum"),
+        ((make_pdb(maxUnavailable=0),), CheckResult.WARN, "no member may ever go"),
+        ((make_pdb(minAvailable=3),), CheckResult.WARN, "no member may ever go"),
         ((), CheckResult.FAIL, "no budget covers them"),
-        ((budget("a"), budget("b")), CheckResult.FAIL, "the server refuses every eviction"),
-        ((budget(selector={"matchLabels": {"app": "other"}}),), CheckResult.FAIL, "no budget"),
+        ((make_pdb("a"), make_pdb("b")), CheckResult.FAIL, "the server refuses every eviction"),
+        ((make_pdb(selector={"matchLabels": {"app": "other"}}),), CheckResult.FAIL, "no budget"),
         (
-            (budget(selector={"matchExpressions": [{"key": "app", "operator": "In", "values": ["zk"]}]}),),
+            (make_pdb(selector={"matchExpressions": [{"key": "app", "operator": "In", "values": ["zk"]}]}),),
             CheckResult.PASS,
             "zk-pdb",
         ),
     ],
 )
-def test_budgets(budgets: tuple[Any, ...], result: CheckResult, words: str) -> None:
-    found = of(well(budgets=Lookup(budgets, "")), "budget")
-    assert found.result is result
-    assert words in found.evidence[0].text
+def test_pdb_check_result_and_message(budgets: tuple[Any, ...], result: CheckResult, message: str) -> None:
+    check = run_deploy_check(make_deployed_inventory(budgets=Lookup(budgets, "")), "budget")
+    assert check.result is result
+    assert message in check.evidence[0].text
 
 
-def test_a_missing_budget_is_made_by_this_line() -> None:
-    found = of(well(budgets=Lookup((), "")), "budget")
-    assert found.fix_commands == ("kubectl -n default create pdb zk-pdb --max-unavailable=1 --selector=app=zk",)
+def test_missing_pdb_suggests_create_command() -> None:
+    check = run_deploy_check(make_deployed_inventory(budgets=Lookup((), "")), "budget")
+    assert check.fix_commands == ("kubectl -n default create pdb zk-pdb --max-unavailable=1 --selector=app=zk",)
 
 
-def test_ordered_start_is_warned_of() -> None:
-    assert of(well(statefulset=Lookup({"spec": {}}, "")), "management").result is CheckResult.WARN
+def test_ordered_ready_pod_management_warns() -> None:
+    assert (
+        run_deploy_check(make_deployed_inventory(statefulset=Lookup({"spec": {}}, "")), "management").result
+        is CheckResult.WARN
+    )
 
 
-def test_voters_of_unlike_weight() -> None:
-    weighted = EnsembleConfig(tuple(replace(s, group=1, weight=10 if s.myid == 1 else 1) for s in config().servers))
-    found = well(config=Lookup(weighted, ""))
-    assert (of(found, "members").evidence[1].result, of(found, "members").evidence[1].text) == (
+def test_unequal_voter_weights_warn() -> None:
+    weighted = EnsembleConfig(
+        tuple(replace(s, group=1, weight=10 if s.myid == 1 else 1) for s in make_config().servers)
+    )
+    inventory = make_deployed_inventory(config=Lookup(weighted, ""))
+    assert (
+        run_deploy_check(inventory, "members").evidence[1].result,
+        run_deploy_check(inventory, "members").evidence[1].text,
+    ) == (
         CheckResult.WARN,
         "3 voters by groups and weights (1 (weight 10), 2, 3): there is one that can't be spared",
     )
-    assert of(found, "budget").evidence[0].text.endswith("1 of 3 may be away, and the rest may be no quorum")
-    equal = EnsembleConfig(tuple(replace(s, group=1) for s in config().servers))
-    assert of(well(config=Lookup(equal, "")), "members").result is CheckResult.PASS
+    assert (
+        run_deploy_check(inventory, "budget")
+        .evidence[0]
+        .text.endswith("1 of 3 may be away, and the rest may be no quorum")
+    )
+    equal = EnsembleConfig(tuple(replace(s, group=1) for s in make_config().servers))
+    assert run_deploy_check(make_deployed_inventory(config=Lookup(equal, "")), "members").result is CheckResult.PASS

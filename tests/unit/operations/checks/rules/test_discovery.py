@@ -1,3 +1,5 @@
+"""Tests for the checks of server lines, endpoints and DNS."""
+
 from __future__ import annotations
 
 import json
@@ -8,29 +10,29 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.operations.checks.inventories import (
-    DENIED,
     DOMAIN,
-    PS,
-    SERVERS,
+    EXEC_DENIED,
+    PS_OUTPUT,
+    SERVER_LINES,
     ZOO_CFG,
-    check_of,
-    ensemble,
-    healthy,
-    ran,
-    results,
-    service,
-    slices,
-    with_command,
+    get_member_results,
+    make_endpoint_slices,
+    make_ensemble,
+    make_exec_result,
+    make_healthy_inventory,
+    make_service,
+    run_check,
+    with_command_result,
 )
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import CheckResult
 from zktui.operations.checks.rules.discovery import check_discovery, parse_peers
 
-UNREAD = Lookup[Any](None, "not permitted: services is forbidden")
+READ_DENIED = Lookup[Any](None, "not permitted: services is forbidden")
 
 
-def test_a_healthy_ensemble_passes() -> None:
-    checks = list(check_discovery(healthy()))
+def test_healthy_ensemble_passes() -> None:
+    checks = list(check_discovery(make_healthy_inventory()))
     assert [c.code for c in checks] == [
         "discovery.server-lines",
         "discovery.endpoints",
@@ -41,16 +43,16 @@ def test_a_healthy_ensemble_passes() -> None:
     assert {c.result for c in checks} == {CheckResult.PASS}
 
 
-def test_nothing_was_asked() -> None:
-    blind = replace(healthy(), inspections={}, services=UNREAD, endpoint_slices=UNREAD)
-    assert {c.result for c in check_discovery(blind)} == {CheckResult.UNKNOWN}
+def test_checks_are_unknown_without_inspections_or_services() -> None:
+    uninspected = replace(make_healthy_inventory(), inspections={}, services=READ_DENIED, endpoint_slices=READ_DENIED)
+    assert {c.result for c in check_discovery(uninspected)} == {CheckResult.UNKNOWN}
 
 
-def test_server_lines_in_all_their_spellings() -> None:
-    said = (
+def test_parse_peers_accepts_syntax_variants() -> None:
+    text = (
         "server.1 = zk-0.hs:2888:3888\nserver.2=[fd00::2]:2888:3888:observer;2181\n#server.3=zk-2:1:2\nserver.x=a:1\n"
     )
-    assert parse_peers(said) == {1: (("zk-0.hs", "2888"),), 2: (("fd00::2", "2888"),)}
+    assert parse_peers(text) == {1: (("zk-0.hs", "2888"),), 2: (("fd00::2", "2888"),)}
     assert parse_peers("server.7=a:1:2|[fd00::1]:1:2:participant;0.0.0.0:2181") == {7: (("a", "1"), ("fd00::1", "1"))}
 
 
@@ -58,182 +60,232 @@ def test_server_lines_in_all_their_spellings() -> None:
     ("config", "dynamic", "result"),
     [
         (ZOO_CFG.replace("server.3", "#server.3"), "", CheckResult.FAIL),
-        (ZOO_CFG.replace(SERVERS, ""), "", CheckResult.FAIL),
-        (ZOO_CFG.replace(SERVERS, "dynamicConfigFile=/conf/zoo.cfg.dynamic\n"), SERVERS, CheckResult.PASS),
-        # The bind address of its own line, and names without the domain, are as good.
+        (ZOO_CFG.replace(SERVER_LINES, ""), "", CheckResult.FAIL),
+        (ZOO_CFG.replace(SERVER_LINES, "dynamicConfigFile=/conf/zoo.cfg.dynamic\n"), SERVER_LINES, CheckResult.PASS),
+        # A bind address in the member's own line is valid, and so are names without the domain.
         (ZOO_CFG.replace(f"zk-1.{DOMAIN}", "0.0.0.0"), "", CheckResult.PASS),
         (ZOO_CFG.replace(DOMAIN, "zk-hs"), "", CheckResult.PASS),
-        # Another member's name is a beginning of this one's, or another service's.
+        # The host only starts with the member's name, or belongs to another Service.
         (ZOO_CFG.replace(f"zk-2.{DOMAIN}", f"zk-20.{DOMAIN}"), "", CheckResult.FAIL),
         (ZOO_CFG.replace(f"zk-2.{DOMAIN}", "zk-2.zk-hs-old.default.svc"), "", CheckResult.FAIL),
-        # A member that was scaled away, a server elsewhere, and one that is named twice.
+        # A member removed by a scale-down, an external server, and a member listed twice.
         (f"{ZOO_CFG}server.4=zk-3.{DOMAIN}:2888:3888\n", "", CheckResult.FAIL),
         (f"{ZOO_CFG}server.4=zk.elsewhere:2888:3888\n", "", CheckResult.PASS),
         (f"{ZOO_CFG}server.4=zk-2.{DOMAIN}:2888:3888\n", "", CheckResult.FAIL),
     ],
 )
-def test_lines_for_every_member(config: str, dynamic: str, result: CheckResult) -> None:
-    inventory = with_command(healthy(), "config", ran(config), ("zk-1",))
+def test_server_lines_must_list_every_member_once(config: str, dynamic: str, result: CheckResult) -> None:
+    inventory = with_command_result(make_healthy_inventory(), "config", make_exec_result(config), ("zk-1",))
     if dynamic:
-        inventory = with_command(inventory, "dynamic", ran(dynamic), ("zk-1",))
-    found = check_of(check_discovery, inventory, "discovery.server-lines")
-    assert results(found) == {"zk-0": CheckResult.PASS, "zk-1": result, "zk-2": CheckResult.PASS}
+        inventory = with_command_result(inventory, "dynamic", make_exec_result(dynamic), ("zk-1",))
+    check = run_check(check_discovery, inventory, "discovery.server-lines")
+    assert get_member_results(check) == {"zk-0": CheckResult.PASS, "zk-1": result, "zk-2": CheckResult.PASS}
 
 
-def test_what_is_wrong_with_the_lines_is_named() -> None:
-    more = f"server.4=zk-3.{DOMAIN}:2888:3888\nserver.5=zk-2.{DOMAIN}:2888:3888\n"
-    found = check_of(check_discovery, with_command(healthy(), "config", ran(ZOO_CFG + more)), "discovery.server-lines")
-    assert found.evidence[0].text == "5 server lines, one for zk-3, which is not there; zk-2 is named 2 times"
+def test_server_lines_evidence_names_each_problem() -> None:
+    extra_lines = f"server.4=zk-3.{DOMAIN}:2888:3888\nserver.5=zk-2.{DOMAIN}:2888:3888\n"
+    check = run_check(
+        check_discovery,
+        with_command_result(make_healthy_inventory(), "config", make_exec_result(ZOO_CFG + extra_lines)),
+        "discovery.server-lines",
+    )
+    assert check.evidence[0].text == "5 server lines, one for zk-3, which is not there; zk-2 is named 2 times"
 
 
-def test_a_single_member_needs_no_lines() -> None:
-    alone = with_command(healthy(), "config", ran(ZOO_CFG.replace(SERVERS, "")))
-    one = replace(alone, pods=alone.pods[:1], ensemble=ensemble(replicas=1))
-    assert check_of(check_discovery, one, "discovery.server-lines").result is CheckResult.PASS
+def test_single_member_needs_no_server_lines() -> None:
+    without_lines = with_command_result(
+        make_healthy_inventory(), "config", make_exec_result(ZOO_CFG.replace(SERVER_LINES, ""))
+    )
+    single_member = replace(without_lines, pods=without_lines.pods[:1], ensemble=make_ensemble(replicas=1))
+    assert run_check(check_discovery, single_member, "discovery.server-lines").result is CheckResult.PASS
 
 
-def with_slices(*changed: Any) -> Inventory:
-    return replace(healthy(), endpoint_slices=Lookup(changed, ""))
+def make_inventory_with_slices(*endpoint_slices: Any) -> Inventory:
+    return replace(make_healthy_inventory(), endpoint_slices=Lookup(endpoint_slices, ""))
 
 
-def test_an_address_is_missing_doubled_or_of_nobody() -> None:
-    zero, one, two = healthy().pods
-    missing = check_of(check_discovery, with_slices(*slices(zero, one)), "discovery.endpoints")
-    assert results(missing) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.PASS, "zk-2": CheckResult.FAIL}
-    doubled = check_of(check_discovery, with_slices(*slices(zero, one, two), *slices(one)), "discovery.endpoints")
-    assert results(doubled) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}
-    # The pod that had this name before: its UID is another's, whatever its address.
-    before = replace(one, uid="uid-before", ip="10.0.0.9")
-    stale = check_of(check_discovery, with_slices(*slices(zero, one, two, before)), "discovery.endpoints")
+def test_missing_duplicate_or_stale_endpoint_fails() -> None:
+    zk0, zk1, zk2 = make_healthy_inventory().pods
+    missing = run_check(
+        check_discovery, make_inventory_with_slices(*make_endpoint_slices(zk0, zk1)), "discovery.endpoints"
+    )
+    assert get_member_results(missing) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.PASS, "zk-2": CheckResult.FAIL}
+    duplicated = run_check(
+        check_discovery,
+        make_inventory_with_slices(*make_endpoint_slices(zk0, zk1, zk2), *make_endpoint_slices(zk1)),
+        "discovery.endpoints",
+    )
+    assert get_member_results(duplicated) == {
+        "zk-0": CheckResult.PASS,
+        "zk-1": CheckResult.FAIL,
+        "zk-2": CheckResult.PASS,
+    }
+    # An earlier pod of the same name has a different UID, whatever its address is.
+    previous_pod = replace(zk1, uid="uid-before", ip="10.0.0.9")
+    stale = run_check(
+        check_discovery,
+        make_inventory_with_slices(*make_endpoint_slices(zk0, zk1, zk2, previous_pod)),
+        "discovery.endpoints",
+    )
     assert [e.text for e in stale.evidence if not e.member] == ["of no pod that there is: 10.0.0.9"]
     assert stale.result is CheckResult.FAIL
 
 
-def test_an_address_that_dns_leaves_out() -> None:
-    """Not ready, where the service does not publish that: listed, and of no use to anybody."""
-    (listed,) = slices(*healthy().pods)
-    ends = [{**end, "conditions": {"ready": end["targetRef"]["name"] != "zk-2"}} for end in listed["endpoints"]]
-    found = check_of(check_discovery, with_slices({**listed, "endpoints": ends}), "discovery.endpoints")
-    assert results(found) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.PASS, "zk-2": CheckResult.FAIL}
-    assert found.evidence[2].text == "10.0.0.3 is listed as not ready: its name leads nowhere"
+def test_unready_endpoint_fails() -> None:
+    """Unless the Service publishes unready addresses, the endpoint is listed but has no DNS record."""
+    (endpoint_slice,) = make_endpoint_slices(*make_healthy_inventory().pods)
+    endpoints = [
+        {**endpoint, "conditions": {"ready": endpoint["targetRef"]["name"] != "zk-2"}}
+        for endpoint in endpoint_slice["endpoints"]
+    ]
+    check = run_check(
+        check_discovery, make_inventory_with_slices({**endpoint_slice, "endpoints": endpoints}), "discovery.endpoints"
+    )
+    assert get_member_results(check) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.PASS, "zk-2": CheckResult.FAIL}
+    assert check.evidence[2].text == "10.0.0.3 is listed as not ready: its name leads nowhere"
 
 
-def test_addresses_of_both_families() -> None:
-    one = healthy().pods[1]
-    both = {"status": {"podIPs": [{"ip": one.ip}, {"ip": "fd00::2"}]}}
-    more = with_slices(*slices(*healthy().pods), *slices(replace(one, ip="fd00::2")))
-    found = check_of(check_discovery, replace(more, pod_documents={"zk-1": both}), "discovery.endpoints")
-    assert found.result is CheckResult.PASS
+def test_dual_stack_endpoints_pass() -> None:
+    zk1 = make_healthy_inventory().pods[1]
+    dual_stack_pod = {"status": {"podIPs": [{"ip": zk1.ip}, {"ip": "fd00::2"}]}}
+    inventory = make_inventory_with_slices(
+        *make_endpoint_slices(*make_healthy_inventory().pods), *make_endpoint_slices(replace(zk1, ip="fd00::2"))
+    )
+    check = run_check(
+        check_discovery, replace(inventory, pod_documents={"zk-1": dual_stack_pod}), "discovery.endpoints"
+    )
+    assert check.result is CheckResult.PASS
 
 
-def test_other_services_slices_are_not_looked_at() -> None:
-    (other,) = slices()
+def test_slices_of_other_services_are_ignored() -> None:
+    (other,) = make_endpoint_slices()
     other = {**other, "metadata": {"labels": {"kubernetes.io/service-name": "web"}}}
-    found = check_of(check_discovery, with_slices(*slices(*healthy().pods), other), "discovery.endpoints")
-    assert found.result is CheckResult.PASS
-
-
-def test_a_pod_without_an_address_yet() -> None:
-    zero, one, two = healthy().pods
-    pods = (zero, replace(one, ip=""), two)
-    found = check_of(
+    check = run_check(
         check_discovery,
-        replace(healthy(), pods=pods, endpoint_slices=Lookup(slices(zero, two), "")),
+        make_inventory_with_slices(*make_endpoint_slices(*make_healthy_inventory().pods), other),
         "discovery.endpoints",
     )
-    assert results(found) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.UNKNOWN, "zk-2": CheckResult.PASS}
+    assert check.result is CheckResult.PASS
+
+
+def test_pod_without_ip_is_unknown() -> None:
+    zk0, zk1, zk2 = make_healthy_inventory().pods
+    pods = (zk0, replace(zk1, ip=""), zk2)
+    check = run_check(
+        check_discovery,
+        replace(make_healthy_inventory(), pods=pods, endpoint_slices=Lookup(make_endpoint_slices(zk0, zk2), "")),
+        "discovery.endpoints",
+    )
+    assert get_member_results(check) == {
+        "zk-0": CheckResult.PASS,
+        "zk-1": CheckResult.UNKNOWN,
+        "zk-2": CheckResult.PASS,
+    }
 
 
 @pytest.mark.parametrize(
-    ("outcome", "result", "words"),
+    ("outcome", "result", "message"),
     [
-        (ran(f"10.0.0.9      zk-2.{DOMAIN}\n"), CheckResult.FAIL, "is 10.0.0.9, and the pod 10.0.0.3"),
-        (ran(code=2), CheckResult.FAIL, "has no address"),
-        (DENIED, CheckResult.UNKNOWN, "pods/exec is forbidden"),
-        (ran(code=127, err="sh: getent: not found\n"), CheckResult.UNKNOWN, "getent: not found"),
+        (make_exec_result(f"10.0.0.9      zk-2.{DOMAIN}\n"), CheckResult.FAIL, "is 10.0.0.9, and the pod 10.0.0.3"),
+        (make_exec_result(code=2), CheckResult.FAIL, "has no address"),
+        (EXEC_DENIED, CheckResult.UNKNOWN, "pods/exec is forbidden"),
+        (make_exec_result(code=127, stderr="sh: getent: not found\n"), CheckResult.UNKNOWN, "getent: not found"),
     ],
 )
-def test_a_name_resolves_to_another_or_to_nothing(outcome: Any, result: CheckResult, words: str) -> None:
-    inventory = with_command(healthy(), f"resolve zk-2.{DOMAIN}", outcome, ("zk-0",))
-    found = check_of(check_discovery, inventory, "discovery.resolves")
-    assert results(found) == {"zk-0": result, "zk-1": CheckResult.PASS, "zk-2": CheckResult.PASS}
-    assert words in found.evidence[0].text
+def test_wrong_or_failed_dns_lookup_is_reported(outcome: Any, result: CheckResult, message: str) -> None:
+    inventory = with_command_result(make_healthy_inventory(), f"resolve zk-2.{DOMAIN}", outcome, ("zk-0",))
+    check = run_check(check_discovery, inventory, "discovery.resolves")
+    assert get_member_results(check) == {"zk-0": result, "zk-1": CheckResult.PASS, "zk-2": CheckResult.PASS}
+    assert message in check.evidence[0].text
 
 
 @pytest.mark.parametrize(
     ("services", "result"),
     [
-        ((service(publishNotReadyAddresses=False),), CheckResult.WARN),
-        ((service(clusterIP="10.96.0.7"),), CheckResult.FAIL),
+        ((make_service(publishNotReadyAddresses=False),), CheckResult.WARN),
+        ((make_service(clusterIP="10.96.0.7"),), CheckResult.FAIL),
         ((), CheckResult.FAIL),
     ],
 )
-def test_members_are_found_before_they_are_ready(services: Any, result: CheckResult) -> None:
-    inventory = replace(healthy(), services=Lookup(services, ""))
-    found = check_of(check_discovery, inventory, "discovery.publish-not-ready")
-    assert found.result is result
-    wanted = """kubectl -n default patch service zk-hs -p '{"spec":{"publishNotReadyAddresses":true}}'"""
-    assert found.fix_commands == ((wanted,) if result is CheckResult.WARN else ())
+def test_headless_service_must_publish_not_ready_addresses(services: Any, result: CheckResult) -> None:
+    inventory = replace(make_healthy_inventory(), services=Lookup(services, ""))
+    check = run_check(check_discovery, inventory, "discovery.publish-not-ready")
+    assert check.result is result
+    patch_command = """kubectl -n default patch service zk-hs -p '{"spec":{"publishNotReadyAddresses":true}}'"""
+    assert check.fix_commands == ((patch_command,) if result is CheckResult.WARN else ())
 
 
-def test_no_service_is_named() -> None:
-    inventory = replace(healthy(), ensemble=ensemble(service=""))
-    assert check_of(check_discovery, inventory, "discovery.publish-not-ready").result is CheckResult.FAIL
-    assert check_of(check_discovery, inventory, "discovery.endpoints").result is CheckResult.UNKNOWN
+def test_statefulset_without_service_name_fails() -> None:
+    inventory = replace(make_healthy_inventory(), ensemble=make_ensemble(service=""))
+    assert run_check(check_discovery, inventory, "discovery.publish-not-ready").result is CheckResult.FAIL
+    assert run_check(check_discovery, inventory, "discovery.endpoints").result is CheckResult.UNKNOWN
 
 
 @pytest.mark.parametrize(
     ("processes", "security", "result"),
     [
-        (PS, "", CheckResult.WARN),
-        (PS, "networkaddress.cache.negative.ttl=10\n", CheckResult.WARN),
-        (PS, "#networkaddress.cache.negative.ttl=0\n", CheckResult.WARN),
-        (PS.replace("inetaddr.ttl=1", "inetaddr.ttl=60"), "networkaddress.cache.negative.ttl=0\n", CheckResult.WARN),
-        (PS.replace("inetaddr.ttl=1", "inetaddr.ttl=-1"), "networkaddress.cache.negative.ttl=0\n", CheckResult.WARN),
-        # java.security wins over the system property.
-        (PS, "networkaddress.cache.ttl=300\nnetworkaddress.cache.negative.ttl=0\n", CheckResult.WARN),
+        (PS_OUTPUT, "", CheckResult.WARN),
+        (PS_OUTPUT, "networkaddress.cache.negative.ttl=10\n", CheckResult.WARN),
+        (PS_OUTPUT, "#networkaddress.cache.negative.ttl=0\n", CheckResult.WARN),
         (
-            PS.replace("-Dsun.net.inetaddr.ttl=1 ", ""),
+            PS_OUTPUT.replace("inetaddr.ttl=1", "inetaddr.ttl=60"),
+            "networkaddress.cache.negative.ttl=0\n",
+            CheckResult.WARN,
+        ),
+        (
+            PS_OUTPUT.replace("inetaddr.ttl=1", "inetaddr.ttl=-1"),
+            "networkaddress.cache.negative.ttl=0\n",
+            CheckResult.WARN,
+        ),
+        # java.security takes precedence over the system property.
+        (PS_OUTPUT, "networkaddress.cache.ttl=300\nnetworkaddress.cache.negative.ttl=0\n", CheckResult.WARN),
+        (
+            PS_OUTPUT.replace("-Dsun.net.inetaddr.ttl=1 ", ""),
             "networkaddress.cache.ttl=2\nnetworkaddress.cache.negative.ttl=1\n",
             CheckResult.PASS,
         ),
         ("UID PID\nroot 1 sleep\n", "", CheckResult.UNKNOWN),
     ],
 )
-def test_what_the_jvm_believes_and_for_how_long(processes: str, security: str, result: CheckResult) -> None:
-    inventory = with_command(healthy(), "processes", ran(processes), ("zk-2",))
-    inventory = with_command(inventory, "security", ran(security), ("zk-2",))
-    found = check_of(check_discovery, inventory, "discovery.dns-cache")
-    assert results(found) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.PASS, "zk-2": result}
+def test_dns_cache_check_reads_jvm_ttls(processes: str, security: str, result: CheckResult) -> None:
+    inventory = with_command_result(make_healthy_inventory(), "processes", make_exec_result(processes), ("zk-2",))
+    inventory = with_command_result(inventory, "security", make_exec_result(security), ("zk-2",))
+    check = run_check(check_discovery, inventory, "discovery.dns-cache")
+    assert get_member_results(check) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.PASS, "zk-2": result}
 
 
-def test_the_lines_that_shorten_both_caches() -> None:
-    """They keep what else the server is started with, and after them the check would pass."""
-    inventory = with_command(healthy(), "processes", ran(PS.replace("-Dsun.net.inetaddr.ttl=1 ", "")), ("zk-2",))
-    found = inventory.ensemble
-    flags = (("SERVER_JVMFLAGS", "-Xlog:gc -Djava.security.properties=/old"), ("ZOO_HEAP", "1"))
-    template = found.statefulset.template
-    container = replace(template.containers[0], env=flags)
-    statefulset = replace(found.statefulset, template=replace(template, containers=(container,)))
-    inventory = replace(inventory, ensemble=replace(found, statefulset=statefulset))
-    made, patched = check_of(check_discovery, inventory, "discovery.dns-cache").fix_commands
-    assert shlex.split(made) == [
+def test_dns_cache_fix_shortens_both_ttls() -> None:
+    """The fix commands keep the server's other JVM flags, and the check passes once they are applied."""
+    inventory = with_command_result(
+        make_healthy_inventory(),
+        "processes",
+        make_exec_result(PS_OUTPUT.replace("-Dsun.net.inetaddr.ttl=1 ", "")),
+        ("zk-2",),
+    )
+    base_ensemble = inventory.ensemble
+    env = (("SERVER_JVMFLAGS", "-Xlog:gc -Djava.security.properties=/old"), ("ZOO_HEAP", "1"))
+    template = base_ensemble.statefulset.template
+    container = replace(template.containers[0], env=env)
+    statefulset = replace(base_ensemble.statefulset, template=replace(template, containers=(container,)))
+    inventory = replace(inventory, ensemble=replace(base_ensemble, statefulset=statefulset))
+    create_command, patch_command = run_check(check_discovery, inventory, "discovery.dns-cache").fix_commands
+    assert shlex.split(create_command) == [
         *("kubectl", "-n", "default", "create", "configmap", "zk-dns"),
         "--from-literal=dns.security=networkaddress.cache.negative.ttl=0",
     ]
-    words = shlex.split(patched)
-    assert words[:-1] == ["kubectl", "-n", "default", "patch", "statefulset", "zk", "-p"]
-    spec = json.loads(words[-1])["spec"]["template"]["spec"]
-    (changed,) = spec["containers"]
-    assert changed["name"] == found.container
-    (variable,) = changed["env"]
+    argv = shlex.split(patch_command)
+    assert argv[:-1] == ["kubectl", "-n", "default", "patch", "statefulset", "zk", "-p"]
+    spec = json.loads(argv[-1])["spec"]["template"]["spec"]
+    (patched_container,) = spec["containers"]
+    assert patched_container["name"] == base_ensemble.container
+    (variable,) = patched_container["env"]
     assert variable["value"].split()[0] == "-Xlog:gc"
-    (mount,) = changed["volumeMounts"]
+    (mount,) = patched_container["volumeMounts"]
     (volume,) = spec["volumes"]
     assert (volume["name"], volume["configMap"]["name"]) == (mount["name"], "zk-dns")
-    processes = PS.replace("-Dsun.net.inetaddr.ttl=1 ", f"{variable['value']} ")
+    processes = PS_OUTPUT.replace("-Dsun.net.inetaddr.ttl=1 ", f"{variable['value']} ")
     assert f"-Djava.security.properties={mount['mountPath']}/dns.security" in processes
-    mended = with_command(healthy(), "processes", ran(processes))
-    mended = with_command(mended, "security", ran("networkaddress.cache.negative.ttl=0\n"))
-    assert check_of(check_discovery, mended, "discovery.dns-cache").result is CheckResult.PASS
-    assert check_of(check_discovery, healthy(), "discovery.dns-cache").fix_commands == ()
+    fixed = with_command_result(make_healthy_inventory(), "processes", make_exec_result(processes))
+    fixed = with_command_result(fixed, "security", make_exec_result("networkaddress.cache.negative.ttl=0\n"))
+    assert run_check(check_discovery, fixed, "discovery.dns-cache").result is CheckResult.PASS
+    assert run_check(check_discovery, make_healthy_inventory(), "discovery.dns-cache").fix_commands == ()

@@ -1,4 +1,4 @@
-"""Ensembles of every owner: what is told of each, and that every line mends an object that is there."""
+"""Tests for check results under each kind of pod controller, and that every fix targets an existing object."""
 
 from __future__ import annotations
 
@@ -10,144 +10,166 @@ from typing import Any
 import pytest
 
 from tests.scenarios import shapes
-from tests.scenarios.shapes import PEERS, Object
-from tests.unit.operations.checks.manifests import inventory_of
+from tests.scenarios.shapes import PEER_PORTS, KubeObject
+from tests.unit.operations.checks.manifests import make_inventory
 from zktui.operations.checks.model import Check, CheckReport, CheckResult, take_next_commands
 from zktui.operations.checks.registry import run_checks
 from zktui.tui.checks.text import build_skipped_details
 
-SPACE = "space"
-APP = {"app": "zk"}
+NAMESPACE = "space"
+APP_LABELS = {"app": "zk"}
 PORTS = {"client": 2181, "server": 2888, "election": 3888}
 
 
-def one_set(lines: Mapping[int, str], *more: Object, first: int = 0, **notes: str) -> list[Object]:
-    """One StatefulSet of three members with these server lines."""
-    server = shapes.container("zookeeper", "zookeeper:3.9", PORTS)
-    pod = shapes.template(APP, shapes.zoo_cfg(lines), [server], APP, **notes)
-    made = shapes.stateful_set("zk", "zk-hs", 3, pod)
-    made["spec"]["ordinals"] = {"start": first}
-    return [shapes.service("zk-hs", APP), shapes.budget("zk", APP, maxUnavailable=1), made, *more]
+def make_statefulset_objects(
+    server_lines: Mapping[int, str], *extra_objects: KubeObject, first_ordinal: int = 0, **annotations: str
+) -> list[KubeObject]:
+    """Return a three-member StatefulSet with these server lines, and its Service and PDB."""
+    server = shapes.make_container("zookeeper", "zookeeper:3.9", PORTS)
+    template = shapes.make_pod_template(
+        APP_LABELS, shapes.make_zoo_cfg(server_lines), [server], APP_LABELS, **annotations
+    )
+    statefulset = shapes.make_stateful_set("zk", "zk-hs", 3, template)
+    statefulset["spec"]["ordinals"] = {"start": first_ordinal}
+    return [
+        shapes.make_service("zk-hs", APP_LABELS),
+        shapes.make_pdb("zk", APP_LABELS, maxUnavailable=1),
+        statefulset,
+        *extra_objects,
+    ]
 
 
-def each_service(**spec: Any) -> list[Object]:
-    """A Service for each member, which the server lines name."""
-    own = [shapes.service(f"zk-{n}-svc", {"statefulset.kubernetes.io/pod-name": f"zk-{n}"}) for n in range(3)]
-    for service in own:
+def make_per_member_service_objects(**spec: Any) -> list[KubeObject]:
+    """Return an ensemble whose server lines name one Service per member."""
+    services = [shapes.make_service(f"zk-{n}-svc", {"statefulset.kubernetes.io/pod-name": f"zk-{n}"}) for n in range(3)]
+    for service in services:
         service["spec"] = {key: value for key, value in (service["spec"] | spec).items() if value}
-    return one_set({n + 1: f"zk-{n}-svc:{PEERS};2181" for n in range(3)}, *own)
+    return make_statefulset_objects({n + 1: f"zk-{n}-svc:{PEER_PORTS};2181" for n in range(3)}, *services)
 
 
-def by_name(*names: str) -> dict[int, str]:
-    return {n: f"{name}:{PEERS};2181" for n, name in enumerate(names, 1)}
+def make_server_lines(*hosts: str) -> dict[int, str]:
+    return {n: f"{name}:{PEER_PORTS};2181" for n, name in enumerate(hosts, 1)}
 
 
-def composed() -> list[Object]:
-    """As kompose makes them: no label in common, and containers called like their Deployment."""
-    made: list[Object] = []
+def make_kompose_objects() -> list[KubeObject]:
+    """Return Deployments as kompose generates them, with no shared label and containers named after them."""
+    objects: list[KubeObject] = []
     for number in (1, 2, 3):
         name, labels = f"zoo{number}", {"io.kompose.service": f"zoo{number}"}
-        server = shapes.container(name, "zookeeper:3.9", PORTS)
-        config = shapes.zoo_cfg(by_name("zoo1", "zoo2", "zoo3"))
-        pod = shapes.template(labels, config, [server], labels, first_id=str(number))
-        spec = {"selector": {"matchLabels": labels}, "template": pod}
-        about = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "labels": labels}}
-        made += [shapes.service(name, labels), {**about, "spec": spec}]
-    return made
+        server = shapes.make_container(name, "zookeeper:3.9", PORTS)
+        config = shapes.make_zoo_cfg(make_server_lines("zoo1", "zoo2", "zoo3"))
+        template = shapes.make_pod_template(labels, config, [server], labels, first_id=str(number))
+        spec = {"selector": {"matchLabels": labels}, "template": template}
+        header = {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name, "labels": labels}}
+        objects += [shapes.make_service(name, labels), {**header, "spec": spec}]
+    return objects
 
 
-def host(number: int) -> str:
-    return f"zk-{number}.zk-hs.{SPACE}.svc.cluster.local"
+def format_host(ordinal: int) -> str:
+    return f"zk-{ordinal}.zk-hs.{NAMESPACE}.svc.cluster.local"
 
 
-HOSTS = [host(n) for n in range(3)]
-SHAPES: Mapping[str, Callable[[], Sequence[Object]]] = {
-    "strimzi": lambda: shapes.strimzi().objects,
-    "stackable": lambda: shapes.stackable().objects,
-    "deployments": lambda: shapes.deployments(claims=True).objects,
-    "scratch": lambda: shapes.deployments(claims=False).objects,
-    "composed": composed,
-    "confluent": lambda: shapes.confluent().objects,
-    "service-each": each_service,
-    "cluster-address-each": lambda: each_service(clusterIP=None),
-    "services-named-as-pods": lambda: one_set(
-        by_name("zk-0", "zk-1", "zk-2"),
-        *(shapes.service(f"zk-{n}", {"statefulset.kubernetes.io/pod-name": f"zk-{n}"}) for n in range(3)),
+HOSTS = [format_host(n) for n in range(3)]
+TOPOLOGIES: Mapping[str, Callable[[], Sequence[KubeObject]]] = {
+    "strimzi": lambda: shapes.make_strimzi_shape().objects,
+    "stackable": lambda: shapes.make_stackable_shape().objects,
+    "deployments": lambda: shapes.make_deployments_shape(claims=True).objects,
+    "scratch": lambda: shapes.make_deployments_shape(claims=False).objects,
+    "composed": make_kompose_objects,
+    "confluent": lambda: shapes.make_confluent_shape().objects,
+    "service-each": make_per_member_service_objects,
+    "cluster-address-each": lambda: make_per_member_service_objects(clusterIP=None),
+    "services-named-as-pods": lambda: make_statefulset_objects(
+        make_server_lines("zk-0", "zk-1", "zk-2"),
+        *(shapes.make_service(f"zk-{n}", {"statefulset.kubernetes.io/pod-name": f"zk-{n}"}) for n in range(3)),
     ),
-    "own-any": lambda: one_set(by_name(*HOSTS), own="0.0.0.0"),
-    "several-addresses": lambda: one_set({n: f"{h}:{PEERS}|{h}:2889:3889;2181" for n, h in enumerate(HOSTS, 1)}),
-    "later-ordinals": lambda: one_set({n + 1: f"{host(n)}:{PEERS};2181" for n in (5, 6, 7)}, first=5),
-    "by-address": lambda: one_set(by_name("10.0.0.1", "10.0.0.2", "10.0.0.3")),
+    "own-any": lambda: make_statefulset_objects(make_server_lines(*HOSTS), own="0.0.0.0"),
+    "several-addresses": lambda: make_statefulset_objects(
+        {n: f"{h}:{PEER_PORTS}|{h}:2889:3889;2181" for n, h in enumerate(HOSTS, 1)}
+    ),
+    "later-ordinals": lambda: make_statefulset_objects(
+        {n + 1: f"{format_host(n)}:{PEER_PORTS};2181" for n in (5, 6, 7)}, first_ordinal=5
+    ),
+    "by-address": lambda: make_statefulset_objects(make_server_lines("10.0.0.1", "10.0.0.2", "10.0.0.3")),
 }
-DATA_LOST = {"storage.claims": "fail", "storage.kept": "fail", "storage.movable": "fail"}
-NO_BUDGET = {"deploy.budget": "fail"}
-FAILING: Mapping[str, Mapping[str, str]] = {"scratch": DATA_LOST | NO_BUDGET, "composed": DATA_LOST | NO_BUDGET}
-"""What is wrong with those that are not well."""
+STORAGE_FAILURES = {"storage.claims": "fail", "storage.kept": "fail", "storage.movable": "fail"}
+PDB_FAILURES = {"deploy.budget": "fail"}
+EXPECTED_FAILURES: Mapping[str, Mapping[str, str]] = {
+    "scratch": STORAGE_FAILURES | PDB_FAILURES,
+    "composed": STORAGE_FAILURES | PDB_FAILURES,
+}
+"""The checks that are expected to fail, by topology."""
 
 
-def looked(name: str) -> tuple[Sequence[Object], CheckReport]:
-    space = {"strimzi": "strimzi", "stackable": "stackable", "confluent": "confluent"}.get(name, SPACE)
-    objects = SHAPES[name]()
-    return objects, run_checks(inventory_of(objects, space))
+def check_topology(name: str) -> tuple[Sequence[KubeObject], CheckReport]:
+    namespace = {"strimzi": "strimzi", "stackable": "stackable", "confluent": "confluent"}.get(name, NAMESPACE)
+    objects = TOPOLOGIES[name]()
+    return objects, run_checks(make_inventory(objects, namespace))
 
 
-def check(report: CheckReport, code: str) -> Check:
-    return next(each for each in report.checks if each.code == code)
+def get_check(report: CheckReport, code: str) -> Check:
+    return next(check for check in report.checks if check.code == code)
 
 
-ELSEWHERE = ("maintenance", "logging", "sanity")
+IGNORED_CHAPTERS = ("maintenance", "logging", "sanity")
 
 
-@pytest.mark.parametrize("name", SHAPES)
-def test_nothing_fails_that_is_well(name: str) -> None:
-    _, report = looked(name)
-    judged = [each for each in report.checks if not each.code.startswith(ELSEWHERE)]
-    bad = {each.code: each.result.value for each in judged if each.result in (CheckResult.FAIL, CheckResult.UNKNOWN)}
-    assert bad == FAILING.get(name, {})
+@pytest.mark.parametrize("name", TOPOLOGIES)
+def test_only_expected_checks_fail(name: str) -> None:
+    _, report = check_topology(name)
+    checks = [check for check in report.checks if not check.code.startswith(IGNORED_CHAPTERS)]
+    failures = {
+        check.code: check.result.value for check in checks if check.result in (CheckResult.FAIL, CheckResult.UNKNOWN)
+    }
+    assert failures == EXPECTED_FAILURES.get(name, {})
 
 
-@pytest.mark.parametrize("name", SHAPES)
-def test_every_line_mends_what_is_there(name: str) -> None:
-    """An object that makes pods, by a container that it has; a Service; or something new."""
-    objects, report = looked(name)
-    there = {(one["kind"].lower(), one["metadata"]["name"]): one for one in objects}
-    lines = [shlex.split(line) for each in report.checks for line in each.fix_commands]
-    assert lines or name == "strimzi"
-    for words in lines:
-        begin = next(n for n, word in enumerate(words) if word in ("patch", "set", "create"))
-        verb, *rest = words[begin:]
+@pytest.mark.parametrize("name", TOPOLOGIES)
+def test_fix_commands_target_existing_objects(name: str) -> None:
+    """A fix creates an object, or changes an existing Service or an existing container of a workload."""
+    objects, report = check_topology(name)
+    existing = {(obj["kind"].lower(), obj["metadata"]["name"]): obj for obj in objects}
+    commands = [shlex.split(line) for check in report.checks for line in check.fix_commands]
+    assert commands or name == "strimzi"
+    for argv in commands:
+        verb_index = next(n for n, word in enumerate(argv) if word in ("patch", "set", "create"))
+        verb, *rest = argv[verb_index:]
         if verb == "create":
             continue
         kind, target = rest[:2] if verb == "patch" else rest[1:3]
-        held = there[kind, target]
+        target_object = existing[kind, target]
         if kind in ("statefulset", "deployment"):
-            known = {container["name"] for container in held["spec"]["template"]["spec"]["containers"]}
+            container_names = {
+                container["name"] for container in target_object["spec"]["template"]["spec"]["containers"]
+            }
             body = json.loads(rest[-1]) if verb == "patch" else {}
             changed = body.get("spec", {}).get("template", {}).get("spec", {}).get("containers", ())
-            assert {container["name"] for container in changed} <= known
-            assert verb == "patch" or rest[rest.index("-c") + 1] in known
+            assert {container["name"] for container in changed} <= container_names
+            assert verb == "patch" or rest[rest.index("-c") + 1] in container_names
 
 
-def test_what_does_not_apply_is_left_out_with_its_reason() -> None:
+def test_inapplicable_checks_are_skipped_with_reason() -> None:
     for name, codes in {
         "deployments": {"deploy.management", "identity.hostname"},
         "strimzi": {"deploy.management", "process.update", "process.strategy"},
         "stackable": set[str](),
     }.items():
-        left = {item.code: item.reason for item in looked(name)[1].skipped if not item.code.startswith("sanity")}
-        assert left.keys() == codes
-        assert all(why.startswith("does not apply: ") for why in left.values())
+        skipped = {
+            item.code: item.reason for item in check_topology(name)[1].skipped if not item.code.startswith("sanity")
+        }
+        assert skipped.keys() == codes
+        assert all(reason.startswith("does not apply: ") for reason in skipped.values())
 
 
-def test_an_operator_s_pods_are_mended_by_its_own_resource() -> None:
-    resources = check(looked("strimzi")[1], "process.resources")
+def test_operator_managed_pods_get_advice_instead_of_fix() -> None:
+    resources = get_check(check_topology("strimzi")[1], "process.resources")
     assert resources.fix_commands == ()
     assert resources.advice.endswith("set it in Kafka my-cluster (spec.zookeeper.resources).")
-    assert "owns this setting" in check(looked("strimzi")[1], "process-failure.readiness").advice
+    assert "owns this setting" in get_check(check_topology("strimzi")[1], "process-failure.readiness").advice
 
 
-def test_a_statefulset_that_an_operator_owns() -> None:
-    objects = one_set(by_name(*HOSTS))
+def test_operator_owned_statefulset_gets_advice_instead_of_fix() -> None:
+    objects = make_statefulset_objects(make_server_lines(*HOSTS))
     owner = {
         "apiVersion": "zookeeper.pravega.io/v1beta1",
         "kind": "ZookeeperCluster",
@@ -155,72 +177,72 @@ def test_a_statefulset_that_an_operator_owns() -> None:
         "controller": True,
     }
     objects[2]["metadata"]["ownerReferences"] = [{**owner, "uid": "u"}]
-    found = check(run_checks(inventory_of(objects, SPACE)), "process.resources")
-    assert found.fix_commands == ()
-    assert found.advice.endswith("undoes a patch of them: set it in ZookeeperCluster main.")
+    check = get_check(run_checks(make_inventory(objects, NAMESPACE)), "process.resources")
+    assert check.fix_commands == ()
+    assert check.advice.endswith("undoes a patch of them: set it in ZookeeperCluster main.")
 
 
 @pytest.mark.parametrize(
-    ("name", "words"),
+    ("name", "message"),
     [
         ("scratch", "/data is on the emptyDir data: lost whenever its pod is moved"),
         ("composed", "/data is on no volume: lost with its container, at each restart and whenever its pod is moved"),
     ],
 )
-def test_data_that_goes_with_its_pod_is_told_of_each_member(name: str, words: str) -> None:
-    found = check(looked(name)[1], "storage.claims").evidence
-    assert [(each.result, each.text) for each in found] == [(CheckResult.FAIL, words)] * 3
-    assert len({each.member for each in found}) == 3
+def test_ephemeral_data_dir_fails_for_each_member(name: str, message: str) -> None:
+    evidence = get_check(check_topology(name)[1], "storage.claims").evidence
+    assert [(e.result, e.text) for e in evidence] == [(CheckResult.FAIL, message)] * 3
+    assert len({e.member for e in evidence}) == 3
 
 
-def test_a_budget_for_deployments_without_a_label_in_common() -> None:
-    (line,) = check(looked("composed")[1], "deploy.budget").fix_commands
+def test_pdb_fix_uses_set_selector_without_shared_label() -> None:
+    (line,) = get_check(check_topology("composed")[1], "deploy.budget").fix_commands
     assert shlex.split(line)[-1] == "--selector=io.kompose.service in (zoo1,zoo2,zoo3)"
 
 
-def test_a_service_that_leads_to_another_member() -> None:
-    objects = each_service()
+def test_service_selecting_wrong_member_fails() -> None:
+    objects = make_per_member_service_objects()
     for service in objects[3:]:
         service["spec"]["selector"] = {"statefulset.kubernetes.io/pod-name": "zk-0"}
-    report = run_checks(inventory_of(objects, SPACE))
+    report = run_checks(make_inventory(objects, NAMESPACE))
     for code in ("deploy.services", "identity.fqdn", "discovery.server-lines", "discovery.resolves"):
-        assert check(report, code).result is CheckResult.FAIL, code
+        assert get_check(report, code).result is CheckResult.FAIL, code
 
 
-def test_lines_by_hand_name_the_pods_that_there_are() -> None:
-    _, report = looked("deployments")
-    typed = [each.manual_command for each in report.checks]
-    assert not any("zoo-" in line or "zk-" in line or "statefulset" in line for line in typed)
-    assert any("exec zoo1-5d9-x7k2p" in line for line in typed)
+def test_manual_commands_name_existing_pods() -> None:
+    _, report = check_topology("deployments")
+    commands = [check.manual_command for check in report.checks]
+    assert not any("zoo-" in line or "zk-" in line or "statefulset" in line for line in commands)
+    assert any("exec zoo1-5d9-x7k2p" in line for line in commands)
 
 
-def test_addresses_of_ipv6_in_their_long_form() -> None:
-    """As a server tells them of itself, whatever its file says."""
-    objects = one_set({n: f"[fd00:0:0:0:0:0:0:{n}]:{PEERS};2181" for n in (1, 2, 3)})
-    report = run_checks(inventory_of(objects, SPACE, "fd00::{}"))
-    assert check(report, "discovery.server-lines").result is CheckResult.PASS
-    assert check(report, "discovery.endpoints").result is CheckResult.PASS
-    told = check(report, "discovery.resolves").evidence[0]
-    assert (told.result, told.text.partition(" (")[0]) == (CheckResult.WARN, "the servers are named by address")
+def test_expanded_ipv6_addresses_match_pod_ips() -> None:
+    """A server reports IPv6 addresses in expanded form, whichever form its file uses."""
+    objects = make_statefulset_objects({n: f"[fd00:0:0:0:0:0:0:{n}]:{PEER_PORTS};2181" for n in (1, 2, 3)})
+    report = run_checks(make_inventory(objects, NAMESPACE, "fd00::{}"))
+    assert get_check(report, "discovery.server-lines").result is CheckResult.PASS
+    assert get_check(report, "discovery.endpoints").result is CheckResult.PASS
+    evidence = get_check(report, "discovery.resolves").evidence[0]
+    assert (evidence.result, evidence.text.partition(" (")[0]) == (CheckResult.WARN, "the servers are named by address")
 
 
-def test_members_are_replaced_one_step_at_a_time() -> None:
-    """Lines for three Deployments given at once would stop all three members; one that is mended needs none."""
-    objects = SHAPES["deployments"]()
+def test_fixes_replace_one_member_at_a_time() -> None:
+    """Patching three Deployments at once would stop all three members. A correct Deployment needs no fix."""
+    objects = TOPOLOGIES["deployments"]()
     resources = {"requests": {"cpu": "1", "memory": "1Gi"}}
-    next(one for one in objects if one["kind"] == "Deployment")["spec"]["template"]["spec"]["containers"][0][
+    next(obj for obj in objects if obj["kind"] == "Deployment")["spec"]["template"]["spec"]["containers"][0][
         "resources"
     ] = resources
-    found = check(run_checks(inventory_of(objects, SPACE)), "process.resources")
-    assert [line.split()[5:7] for line in found.fix_commands] == [["deployment", "zoo2"], ["deployment", "zoo3"]]
-    assert found.advice.endswith("give the next when those serve again.")
-    assert take_next_commands(found.fix_commands) == found.fix_commands[:1]
-    caches = check(looked("own-any")[1], "discovery.dns-cache").fix_commands
-    assert take_next_commands(caches) == caches and len(caches) == 2
+    check = get_check(run_checks(make_inventory(objects, NAMESPACE)), "process.resources")
+    assert [line.split()[5:7] for line in check.fix_commands] == [["deployment", "zoo2"], ["deployment", "zoo3"]]
+    assert check.advice.endswith("give the next when those serve again.")
+    assert take_next_commands(check.fix_commands) == check.fix_commands[:1]
+    dns_fixes = get_check(check_topology("own-any")[1], "discovery.dns-cache").fix_commands
+    assert take_next_commands(dns_fixes) == dns_fixes and len(dns_fixes) == 2
 
 
-def test_the_pane_offers_no_run_of_what_does_not_apply() -> None:
-    left = next(item for item in looked("strimzi")[1].skipped if item.code == "process.update")
-    shown = "\n".join(str(line) for line in build_skipped_details(left))
-    assert "does not apply: Kubernetes keeps no revisions of strimzipodset/my-cluster-zookeeper" in shown
-    assert "runs this chapter" not in shown
+def test_pane_does_not_offer_to_run_inapplicable_check() -> None:
+    skipped = next(item for item in check_topology("strimzi")[1].skipped if item.code == "process.update")
+    text = "\n".join(str(line) for line in build_skipped_details(skipped))
+    assert "does not apply: Kubernetes keeps no revisions of strimzipodset/my-cluster-zookeeper" in text
+    assert "runs this chapter" not in text

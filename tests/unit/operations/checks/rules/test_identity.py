@@ -1,10 +1,20 @@
+"""Tests for the checks of each member's hostname, FQDN and myid."""
+
 from __future__ import annotations
 
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import config
-from tests.unit.operations.checks.inventories import DENIED, check_of, ensemble, healthy, ran, results, with_command
+from tests.unit.core.builders import make_config
+from tests.unit.operations.checks.inventories import (
+    EXEC_DENIED,
+    get_member_results,
+    make_ensemble,
+    make_exec_result,
+    make_healthy_inventory,
+    run_check,
+    with_command_result,
+)
 from zktui.core.zookeeper.types import EnsembleConfig
 from zktui.operations.checks.inventory.model import Lookup
 from zktui.operations.checks.model import CheckResult
@@ -13,31 +23,35 @@ from zktui.operations.checks.rules.identity import check_identity
 CODES = ["identity.hostname", "identity.fqdn", "identity.myid", "identity.distinct"]
 
 
-def test_a_healthy_ensemble_passes() -> None:
-    checks = list(check_identity(healthy()))
+def test_healthy_ensemble_passes() -> None:
+    checks = list(check_identity(make_healthy_inventory()))
     assert [c.code for c in checks] == CODES
     assert {c.result for c in checks} == {CheckResult.PASS}
     assert all(c.manual_command for c in checks[:3])
 
 
 @pytest.mark.parametrize("code", CODES)
-def test_what_cannot_be_read_is_unknown_with_its_reason(code: str) -> None:
-    inventory = healthy()
+def test_denied_exec_is_unknown_with_reason(code: str) -> None:
+    inventory = make_healthy_inventory()
     for name in ("hostname", "fqdn", "myid"):
-        inventory = with_command(inventory, name, DENIED, ("zk-1",))
-    found = check_of(check_identity, inventory, code)
-    assert found.result is CheckResult.UNKNOWN
+        inventory = with_command_result(inventory, name, EXEC_DENIED, ("zk-1",))
+    check = run_check(check_identity, inventory, code)
+    assert check.result is CheckResult.UNKNOWN
     if code != "identity.distinct":
-        assert [e.text for e in found.evidence if e.result is CheckResult.UNKNOWN] == [DENIED.reason]
+        assert [e.text for e in check.evidence if e.result is CheckResult.UNKNOWN] == [EXEC_DENIED.reason]
 
 
-def test_nothing_was_asked() -> None:
-    assert {c.result for c in check_identity(replace(healthy(), inspections={}))} == {CheckResult.UNKNOWN}
-    assert {c.result for c in check_identity(replace(healthy(), pods=(), inspections={}))} == {CheckResult.UNKNOWN}
+def test_checks_are_unknown_without_inspections() -> None:
+    assert {c.result for c in check_identity(replace(make_healthy_inventory(), inspections={}))} == {
+        CheckResult.UNKNOWN
+    }
+    assert {c.result for c in check_identity(replace(make_healthy_inventory(), pods=(), inspections={}))} == {
+        CheckResult.UNKNOWN
+    }
 
 
 @pytest.mark.parametrize(
-    ("name", "code", "said"),
+    ("name", "code", "output"),
     [
         ("hostname", "identity.hostname", "zk-2\n"),
         ("fqdn", "identity.fqdn", "zk-1\n"),
@@ -48,47 +62,55 @@ def test_nothing_was_asked() -> None:
         ("myid", "identity.myid", "two\n"),
     ],
 )
-def test_another_name_or_number_fails_for_that_member_alone(name: str, code: str, said: str) -> None:
-    found = check_of(check_identity, with_command(healthy(), name, ran(said), ("zk-1",)), code)
-    assert results(found) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}
-    assert found.advice
+def test_wrong_name_or_myid_fails_only_that_member(name: str, code: str, output: str) -> None:
+    check = run_check(
+        check_identity, with_command_result(make_healthy_inventory(), name, make_exec_result(output), ("zk-1",)), code
+    )
+    assert get_member_results(check) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}
+    assert check.advice
 
 
-def test_a_missing_myid_fails_where_zoo_cfg_names_its_folder() -> None:
-    missing = ran(code=1, err="cat: /var/lib/zookeeper/data/myid: No such file or directory\n")
-    inventory = with_command(healthy(), "myid", missing, ("zk-1",))
-    assert check_of(check_identity, inventory, "identity.myid").result is CheckResult.FAIL
-    guessed = with_command(inventory, "config", DENIED, ("zk-1",))
-    assert check_of(check_identity, guessed, "identity.myid").result is CheckResult.UNKNOWN
+def test_missing_myid_fails_only_when_data_dir_comes_from_zoo_cfg() -> None:
+    missing = make_exec_result(code=1, stderr="cat: /var/lib/zookeeper/data/myid: No such file or directory\n")
+    inventory = with_command_result(make_healthy_inventory(), "myid", missing, ("zk-1",))
+    assert run_check(check_identity, inventory, "identity.myid").result is CheckResult.FAIL
+    guessed = with_command_result(inventory, "config", EXEC_DENIED, ("zk-1",))
+    assert run_check(check_identity, guessed, "identity.myid").result is CheckResult.UNKNOWN
 
 
-def test_another_cluster_domain_is_fine() -> None:
-    inventory = with_command(healthy(), "fqdn", ran("zk-1.zk-hs.default.svc.corp.example\n"), ("zk-1",))
-    assert check_of(check_identity, inventory, "identity.fqdn").result is CheckResult.PASS
+def test_custom_cluster_domain_passes() -> None:
+    inventory = with_command_result(
+        make_healthy_inventory(), "fqdn", make_exec_result("zk-1.zk-hs.default.svc.corp.example\n"), ("zk-1",)
+    )
+    assert run_check(check_identity, inventory, "identity.fqdn").result is CheckResult.PASS
 
 
-def test_no_service_no_name() -> None:
-    inventory = replace(healthy(), ensemble=ensemble(service=""))
-    assert check_of(check_identity, inventory, "identity.fqdn").result is CheckResult.FAIL
+def test_fqdn_fails_without_service_name() -> None:
+    inventory = replace(make_healthy_inventory(), ensemble=make_ensemble(service=""))
+    assert run_check(check_identity, inventory, "identity.fqdn").result is CheckResult.FAIL
 
 
-def test_the_configuration_says_which_myid_is_right() -> None:
-    shifted = tuple(replace(s, myid=s.myid + 10) for s in config().servers)
-    inventory = replace(healthy(), config=Lookup(EnsembleConfig(shifted), ""))
-    assert check_of(check_identity, inventory, "identity.myid").result is CheckResult.FAIL
+def test_expected_myid_comes_from_config() -> None:
+    shifted = tuple(replace(s, myid=s.myid + 10) for s in make_config().servers)
+    inventory = replace(make_healthy_inventory(), config=Lookup(EnsembleConfig(shifted), ""))
+    assert run_check(check_identity, inventory, "identity.myid").result is CheckResult.FAIL
     for n in range(3):
-        inventory = with_command(inventory, "myid", ran(f"{n + 11}\n"), (f"zk-{n}",))
-    assert check_of(check_identity, inventory, "identity.myid").result is CheckResult.PASS
+        inventory = with_command_result(inventory, "myid", make_exec_result(f"{n + 11}\n"), (f"zk-{n}",))
+    assert run_check(check_identity, inventory, "identity.myid").result is CheckResult.PASS
 
 
-def test_without_a_configuration_it_is_the_ordinal_and_one() -> None:
-    inventory = replace(healthy(), config=Lookup(None, "not permitted"))
-    found = check_of(check_identity, inventory, "identity.myid")
-    assert found.result is CheckResult.PASS
-    assert found.evidence[0].text == "myid 1, its ordinal and one"
+def test_expected_myid_defaults_to_ordinal_plus_one() -> None:
+    inventory = replace(make_healthy_inventory(), config=Lookup(None, "not permitted"))
+    check = run_check(check_identity, inventory, "identity.myid")
+    assert check.result is CheckResult.PASS
+    assert check.evidence[0].text == "myid 1, its ordinal and one"
 
 
-def test_two_of_one_number() -> None:
-    found = check_of(check_identity, with_command(healthy(), "myid", ran("1\n"), ("zk-2",)), "identity.distinct")
-    assert found.result is CheckResult.FAIL
-    assert found.evidence[0].text == "the same myid twice (1: zk-0, zk-2)"
+def test_duplicate_myid_fails() -> None:
+    check = run_check(
+        check_identity,
+        with_command_result(make_healthy_inventory(), "myid", make_exec_result("1\n"), ("zk-2",)),
+        "identity.distinct",
+    )
+    assert check.result is CheckResult.FAIL
+    assert check.evidence[0].text == "the same myid twice (1: zk-0, zk-2)"

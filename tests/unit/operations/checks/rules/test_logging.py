@@ -1,16 +1,27 @@
+"""Tests for parsing logging configurations, and for the checks of log level and destination."""
+
 from __future__ import annotations
 
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import report
-from tests.unit.operations.checks.inventories import DENIED, LOGBACK, PS, check_of, healthy, ran, results, with_command
+from tests.unit.core.builders import make_report
+from tests.unit.operations.checks.inventories import (
+    EXEC_DENIED,
+    LOGBACK_XML,
+    PS_OUTPUT,
+    get_member_results,
+    make_exec_result,
+    make_healthy_inventory,
+    run_check,
+    with_command_result,
+)
 from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.logging import LogConfig, check_logging, parse_log4j, parse_logback
 
-RELEASE_39 = """<configuration>
+LOGBACK_39 = """<configuration>
   <!-- Uncomment this if you would like to expose Logback JMX beans -->
   <!--jmxConfigurator /-->
   <property name="zookeeper.console.threshold" value="INFO" />
@@ -27,65 +38,67 @@ RELEASE_39 = """<configuration>
   </root>
 </configuration>
 """
-TUTORIAL = """zookeeper.root.logger=CONSOLE
+TUTORIAL_LOG4J = """zookeeper.root.logger=CONSOLE
 zookeeper.console.threshold=INFO
 log4j.rootLogger=${zookeeper.root.logger}
 log4j.appender.CONSOLE=org.apache.log4j.ConsoleAppender
 log4j.appender.CONSOLE.Threshold=${zookeeper.console.threshold}
 log4j.appender.CONSOLE.layout=org.apache.log4j.PatternLayout
 """
-RELEASE_34 = TUTORIAL.replace("zookeeper.root.logger=CONSOLE", "zookeeper.root.logger=INFO, CONSOLE")
+LOG4J_34 = TUTORIAL_LOG4J.replace("zookeeper.root.logger=CONSOLE", "zookeeper.root.logger=INFO, CONSOLE")
 ONE_WARNS = {"zk-0": CheckResult.PASS, "zk-1": CheckResult.WARN, "zk-2": CheckResult.PASS}
 
 
-def of(inventory: Inventory, name: str) -> Check:
-    return check_of(check_logging, inventory, f"logging.{name}")
+def run_logging_check(inventory: Inventory, name: str) -> Check:
+    return run_check(check_logging, inventory, f"logging.{name}")
 
 
-def spoiled(text: str) -> Inventory:
-    return with_command(healthy(), "logback.xml", ran(text), ("zk-1",))
+def make_inventory_with_logback(text: str) -> Inventory:
+    return with_command_result(make_healthy_inventory(), "logback.xml", make_exec_result(text), ("zk-1",))
 
 
 def with_version(inventory: Inventory, version: str) -> Inventory:
-    told = {p.uid: replace(report(p.key, ServerMode.FOLLOWER), version=version) for p in inventory.pods}
-    return replace(inventory, reports=told)
+    reports = {p.uid: replace(make_report(p.key, ServerMode.FOLLOWER), version=version) for p in inventory.pods}
+    return replace(inventory, reports=reports)
 
 
-def test_a_healthy_ensemble_passes() -> None:
-    checks = list(check_logging(healthy()))
+def test_healthy_ensemble_passes() -> None:
+    checks = list(check_logging(make_healthy_inventory()))
     assert [c.code for c in checks] == ["logging.level", "logging.destination"]
     assert {c.result for c in checks} == {CheckResult.PASS}
     assert checks[0].evidence[0].text == "logback: root INFO"
 
 
-def test_nothing_was_asked() -> None:
-    assert {c.result for c in check_logging(replace(healthy(), inspections={}))} == {CheckResult.UNKNOWN}
+def test_checks_are_unknown_without_inspections() -> None:
+    assert {c.result for c in check_logging(replace(make_healthy_inventory(), inspections={}))} == {CheckResult.UNKNOWN}
 
 
-def test_a_releases_own_logback() -> None:
-    found = parse_logback(RELEASE_39, {})
-    assert found == LogConfig(
+def test_parse_logback_reads_stock_config() -> None:
+    log_config = parse_logback(LOGBACK_39, {})
+    assert log_config == LogConfig(
         "logback", "INFO", ("ConsoleAppender",), {"org.apache.zookeeper.audit": "INFO"}, ("",), ("INFO",)
     )
-    assert parse_logback(RELEASE_39, {"zookeeper.level": "debug"}).level == "DEBUG"
+    assert parse_logback(LOGBACK_39, {"zookeeper.level": "debug"}).level == "DEBUG"
 
 
-def test_a_releases_own_log4j() -> None:
-    assert parse_log4j(RELEASE_34, {}) == LogConfig("log4j", "INFO", ("ConsoleAppender",), {}, ("",), ("INFO",))
-    more = f"{RELEASE_34}log4j.logger.org.apache.zookeeper.server=TRACE, CONSOLE\n"
-    assert parse_log4j(more, {}).loggers == {"org.apache.zookeeper.server": "TRACE"}
+def test_parse_log4j_reads_stock_config() -> None:
+    assert parse_log4j(LOG4J_34, {}) == LogConfig("log4j", "INFO", ("ConsoleAppender",), {}, ("",), ("INFO",))
+    with_logger = f"{LOG4J_34}log4j.logger.org.apache.zookeeper.server=TRACE, CONSOLE\n"
+    assert parse_log4j(with_logger, {}).loggers == {"org.apache.zookeeper.server": "TRACE"}
 
 
-def test_the_process_overrides_its_file() -> None:
-    process = PS.replace("java -Xmx512m", "java -Dzookeeper.root.logger=DEBUG,CONSOLE -Xmx512m")
-    inventory = with_command(healthy(), "processes", ran(process), ("zk-1",))
-    inventory = with_version(with_command(inventory, "log4j.properties", ran(RELEASE_34)), "3.4.14-4c25d48")
-    assert results(of(inventory, "level")) == ONE_WARNS
-    assert of(inventory, "level").evidence[1].text == "log4j 1: root DEBUG, ConsoleAppender from INFO on"
+def test_jvm_property_overrides_log_config() -> None:
+    process = PS_OUTPUT.replace("java -Xmx512m", "java -Dzookeeper.root.logger=DEBUG,CONSOLE -Xmx512m")
+    inventory = with_command_result(make_healthy_inventory(), "processes", make_exec_result(process), ("zk-1",))
+    inventory = with_version(
+        with_command_result(inventory, "log4j.properties", make_exec_result(LOG4J_34)), "3.4.14-4c25d48"
+    )
+    assert get_member_results(run_logging_check(inventory, "level")) == ONE_WARNS
+    assert run_logging_check(inventory, "level").evidence[1].text == "log4j 1: root DEBUG, ConsoleAppender from INFO on"
 
 
 @pytest.mark.parametrize(
-    ("jar", "version", "named"),
+    ("jar", "version", "framework"),
     [
         ("log4j-1.2.17.jar", "3.7.1", "log4j 1"),
         ("reload4j-1.2.25.jar", "3.7.0", "reload4j"),
@@ -96,22 +109,31 @@ def test_the_process_overrides_its_file() -> None:
         ("*", "", "log4j"),
     ],
 )
-def test_which_of_the_two_reads_log4j_properties(jar: str, version: str, named: str) -> None:
-    process = PS.replace("java -Xmx512m", f"java -cp /zookeeper/lib/{jar}:/conf -Xmx512m")
-    inventory = with_command(with_version(healthy(), version), "processes", ran(process))
+def test_framework_is_identified_from_jar_or_version(jar: str, version: str, framework: str) -> None:
+    process = PS_OUTPUT.replace("java -Xmx512m", f"java -cp /zookeeper/lib/{jar}:/conf -Xmx512m")
+    inventory = with_command_result(
+        with_version(make_healthy_inventory(), version), "processes", make_exec_result(process)
+    )
     if not version:
-        inventory = with_command(inventory, "logback.xml", ran(code=1, err="cat: No such file or directory\n"))
-    found = of(with_command(inventory, "log4j.properties", ran(RELEASE_34)), "level")
-    assert {e.text for e in found.evidence} == {f"{named}: root INFO"}
+        inventory = with_command_result(
+            inventory, "logback.xml", make_exec_result(code=1, stderr="cat: No such file or directory\n")
+        )
+    check = run_logging_check(with_command_result(inventory, "log4j.properties", make_exec_result(LOG4J_34)), "level")
+    assert {e.text for e in check.evidence} == {f"{framework}: root INFO"}
 
 
-def test_every_logger_is_told_level_by_level() -> None:
-    (text, *_) = (e.text for e in of(with_command(healthy(), "logback.xml", ran(RELEASE_39)), "level").evidence)
+def test_level_evidence_lists_every_logger() -> None:
+    (text, *_) = (
+        e.text
+        for e in run_logging_check(
+            with_command_result(make_healthy_inventory(), "logback.xml", make_exec_result(LOGBACK_39)), "level"
+        ).evidence
+    )
     assert text == "logback: root INFO, org.apache.zookeeper.audit INFO"
 
 
-CUT = """<filter class="ch.qos.logback.classic.filter.ThresholdFilter"><level>${least}</level></filter>"""
-ASYNC = """<configuration>
+THRESHOLD_FILTER = """<filter class="ch.qos.logback.classic.filter.ThresholdFilter"><level>${least}</level></filter>"""
+ASYNC_LOGBACK = """<configuration>
   <appender name="CONSOLE" class="ch.qos.logback.core.ConsoleAppender"/>
   <appender name="LATER" class="ch.qos.logback.classic.AsyncAppender"><appender-ref ref="CONSOLE"/></appender>
   <root level="INFO"><appender-ref ref="LATER"/></root>
@@ -120,38 +142,45 @@ ASYNC = """<configuration>
 
 
 @pytest.mark.parametrize(
-    ("least", "result"), [("ERROR", CheckResult.WARN), ("WARN", CheckResult.PASS), ("DEBUG", CheckResult.PASS)]
+    ("threshold", "result"), [("ERROR", CheckResult.WARN), ("WARN", CheckResult.PASS), ("DEBUG", CheckResult.PASS)]
 )
-def test_what_an_appender_drops_is_not_logged(least: str, result: CheckResult) -> None:
-    """An election leaves no trace where the root logger lets INFO through and its appender does not."""
-    open_, shut = 'ConsoleAppender"/>', f'ConsoleAppender">{CUT}</appender>'
-    text = f'<property name="least" value="{least}"/>{LOGBACK.replace(open_, shut)}'
-    found = of(spoiled(text), "level")
-    assert found.evidence[1].result is result
-    said = "" if least == "DEBUG" else f", ConsoleAppender from {least} on"
-    assert found.evidence[1].text == f"logback: root INFO{said}"
+def test_appender_threshold_limits_effective_level(threshold: str, result: CheckResult) -> None:
+    """An election is not logged if the root logger accepts INFO but its appender does not."""
+    unfiltered, filtered = 'ConsoleAppender"/>', f'ConsoleAppender">{THRESHOLD_FILTER}</appender>'
+    text = f'<property name="least" value="{threshold}"/>{LOGBACK_XML.replace(unfiltered, filtered)}'
+    check = run_logging_check(make_inventory_with_logback(text), "level")
+    assert check.evidence[1].result is result
+    suffix = "" if threshold == "DEBUG" else f", ConsoleAppender from {threshold} on"
+    assert check.evidence[1].text == f"logback: root INFO{suffix}"
 
 
 @pytest.mark.parametrize("line", ["log4j.appender.CONSOLE.Threshold=ERROR", "log4j.threshold=ERROR"])
-def test_what_log4j_drops_is_not_logged(line: str) -> None:
-    found = parse_log4j(
+def test_log4j_threshold_limits_effective_level(line: str) -> None:
+    log_config = parse_log4j(
         f"log4j.rootLogger=INFO, CONSOLE\nlog4j.appender.CONSOLE=org.apache.log4j.ConsoleAppender\n{line}\n", {}
     )
-    assert (found.level, found.effective_level) == ("INFO", "ERROR")
+    assert (log_config.level, log_config.effective_level) == ("INFO", "ERROR")
 
 
-def test_an_appender_that_only_hands_on() -> None:
-    assert parse_logback(ASYNC, {}).appenders == ("ConsoleAppender",)
-    assert of(spoiled(ASYNC), "destination").result is CheckResult.PASS
+def test_async_appender_resolves_to_its_target() -> None:
+    assert parse_logback(ASYNC_LOGBACK, {}).appenders == ("ConsoleAppender",)
+    assert run_logging_check(make_inventory_with_logback(ASYNC_LOGBACK), "destination").result is CheckResult.PASS
 
 
-def test_the_line_by_hand_names_the_file_that_is_read() -> None:
-    assert of(healthy(), "level").manual_command == "kubectl exec zk-0 -- cat /opt/zookeeper/conf/logback.xml"
-    old = with_version(with_command(healthy(), "log4j.properties", ran(RELEASE_34)), "3.4.14")
-    assert of(old, "level").manual_command == "kubectl exec zk-0 -- cat /usr/etc/zookeeper/log4j.properties"
+def test_manual_command_names_active_log_config() -> None:
+    assert (
+        run_logging_check(make_healthy_inventory(), "level").manual_command
+        == "kubectl exec zk-0 -- cat /opt/zookeeper/conf/logback.xml"
+    )
+    old = with_version(
+        with_command_result(make_healthy_inventory(), "log4j.properties", make_exec_result(LOG4J_34)), "3.4.14"
+    )
+    assert (
+        run_logging_check(old, "level").manual_command == "kubectl exec zk-0 -- cat /usr/etc/zookeeper/log4j.properties"
+    )
 
 
-ROLLING = """<configuration><property name="dir" value="/logs"/>
+ROLLING_LOGBACK = """<configuration><property name="dir" value="/logs"/>
   <appender name="FILE" class="ch.qos.logback.core.rolling.RollingFileAppender">
     <file>${dir}/zookeeper.log</file>
     <rollingPolicy class="ch.qos.logback.core.rolling.FixedWindowRollingPolicy"><maxIndex>10</maxIndex></rollingPolicy>
@@ -161,7 +190,7 @@ ROLLING = """<configuration><property name="dir" value="/logs"/>
   </appender>
   <root level="INFO"><appender-ref ref="FILE"/></root></configuration>
 """
-ROLLING_34 = """log4j.rootLogger=INFO, CONSOLE, ROLLINGFILE
+ROLLING_LOG4J = """log4j.rootLogger=INFO, CONSOLE, ROLLINGFILE
 log4j.appender.CONSOLE=org.apache.log4j.ConsoleAppender
 log4j.appender.ROLLINGFILE=org.apache.log4j.RollingFileAppender
 log4j.appender.ROLLINGFILE.File=${zookeeper.log.dir}/zookeeper.log
@@ -170,80 +199,88 @@ log4j.appender.ROLLINGFILE.MaxBackupIndex=5
 """
 
 
-def test_what_a_file_is_bounded_by() -> None:
-    assert parse_logback(ROLLING, {}).file_outputs == ("/logs/zookeeper.log, maxFileSize 256MB, maxIndex 10",)
-    found = of(spoiled(ROLLING), "destination")
-    assert found.evidence[1].text.startswith(
+def test_rolling_file_limits_are_reported() -> None:
+    assert parse_logback(ROLLING_LOGBACK, {}).file_outputs == ("/logs/zookeeper.log, maxFileSize 256MB, maxIndex 10",)
+    check = run_logging_check(make_inventory_with_logback(ROLLING_LOGBACK), "destination")
+    assert check.evidence[1].text.startswith(
         "RollingFileAppender (/logs/zookeeper.log, maxFileSize 256MB, maxIndex 10)"
     )
-    assert parse_log4j(ROLLING_34, {"zookeeper.log.dir": "/var/log"}).file_outputs == (
+    assert parse_log4j(ROLLING_LOG4J, {"zookeeper.log.dir": "/var/log"}).file_outputs == (
         "",
         "/var/log/zookeeper.log, MaxFileSize 10MB, MaxBackupIndex 5",
     )
 
 
-def test_a_variable_that_names_itself_ends() -> None:
+def test_self_referencing_variable_does_not_loop() -> None:
     assert parse_log4j("a=${a}\nlog4j.rootLogger=${a}\n", {}).level == "${A}"
 
 
 @pytest.mark.parametrize("version", ["3.8.0", "3.9.4-7246445ec", "3.10.1"])
 def test_newer_servers_read_logback(version: str) -> None:
-    inventory = with_command(healthy(), "log4j.properties", ran(RELEASE_34.replace("INFO", "DEBUG")))
-    assert of(with_version(inventory, version), "level").result is CheckResult.PASS
+    inventory = with_command_result(
+        make_healthy_inventory(), "log4j.properties", make_exec_result(LOG4J_34.replace("INFO", "DEBUG"))
+    )
+    assert run_logging_check(with_version(inventory, version), "level").result is CheckResult.PASS
 
 
 @pytest.mark.parametrize("version", ["3.4.14", "3.7.2"])
 def test_older_servers_read_log4j(version: str) -> None:
-    inventory = with_command(healthy(), "log4j.properties", ran(RELEASE_34.replace("INFO", "DEBUG")))
-    assert of(with_version(inventory, version), "level").result is CheckResult.WARN
+    inventory = with_command_result(
+        make_healthy_inventory(), "log4j.properties", make_exec_result(LOG4J_34.replace("INFO", "DEBUG"))
+    )
+    assert run_logging_check(with_version(inventory, version), "level").result is CheckResult.WARN
 
 
-def test_the_wrong_file_is_no_evidence() -> None:
-    inventory = with_command(with_version(healthy(), "3.9.4"), "logback.xml", DENIED, ("zk-1",))
-    inventory = with_command(inventory, "log4j.properties", ran(RELEASE_34))
-    assert results(of(inventory, "level")) == {**ONE_WARNS, "zk-1": CheckResult.UNKNOWN}
+def test_config_of_inactive_framework_is_ignored() -> None:
+    inventory = with_command_result(
+        with_version(make_healthy_inventory(), "3.9.4"), "logback.xml", EXEC_DENIED, ("zk-1",)
+    )
+    inventory = with_command_result(inventory, "log4j.properties", make_exec_result(LOG4J_34))
+    assert get_member_results(run_logging_check(inventory, "level")) == {**ONE_WARNS, "zk-1": CheckResult.UNKNOWN}
 
 
 @pytest.mark.parametrize(
     "text",
     [
-        LOGBACK.replace('level="INFO"', 'level="DEBUG"'),
-        LOGBACK.replace('level="INFO"', 'level="error"'),
-        LOGBACK.replace(' level="INFO"', ""),
-        LOGBACK.replace("<root", '<logger name="org.apache" level="TRACE"/>\n<root'),
+        LOGBACK_XML.replace('level="INFO"', 'level="DEBUG"'),
+        LOGBACK_XML.replace('level="INFO"', 'level="error"'),
+        LOGBACK_XML.replace(' level="INFO"', ""),
+        LOGBACK_XML.replace("<root", '<logger name="org.apache" level="TRACE"/>\n<root'),
         "",
     ],
 )
-def test_levels_that_hurt(text: str) -> None:
-    assert results(of(spoiled(text), "level")) == ONE_WARNS
+def test_too_verbose_or_too_quiet_level_warns(text: str) -> None:
+    assert get_member_results(run_logging_check(make_inventory_with_logback(text), "level")) == ONE_WARNS
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "message"),
     [
-        (LOGBACK.replace("ConsoleAppender", "FileAppender"), "a file that nothing turns"),
-        (LOGBACK.replace("core.ConsoleAppender", "core.rolling.RollingFileAppender"), "shows nothing of it"),
-        (LOGBACK.replace('<appender-ref ref="CONSOLE"/>', ""), "nowhere: kubectl logs shows nothing"),
-        (LOGBACK.replace('ref="CONSOLE"', 'ref="OTHER"'), "an appender of no known class"),
+        (LOGBACK_XML.replace("ConsoleAppender", "FileAppender"), "a file that nothing turns"),
+        (LOGBACK_XML.replace("core.ConsoleAppender", "core.rolling.RollingFileAppender"), "shows nothing of it"),
+        (LOGBACK_XML.replace('<appender-ref ref="CONSOLE"/>', ""), "nowhere: kubectl logs shows nothing"),
+        (LOGBACK_XML.replace('ref="CONSOLE"', 'ref="OTHER"'), "an appender of no known class"),
     ],
 )
-def test_where_logs_go(text: str, words: str) -> None:
-    found = of(spoiled(text), "destination")
-    assert results(found) == ONE_WARNS
-    assert words in found.evidence[1].text
+def test_non_console_destination_warns(text: str, message: str) -> None:
+    check = run_logging_check(make_inventory_with_logback(text), "destination")
+    assert get_member_results(check) == ONE_WARNS
+    assert message in check.evidence[1].text
 
 
-def test_the_tutorials_logger() -> None:
-    """Its image sets the variable to a level and an appender by the script's flag; without it there is no level."""
-    assert parse_log4j(TUTORIAL, {"zookeeper.root.logger": "INFO, CONSOLE"}).level == "INFO"
+def test_tutorial_log_level_comes_from_jvm_property() -> None:
+    """The tutorial's image sets the level and appender through this property. The file alone has no level."""
+    assert parse_log4j(TUTORIAL_LOG4J, {"zookeeper.root.logger": "INFO, CONSOLE"}).level == "INFO"
 
 
-def printing(*lines: str) -> Inventory:
-    inventory = healthy()
+def make_inventory_with_log_tail(*lines: str) -> Inventory:
+    inventory = make_healthy_inventory()
     for name in ("logback.xml", "log4j.properties"):
-        inventory = with_command(inventory, name, ran(code=1, err="No such file or directory"))
-    inside = {name: replace(each, log_tail=Lookup(lines, "")) for name, each in inventory.inspections.items()}
-    return replace(inventory, inspections=inside)
+        inventory = with_command_result(inventory, name, make_exec_result(code=1, stderr="No such file or directory"))
+    inspections = {
+        name: replace(inspection, log_tail=Lookup(lines, "")) for name, inspection in inventory.inspections.items()
+    }
+    return replace(inventory, inspections=inspections)
 
 
 @pytest.mark.parametrize(
@@ -255,15 +292,21 @@ def printing(*lines: str) -> Inventory:
         ((), CheckResult.UNKNOWN),
     ],
 )
-def test_without_a_file_its_log_tells(lines: tuple[str, ...], result: CheckResult) -> None:
-    assert set(results(of(printing(*lines), "level")).values()) == {result}
-
-
-def test_what_the_process_names_wins_over_its_version() -> None:
-    """Kafka's images run ZooKeeper 3.8 with log4j."""
-    inventory = with_command(with_version(healthy(), "3.8.4"), "log4j.properties", ran(RELEASE_34))
-    inside = {
-        name: replace(each, paths=replace(each.paths, log_config_file="/etc/kafka/log4j.properties"))
-        for name, each in inventory.inspections.items()
+def test_level_is_inferred_from_log_tail_without_config_file(lines: tuple[str, ...], result: CheckResult) -> None:
+    assert set(get_member_results(run_logging_check(make_inventory_with_log_tail(*lines), "level")).values()) == {
+        result
     }
-    assert of(replace(inventory, inspections=inside), "level").evidence[0].text == "log4j: root INFO"
+
+
+def test_log_config_named_by_process_overrides_version() -> None:
+    """Kafka's images run ZooKeeper 3.8 with log4j."""
+    inventory = with_command_result(
+        with_version(make_healthy_inventory(), "3.8.4"), "log4j.properties", make_exec_result(LOG4J_34)
+    )
+    inspections = {
+        name: replace(inspection, paths=replace(inspection.paths, log_config_file="/etc/kafka/log4j.properties"))
+        for name, inspection in inventory.inspections.items()
+    }
+    assert (
+        run_logging_check(replace(inventory, inspections=inspections), "level").evidence[0].text == "log4j: root INFO"
+    )

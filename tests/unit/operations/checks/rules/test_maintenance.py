@@ -1,4 +1,4 @@
-"""Chapter 11 over plans that the engine's own planning makes of a simulated cluster."""
+"""Tests for the maintenance checks (chapter 11), using the real planner on a simulated cluster."""
 
 from __future__ import annotations
 
@@ -9,9 +9,17 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.plans import DRAIN, Edit, budgets, planned, pods, same, world
-from tests.unit.maintenance.sim.cluster import World
-from tests.unit.operations.checks.inventories import healthy
+from tests.unit.maintenance.plans import (
+    PLAN_OPTIONS,
+    SnapshotEdit,
+    edit_budgets,
+    edit_members,
+    make_drain_plan,
+    make_world,
+    no_edit,
+)
+from tests.unit.maintenance.sim.cluster import SimWorld
+from tests.unit.operations.checks.inventories import make_healthy_inventory
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import Finding, FindingLevel, Gate, GateName, GateStatus, Options, Plan, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
@@ -23,33 +31,37 @@ from zktui.operations.checks.rules.maintenance import check_maintenance
 NODES = ("node-1", "node-2", "node-3")
 
 
-def foreseen(table: World, edit: Edit = same, options: Options = DRAIN) -> Inventory:
-    def plan(*names: str) -> Plan:
-        made = planned(table, names, options, edit)
-        # The simulated servers tick fast: sessions through them may be shorter than a client's way to the next.
-        return replace(made, findings=tuple(f for f in made.findings if f.code != "session-timeout"))
+def make_preview_inventory(
+    cluster: SimWorld, edit: SnapshotEdit = no_edit, options: Options = PLAN_OPTIONS
+) -> Inventory:
+    def make_plan(*names: str) -> Plan:
+        plan = make_drain_plan(cluster, names, options, edit)
+        # The simulated servers tick fast, so their session timeouts may be shorter than a client's failover time.
+        return replace(plan, findings=tuple(f for f in plan.findings if f.code != "session-timeout"))
 
-    whole = plan(*NODES)
-    alone = {name: plan(name) for name in NODES}
-    return replace(healthy(), drain_preview=Lookup(DrainPreview(whole, alone), ""))
+    combined = make_plan(*NODES)
+    by_node = {name: make_plan(name) for name in NODES}
+    return replace(make_healthy_inventory(), drain_preview=Lookup(DrainPreview(combined, by_node), ""))
 
 
-def judged(table: World, edit: Edit = same, options: Options = DRAIN) -> tuple[Check, Check]:
-    start, order = check_maintenance(foreseen(table, edit, options))
+def run_maintenance_checks(
+    cluster: SimWorld, edit: SnapshotEdit = no_edit, options: Options = PLAN_OPTIONS
+) -> tuple[Check, Check]:
+    start, order = check_maintenance(make_preview_inventory(cluster, edit, options))
     return start, order
 
 
-def mode(table: World, name: str, now: ServerMode) -> Edit:
-    uid = next(p.uid for p in table.members() if p.name == name)
+def override_mode(cluster: SimWorld, name: str, mode: ServerMode) -> SnapshotEdit:
+    uid = next(p.uid for p in cluster.list_members() if p.name == name)
 
-    def edit(facts: ClusterSnapshot) -> ClusterSnapshot:
-        return replace(facts, reports={**facts.reports, uid: replace(facts.reports[uid], mode=now)})
+    def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        return replace(snapshot, reports={**snapshot.reports, uid: replace(snapshot.reports[uid], mode=mode)})
 
     return edit
 
 
-def test_a_healthy_ensemble_could_start_and_the_leaders_node_goes_last() -> None:
-    start, order = judged(world())
+def test_healthy_ensemble_passes_and_leader_node_is_last() -> None:
+    start, order = run_maintenance_checks(make_world())
     assert (start.result, order.result) == (CheckResult.PASS, CheckResult.PASS)
     assert start.evidence[0].text == (
         "go: nothing in the review of node-2 says stop; its budget allows 1 disruption; "
@@ -65,32 +77,32 @@ def test_a_healthy_ensemble_could_start_and_the_leaders_node_goes_last() -> None
     assert {c.chapter for c in (start, order)} == {Chapter.MAINTENANCE}
 
 
-def test_nothing_is_known_without_a_review() -> None:
-    blind = replace(healthy(), drain_preview=Lookup[DrainPreview](None, "no member is on a node"))
-    for check in check_maintenance(blind):
+def test_checks_are_unknown_without_drain_preview() -> None:
+    inventory = replace(make_healthy_inventory(), drain_preview=Lookup[DrainPreview](None, "no member is on a node"))
+    for check in check_maintenance(inventory):
         assert check.result is CheckResult.UNKNOWN
         assert check.evidence[0].text == "no member is on a node"
 
 
-def test_nowhere_to_land_is_a_warning() -> None:
-    start, order = judged(world(spare=0))
+def test_no_node_to_reschedule_on_warns() -> None:
+    start, order = run_maintenance_checks(make_world(spare_nodes=0))
     assert start.result is CheckResult.PASS
     assert order.result is CheckResult.WARN
     assert "nowhere to land" in order.evidence[1].text
 
 
-def test_a_voter_that_is_down_can_be_drained_first() -> None:
-    table = world()
-    start, order = judged(table, mode(table, "zk-2", ServerMode.LOOKING))
+def test_node_of_down_voter_can_be_drained_first() -> None:
+    cluster = make_world()
+    start, order = run_maintenance_checks(cluster, override_mode(cluster, "zk-2", ServerMode.LOOKING))
     assert (start.result, order.result) == (CheckResult.WARN, CheckResult.PASS)
     assert [e.text for e in start.evidence] == ["default/zk: 2 of 3 voters serve (can lose none) → the others serve"]
     assert order.evidence[0].text.startswith("node-3 first")
 
 
-def test_a_voter_that_is_down_on_another_node_keeps_a_run_waiting() -> None:
-    table = world()
-    table.named("zk-2").node = "node-4"
-    start, order = judged(table, mode(table, "zk-2", ServerMode.LOOKING))
+def test_down_voter_on_another_node_blocks_start() -> None:
+    cluster = make_world()
+    cluster.find_pod("zk-2").node = "node-4"
+    start, order = run_maintenance_checks(cluster, override_mode(cluster, "zk-2", ServerMode.LOOKING))
     assert (start.result, order.result) == (CheckResult.FAIL, CheckResult.WARN)
     assert order.evidence[0].text.startswith("none now; once it could start, ")
     assert "2 of 3 voters serve (can lose none) → the others serve" in start.evidence[0].text
@@ -101,43 +113,47 @@ def test_a_voter_that_is_down_on_another_node_keeps_a_run_waiting() -> None:
 
 
 @pytest.mark.parametrize(
-    ("choice", "needs"),
+    ("remedy", "remedy_kind"),
     [("--accept-outage", RemedyKind.OPTION), ("type zk-1 to discard its data", RemedyKind.CONFIRMATION)],
 )
-def test_a_gate_that_a_choice_opens_is_no_fault(choice: str, needs: RemedyKind) -> None:
-    """As a finding that names an option: one voter is an outage that can be accepted."""
-    inventory = foreseen(world())
-    seen = inventory.drain_preview.value
-    assert seen is not None
-    first = next(n.name for n in seen.combined.nodes if n.members)
-    shut = Gate(GateName.QUORUM, GateStatus.BLOCKED, "any eviction is an outage", 0.0, remedy=choice, remedy_kind=needs)
+def test_gate_that_user_can_override_only_warns(remedy: str, remedy_kind: RemedyKind) -> None:
+    """Like a finding that names an option: evicting a sole voter is an outage that the user can accept."""
+    inventory = make_preview_inventory(make_world())
+    preview = inventory.drain_preview.value
+    assert preview is not None
+    first_node = next(n.name for n in preview.combined.nodes if n.members)
+    blocked_gate = Gate(
+        GateName.QUORUM, GateStatus.BLOCKED, "any eviction is an outage", 0.0, remedy=remedy, remedy_kind=remedy_kind
+    )
 
-    def closed(plan: Plan) -> Plan:
+    def with_blocked_gate(plan: Plan) -> Plan:
         return replace(
             plan,
-            nodes=tuple(replace(n, members=tuple(replace(m, gates=(shut,)) for m in n.members)) for n in plan.nodes),
+            nodes=tuple(
+                replace(n, members=tuple(replace(m, gates=(blocked_gate,)) for m in n.members)) for n in plan.nodes
+            ),
         )
 
-    alone = {**seen.by_node, first: closed(seen.by_node[first])}
-    start, _ = check_maintenance(replace(inventory, drain_preview=Lookup(replace(seen, by_node=alone), "")))
+    by_node = {**preview.by_node, first_node: with_blocked_gate(preview.by_node[first_node])}
+    start, _ = check_maintenance(replace(inventory, drain_preview=Lookup(replace(preview, by_node=by_node), "")))
     assert (start.result, start.evidence[0].text) == (
         CheckResult.WARN,
-        f"its gate quorum is closed: any eviction is an outage → {choice}",
+        f"its gate quorum is closed: any eviction is an outage → {remedy}",
     )
 
 
-def test_quorum_that_is_lost_and_one_that_is_not_known() -> None:
-    table = world()
-    lost = [mode(table, name, ServerMode.LOOKING) for name in ("zk-0", "zk-1", "zk-2")]
-    start, _ = judged(table, lambda facts: lost[0](lost[1](lost[2](facts))))
+def test_lost_quorum_fails_and_unknown_quorum_is_unknown() -> None:
+    cluster = make_world()
+    edits = [override_mode(cluster, name, ServerMode.LOOKING) for name in ("zk-0", "zk-1", "zk-2")]
+    start, _ = run_maintenance_checks(cluster, lambda snapshot: edits[0](edits[1](edits[2](snapshot))))
     assert start.result is CheckResult.FAIL
     assert "no quorum now" in start.evidence[0].text
-    start, _ = judged(table, lambda facts: replace(facts, configs={}))
+    start, _ = run_maintenance_checks(cluster, lambda snapshot: replace(snapshot, configs={}))
     assert CheckResult.UNKNOWN in {e.result for e in start.evidence}
 
 
 @pytest.mark.parametrize(
-    ("changes", "result", "words"),
+    ("changes", "result", "message"),
     [
         ((), CheckResult.WARN, "no budget covers it"),
         (
@@ -148,17 +164,21 @@ def test_quorum_that_is_lost_and_one_that_is_not_known() -> None:
         (({"disruptions_allowed": 0, "current_healthy": 2},), CheckResult.WARN, "its gate budget is closed"),
     ],
 )
-def test_budgets(changes: tuple[dict[str, Any], ...], result: CheckResult, words: str) -> None:
-    table = world()
-    edit = budgets(*(lambda b, c=c: replace(b, **c) for c in changes))(table)  # pyright: ignore
-    start, _ = judged(table, edit)
+def test_missing_or_blocking_pdb_is_reported(
+    changes: tuple[dict[str, Any], ...], result: CheckResult, message: str
+) -> None:
+    cluster = make_world()
+    edit = edit_budgets(*(lambda b, c=c: replace(b, **c) for c in changes))(cluster)  # pyright: ignore
+    start, _ = run_maintenance_checks(cluster, edit)
     assert start.result is result
-    assert any(words in e.text for e in start.evidence)
+    assert any(message in e.text for e in start.evidence)
 
 
-def test_two_budgets_stop_the_members_they_both_cover() -> None:
-    table = world()
-    start, order = judged(table, budgets(lambda b: b, lambda b: replace(b, name="other", uid="o"))(table))
+def test_overlapping_pdbs_block_every_node() -> None:
+    cluster = make_world()
+    start, order = run_maintenance_checks(
+        cluster, edit_budgets(lambda b: b, lambda b: replace(b, name="other", uid="o"))(cluster)
+    )
     assert (start.result, order.result) == (CheckResult.FAIL, CheckResult.FAIL)
     assert start.evidence[0].text.startswith("not on any of its nodes")
     assert order.evidence[0].text == "no node can be drained now"
@@ -166,102 +186,110 @@ def test_two_budgets_stop_the_members_they_both_cover() -> None:
     assert "let one budget cover it" in order.advice
 
 
-def test_a_node_that_is_not_ready_is_not_the_first() -> None:
-    table = world()
-    table.nodes["node-2"].ready = False
-    _, order = judged(table)
+def test_not_ready_node_is_not_drained_first() -> None:
+    cluster = make_world()
+    cluster.nodes["node-2"].ready = False
+    _, order = run_maintenance_checks(cluster)
     assert order.result is CheckResult.FAIL
     assert order.evidence[0].text.startswith("node-3 first:")
-    stopped = next(e for e in order.evidence if e.member == "zk-1")
-    assert (stopped.result, "node-2 is not Ready" in stopped.text) == (CheckResult.FAIL, True)
+    evidence = next(e for e in order.evidence if e.member == "zk-1")
+    assert (evidence.result, "node-2 is not Ready" in evidence.text) == (CheckResult.FAIL, True)
 
 
-def test_what_an_option_would_let_go_is_a_warning_and_no_fault() -> None:
-    _, order = judged(world(), options=Options())
+def test_blocker_lifted_by_option_only_warns() -> None:
+    _, order = run_maintenance_checks(make_world(), options=Options())
     assert order.result is CheckResult.WARN
     assert any("→ --ignore-daemonsets" in e.text for e in order.evidence)
     assert order.evidence[0].text.startswith("node-2 first")
 
 
-def test_what_i_may_not_do_somebody_else_may() -> None:
-    inventory = foreseen(world())
-    seen = inventory.drain_preview.value
-    assert seen is not None
+def test_missing_write_permission_only_warns() -> None:
+    inventory = make_preview_inventory(make_world())
+    preview = inventory.drain_preview.value
+    assert preview is not None
     stop = Finding(FindingLevel.STOP, "not permitted: patch nodes", "ask for a role that allows it", "permission")
-    refused = replace(seen, combined=replace(seen.combined, findings=(stop,)))
-    start, order = check_maintenance(replace(inventory, drain_preview=Lookup(refused, "")))
+    denied_preview = replace(preview, combined=replace(preview.combined, findings=(stop,)))
+    start, order = check_maintenance(replace(inventory, drain_preview=Lookup(denied_preview, "")))
     assert (start.result, order.result) == (CheckResult.WARN, CheckResult.PASS)
     assert start.evidence[0].text == "not permitted: patch nodes → ask for a role that allows it"
 
 
-def test_what_may_not_be_read_is_not_known() -> None:
-    inventory = foreseen(world())
-    seen = inventory.drain_preview.value
-    assert seen is not None
-    need = "permission to get leases.coordination.k8s.io"
-    lease = Finding(FindingLevel.STOP, "lease can't be read", need, "permission", remedy_kind=RemedyKind.PERMISSION)
-    refused = replace(seen, combined=replace(seen.combined, findings=(lease,)))
-    start, _ = check_maintenance(replace(inventory, drain_preview=Lookup(refused, "")))
+def test_denied_read_is_unknown() -> None:
+    inventory = make_preview_inventory(make_world())
+    preview = inventory.drain_preview.value
+    assert preview is not None
+    remedy = "permission to get leases.coordination.k8s.io"
+    finding = Finding(FindingLevel.STOP, "lease can't be read", remedy, "permission", remedy_kind=RemedyKind.PERMISSION)
+    denied_preview = replace(preview, combined=replace(preview.combined, findings=(finding,)))
+    start, _ = check_maintenance(replace(inventory, drain_preview=Lookup(denied_preview, "")))
     assert start.result is CheckResult.UNKNOWN
 
-    def denied(facts: ClusterSnapshot) -> ClusterSnapshot:
-        forbidden = Observation[Any](facts.at, None, "budgets can't be read", denied=True)
-        return replace(facts, budgets=dict.fromkeys(facts.budgets, forbidden))
+    def deny_pdb_reads(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        forbidden = Observation[Any](snapshot.at, None, "budgets can't be read", denied=True)
+        return replace(snapshot, budgets=dict.fromkeys(snapshot.budgets, forbidden))
 
-    start, _ = judged(world(), denied)
+    start, _ = run_maintenance_checks(make_world(), deny_pdb_reads)
     assert {e.result for e in start.evidence if "can't be read" in e.text} == {CheckResult.UNKNOWN}
 
 
-def test_commands_that_unblock_are_lines_to_copy() -> None:
-    table = world()
-    inventory = foreseen(table, pods(table, lambda p: p))
-    seen = inventory.drain_preview.value
-    assert seen is not None
-    look = "kubectl rollout status sts/zk"
-    stop = Finding(FindingLevel.STOP, "a rolling update is in progress", look, "updating", command=look)
-    alone = {name: replace(each, findings=(*each.findings, stop)) for name, each in seen.by_node.items()}
-    stopped = DrainPreview(replace(seen.combined, findings=(stop, stop)), alone)
-    start, order = check_maintenance(replace(inventory, drain_preview=Lookup(stopped, "")))
+def test_unblocking_commands_are_offered_as_fixes() -> None:
+    cluster = make_world()
+    inventory = make_preview_inventory(cluster, edit_members(cluster, lambda p: p))
+    preview = inventory.drain_preview.value
+    assert preview is not None
+    command = "kubectl rollout status sts/zk"
+    stop = Finding(FindingLevel.STOP, "a rolling update is in progress", command, "updating", command=command)
+    by_node = {name: replace(plan, findings=(*plan.findings, stop)) for name, plan in preview.by_node.items()}
+    blocked_preview = DrainPreview(replace(preview.combined, findings=(stop, stop)), by_node)
+    start, order = check_maintenance(replace(inventory, drain_preview=Lookup(blocked_preview, "")))
     assert start.fix_commands == ("kubectl rollout status sts/zk",)
     assert start.result is CheckResult.FAIL
     assert order.result is CheckResult.WARN
     assert [e.result for e in order.evidence[1:]] == [CheckResult.PASS] * 3, "what stops all of it is told once"
 
 
-class Desk:
-    """Reviews a world in which zk-1 is away for the first `away` rounds of reviews."""
+class FakeMaintenanceService:
+    """A service whose reviews show zk-1 as unreachable for the first `down_rounds` rounds."""
 
-    def __init__(self, away: int = 0) -> None:
-        self.away = away
-        self.asked: list[tuple[str, ...]] = []
-        self.at_once = self.most = 0
+    def __init__(self, down_rounds: int = 0) -> None:
+        self.down_rounds = down_rounds
+        self.requests: list[tuple[str, ...]] = []
+        self.in_flight = self.max_in_flight = 0
 
     async def review(self, nodes: Sequence[str], options: Options) -> Plan:
         assert options == DRAIN_OPTIONS
-        self.asked.append(tuple(nodes))
-        self.at_once += 1
-        self.most = max(self.most, self.at_once)
+        self.requests.append(tuple(nodes))
+        self.in_flight += 1
+        self.max_in_flight = max(self.max_in_flight, self.in_flight)
         await asyncio.sleep(0)
-        self.at_once -= 1
-        table = world()
-        edit = mode(table, "zk-1", ServerMode.UNREACHABLE) if len(self.asked) <= 4 * self.away else same
-        return planned(table, tuple(nodes), options, edit)
+        self.in_flight -= 1
+        cluster = make_world()
+        edit = (
+            override_mode(cluster, "zk-1", ServerMode.UNREACHABLE)
+            if len(self.requests) <= 4 * self.down_rounds
+            else no_edit
+        )
+        return make_drain_plan(cluster, tuple(nodes), options, edit)
 
 
-async def test_every_node_is_reviewed_alone_and_all_of_them_together() -> None:
-    desk = Desk()
-    seen = await preview_drain(desk, healthy().pods)
-    assert seen is not None
-    assert desk.asked == [NODES, *((name,) for name in NODES)]
-    assert desk.most == 2
-    assert [n.name for n in seen.by_node["node-2"].nodes] == ["node-2"]
-    assert await preview_drain(desk, [replace(p, node="") for p in healthy().pods]) is None
+async def test_preview_drain_reviews_nodes_together_and_individually() -> None:
+    service = FakeMaintenanceService()
+    preview = await preview_drain(service, make_healthy_inventory().pods)
+    assert preview is not None
+    assert service.requests == [NODES, *((name,) for name in NODES)]
+    assert service.max_in_flight == 2
+    assert [n.name for n in preview.by_node["node-2"].nodes] == ["node-2"]
+    assert await preview_drain(service, [replace(p, node="") for p in make_healthy_inventory().pods]) is None
 
 
-@pytest.mark.parametrize(("away", "rounds", "codes"), [(1, 2, set[str]()), (2, 3, set[str]()), (9, 3, {"degraded"})])
-async def test_a_member_that_answered_late_is_asked_again(away: int, rounds: int, codes: set[str]) -> None:
-    desk = Desk(away)
-    seen = await preview_drain(desk, healthy().pods)
-    assert seen is not None
-    assert len(desk.asked) == 4 * rounds
-    assert {f.code for f in seen.combined.findings} & {"degraded", "no-quorum"} == codes
+@pytest.mark.parametrize(
+    ("down_rounds", "rounds", "codes"), [(1, 2, set[str]()), (2, 3, set[str]()), (9, 3, {"degraded"})]
+)
+async def test_preview_drain_retries_while_member_is_unreachable(
+    down_rounds: int, rounds: int, codes: set[str]
+) -> None:
+    service = FakeMaintenanceService(down_rounds)
+    preview = await preview_drain(service, make_healthy_inventory().pods)
+    assert preview is not None
+    assert len(service.requests) == 4 * rounds
+    assert {f.code for f in preview.combined.findings} & {"degraded", "no-quorum"} == codes

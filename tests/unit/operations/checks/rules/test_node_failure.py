@@ -1,3 +1,5 @@
+"""Tests for the checks that an ensemble survives the loss of a node or a zone."""
+
 from __future__ import annotations
 
 import json
@@ -6,8 +8,14 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import config, statefulset
-from tests.unit.operations.checks.inventories import check_of, ensemble, healthy, node, results
+from tests.unit.core.builders import make_config, make_statefulset
+from tests.unit.operations.checks.inventories import (
+    get_member_results,
+    make_ensemble,
+    make_healthy_inventory,
+    make_node_document,
+    run_check,
+)
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import AffinityTerm, PodSpec, SpreadConstraint, Toleration
 from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberReport, Server, ServerMode
@@ -15,32 +23,32 @@ from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.node_failure import check_node_failure
 
-HOST = "kubernetes.io/hostname"
-OWN = Selector.from_labels({"app": "zk"})
-OTHER = Selector.from_labels({"app.kubernetes.io/name": "zk"})
+HOSTNAME_LABEL = "kubernetes.io/hostname"
+MEMBER_SELECTOR = Selector.from_labels({"app": "zk"})
+OTHER_SELECTOR = Selector.from_labels({"app.kubernetes.io/name": "zk"})
 
 
-def of(inventory: Inventory, name: str) -> Check:
-    return check_of(check_node_failure, inventory, f"nodes.{name}")
+def run_node_check(inventory: Inventory, name: str) -> Check:
+    return run_check(check_node_failure, inventory, f"nodes.{name}")
 
 
-def placed(*places: str) -> Inventory:
-    inventory = healthy()
-    return replace(inventory, pods=tuple(replace(p, node=n) for p, n in zip(inventory.pods, places, strict=True)))
+def make_inventory_on_nodes(*node_names: str) -> Inventory:
+    inventory = make_healthy_inventory()
+    return replace(inventory, pods=tuple(replace(p, node=n) for p, n in zip(inventory.pods, node_names, strict=True)))
 
 
-def with_nodes(*found: Any) -> Inventory:
-    return replace(healthy(), nodes=Lookup(found, ""))
+def make_inventory_with_nodes(*nodes: Any) -> Inventory:
+    return replace(make_healthy_inventory(), nodes=Lookup(nodes, ""))
 
 
-def template(document: object = None, **spec: Any) -> Inventory:
-    """The healthy ensemble under another template; the StatefulSet's document is not known unless it is given."""
-    known = Lookup[Any](None, "not permitted") if document is None else Lookup[Any](document, "")
-    return replace(healthy(), ensemble=ensemble(template=PodSpec(**spec)), statefulset=known)
+def make_inventory_with_template(document: object = None, **spec: Any) -> Inventory:
+    """Return the healthy inventory with another pod template. The StatefulSet is unknown without `document`."""
+    lookup = Lookup[Any](None, "not permitted") if document is None else Lookup[Any](document, "")
+    return replace(make_healthy_inventory(), ensemble=make_ensemble(template=PodSpec(**spec)), statefulset=lookup)
 
 
-def test_a_healthy_ensemble_passes() -> None:
-    checks = list(check_node_failure(healthy()))
+def test_healthy_ensemble_passes() -> None:
+    checks = list(check_node_failure(make_healthy_inventory()))
     assert [c.code.partition(".")[2] for c in checks] == [
         "placement",
         "single-node",
@@ -54,29 +62,29 @@ def test_a_healthy_ensemble_passes() -> None:
     assert not any(c.fix_commands for c in checks)
 
 
-def test_what_is_not_known() -> None:
-    unread = Lookup[Any](None, "not permitted: nodes is forbidden")
-    blind = replace(placed("", "", ""), nodes=unread, config=Lookup(None, "nobody told it"))
-    found = {c.code: c.result for c in check_node_failure(blind) if c.code != "nodes.anti-affinity"}
-    assert set(found.values()) == {CheckResult.UNKNOWN}
-    assert template(containers=()).ensemble.statefulset.template.anti_affinity == ()
-    assert of(template(containers=()), "anti-affinity").result is CheckResult.UNKNOWN
+def test_checks_are_unknown_when_reads_fail() -> None:
+    denied = Lookup[Any](None, "not permitted: nodes is forbidden")
+    inventory = replace(make_inventory_on_nodes("", "", ""), nodes=denied, config=Lookup(None, "nobody told it"))
+    results = {c.code: c.result for c in check_node_failure(inventory) if c.code != "nodes.anti-affinity"}
+    assert set(results.values()) == {CheckResult.UNKNOWN}
+    assert make_inventory_with_template(containers=()).ensemble.statefulset.template.anti_affinity == ()
+    assert run_node_check(make_inventory_with_template(containers=()), "anti-affinity").result is CheckResult.UNKNOWN
 
 
-def test_two_of_three_on_one_node() -> None:
-    inventory = placed("node-1", "node-1", "node-2")
-    assert results(of(inventory, "placement")) == {
+def test_two_of_three_voters_on_one_node_fail() -> None:
+    inventory = make_inventory_on_nodes("node-1", "node-1", "node-2")
+    assert get_member_results(run_node_check(inventory, "placement")) == {
         "zk-0": CheckResult.WARN,
         "zk-1": CheckResult.WARN,
         "zk-2": CheckResult.PASS,
     }
-    found = of(inventory, "single-node")
-    assert [e.result for e in found.evidence] == [CheckResult.FAIL, CheckResult.PASS]
-    assert found.evidence[0].text == ("without node node-1 (zk-0, zk-1) 1 of 3 voters are left; 2 are needed")
+    check = run_node_check(inventory, "single-node")
+    assert [e.result for e in check.evidence] == [CheckResult.FAIL, CheckResult.PASS]
+    assert check.evidence[0].text == ("without node node-1 (zk-0, zk-1) 1 of 3 voters are left; 2 are needed")
 
 
 @pytest.mark.parametrize(
-    ("mode", "result", "words"),
+    ("mode", "result", "message"),
     [
         (ServerMode.LOOKING, CheckResult.FAIL, "1 of 3 voters are left, since zk-2 does not serve now; 2 are needed"),
         (
@@ -92,38 +100,38 @@ def test_two_of_three_on_one_node() -> None:
         (ServerMode.FOLLOWER, CheckResult.PASS, "2 of 3 voters are left, 2 are enough"),
     ],
 )
-def test_a_voter_that_does_not_serve_is_no_one_to_count_on(mode: ServerMode, result: CheckResult, words: str) -> None:
-    base = healthy()
+def test_non_serving_voter_does_not_count_toward_quorum(mode: ServerMode, result: CheckResult, message: str) -> None:
+    base = make_healthy_inventory()
     modes = (ServerMode.LEADER, ServerMode.FOLLOWER, mode)
     members = tuple(Member(p, MemberReport(p.key, 0.0, m)) for p, m in zip(base.pods, modes, strict=True))
-    found = of(replace(base, members=members), "single-node")
-    assert [e.result for e in found.evidence] == [result, result, CheckResult.PASS]
-    assert words in found.evidence[0].text
-    assert "(zk-2) 2 of 3 voters are left, 2 are enough" in found.evidence[2].text
+    check = run_node_check(replace(base, members=members), "single-node")
+    assert [e.result for e in check.evidence] == [result, result, CheckResult.PASS]
+    assert message in check.evidence[0].text
+    assert "(zk-2) 2 of 3 voters are left, 2 are enough" in check.evidence[2].text
 
 
-def test_two_of_five_on_one_node_are_no_fault() -> None:
-    base = healthy()
-    more = [replace(base.pods[0], name=f"zk-{n}", uid=f"uid-zk-{n}", node=f"node-{n}") for n in (3, 4)]
-    pods = (*placed("node-1", "node-1", "node-2").pods, *more)
-    inventory = replace(base, pods=pods, config=Lookup(config(5), ""))
-    assert of(inventory, "single-node").result is CheckResult.PASS
-    assert of(inventory, "placement").result is CheckResult.WARN
+def test_two_of_five_voters_on_one_node_only_warn() -> None:
+    base = make_healthy_inventory()
+    extra_pods = [replace(base.pods[0], name=f"zk-{n}", uid=f"uid-zk-{n}", node=f"node-{n}") for n in (3, 4)]
+    pods = (*make_inventory_on_nodes("node-1", "node-1", "node-2").pods, *extra_pods)
+    inventory = replace(base, pods=pods, config=Lookup(make_config(5), ""))
+    assert run_node_check(inventory, "single-node").result is CheckResult.PASS
+    assert run_node_check(inventory, "placement").result is CheckResult.WARN
 
 
-def test_an_observer_is_no_voter() -> None:
-    base = placed("node-1", "node-2", "node-3")
+def test_observer_sharing_node_with_voter_passes() -> None:
+    base = make_inventory_on_nodes("node-1", "node-2", "node-3")
     observer = replace(base.pods[0], name="zk-3", uid="uid-zk-3", node="node-1")
-    inventory = replace(base, pods=(*base.pods, observer), config=Lookup(config(3, observers=1), ""))
-    assert of(inventory, "single-node").result is CheckResult.PASS
+    inventory = replace(base, pods=(*base.pods, observer), config=Lookup(make_config(3, observers=1), ""))
+    assert run_node_check(inventory, "single-node").result is CheckResult.PASS
 
 
-def test_a_voter_on_no_node_and_one_that_is_no_pod() -> None:
-    assert of(placed("node-1", "node-2", ""), "single-node").result is CheckResult.UNKNOWN
-    # Of another name than the StatefulSet gives: a server elsewhere, of which nobody tells.
-    other = EnsembleConfig((*config(3).servers, Server(4, "zk.elsewhere"), Server(5, "10.9.9.9")))
-    found = of(replace(healthy(), config=Lookup(other, "")), "single-node")
-    assert [(e.result, e.text) for e in found.evidence][:2] == [
+def test_unscheduled_or_external_voter_is_unknown() -> None:
+    assert run_node_check(make_inventory_on_nodes("node-1", "node-2", ""), "single-node").result is CheckResult.UNKNOWN
+    # Hosts that do not match the StatefulSet's names are external servers, whose status is unknown.
+    with_external_voters = EnsembleConfig((*make_config(3).servers, Server(4, "zk.elsewhere"), Server(5, "10.9.9.9")))
+    check = run_node_check(replace(make_healthy_inventory(), config=Lookup(with_external_voters, "")), "single-node")
+    assert [(e.result, e.text) for e in check.evidence][:2] == [
         (CheckResult.UNKNOWN, "no pods of this ensemble: zk.elsewhere, 10.9.9.9"),
         (
             CheckResult.UNKNOWN,
@@ -133,19 +141,21 @@ def test_a_voter_on_no_node_and_one_that_is_no_pod() -> None:
     ]
 
 
-def test_a_voter_that_was_scaled_away_is_not_counted_on() -> None:
-    inventory = replace(healthy(), config=Lookup(config(5), ""))
-    found = of(inventory, "single-node")
-    assert {e.result for e in found.evidence} == {CheckResult.FAIL}
-    assert found.evidence[0].text == (
+def test_voter_removed_by_scale_down_does_not_count_toward_quorum() -> None:
+    inventory = replace(make_healthy_inventory(), config=Lookup(make_config(5), ""))
+    check = run_node_check(inventory, "single-node")
+    assert {e.result for e in check.evidence} == {CheckResult.FAIL}
+    assert check.evidence[0].text == (
         "without node node-1 (zk-0) 2 of 5 voters are left, since zk-3, zk-4 do not serve now; 3 are needed"
     )
 
 
-def test_by_weight_only_one_node_takes_quorum() -> None:
-    weighted = EnsembleConfig(tuple(replace(s, group=1, weight=10 if s.myid == 1 else 1) for s in config().servers))
-    found = of(replace(healthy(), config=Lookup(weighted, "")), "single-node")
-    assert [(e.result, e.text) for e in found.evidence] == [
+def test_only_node_of_heaviest_voter_breaks_weighted_quorum() -> None:
+    weighted = EnsembleConfig(
+        tuple(replace(s, group=1, weight=10 if s.myid == 1 else 1) for s in make_config().servers)
+    )
+    check = run_node_check(replace(make_healthy_inventory(), config=Lookup(weighted, "")), "single-node")
+    assert [(e.result, e.text) for e in check.evidence] == [
         (
             CheckResult.FAIL,
             "without node node-1 (zk-0) 2 of 3 voters are left; a quorum by groups and weights is needed",
@@ -162,7 +172,7 @@ def test_by_weight_only_one_node_takes_quorum() -> None:
 
 
 @pytest.mark.parametrize(
-    ("places", "result"),
+    ("zones", "result"),
     [
         (("a", "b", "c"), CheckResult.PASS),
         (("a", "a", "b"), CheckResult.WARN),
@@ -171,96 +181,126 @@ def test_by_weight_only_one_node_takes_quorum() -> None:
         (("a", "b", ""), CheckResult.UNKNOWN),
     ],
 )
-def test_zones(places: tuple[str, ...], result: CheckResult) -> None:
-    found = with_nodes(*(node(f"node-{n + 1}", zone=zone) for n, zone in enumerate(places)))
-    assert of(found, "single-zone").result is result
+def test_zone_check_requires_distinct_zones(zones: tuple[str, ...], result: CheckResult) -> None:
+    inventory = make_inventory_with_nodes(
+        *(make_node_document(f"node-{n + 1}", zone=zone) for n, zone in enumerate(zones))
+    )
+    assert run_node_check(inventory, "single-zone").result is result
 
 
-def test_zones_by_their_old_label() -> None:
+def test_deprecated_zone_label_is_recognized() -> None:
     label = "failure-domain.beta.kubernetes.io/zone"
-    found = [{**node(f"node-{n}"), "metadata": {"name": f"node-{n}", "labels": {label: str(n)}}} for n in (1, 2, 3)]
-    assert of(with_nodes(*found), "single-zone").result is CheckResult.PASS
+    nodes = [
+        {**make_node_document(f"node-{n}"), "metadata": {"name": f"node-{n}", "labels": {label: str(n)}}}
+        for n in (1, 2, 3)
+    ]
+    assert run_node_check(make_inventory_with_nodes(*nodes), "single-zone").result is CheckResult.PASS
 
 
 @pytest.mark.parametrize(
-    ("terms", "result", "words"),
+    ("terms", "result", "message"),
     [
-        ([AffinityTerm(HOST, OWN)], CheckResult.PASS, "no two members on one node"),
-        ([AffinityTerm("topology.kubernetes.io/zone", OWN)], CheckResult.PASS, "no two members of one topology"),
-        # The published copy of the tutorial: labelled app.kubernetes.io/name, selected by app.
+        ([AffinityTerm(HOSTNAME_LABEL, MEMBER_SELECTOR)], CheckResult.PASS, "no two members on one node"),
         (
-            [AffinityTerm(HOST, OTHER)],
+            [AffinityTerm("topology.kubernetes.io/zone", MEMBER_SELECTOR)],
+            CheckResult.PASS,
+            "no two members of one topology",
+        ),
+        # The published tutorial labels pods with app.kubernetes.io/name, but selects them by app.
+        (
+            [AffinityTerm(HOSTNAME_LABEL, OTHER_SELECTOR)],
             CheckResult.FAIL,
             "it selects app.kubernetes.io/name=zk, and the members' labels are app=zk",
         ),
-        ([AffinityTerm(HOST, None)], CheckResult.FAIL, "it selects nothing"),
-        ([AffinityTerm(HOST, OTHER), AffinityTerm(HOST, OWN)], CheckResult.PASS, "no two members on one node"),
-        ([AffinityTerm(HOST, OWN, namespaces=("web",))], CheckResult.WARN, "no rule"),
-        ([AffinityTerm(HOST, OWN, all_namespaces=True)], CheckResult.PASS, "no two members on one node"),
+        ([AffinityTerm(HOSTNAME_LABEL, None)], CheckResult.FAIL, "it selects nothing"),
+        (
+            [AffinityTerm(HOSTNAME_LABEL, OTHER_SELECTOR), AffinityTerm(HOSTNAME_LABEL, MEMBER_SELECTOR)],
+            CheckResult.PASS,
+            "no two members on one node",
+        ),
+        ([AffinityTerm(HOSTNAME_LABEL, MEMBER_SELECTOR, namespaces=("web",))], CheckResult.WARN, "no rule"),
+        (
+            [AffinityTerm(HOSTNAME_LABEL, MEMBER_SELECTOR, all_namespaces=True)],
+            CheckResult.PASS,
+            "no two members on one node",
+        ),
     ],
 )
-def test_what_a_required_rule_guarantees(terms: list[AffinityTerm], result: CheckResult, words: str) -> None:
-    found = of(template(document={}, anti_affinity=tuple(terms)), "anti-affinity")
-    assert found.result is result
-    assert words in found.evidence[0].text
-    assert bool(found.fix_commands) is (result is not CheckResult.PASS)
+def test_required_anti_affinity_must_select_members(
+    terms: list[AffinityTerm], result: CheckResult, message: str
+) -> None:
+    check = run_node_check(make_inventory_with_template(document={}, anti_affinity=tuple(terms)), "anti-affinity")
+    assert check.result is result
+    assert message in check.evidence[0].text
+    assert bool(check.fix_commands) is (result is not CheckResult.PASS)
 
 
-def test_a_rule_by_a_label_that_nodes_lack_keeps_nothing_apart_there() -> None:
+def test_anti_affinity_warns_when_nodes_lack_topology_label() -> None:
     zone = "topology.kubernetes.io/zone"
-    inventory = template(document={}, anti_affinity=(AffinityTerm(zone, OWN),))
-    found = of(replace(inventory, nodes=Lookup((node("node-1", zone="a"), node("node-2")), "")), "anti-affinity")
-    assert found.result is CheckResult.WARN
-    assert found.evidence[0].text.endswith("on nodes without that label: node-2")
-    blind = replace(inventory, nodes=Lookup[Any](None, "not permitted"))
-    assert of(blind, "anti-affinity").result is CheckResult.UNKNOWN
+    inventory = make_inventory_with_template(document={}, anti_affinity=(AffinityTerm(zone, MEMBER_SELECTOR),))
+    check = run_node_check(
+        replace(inventory, nodes=Lookup((make_node_document("node-1", zone="a"), make_node_document("node-2")), "")),
+        "anti-affinity",
+    )
+    assert check.result is CheckResult.WARN
+    assert check.evidence[0].text.endswith("on nodes without that label: node-2")
+    without_nodes = replace(inventory, nodes=Lookup[Any](None, "not permitted"))
+    assert run_node_check(without_nodes, "anti-affinity").result is CheckResult.UNKNOWN
 
 
-def test_the_patch_selects_the_pods_own_labels() -> None:
-    (line,) = of(template(document={}), "anti-affinity").fix_commands
+def test_anti_affinity_fix_selects_template_labels() -> None:
+    (line,) = run_node_check(make_inventory_with_template(document={}), "anti-affinity").fix_commands
     command, _, patch = line.partition(" -p ")
     assert command == "kubectl -n default patch statefulset zk"
     affinity = json.loads(patch.strip("'"))["spec"]["template"]["spec"]["affinity"]
     (term,) = affinity["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
-    assert Selector.from_labels(term["labelSelector"]["matchLabels"]).matches(statefulset().template_labels)
-    assert term["topologyKey"] == HOST
+    assert Selector.from_labels(term["labelSelector"]["matchLabels"]).matches(make_statefulset().template_labels)
+    assert term["topologyKey"] == HOSTNAME_LABEL
 
 
-def test_a_preferred_rule_guarantees_nothing() -> None:
+def test_preferred_anti_affinity_warns() -> None:
     rules = {"podAntiAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 1}]}}
     document = {"spec": {"template": {"spec": {"affinity": rules}}}}
-    found = of(template(document=document), "anti-affinity")
-    assert found.result is CheckResult.WARN
-    assert "only preferred" in found.evidence[0].text
+    check = run_node_check(make_inventory_with_template(document=document), "anti-affinity")
+    assert check.result is CheckResult.WARN
+    assert "only preferred" in check.evidence[0].text
 
 
 @pytest.mark.parametrize(("skew", "result"), [(1, CheckResult.PASS), (2, CheckResult.WARN)])
-def test_a_spread_constraint(skew: int, result: CheckResult) -> None:
-    found = of(template(document={}, spread=(SpreadConstraint(skew, HOST, OWN),)), "anti-affinity")
-    assert found.result is result
+def test_spread_constraint_must_select_members_with_skew_of_one(skew: int, result: CheckResult) -> None:
+    check = run_node_check(
+        make_inventory_with_template(document={}, spread=(SpreadConstraint(skew, HOSTNAME_LABEL, MEMBER_SELECTOR),)),
+        "anti-affinity",
+    )
+    assert check.result is result
     assert (
-        of(template(document={}, spread=(SpreadConstraint(1, HOST, OTHER),)), "anti-affinity").result
+        run_node_check(
+            make_inventory_with_template(document={}, spread=(SpreadConstraint(1, HOSTNAME_LABEL, OTHER_SELECTOR),)),
+            "anti-affinity",
+        ).result
         is CheckResult.WARN
     )
 
 
 @pytest.mark.parametrize(
-    ("fourth", "result"),
+    ("extra_node", "result"),
     [
-        (node("node-4"), CheckResult.PASS),
-        (node("node-4", ready=False), CheckResult.WARN),
-        (node("node-4", unschedulable=True), CheckResult.WARN),
-        (node("node-4", taints=[{"key": "control-plane", "effect": "NoSchedule"}]), CheckResult.WARN),
-        (node("node-4", taints=[{"key": "slow", "effect": "PreferNoSchedule"}]), CheckResult.PASS),
-        (node("node-3"), CheckResult.WARN),
+        (make_node_document("node-4"), CheckResult.PASS),
+        (make_node_document("node-4", ready=False), CheckResult.WARN),
+        (make_node_document("node-4", unschedulable=True), CheckResult.WARN),
+        (make_node_document("node-4", taints=[{"key": "control-plane", "effect": "NoSchedule"}]), CheckResult.WARN),
+        (make_node_document("node-4", taints=[{"key": "slow", "effect": "PreferNoSchedule"}]), CheckResult.PASS),
+        (make_node_document("node-3"), CheckResult.WARN),
     ],
 )
-def test_a_node_to_go_to(fourth: Any, result: CheckResult) -> None:
-    three = [node(f"node-{n + 1}") for n in range(3)]
-    assert of(with_nodes(*three, fourth), "spare").result is result
+def test_spare_node_must_be_ready_schedulable_and_unused(extra_node: Any, result: CheckResult) -> None:
+    member_nodes = [make_node_document(f"node-{n + 1}") for n in range(3)]
+    assert run_node_check(make_inventory_with_nodes(*member_nodes, extra_node), "spare").result is result
 
 
-def test_a_taint_that_the_members_tolerate() -> None:
-    tainted = node("node-4", taints=[{"key": "zk", "value": "only", "effect": "NoSchedule"}])
-    inventory = template(document={}, tolerations=(Toleration("zk", "Equal", "only", "NoSchedule"),))
-    assert of(replace(inventory, nodes=Lookup((tainted,), "")), "spare").result is CheckResult.PASS
+def test_node_with_tolerated_taint_is_spare() -> None:
+    tainted = make_node_document("node-4", taints=[{"key": "zk", "value": "only", "effect": "NoSchedule"}])
+    inventory = make_inventory_with_template(
+        document={}, tolerations=(Toleration("zk", "Equal", "only", "NoSchedule"),)
+    )
+    assert run_node_check(replace(inventory, nodes=Lookup((tainted,), "")), "spare").result is CheckResult.PASS

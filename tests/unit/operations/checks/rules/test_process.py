@@ -1,3 +1,5 @@
+"""Tests for the checks of the server's user, resources, heap and update strategy."""
+
 from __future__ import annotations
 
 from collections.abc import Mapping
@@ -6,117 +8,156 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.core.builders import report
-from tests.unit.operations.checks.inventories import DENIED, NAMES, PS, check_of, healthy, ran, results, with_command
+from tests.unit.core.builders import make_report
+from tests.unit.operations.checks.inventories import (
+    EXEC_DENIED,
+    POD_NAMES,
+    PS_OUTPUT,
+    get_member_results,
+    make_exec_result,
+    make_healthy_inventory,
+    run_check,
+    with_command_result,
+)
 from zktui.core.zookeeper.types import Member, ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.process import check_process
 
-OWN = "drwxrwsr-x 4 zookeeper zookeeper 4096 Nov 23 20:00 /var/lib/zookeeper/data\n"
+DATA_DIR_LISTING = "drwxrwsr-x 4 zookeeper zookeeper 4096 Nov 23 20:00 /var/lib/zookeeper/data\n"
 RESOURCES = {"requests": {"cpu": "500m", "memory": "1Gi"}}
-ALL = dict.fromkeys(NAMES, CheckResult.PASS)
+ALL_PASS = dict.fromkeys(POD_NAMES, CheckResult.PASS)
 
 
-def pod_document(resources: Mapping[str, Any] | None = None, **security: Any) -> dict[str, Any]:
+def make_pod_document(resources: Mapping[str, Any] | None = None, **security: Any) -> dict[str, Any]:
     fields = security or {"runAsUser": 1000, "runAsNonRoot": True, "fsGroup": 1000}
     container = {"name": "zookeeper", "resources": RESOURCES if resources is None else resources}
     return {"spec": {"containers": [container], "securityContext": fields}, "status": {"qosClass": "Burstable"}}
 
 
-def statefulset(kind: str = "RollingUpdate", policy: str = "Parallel", **rolling: Any) -> dict[str, Any]:
-    strategy = {"type": kind, "rollingUpdate": rolling}
+def make_statefulset_document(
+    strategy_type: str = "RollingUpdate", policy: str = "Parallel", **rolling_update: Any
+) -> dict[str, Any]:
+    strategy = {"type": strategy_type, "rollingUpdate": rolling_update}
     return {
         "spec": {"updateStrategy": strategy, "podManagementPolicy": policy},
         "status": {"updateRevision": "zk-new", "currentRevision": "zk-new"},
     }
 
 
-def well(leader: str = "zk-2", **changes: Any) -> Inventory:
-    inventory = with_command(healthy(), "data-folder", ran(OWN))
+def make_process_inventory(leader: str = "zk-2", **overrides: Any) -> Inventory:
+    inventory = with_command_result(make_healthy_inventory(), "data-folder", make_exec_result(DATA_DIR_LISTING))
     pods = tuple(replace(p, labels={**p.labels, "controller-revision-hash": "zk-new"}) for p in inventory.pods)
     modes = {p.name: ServerMode.LEADER if p.name == leader else ServerMode.FOLLOWER for p in pods}
     fields: dict[str, Any] = {
         "pods": pods,
-        "members": tuple(Member(p, report(p.key, modes[p.name])) for p in pods),
-        "pod_documents": {name: pod_document() for name in NAMES},
-        "statefulset": Lookup(statefulset(), ""),
-        **changes,
+        "members": tuple(Member(p, make_report(p.key, modes[p.name])) for p in pods),
+        "pod_documents": {name: make_pod_document() for name in POD_NAMES},
+        "statefulset": Lookup(make_statefulset_document(), ""),
+        **overrides,
     }
     return replace(inventory, **fields)
 
 
-def of(inventory: Inventory, name: str) -> Check:
-    return check_of(check_process, inventory, f"process.{name}")
+def run_process_check(inventory: Inventory, name: str) -> Check:
+    return run_check(check_process, inventory, f"process.{name}")
 
 
-def with_pods(document: Mapping[str, Any]) -> Inventory:
-    return well(pod_documents=dict.fromkeys(NAMES, document))
+def make_inventory_with_pods(document: Mapping[str, Any]) -> Inventory:
+    return make_process_inventory(pod_documents=dict.fromkeys(POD_NAMES, document))
 
 
-def test_a_healthy_ensemble_passes() -> None:
-    assert {c.code: c.result for c in check_process(well())} == {
+def test_healthy_ensemble_passes() -> None:
+    assert {c.code: c.result for c in check_process(make_process_inventory())} == {
         f"process.{name}": CheckResult.PASS for name in ("user", "group", "resources", "heap", "update", "strategy")
     }
 
 
-def test_nothing_is_known_of_what_was_not_read() -> None:
-    inventory = replace(healthy(), statefulset=Lookup(None, "not permitted"), pod_documents={})
+def test_checks_are_unknown_when_reads_fail() -> None:
+    inventory = replace(make_healthy_inventory(), statefulset=Lookup(None, "not permitted"), pod_documents={})
     for name in ("id", "processes", "data-folder"):
-        inventory = with_command(inventory, name, DENIED)
+        inventory = with_command_result(inventory, name, EXEC_DENIED)
     assert {c.result for c in check_process(inventory)} == {CheckResult.UNKNOWN}
 
 
 @pytest.mark.parametrize(
-    ("shown", "words"),
+    ("ps_user", "message"),
     [
         ("zookeep+", "user 1000 (zookeeper), group 1000 (zookeeper), the server too"),
         ("1000", "user 1000 (zookeeper), group 1000 (zookeeper), the server too"),
         ("nobody", "user nobody; a command in its container is user 1000 (zookeeper), group 1000 (zookeeper)"),
     ],
 )
-def test_user_and_group(shown: str, words: str) -> None:
-    listed = PS.replace("zookeep+ ", f"{shown:<9}")
-    assert of(with_command(well(), "processes", ran(listed)), "user").evidence[0].text == words
+def test_user_evidence_compares_server_and_exec_user(ps_user: str, message: str) -> None:
+    ps_output = PS_OUTPUT.replace("zookeep+ ", f"{ps_user:<9}")
+    assert (
+        run_process_check(
+            with_command_result(make_process_inventory(), "processes", make_exec_result(ps_output)), "user"
+        )
+        .evidence[0]
+        .text
+        == message
+    )
 
 
-ROOT = ran("uid=0(root) gid=0(root) groups=0(root)\n")
-STATUS = "Name:\tjava\nUid:\t1000\t1000\t1000\t1000\nGid:\t1000\t1000\t1000\t1000\nGroups:\t1000 2000 \n"
+ROOT_ID_RESULT = make_exec_result("uid=0(root) gid=0(root) groups=0(root)\n")
+PROC_STATUS = "Name:\tjava\nUid:\t1000\t1000\t1000\t1000\nGid:\t1000\t1000\t1000\t1000\nGroups:\t1000 2000 \n"
 
 
 def test_root_fails() -> None:
-    as_root = ran(PS.replace("zookeep+", "root    "))
-    found = of(with_command(with_command(well(), "id", ROOT, ("zk-1",)), "processes", as_root, ("zk-1",)), "user")
-    assert results(found) == {**ALL, "zk-1": CheckResult.FAIL}
-    assert "runAsNonRoot" in found.fix_commands[0]
+    as_root = make_exec_result(PS_OUTPUT.replace("zookeep+", "root    "))
+    check = run_process_check(
+        with_command_result(
+            with_command_result(make_process_inventory(), "id", ROOT_ID_RESULT, ("zk-1",)),
+            "processes",
+            as_root,
+            ("zk-1",),
+        ),
+        "user",
+    )
+    assert get_member_results(check) == {**ALL_PASS, "zk-1": CheckResult.FAIL}
+    assert "runAsNonRoot" in check.fix_commands[0]
 
 
-def test_an_image_that_starts_as_root_and_gives_its_server_to_a_user() -> None:
-    inventory = with_command(with_command(well(), "id", ROOT), "server", ran(STATUS))
-    assert results(of(inventory, "user")) == ALL
-    told = of(inventory, "user").evidence[0].text
-    assert told == "user 1000, group 1000; a command in its container is user 0 (root), group 0 (root)"
-    # The names of the folder's owners are not the numbers that the kernel tells of the process.
-    for numbers, result in (("1000 1000", CheckResult.PASS), ("0 2000", CheckResult.PASS), ("0 0", CheckResult.FAIL)):
-        owned = ran(f"drwxrwsr-x 4 {numbers} 4096 Nov 23 20:00 /data")
-        assert set(results(of(with_command(inventory, "data-owner", owned), "group")).values()) == {result}
+def test_image_that_drops_root_for_server_passes() -> None:
+    inventory = with_command_result(
+        with_command_result(make_process_inventory(), "id", ROOT_ID_RESULT), "server", make_exec_result(PROC_STATUS)
+    )
+    assert get_member_results(run_process_check(inventory, "user")) == ALL_PASS
+    text = run_process_check(inventory, "user").evidence[0].text
+    assert text == "user 1000, group 1000; a command in its container is user 0 (root), group 0 (root)"
+    # The kernel reports numeric IDs for the process, so the directory's owner is compared by ID, not by name.
+    for owner_ids, result in (("1000 1000", CheckResult.PASS), ("0 2000", CheckResult.PASS), ("0 0", CheckResult.FAIL)):
+        listing = make_exec_result(f"drwxrwsr-x 4 {owner_ids} 4096 Nov 23 20:00 /data")
+        assert set(
+            get_member_results(
+                run_process_check(with_command_result(inventory, "data-owner", listing), "group")
+            ).values()
+        ) == {result}
 
 
-def test_a_server_that_runs_as_root_beside_another_user_fails() -> None:
-    as_root = PS.replace("zookeep+       1", "root           1")
-    assert results(of(with_command(well(), "processes", ran(as_root), ("zk-0",)), "user"))["zk-0"] is CheckResult.FAIL
+def test_root_server_fails_even_when_exec_user_is_not_root() -> None:
+    as_root = PS_OUTPUT.replace("zookeep+       1", "root           1")
+    assert (
+        get_member_results(
+            run_process_check(
+                with_command_result(make_process_inventory(), "processes", make_exec_result(as_root), ("zk-0",)), "user"
+            )
+        )["zk-0"]
+        is CheckResult.FAIL
+    )
 
 
-def test_a_user_of_the_image_s_own_choice_is_warned_of() -> None:
-    found = of(with_pods(pod_document(fsGroup=1000)), "user")
-    assert set(results(found).values()) == {CheckResult.WARN}
-    assert "by the image's own choice" in found.evidence[0].text
+def test_missing_run_as_user_warns() -> None:
+    check = run_process_check(make_inventory_with_pods(make_pod_document(fsGroup=1000)), "user")
+    assert set(get_member_results(check).values()) == {CheckResult.WARN}
+    assert "by the image's own choice" in check.evidence[0].text
 
 
 @pytest.mark.parametrize(
-    ("folder", "result"),
+    ("listing", "result"),
     [
-        (OWN, CheckResult.PASS),
+        (DATA_DIR_LISTING, CheckResult.PASS),
         ("drwxrwsr-x 4 root zookeeper 4096 Nov 23 20:00 /data", CheckResult.PASS),
         ("drwxrwsr-x. 4 root 1000 4096 Nov 23 20:00 /data", CheckResult.PASS),
         ("drwxr-xr-x 4 root root 4096 Nov 23 20:00 /data", CheckResult.FAIL),
@@ -125,17 +166,25 @@ def test_a_user_of_the_image_s_own_choice_is_warned_of() -> None:
         ("ls: cannot understand", CheckResult.UNKNOWN),
     ],
 )
-def test_who_may_write_to_the_data_folder(folder: str, result: CheckResult) -> None:
-    assert results(of(with_command(well(), "data-folder", ran(folder), ("zk-0",)), "group"))["zk-0"] is result
+def test_data_dir_must_be_writable_by_server_but_not_world(listing: str, result: CheckResult) -> None:
+    assert (
+        get_member_results(
+            run_process_check(
+                with_command_result(make_process_inventory(), "data-folder", make_exec_result(listing), ("zk-0",)),
+                "group",
+            )
+        )["zk-0"]
+        is result
+    )
 
 
-def test_no_requests_are_warned_of_with_the_lines_that_mend_it() -> None:
-    found = of(with_pods(pod_document(resources={})), "resources")
-    assert set(results(found).values()) == {CheckResult.WARN}
-    assert found.fix_commands == (
+def test_missing_requests_warn_with_fix_command() -> None:
+    check = run_process_check(make_inventory_with_pods(make_pod_document(resources={})), "resources")
+    assert set(get_member_results(check).values()) == {CheckResult.WARN}
+    assert check.fix_commands == (
         "kubectl -n default set resources statefulset zk -c zookeeper --requests=cpu=500m,memory=1Gi",
     )
-    assert "requests none, limits none, Burstable" in found.evidence[0].text
+    assert "requests none, limits none, Burstable" in check.evidence[0].text
 
 
 @pytest.mark.parametrize(
@@ -150,58 +199,72 @@ def test_no_requests_are_warned_of_with_the_lines_that_mend_it() -> None:
         ({"limits": {"memory": "1Gi"}}, "", CheckResult.WARN),
     ],
 )
-def test_whether_the_heap_fits(memory: dict[str, Any], xmx: str, result: CheckResult) -> None:
-    listed = PS.replace("-Xmx512m", xmx)
-    found = of(with_command(with_pods(pod_document(memory)), "processes", ran(listed)), "heap")
-    assert set(results(found).values()) == {result}
+def test_heap_must_fit_container_memory(memory: dict[str, Any], xmx: str, result: CheckResult) -> None:
+    ps_output = PS_OUTPUT.replace("-Xmx512m", xmx)
+    check = run_process_check(
+        with_command_result(
+            make_inventory_with_pods(make_pod_document(memory)), "processes", make_exec_result(ps_output)
+        ),
+        "heap",
+    )
+    assert set(get_member_results(check).values()) == {result}
 
 
-def test_a_process_that_can_t_be_seen_is_judged_by_its_command() -> None:
-    document = pod_document({"limits": {"memory": "512Mi"}})
+def test_heap_falls_back_to_command_when_ps_is_denied() -> None:
+    document = make_pod_document({"limits": {"memory": "512Mi"}})
     document["spec"]["containers"][0]["command"] = ["sh", "-c", "exec start-zookeeper --heap=512M"]
-    found = of(with_command(with_pods(document), "processes", DENIED), "heap")
-    assert set(results(found).values()) == {CheckResult.FAIL}
+    check = run_process_check(with_command_result(make_inventory_with_pods(document), "processes", EXEC_DENIED), "heap")
+    assert set(get_member_results(check).values()) == {CheckResult.FAIL}
 
 
-def test_a_member_on_an_old_template_is_warned_of() -> None:
-    inventory = well()
+def test_member_on_old_revision_warns() -> None:
+    inventory = make_process_inventory()
     old = replace(inventory.pods[1], labels={"controller-revision-hash": "zk-old"})
-    found = of(replace(inventory, pods=(inventory.pods[0], old, inventory.pods[2])), "update")
-    assert results(found) == {"": CheckResult.PASS, **ALL, "zk-1": CheckResult.WARN}
+    check = run_process_check(replace(inventory, pods=(inventory.pods[0], old, inventory.pods[2])), "update")
+    assert get_member_results(check) == {"": CheckResult.PASS, **ALL_PASS, "zk-1": CheckResult.WARN}
 
 
-def test_a_partition_is_warned_of() -> None:
-    found = of(well(statefulset=Lookup(statefulset(partition=2), "")), "update")
-    assert results(found)[""] is CheckResult.WARN
-    assert "held below ordinal 2" in found.evidence[0].text
+def test_update_partition_warns() -> None:
+    check = run_process_check(
+        make_process_inventory(statefulset=Lookup(make_statefulset_document(partition=2), "")), "update"
+    )
+    assert get_member_results(check)[""] is CheckResult.WARN
+    assert "held below ordinal 2" in check.evidence[0].text
 
 
 @pytest.mark.parametrize(
-    ("document", "leader", "result", "words"),
+    ("document", "leader", "result", "message"),
     [
-        (statefulset(), "zk-0", CheckResult.PASS, "goes last"),
-        (statefulset(), "zk-2", CheckResult.PASS, "does not go last"),
-        (statefulset("OnDelete"), "zk-2", CheckResult.PASS, "takes the leader last"),
-        (statefulset(maxUnavailable=2), "zk-0", CheckResult.FAIL, "several members go at once"),
-        (statefulset(policy="OrderedReady"), "zk-0", CheckResult.PASS, "goes last"),
-        (statefulset(), "none", CheckResult.UNKNOWN, "no member leads"),
+        (make_statefulset_document(), "zk-0", CheckResult.PASS, "goes last"),
+        (make_statefulset_document(), "zk-2", CheckResult.PASS, "does not go last"),
+        (make_statefulset_document("OnDelete"), "zk-2", CheckResult.PASS, "takes the leader last"),
+        (make_statefulset_document(maxUnavailable=2), "zk-0", CheckResult.FAIL, "several members go at once"),
+        (make_statefulset_document(policy="OrderedReady"), "zk-0", CheckResult.PASS, "goes last"),
+        (make_statefulset_document(), "none", CheckResult.UNKNOWN, "no member leads"),
     ],
 )
-def test_what_an_update_does_to_the_leader(document: Any, leader: str, result: CheckResult, words: str) -> None:
-    found = of(well(leader, statefulset=Lookup(document, "")), "strategy")
-    assert found.result is result
-    assert any(words in e.text for e in found.evidence)
+def test_strategy_check_reports_effect_of_update_on_leader(
+    document: Any, leader: str, result: CheckResult, message: str
+) -> None:
+    check = run_process_check(make_process_inventory(leader, statefulset=Lookup(document, "")), "strategy")
+    assert check.result is result
+    assert any(message in e.text for e in check.evidence)
 
 
 @pytest.mark.parametrize(
-    ("memory", "result", "words"),
+    ("memory", "result", "message"),
     [
         ({"limits": {"memory": "1Gi"}}, CheckResult.PASS, "heap 716 MiB, limit 1Gi"),
         ({"limits": {"memory": "1Gi"}, "requests": {"memory": "1Gi"}}, CheckResult.PASS, "heap 716 MiB, limit 1Gi"),
         (RESOURCES, CheckResult.WARN, "the JVM takes up to 70% of the node's memory: there is no limit"),
     ],
 )
-def test_a_heap_that_is_a_share_of_the_memory(memory: dict[str, Any], result: CheckResult, words: str) -> None:
-    share = PS.replace("-Xmx512m", "-XX:MaxRAMPercentage=70")
-    found = of(with_command(with_pods(pod_document(memory)), "processes", ran(share)), "heap")
-    assert (found.evidence[1].result, found.evidence[1].text) == (result, words)
+def test_heap_is_computed_from_max_ram_percentage(memory: dict[str, Any], result: CheckResult, message: str) -> None:
+    ps_output = PS_OUTPUT.replace("-Xmx512m", "-XX:MaxRAMPercentage=70")
+    check = run_process_check(
+        with_command_result(
+            make_inventory_with_pods(make_pod_document(memory)), "processes", make_exec_result(ps_output)
+        ),
+        "heap",
+    )
+    assert (check.evidence[1].result, check.evidence[1].text) == (result, message)

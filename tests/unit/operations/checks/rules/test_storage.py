@@ -1,3 +1,5 @@
+"""Tests for the checks of PVCs, volumes, disk space and autopurge."""
+
 from __future__ import annotations
 
 from typing import Any
@@ -6,17 +8,17 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.operations.checks.inventories import (
-    DENIED,
-    DF,
-    NAMES,
+    DF_OUTPUT,
+    EXEC_DENIED,
+    POD_NAMES,
     ZOO_CFG,
-    check_of,
-    claim,
-    healthy,
-    ran,
-    results,
-    volume,
-    with_command,
+    get_member_results,
+    make_exec_result,
+    make_healthy_inventory,
+    make_pv,
+    make_pvc,
+    run_check,
+    with_command_result,
 )
 from zktui.core.discovery.data_volumes import find_claim
 from zktui.core.kube.objects import Container
@@ -24,38 +26,40 @@ from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.storage import check_storage
 
-UNREAD = Lookup[Any](None, "not permitted")
+READ_DENIED = Lookup[Any](None, "not permitted")
 ONE_FAILS = {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}
 
 
-def one(result: CheckResult) -> dict[str, CheckResult]:
-    return {**ONE_FAILS, "zk-1": result}
+def make_expected_results(zk1_result: CheckResult) -> dict[str, CheckResult]:
+    return {**ONE_FAILS, "zk-1": zk1_result}
 
 
-def of(inventory: Inventory, name: str) -> Check:
-    return check_of(check_storage, inventory, f"storage.{name}")
+def run_storage_check(inventory: Inventory, name: str) -> Check:
+    return run_check(check_storage, inventory, f"storage.{name}")
 
 
-def with_spec(**spec: Any) -> Inventory:
-    inventory = healthy()
+def make_inventory_with_spec(**spec: Any) -> Inventory:
+    inventory = make_healthy_inventory()
     pods = (replace(p, spec=replace(p.spec, **spec)) if p.name == "zk-1" else p for p in inventory.pods)
     return replace(inventory, pods=tuple(pods))
 
 
-def test_a_healthy_ensemble_passes() -> None:
-    checks = list(check_storage(healthy()))
+def test_healthy_ensemble_passes() -> None:
+    checks = list(check_storage(make_healthy_inventory()))
     assert [c.code.partition(".")[2] for c in checks] == ["claims", "kept", "movable", "room", "autopurge", "files"]
     assert {c.result for c in checks} == {CheckResult.PASS}
     assert checks[0].evidence[0].text == "datadir-zk-0: Bound 10Gi ReadWriteOnce standard pv-zk-0"
 
 
-def test_nothing_was_read() -> None:
-    blind = replace(healthy(), inspections={}, statefulset=UNREAD, claims=UNREAD, volumes=UNREAD)
-    assert {c.result for c in check_storage(blind)} == {CheckResult.UNKNOWN}
+def test_checks_are_unknown_when_reads_fail() -> None:
+    inventory = replace(
+        make_healthy_inventory(), inspections={}, statefulset=READ_DENIED, claims=READ_DENIED, volumes=READ_DENIED
+    )
+    assert {c.result for c in check_storage(inventory)} == {CheckResult.UNKNOWN}
 
 
 @pytest.mark.parametrize(
-    ("path", "name"),
+    ("path", "claim_name"),
     [
         ("/var/lib/zookeeper", "datadir-zk-1"),
         ("/var/lib/zookeeper/data/log", "datadir-zk-1"),
@@ -64,82 +68,89 @@ def test_nothing_was_read() -> None:
         ("/opt/scripts/x", ""),
     ],
 )
-def test_which_claim_a_folder_is_on(path: str, name: str) -> None:
-    assert find_claim(healthy().pods[1], path) == name
+def test_find_claim_matches_mount_path_prefix(path: str, claim_name: str) -> None:
+    assert find_claim(make_healthy_inventory().pods[1], path) == claim_name
 
 
-def test_the_deepest_mount_counts() -> None:
+def test_deepest_mount_wins() -> None:
     mounts = (("datadir", "/var/lib/zookeeper"), ("scratch", "/var/lib/zookeeper/data/log"))
-    inventory = with_spec(mounts=mounts, empty_dirs=("scratch",))
+    inventory = make_inventory_with_spec(mounts=mounts, empty_dirs=("scratch",))
     assert find_claim(inventory.pods[1], "/var/lib/zookeeper/data/log") == ""
-    found = of(inventory, "claims")
-    assert results(found) == ONE_FAILS
-    assert found.evidence[1].text.endswith(
+    check = run_storage_check(inventory, "claims")
+    assert get_member_results(check) == ONE_FAILS
+    assert check.evidence[1].text.endswith(
         "; /var/lib/zookeeper/data/log is on the emptyDir scratch: lost whenever its pod is moved"
     )
 
 
-def test_another_container_s_mounts_say_nothing() -> None:
-    """A backup's claim at the place where the server has no volume."""
+def test_find_claim_ignores_mounts_of_other_containers() -> None:
+    """A backup sidecar mounts the PVC at a path where the server has no volume."""
     containers = (Container("backup", mounts=(("datadir", "/data"),)), Container("zookeeper", mounts=()))
-    pod = with_spec(containers=containers, mounts=(("datadir", "/data"),)).pods[1]
+    pod = make_inventory_with_spec(containers=containers, mounts=(("datadir", "/data"),)).pods[1]
     assert find_claim(pod, "/data", "backup") == "datadir-zk-1"
     assert find_claim(pod, "/data", "zookeeper") == ""
 
 
-def test_a_mount_at_the_root() -> None:
-    inventory = with_spec(mounts=(("datadir", "/"),))
+def test_find_claim_matches_root_mount() -> None:
+    inventory = make_inventory_with_spec(mounts=(("datadir", "/"),))
     assert find_claim(inventory.pods[1], "/data") == "datadir-zk-1"
 
 
 @pytest.mark.parametrize(
     ("claims", "result"),
     [
-        ((claim("zk-0"), claim("zk-1", "Pending"), claim("zk-2")), CheckResult.FAIL),
-        ((claim("zk-0"), claim("zk-1", "Lost"), claim("zk-2")), CheckResult.FAIL),
-        ((claim("zk-0"), claim("zk-2")), CheckResult.FAIL),
+        ((make_pvc("zk-0"), make_pvc("zk-1", "Pending"), make_pvc("zk-2")), CheckResult.FAIL),
+        ((make_pvc("zk-0"), make_pvc("zk-1", "Lost"), make_pvc("zk-2")), CheckResult.FAIL),
+        ((make_pvc("zk-0"), make_pvc("zk-2")), CheckResult.FAIL),
     ],
 )
-def test_a_claim_that_is_not_there(claims: Any, result: CheckResult) -> None:
-    assert results(of(replace(healthy(), claims=Lookup(claims, "")), "claims")) == one(result)
+def test_unbound_or_missing_pvc_fails(claims: Any, result: CheckResult) -> None:
+    assert get_member_results(
+        run_storage_check(replace(make_healthy_inventory(), claims=Lookup(claims, "")), "claims")
+    ) == make_expected_results(result)
 
 
-@pytest.mark.parametrize("when", ["whenDeleted", "whenScaled"])
-def test_claims_that_go_with_the_statefulset(when: str) -> None:
-    document = {"spec": {"persistentVolumeClaimRetentionPolicy": {when: "Delete"}}}
-    found = of(replace(healthy(), statefulset=Lookup(document, "")), "kept")
-    assert found.result is CheckResult.WARN
-    assert found.fix_commands[0].startswith("kubectl -n default patch statefulset zk -p '{")
+@pytest.mark.parametrize("policy_field", ["whenDeleted", "whenScaled"])
+def test_pvc_retention_policy_delete_warns(policy_field: str) -> None:
+    document = {"spec": {"persistentVolumeClaimRetentionPolicy": {policy_field: "Delete"}}}
+    check = run_storage_check(replace(make_healthy_inventory(), statefulset=Lookup(document, "")), "kept")
+    assert check.result is CheckResult.WARN
+    assert check.fix_commands[0].startswith("kubectl -n default patch statefulset zk -p '{")
 
 
-def test_what_becomes_of_a_volume() -> None:
-    volumes = (volume("zk-0"), volume("zk-1", reclaim="Retain"))
-    found = of(replace(healthy(), volumes=Lookup(volumes, "")), "kept")
-    assert [e.text for e in found.evidence[1:3]] == [
+def test_volume_reclaim_policy_is_reported() -> None:
+    volumes = (make_pv("zk-0"), make_pv("zk-1", reclaim_policy="Retain"))
+    check = run_storage_check(replace(make_healthy_inventory(), volumes=Lookup(volumes, "")), "kept")
+    assert [e.text for e in check.evidence[1:3]] == [
         "pv-zk-0 is deleted with its claim",
         "pv-zk-1 outlives its claim (Retain)",
     ]
-    assert found.evidence[3].result is CheckResult.UNKNOWN
+    assert check.evidence[3].result is CheckResult.UNKNOWN
 
 
 @pytest.mark.parametrize(
     ("volumes", "result"),
     [
-        ((volume("zk-0"), volume("zk-1", "node-2"), volume("zk-2")), CheckResult.WARN),
-        ((volume("zk-0"), volume("zk-1", "node-2", "node-3"), volume("zk-2")), CheckResult.PASS),
-        ((volume("zk-0"), volume("zk-2")), CheckResult.UNKNOWN),
+        ((make_pv("zk-0"), make_pv("zk-1", "node-2"), make_pv("zk-2")), CheckResult.WARN),
+        ((make_pv("zk-0"), make_pv("zk-1", "node-2", "node-3"), make_pv("zk-2")), CheckResult.PASS),
+        ((make_pv("zk-0"), make_pv("zk-2")), CheckResult.UNKNOWN),
     ],
 )
-def test_a_local_volume_stays_where_it_is(volumes: Any, result: CheckResult) -> None:
-    assert results(of(replace(healthy(), volumes=Lookup(volumes, "")), "movable")) == one(result)
+def test_volume_pinned_to_one_node_warns(volumes: Any, result: CheckResult) -> None:
+    assert get_member_results(
+        run_storage_check(replace(make_healthy_inventory(), volumes=Lookup(volumes, "")), "movable")
+    ) == make_expected_results(result)
 
 
-def test_what_a_volume_is_tied_to() -> None:
+def test_volume_node_affinity_is_reported() -> None:
     zone = {"key": "topology.kubernetes.io/zone", "operator": "In", "values": ["a"]}
-    tied = {"required": {"nodeSelectorTerms": [{"matchExpressions": [zone]}]}}
-    one_ = {**volume("zk-1"), "spec": {**volume("zk-1")["spec"], "nodeAffinity": tied}}
-    found = of(replace(healthy(), volumes=Lookup((volume("zk-0"), one_, volume("zk-2")), "")), "movable")
-    assert [e.text for e in found.evidence] == [
+    affinity = {"required": {"nodeSelectorTerms": [{"matchExpressions": [zone]}]}}
+    zonal_volume = {**make_pv("zk-1"), "spec": {**make_pv("zk-1")["spec"], "nodeAffinity": affinity}}
+    check = run_storage_check(
+        replace(make_healthy_inventory(), volumes=Lookup((make_pv("zk-0"), zonal_volume, make_pv("zk-2")), "")),
+        "movable",
+    )
+    assert [e.text for e in check.evidence] == [
         "its volume is tied to no node",
         "its volume is for nodes with topology.kubernetes.io/zone in a",
         "its volume is tied to no node",
@@ -147,58 +158,64 @@ def test_what_a_volume_is_tied_to() -> None:
 
 
 @pytest.mark.parametrize("name", ["kept", "movable"])
-def test_data_on_no_claim_is_not_kept(name: str) -> None:
-    """The StatefulSet's policy for claims is of no use to it."""
-    found = of(with_spec(mounts=()), name)
-    assert results(found)["zk-1"] is CheckResult.FAIL
-    assert next(e for e in found.evidence if e.member == "zk-1").text == (
+def test_data_dir_without_pvc_fails(name: str) -> None:
+    """The StatefulSet's PVC retention policy does not protect data that is on no PVC."""
+    check = run_storage_check(make_inventory_with_spec(mounts=()), name)
+    assert get_member_results(check)["zk-1"] is CheckResult.FAIL
+    assert next(e for e in check.evidence if e.member == "zk-1").text == (
         "/var/lib/zookeeper/data is on no volume: "
         "lost with its container, at each restart and whenever its pod is moved"
     )
-    unread = of(replace(healthy(), claims=UNREAD), name)
-    assert {e.result for e in unread.evidence if e.member} == {CheckResult.UNKNOWN}
+    denied_check = run_storage_check(replace(make_healthy_inventory(), claims=READ_DENIED), name)
+    assert {e.result for e in denied_check.evidence if e.member} == {CheckResult.UNKNOWN}
 
 
 @pytest.mark.parametrize(
-    ("said", "result"),
+    ("outcome", "result"),
     [
-        (ran(DF.replace("46%", "79%")), CheckResult.PASS),
-        (ran(DF.replace("46%", "80%")), CheckResult.WARN),
-        (ran(DF.replace("46%", "90%")), CheckResult.FAIL),
-        (ran(DF.replace("46%", "100%")), CheckResult.FAIL),
-        (ran("nonsense\n"), CheckResult.UNKNOWN),
-        (ran(""), CheckResult.UNKNOWN),
-        (DENIED, CheckResult.UNKNOWN),
+        (make_exec_result(DF_OUTPUT.replace("46%", "79%")), CheckResult.PASS),
+        (make_exec_result(DF_OUTPUT.replace("46%", "80%")), CheckResult.WARN),
+        (make_exec_result(DF_OUTPUT.replace("46%", "90%")), CheckResult.FAIL),
+        (make_exec_result(DF_OUTPUT.replace("46%", "100%")), CheckResult.FAIL),
+        (make_exec_result("nonsense\n"), CheckResult.UNKNOWN),
+        (make_exec_result(""), CheckResult.UNKNOWN),
+        (EXEC_DENIED, CheckResult.UNKNOWN),
     ],
 )
-def test_room(said: Any, result: CheckResult) -> None:
-    found = of(with_command(healthy(), "log-room", said, ("zk-1",)), "room")
-    assert results(found) == one(result)
+def test_disk_usage_warns_at_80_and_fails_at_90_percent(outcome: Any, result: CheckResult) -> None:
+    check = run_storage_check(with_command_result(make_healthy_inventory(), "log-room", outcome, ("zk-1",)), "room")
+    assert get_member_results(check) == make_expected_results(result)
 
 
-def test_the_tutorials_own_spelling_purges_nothing() -> None:
-    spoiled = ZOO_CFG.replace("autopurge.purgeInterval", "autopurge.purgeInteval")
-    found = of(with_command(healthy(), "config", ran(spoiled), ("zk-1",)), "autopurge")
-    assert results(found) == ONE_FAILS
-    assert found.evidence[0].text == "every 12 h, all but 3 snapshots"
-    assert "autopurge.purgeInteval=12 is misspelt for autopurge.purgeInterval" in found.evidence[1].text
+def test_misspelled_purge_interval_from_tutorial_fails() -> None:
+    zoo_cfg = ZOO_CFG.replace("autopurge.purgeInterval", "autopurge.purgeInteval")
+    check = run_storage_check(
+        with_command_result(make_healthy_inventory(), "config", make_exec_result(zoo_cfg), ("zk-1",)), "autopurge"
+    )
+    assert get_member_results(check) == ONE_FAILS
+    assert check.evidence[0].text == "every 12 h, all but 3 snapshots"
+    assert "autopurge.purgeInteval=12 is misspelt for autopurge.purgeInterval" in check.evidence[1].text
 
 
 @pytest.mark.parametrize("line", ["", "autopurge.purgeInterval=0\n", "autopurge.purgeInterval=often\n"])
-def test_nothing_purges(line: str) -> None:
-    spoiled = ZOO_CFG.replace("autopurge.purgeInterval=12\n", line)
-    found = of(with_command(healthy(), "config", ran(spoiled), ("zk-1",)), "autopurge")
-    assert results(found) == one(CheckResult.WARN)
+def test_disabled_autopurge_warns(line: str) -> None:
+    zoo_cfg = ZOO_CFG.replace("autopurge.purgeInterval=12\n", line)
+    check = run_storage_check(
+        with_command_result(make_healthy_inventory(), "config", make_exec_result(zoo_cfg), ("zk-1",)), "autopurge"
+    )
+    assert get_member_results(check) == make_expected_results(CheckResult.WARN)
 
 
-def test_files() -> None:
-    found = of(healthy(), "files")
-    assert found.evidence[0].text == "1 snapshot (1 KiB), 1 log (64 MiB)"
-    nothing = with_command(healthy(), "transactions", ran("total 0\n"), ("zk-1",))
-    assert results(of(nothing, "files")) == one(CheckResult.WARN)
-    unread = with_command(healthy(), "snapshots", DENIED, ("zk-1",))
-    assert results(of(unread, "files")) == one(CheckResult.UNKNOWN)
+def test_snapshot_and_log_files_are_reported() -> None:
+    check = run_storage_check(make_healthy_inventory(), "files")
+    assert check.evidence[0].text == "1 snapshot (1 KiB), 1 log (64 MiB)"
+    without_logs = with_command_result(
+        make_healthy_inventory(), "transactions", make_exec_result("total 0\n"), ("zk-1",)
+    )
+    assert get_member_results(run_storage_check(without_logs, "files")) == make_expected_results(CheckResult.WARN)
+    denied = with_command_result(make_healthy_inventory(), "snapshots", EXEC_DENIED, ("zk-1",))
+    assert get_member_results(run_storage_check(denied, "files")) == make_expected_results(CheckResult.UNKNOWN)
 
 
-def test_every_member_is_looked_at() -> None:
-    assert all(set(results(c)) - {""} == set(NAMES) for c in check_storage(healthy()))
+def test_every_check_covers_every_member() -> None:
+    assert all(set(get_member_results(c)) - {""} == set(POD_NAMES) for c in check_storage(make_healthy_inventory()))
