@@ -23,15 +23,23 @@ time.tzset()
 EXPECTED_SKIP_PREFIXES = ("not on the embedded cluster: ", "not on real nodes: ", "NODES=kwok: ")
 """Prefixes of skip reasons that follow from the chosen cluster, not from something that the machine lacks."""
 
-SUMMARY_PROPERTY = "told"
+SUMMARY_PROPERTY = "summary"
 """The user property whose value is printed in the terminal summary, whether its test passed or failed."""
 
 SLOW_GROUPS = (
     "test_shapes",
     *("test_resume", "test_tutorial_process", "parity-2", "parity-1", "test_tutorial_drills", "test_tutorial_deploy"),
-    *("test_drain", "test_takeover", "test_tutorial_keys", "test_proof", "test_harness", "test_check"),
-    *("test_tutorial_beside", "test_tutorial_nodes", "test_roles", "test_tutorial_sanity", "test_trouble"),
-    *("test_rollout", "test_vectors", "test_measure", "test_plan", "test_by_hand", "test_checks_pane", "test_budgets"),
+    *("test_drain", "test_takeover", "test_tutorial_keys", "test_run_records", "test_harness", "test_check"),
+    *("test_tutorial_commands", "test_tutorial_nodes", "test_roles", "test_tutorial_sanity", "test_degraded"),
+    *(
+        "test_rollout",
+        "test_vectors",
+        "test_measure",
+        "test_plan",
+        "test_kubectl_drain",
+        "test_checks_pane",
+        "test_pdb",
+    ),
 )
 """The xdist groups that take minutes on the real cluster. They start first, so that no worker is still running one at
 the end while the others are idle.
@@ -92,8 +100,8 @@ def clean_cluster(request: pytest.FixtureRequest) -> Generator[None]:
     """Clean up the cluster after a scenario, whatever its outcome, so that its leftovers cannot fail later ones."""
     yield
     scenario = cast(pytest.Function, request.node)  # pyright: ignore[reportUnknownMemberType]  pytest leaves it untyped
-    cluster: ScenarioCluster | None = scenario.funcargs.get("stage")  # None if it could not be started
-    if cluster is None:
+    cluster = scenario.funcargs.get("live_cluster", scenario.funcargs.get("cluster"))
+    if not isinstance(cluster, ScenarioCluster):  # the test has none, or it could not be started
         return
     from tests.scenarios.waits import clear_leftovers, restore_cluster
 

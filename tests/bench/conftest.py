@@ -25,12 +25,12 @@ PAGE_PATH = Path(__file__).parents[2] / "docs" / "speed.md"
 BENCH_DIR = Path(__file__).parent
 MODULE_ORDER = (
     "test_start",
-    "test_idle_with_healthy_ensemble",
-    "test_reaction",
-    "test_line",
-    "test_maintenance_requests",
+    "test_idle",
+    "test_latency",
+    "test_slow_network",
+    "test_requests",
     "test_logs",
-    "test_znode_reads",
+    "test_znodes",
     "test_release",
     "test_large",
 )
@@ -75,7 +75,7 @@ def other_tools(page: ResultsPage) -> tools.OtherTools:
 @pytest.fixture(autouse=True)
 def background_load(request: pytest.FixtureRequest, page: ResultsPage) -> Generator[None]:
     """Record the load from other programs during a test, excluding the builds and cluster starts before it."""
-    for name in ("beside", "small", "large"):
+    for name in ("other_tools", "small_cluster", "large_cluster"):
         if name in request.fixturenames:
             request.getfixturevalue(name)
     meter = BackgroundLoadMeter()

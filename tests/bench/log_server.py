@@ -40,7 +40,7 @@ class ProxyHandler(BaseHTTPRequestHandler):
         pass
 
     def do_GET(self):
-        url, endpoint = urlsplit(self.path), self.server.access
+        url, endpoint = urlsplit(self.path), self.server.endpoint
         if "Upgrade" in self.headers:
             self.send_error(403)
             return
@@ -72,10 +72,10 @@ class ProxyHandler(BaseHTTPRequestHandler):
         def join_lines(lines):
             return b"".join(lines if query.get("timestamps") == "true" else (line[STAMP_LENGTH:] for line in lines))
 
-        past = self.server.past
-        first = bisect_left(past, query.get("sinceTime", "")[:19].encode())
-        for offset in range(max(first, len(past) - int(query.get("tailLines", len(past)))), len(past), 400):
-            yield join_lines(past[offset : offset + 400])
+        history = self.server.history
+        first = bisect_left(history, query.get("sinceTime", "")[:19].encode())
+        for offset in range(max(first, len(history) - int(query.get("tailLines", len(history)))), len(history), 400):
+            yield join_lines(history[offset : offset + 400])
         start = time.time()
         for tick in range(int(MAX_FOLLOW_SECONDS / TICK_SECONDS) if query.get("follow") == "true" else 0):
             time.sleep(max(0.0, start + (tick + 1) * TICK_SECONDS - time.time()))
@@ -88,9 +88,12 @@ class ProxyHandler(BaseHTTPRequestHandler):
 
 if __name__ == "__main__":
     server = ThreadingHTTPServer(("127.0.0.1", 0), ProxyHandler)
-    server.access = ApiEndpoint.from_kubeconfig(sys.argv[1], None, None)
-    server.access.prepare()
-    server.past, server.rate = make_lines(int(sys.argv[2]) // MEMBER_COUNT, time.time() - 1800, 1790), int(sys.argv[3])
+    server.endpoint = ApiEndpoint.from_kubeconfig(sys.argv[1], None, None)
+    server.endpoint.prepare()
+    server.history, server.rate = (
+        make_lines(int(sys.argv[2]) // MEMBER_COUNT, time.time() - 1800, 1790),
+        int(sys.argv[3]),
+    )
     threading.Thread(target=server.serve_forever, daemon=True).start()
     print(server.server_port, flush=True)  # noqa: T201
     sys.stdin.read()

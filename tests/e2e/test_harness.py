@@ -226,9 +226,7 @@ def test_releasing_last_reservation_restores_kernel_settings(
 
 
 def test_cleanup_guard_runs_on_kill_unless_dismissed(short_tmp_path: Path) -> None:
-    setup_script = (
-        "from tests.scenarios.cleanup import Guard; import sys; one, two = (Guard('touch', p) for p in sys.argv[1:])"
-    )
+    setup_script = "from tests.scenarios.cleanup import CleanupGuard as Guard; import sys; one, two = (Guard('touch', p) for p in sys.argv[1:])"
     program = f"{setup_script}; two.dismiss(); print('ready', flush=True); sys.stdin.read()"
     killed, dismissed = short_tmp_path / "killed", short_tmp_path / "dismissed"
     command = [sys.executable, "-c", program, str(killed), str(dismissed)]

@@ -91,7 +91,7 @@ async def test_guarantees_hold_for_every_fault_and_new_seeds(
                 yield seed
 
     await run_schedules(iter_seeds(), CLUSTER_COUNT, tmp_path, results)
-    record_property("told", f"random schedules on clusters: seeds {results.seeds}")
+    record_property("summary", f"random schedules on clusters: seeds {results.seeds}")
     assert not results.failures, "\n\n".join(results.failures)
     missing = REQUIRED_FAULTS - results.faults.keys()
     assert not missing, f"never happened: {missing}"

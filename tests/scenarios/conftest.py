@@ -25,7 +25,7 @@ NOT_ON_EMBEDDED: dict[str, str] = {}
 NOT_ON_KWOK = {
     "test_evicting_terminating_pod_again_has_no_effect": "its pods take no time to end",
     "test_eviction_blocks_next_one_until_replacement_is_ready": "its pods are Ready from birth",
-    "test_an_unready_pod[AlwaysAllow]": "its pods are Ready from birth",
+    "test_unready_pod_eviction_follows_policy[AlwaysAllow]": "its pods are Ready from birth",
 }
 """The scenarios marked `kwok` that kwok cannot run after all, by name, with the reason."""
 

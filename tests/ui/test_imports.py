@@ -62,7 +62,7 @@ async def test_first_screen_creates_no_services(tmp_path: Path) -> None:
     def make_factory(name: str) -> Any:
         return lambda: created.append(name)
 
-    factories = {f"make_{name}": make_factory(name) for name in ("desk", "inspector", "drills")}
+    factories = {f"make_{name}": make_factory(name) for name in ("maintenance", "inspector", "drills")}
     session = replace(world.make_session(tmp_path), **factories)
     async with ZktuiApp(session).run_test(size=(160, 48)) as pilot:
         await wait_for_paint(pilot)

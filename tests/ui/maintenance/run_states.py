@@ -356,7 +356,7 @@ def make_waiting_run() -> Run:
 def make_member_down_run(step: PodStep, **changes: object) -> Run:
     fields: dict[str, object] = {"evicted_at": NOW - 8.0}
     if step in (PodStep.DELETED, PodStep.SCHEDULED, PodStep.UNSCHEDULABLE):
-        fields["gone_at"] = NOW - 5.5
+        fields["deleted_at"] = NOW - 5.5
     if step is PodStep.SCHEDULED:
         fields |= {"successor": PodKey("default", "zk-2", "uid-new"), "successor_node": "node-4"}
     return make_run_at_node_3(

@@ -125,11 +125,11 @@ PAINT_FAILURES: dict[str, tuple[type[object], str, type[Widget]]] = {
     "logs": (LogPane, "show", LogPane),
     "znodes": (ZnodePane, "show", ZnodePane),
     "banner": (Banner, "paint", Screen),
-    "a line of a table": (Grid, "_paint", EnsemblePane),
+    "a line of a table": (Grid, "_paint_row", EnsemblePane),
     "a line of the tree": (ZnodeTree, "paint_row", ZnodePane),
     "the look at what is in view": (ZnodePane, "recheck", ZnodePane),
-    "the alarm": (QuorumAlarm, "watch", Screen),
-    "the store's view": (Store, "refreshed", Screen),
+    "the alarm": (QuorumAlarm, "update", Screen),
+    "the store's view": (Store, "rebuild_view", Screen),
 }
 
 
@@ -272,9 +272,9 @@ async def test_key_handler_error_is_shown_and_next_key_works(
 
 SCREEN_FAILURES: dict[str, tuple[type[object], str, Callable[[Session, FakeWorld], Screen[Any]]]] = {
     "the choice of nodes": (SelectNodesScreen, "_paint", lambda session, world: SelectNodesScreen(session, world.key)),
-    "a run": (RunScreen, "_head", lambda session, _: RunScreen(session, cast(Any, session.maintenance.engine))),
-    "unfinished runs": (MaintenanceService, "unfinished", lambda session, _: UnfinishedScreen(session, ())),
-    "past runs": (RunsScreen, "_show", lambda session, _: RunsScreen(session)),
+    "a run": (RunScreen, "_update_title", lambda session, _: RunScreen(session, cast(Any, session.maintenance.engine))),
+    "unfinished runs": (MaintenanceService, "list_unfinished", lambda session, _: UnfinishedScreen(session, ())),
+    "past runs": (RunsScreen, "_show_report", lambda session, _: RunsScreen(session)),
 }
 
 

@@ -52,7 +52,7 @@ def server(distribution, tmp_path_factory):  # noqa: F811
 @pytest.mark.sample
 async def test_sasl_protected_znode_is_readable_only_by_owner(
     world, session, server, authority, tls_files, tmp_path, login, expected_after_login, expected_after_read
-):  # noqa: F811
+):
     session = replace(session, make_znode_connector=lambda: PodConnector(LoopbackDialer({}), LoopbackDialer({}), ""))
     with closing(TlsProxy(server, tmp_path, authority)) as tls_proxy:
         async with open_znode_pane(world, session, size=(200, 30)) as (driver, pilot):

@@ -72,7 +72,7 @@ def test_help_uses_invoked_program_name() -> None:
 
 def test_man_page_covers_every_command_and_renders_without_warnings(tmp_path: Path) -> None:
     page = tmp_path / "zktui.1"
-    page.write_text(run_python("from zktui.cli.man import page; print(page(), end='')").stdout)
+    page.write_text(run_python("from zktui.cli.man import build_man_page; print(build_man_page(), end='')").stdout)
     text = page.read_text()
     for name in list(PARSERS)[1:]:
         assert f".SS {name.removeprefix('zktui ')}\n".replace("-", r"\-") in text

@@ -77,8 +77,8 @@ def test_broken_pipe_other_than_stdout_is_reported(
 def test_closed_stdout_exits_silently(state_dir: Path, size: int) -> None:
     program = (
         "import sys; from zktui.cli import main as cli; from zktui.cli.commands import status\n"
-        "from zktui.cli.handlers.output import say\n"
-        f"status.run = lambda *_: say('x' * {size})\n"
+        "from zktui.cli.handlers.output import echo\n"
+        f"status.run = lambda *_: echo('x' * {size})\n"
         "sys.exit(cli.main(['status']))"
     )
     read_fd, write_fd = os.pipe()

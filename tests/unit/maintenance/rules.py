@@ -54,9 +54,9 @@ EVIDENCE_RULES = (
     ),
     make_rule(
         "evidence older than 2 s is unknown, and unknown is no",
-        f"{GATES}::test_evidence_older_than_two_seconds_is_unknown_and_unknown_is_no",
+        f"{GATES}::test_gate_waits_when_evidence_is_older_than_two_seconds",
         f"{GATES}::test_gate_waits_when_read_failed",
-        f"{QUORUM}::test_evidence_older_than_two_seconds_is_unknown_and_unknown_is_no",
+        f"{QUORUM}::test_reports_older_than_two_seconds_make_quorum_unknown",
     ),
     make_rule(
         "a silent leader means no quorum, whatever the followers say",
@@ -95,7 +95,7 @@ EVIDENCE_RULES = (
     ),
     make_rule(
         "observers never count",
-        f"{GATES}::test_observers_never_count",
+        f"{GATES}::test_observers_do_not_count_toward_quorum",
         f"{QUORUM}::test_observers_never_count",
         f"{SIMULATION}::test_observer_is_never_elected",
     ),
@@ -354,7 +354,7 @@ NODE_RULES = (
         "other pods follow kubectl drain's rules, with every finding kept",
         f"{PLAN}::test_pod_filters_match_kubectl_drain",
         f"{PLAN}::test_pod_keeps_findings_of_every_filter",
-        "/e2e/test_parity.py::test_both_do_the_same",
+        "/e2e/test_parity.py::test_zktui_matches_kubectl_drain",
         observed=True,
     ),
     make_rule(

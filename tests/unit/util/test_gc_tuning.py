@@ -16,13 +16,15 @@ def collected_within(count):
     for _ in range(count):
         Cycle()
     return first() is None
-gc_tuning.start()
-assert not collected_within(4 * gc_tuning.RUNNING)
+gc_tuning.defer_collection()
+assert not collected_within(4 * gc_tuning.RUNNING_THRESHOLD)
 {}
-assert collected_within(20 * gc_tuning.RUNNING)
+assert collected_within(20 * gc_tuning.RUNNING_THRESHOLD)
 """
 
 
-@pytest.mark.parametrize("statement", ["gc_tuning.started()", "collected_within(2 * gc_tuning.STARTING)"])
+@pytest.mark.parametrize(
+    "statement", ["gc_tuning.freeze_startup_objects()", "collected_within(2 * gc_tuning.STARTUP_THRESHOLD)"]
+)
 def test_collection_resumes_whether_or_not_end_of_startup_is_announced(statement):
     subprocess.run([sys.executable, "-c", SCRIPT_TEMPLATE.format(statement)], check=True)

@@ -63,10 +63,10 @@ def test_json_keeps_non_ascii_text_if_encodable() -> None:
 PROGRAM = """
 import sys
 from zktui.util import terminal
-terminal.set_up()
+terminal.init_streams()
 for number in range(3):
-    terminal.put(f"line {number}\\n")
-open(sys.argv[1], "w").write(f"went on, {terminal.is_lost()}")
+    terminal.write_stdout(f"line {number}\\n")
+open(sys.argv[1], "w").write(f"went on, {terminal.is_stdout_lost()}")
 """
 
 
@@ -95,7 +95,7 @@ def test_program_continues_when_output_is_lost(redirection: str, stderr: str, is
 def test_non_blocking_output_is_written_completely() -> None:
     read_fd, write_fd = os.pipe()
     os.set_blocking(write_fd, False)
-    program = "from zktui.util import terminal; terminal.set_up(); terminal.put('x' * 1_000_000)"
+    program = "from zktui.util import terminal; terminal.init_streams(); terminal.write_stdout('x' * 1_000_000)"
     with (
         subprocess.Popen([sys.executable, "-c", program], stdout=write_fd) as process,
         os.fdopen(read_fd, "rb") as reader,

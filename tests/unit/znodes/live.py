@@ -43,7 +43,7 @@ class ObservedZnode(NamedTuple):
     is_ephemeral: bool
 
     def __repr__(self) -> str:
-        return f"Seen({self.data and self.data[:12]!r}, {sorted(self.acl)}, {self[2:]})"
+        return f"ObservedZnode({self.data and self.data[:12]!r}, {sorted(self.acl)}, {self[2:]})"
 
 
 class CommandResult(NamedTuple):

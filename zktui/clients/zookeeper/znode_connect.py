@@ -49,7 +49,7 @@ class PodConnector:
 
     def open(
         self, ensemble: Ensemble, pods: Sequence[Pod], credentials: ClientCredentials = ClientCredentials()
-    ) -> ZnodeClient:  # noqa: B008 - frozen
+    ) -> ZnodeClient:
         """Connect through the first pod that is serving, or else through one without quorum."""
         dialer = self._plain_dialer if credentials.tls is None else TlsDialer(self._dialer, credentials.tls)
         members = [(pod.key, credentials.port or ensemble.get_owner_group(pod).client_port) for pod in pods]

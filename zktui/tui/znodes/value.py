@@ -204,7 +204,7 @@ class ValuePane(Pane):
 
     def on_resize(self) -> None:
         if self.data_view.format is DisplayFormat.HEX:  # the only format whose rows depend on the width
-            self.call_after_refresh(self.guard_callback(self._paint), again=True)
+            self.call_after_refresh(self.guard_callback(self._paint), is_update=True)
         self._update_title()
 
     # -- updates
@@ -241,7 +241,7 @@ class ValuePane(Pane):
         self._deleted = isinstance(result, BrowserError) and result.not_found
         self._znode = last if self._deleted else result if isinstance(result, Znode) else None
         if self._znode is not None:
-            self._paint(again=is_update)
+            self._paint(is_update=is_update)
         elif isinstance(result, BrowserError):
             suffix = " Its value was not read before." if self._deleted else ""
             self.data_view.show_notice(f"⚠ {result.reason}{'.' if suffix else ''}{suffix}", Tone.BLOCKED)
@@ -266,12 +266,12 @@ class ValuePane(Pane):
 
     # -- painting
 
-    def _paint(self, *, again: bool = False) -> None:
+    def _paint(self, *, is_update: bool = False) -> None:
         if self._znode is None or not self.is_attached:
             return
         if self.showing_stat:
             self.data_view.show_rows(
-                build_stat_rows(self._znode, self._get_timestamp()), DisplayFormat.TEXT, is_update=again
+                build_stat_rows(self._znode, self._get_timestamp()), DisplayFormat.TEXT, is_update=is_update
             )
         elif self._znode.data is None:
             self.data_view.show_notice("No data (null).")
@@ -281,10 +281,10 @@ class ValuePane(Pane):
             columns = 16 if self.data_view.scrollable_content_region.width >= HEX_WIDTH else 8
             render = partial(render_value, self._znode.data, self._format, columns)
             if len(self._znode.data) <= MAX_INLINE_BYTES:
-                self._show_document(render(), is_update=again)
+                self._show_document(render(), is_update=is_update)
             else:
                 self.run_worker(
-                    partial(self._lay_out_in_thread, render, is_update=again),
+                    partial(self._lay_out_in_thread, render, is_update=is_update),
                     name=LAYOUT_WORKER,
                     group=LAYOUT_WORKER,
                     exclusive=True,

@@ -74,7 +74,7 @@ def authority() -> CertificateAuthority:
 @pytest.fixture
 def tls_proxy(
     local_ensemble: LocalEnsemble, connect_string: str, tmp_path: Path, authority: CertificateAuthority
-) -> Iterator[TlsProxy]:  # noqa: F811
+) -> Iterator[TlsProxy]:
     proxy = TlsProxy(local_ensemble.addresses["zk-0"], tmp_path, authority)
     yield proxy
     proxy.close()

@@ -52,7 +52,7 @@ async def explain(pod: Pod | None, events: FakeEvents | None = None, logs: FakeL
     async def read_node(name: str):
         return Success(Node(name, name, ready=ready), 0.0)
 
-    finder = CauseFinder(logs or FakeLogs(), events or FakeEvents(), SimpleNamespace(node=read_node))
+    finder = CauseFinder(logs or FakeLogs(), events or FakeEvents(), SimpleNamespace(get_node=read_node))
     explained = await finder.explain(Absence(ENSEMBLE, "zk-1", pod))
     return explained.cause if explained else ""
 

@@ -193,7 +193,7 @@ async def test_controller_retries_after_unexpected_exception(
     assert controller.retried is not None
     await asyncio.wait_for(controller.retried.wait(), DEADLINE)
     task.cancel()
-    assert "Stumbling" in caplog.text
+    assert "FailOnceController" in caplog.text
 
 
 def test_node_without_kubelet_does_not_block_other_heartbeats(store: ObjectStore, tmp_path: Path) -> None:

@@ -15,7 +15,7 @@ from zktui.demo.kubelet import exec_file_filters
 @pytest.fixture
 def container(tmp_path: Path):
     (tmp_path / "file").write_bytes(b"a = 1 \r\nb:x\\=y\0c=(3)\n\nlast")
-    return SimpleNamespace(server=None, spec={}, files=SimpleNamespace(path=lambda _, name: tmp_path / name))
+    return SimpleNamespace(server=None, spec={}, files=SimpleNamespace(to_host_path=lambda _, name: tmp_path / name))
 
 
 @pytest.mark.parametrize(

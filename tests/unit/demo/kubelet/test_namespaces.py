@@ -225,17 +225,17 @@ async def test_ps_shows_server_command_line_of_image(
 PARENT_SCRIPT = """
 import asyncio, sys
 from pathlib import Path
-from zktui.demo.kubelet.container import Container
-from zktui.demo.kubelet.namespaces import Namespaces
-from zktui.demo.kubelet.process import ProcessGuard
+from zktui.demo.kubelet.namespaces import NamespaceSandbox
+from zktui.demo.kubelet.process import ProcessSupervisor
 async def main():
-    spaces, guard = Namespaces(sys.argv[1], sys.argv[2], Path(sys.argv[3])), ProcessGuard()
-    child = await guard.start(spaces.contain(["sh", "-c", "echo; sleep 600 & wait"], 1000, 1000), contained=True)
-    await anext(child.lines())
-    beside = await guard.start(spaces.enter(child.first, ["sleep", "600"]))
-    while child.pid == child.first or not beside.running:
+    sandbox, supervisor = NamespaceSandbox(sys.argv[1], sys.argv[2], Path(sys.argv[3])), ProcessSupervisor()
+    command = sandbox.wrap_command(["sh", "-c", "echo; sleep 600 & wait"], 1000, 1000)
+    child = await supervisor.spawn(command, sandboxed=True)
+    await anext(child.iter_lines())
+    sibling = await supervisor.spawn(sandbox.wrap_exec(child.init_pid, ["sleep", "600"]))
+    while child.pid == child.init_pid or not sibling.is_running:
         await asyncio.sleep(0.01)
-    print(child.session, child.first, child.pid, beside.pid, flush=True)
+    print(child.session_id, child.init_pid, child.pid, sibling.pid, flush=True)
     await asyncio.Event().wait()
 asyncio.run(main())
 """

@@ -37,9 +37,9 @@ def wait_for_exit(pid: int) -> None:
 
 PARENT_SCRIPT = """
 import asyncio, sys
-from zktui.demo.kubelet.process import ProcessGuard
+from zktui.demo.kubelet.process import ProcessSupervisor
 async def main():
-    child = await ProcessGuard().start(["sleep", "600"])
+    child = await ProcessSupervisor().spawn(["sleep", "600"])
     print(child.pid, flush=True)
     await asyncio.Event().wait()
 asyncio.run(main())

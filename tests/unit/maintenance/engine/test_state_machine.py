@@ -669,7 +669,7 @@ def test_eviction_directly_follows_snapshot_read() -> None:
             last_pairs.append(effect_names[-2:])
 
     make_scenario(("node-1", "node-2"), hook).run()
-    assert last_pairs and all(pair == ["Survey", "EvictPod"] for pair in last_pairs), last_pairs
+    assert last_pairs and all(pair == ["ReadSnapshot", "EvictPod"] for pair in last_pairs), last_pairs
 
 
 def test_finished_run_keeps_reading_until_quorum_is_observed() -> None:

@@ -14,7 +14,15 @@ from typing import TYPE_CHECKING, Any
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
 from zktui.maintenance.model.run import CommandKind, GateName, GateStatus, NodeStep, PodStep, RunStatus
-from zktui.maintenance.state.effects import CommandInput, CordonNode, EvictPod, Input, ReplyInput
+from zktui.maintenance.state.effects import (
+    CommandInput,
+    CordonNode,
+    EvictPod,
+    Input,
+    JournalFailureInput,
+    ReplyInput,
+    SnapshotInput,
+)
 from zktui.maintenance.state.run_state import MachineState
 
 if TYPE_CHECKING:
@@ -94,7 +102,7 @@ def _label_input(event: Input) -> str:
         case ReplyInput(change, reply):
             return f"{type(change).__name__} {_label_reply(reply)}"
         case _:
-            return type(event).__name__.lower()
+            return type(event).__name__
 
 
 def _label_reply(reply: Reply[Any]) -> str:
@@ -106,8 +114,8 @@ def iter_required_points() -> Iterable[CoveragePoint]:
     for step in ACTIVE_STEPS:
         for command in CommandKind:
             yield "input", step.value, command.value
-        yield "input", step.value, "surveyed"
-        yield "input", step.value, "unrecorded"
+        yield "input", step.value, SnapshotInput.__name__
+        yield "input", step.value, JournalFailureInput.__name__
         yield from (
             ("input", step.value, f"UpdateLease {reply_label}") for reply_label in ("done", "refused", "unanswered")
         )

@@ -108,7 +108,7 @@ def test_invariants_hold_for_fixed_seeds(mix: str) -> None:
 def test_invariants_hold_for_new_seeds(mix: str, record_property: Callable[[str, object], None]) -> None:
     first = random.SystemRandom().randrange(MAX_SEARCH_SEEDS, 10**9)
     seeds = range(first, first + round(NEW_SEED_COUNTS[mix] * SCHEDULE_MULTIPLIER))
-    record_property("told", f"random schedules: {mix}, seeds {seeds.start} to {seeds.stop - 1}")
+    record_property("summary", f"random schedules: {mix}, seeds {seeds.start} to {seeds.stop - 1}")
     for seed in seeds:
         run_schedule(mix, seed, Coverage())
 
@@ -122,8 +122,8 @@ if SEED:  # Defined conditionally, because a full test run must not skip any tes
 
 
 DIRECTED_TARGETS: dict[CoveragePoint, str] = {
-    ("input", "rejoin", "unrecorded"): DiskFullInRejoin.__name__,
-    ("input", "hold", "unrecorded"): DiskFullInHold.__name__,
+    ("input", "rejoin", "JournalFailureInput"): DiskFullInRejoin.__name__,
+    ("input", "hold", "JournalFailureInput"): DiskFullInHold.__name__,
     ("gate", "settled", "blocked"): NoCapacity.__name__,
     ("overridden", "alone"): AutoscalerTaint.__name__,
 }
@@ -162,7 +162,7 @@ def test_schedules_cover_every_input_gate_status_and_reply(
         if missing - set(coverage.list_missing()):
             new_seeds.append(f"{mix}:{seed}")
     if new_seeds:  # the generator changed, so different seeds reach some of the points
-        record_property("told", f"REACHING can have {' '.join(new_seeds)} too: looking for them takes long")
+        record_property("summary", f"REACHING can have {' '.join(new_seeds)} too: looking for them takes long")
 
 
 # -- mutation tests: the checker detects a broken rule -----------------------------------------------------------------
@@ -185,17 +185,19 @@ def _stub_returning(result: Any) -> Callable[..., Any]:
 def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
     """Return the patches that break each rule, as tuples of module, attribute and replacement."""
     return {
-        "quorum": [(evaluate, "quorum_gate", _stub_open_gate(GateName.QUORUM))],
-        "settled": [(evaluate, "settled_gate", _stub_open_gate(GateName.SETTLED))],
-        "return": [(evaluate, "return_gate", _stub_open_gate(GateName.RECOVERY))],
+        "quorum": [(evaluate, "evaluate_quorum_gate", _stub_open_gate(GateName.QUORUM))],
+        "settled": [(evaluate, "evaluate_settled_gate", _stub_open_gate(GateName.SETTLED))],
+        "return": [(evaluate, "evaluate_recovery_gate", _stub_open_gate(GateName.RECOVERY))],
         "old evidence": [(module, "EVIDENCE_MAX_AGE", 1e9) for module in (cluster_snapshot, types)],
-        "lease": [(lease_renewal, "ready", _stub_returning(True))],
+        "lease": [(lease_renewal, "announce_intent", _stub_returning(True))],
         "abort": [(commands, "_abort", _stub_returning(None))],
-        "cordon of a gateway": [(node_steps, "perhaps_done", _stub_returning(False))],
-        "another node of the name": [(module, "vanished", _stub_returning(False)) for module in (observe, node_steps)],
-        "whose cordon": [(module, "run_of", _stub_returning("run-1")) for module in (cordon, node_steps)],
-        "what is left at the end": [(finish, "words_left_behind", _stub_returning(""))],
-        "what is left without a journal": [(state_machine, "left_behind", _stub_returning(""))],
+        "cordon of a gateway": [(node_steps, "is_outcome_unknown", _stub_returning(False))],
+        "another node of the name": [
+            (module, "is_node_gone", _stub_returning(False)) for module in (observe, node_steps)
+        ],
+        "whose cordon": [(module, "get_cordon_run_id", _stub_returning("run-1")) for module in (cordon, node_steps)],
+        "what is left at the end": [(finish, "describe_leftovers", _stub_returning(""))],
+        "what is left without a journal": [(state_machine, "describe_current_leftovers", _stub_returning(""))],
     }
 
 
@@ -243,6 +245,6 @@ def test_schedules_detect_broken_rule(
             _make_detecting_schedule(rule, seed).run()
         except AssertionError:
             if seed != DETECTING_SEEDS[rule]:
-                record_property("told", f"FOUND_BY can have {seed} for {rule!r}: looking for it takes long")
+                record_property("summary", f"FOUND_BY can have {seed} for {rule!r}: looking for it takes long")
             return
     pytest.fail(f"{MAX_SEARCH_SEEDS} schedules did not find that the rule is broken: {rule}")

@@ -49,11 +49,11 @@ def _stub_returning(result: Any) -> Callable[..., Any]:
 
 
 MUTATIONS: dict[str, tuple[Any, str, Any, str]] = {
-    "their word": (drain_filters, "looks_like_a_server", _stub_returning(()), "accepted"),
-    "one at a time": (unknown_servers, "gate", _stub_returning(None), "goes, and"),
-    "a successor": (unknown_servers, "_missing", _stub_returning(None), "is not replaced"),
-    "that serves": (unknown_servers, "_lacks", _stub_returning(""), "goes, and"),
-    "that is Ready for long": (unknown_servers, "DWELL", 0.0, "is not replaced"),
+    "their word": (drain_filters, "find_server_evidence", _stub_returning(()), "accepted"),
+    "one at a time": (unknown_servers, "check_gate", _stub_returning(None), "goes, and"),
+    "a successor": (unknown_servers, "_find_shortfall", _stub_returning(None), "is not replaced"),
+    "that serves": (unknown_servers, "_not_serving_reason", _stub_returning(""), "goes, and"),
+    "that is Ready for long": (unknown_servers, "MIN_READY_SECONDS", 0.0, "is not replaced"),
 }
 """The module, attribute and replacement that break each rule, and the text expected in the checker's error."""
 
@@ -65,7 +65,7 @@ def test_schedules_detect_broken_unknown_server_rule(rule: str, monkeypatch: pyt
     monkeypatch.setattr(module, name, replacement)
     for seed in range(400):
         schedule = make_schedule(seed)
-        if name == "DWELL" and any(group.reachable for group in schedule.world.unknown_groups):
+        if name == "MIN_READY_SECONDS" and any(group.reachable for group in schedule.world.unknown_groups):
             continue  # a reachable server is polled instead
         try:
             schedule.run()

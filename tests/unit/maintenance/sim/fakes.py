@@ -131,7 +131,7 @@ class FakeKubeClient:
     async def list_volumes(self) -> Reply[tuple[PersistentVolume, ...]]:
         return await self._reply(self.world.list_volumes)
 
-    async def attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
+    async def list_attach_limits(self) -> Reply[tuple[AttachLimits, ...]]:
         return await self._reply(tuple[AttachLimits, ...])
 
     async def owner_exists(self, namespace: str, kind: str, api_version: str, name: str) -> Reply[bool]:

@@ -119,7 +119,7 @@ class SnapshotReader:
     def _request_objects(self) -> Iterator[ReadRequest]:
         ensemble_namespaces = {e.namespace for e in self.scope.ensembles}
         for name in self.scope.nodes:
-            yield ReadRequest("node", lambda n=name: self._get_node(n), self._make_item_setter("node", name))
+            yield ReadRequest("node", lambda n=name: self._get_node(n), self._make_item_setter("target_nodes", name))
             yield self._request_node_pods(name)
         for namespace in sorted(ensemble_namespaces | self.scope.namespaces):
             yield self._request_budgets(namespace)
@@ -183,7 +183,7 @@ class SnapshotReader:
         def fetch() -> Reply[Any]:
             return self._to_success(tuple(self.world.to_api_pod(p) for p in self.world.pods.values() if p.node == name))
 
-        return ReadRequest("on_node", fetch, self._make_item_setter("on_node", name))
+        return ReadRequest("on_node", fetch, self._make_item_setter("pods_by_node", name))
 
     def _get_node(self, name: str) -> Reply[Any]:
         node = self.world.nodes.get(name)

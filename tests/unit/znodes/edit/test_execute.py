@@ -79,9 +79,11 @@ def test_only_writer_calls_write_methods():
     callers = {
         str(file.relative_to(root))
         for file in root.rglob("*.py")
-        if "demo" not in file.parts and "link" in (source := file.read_text())
-        for node in ast.walk(ast.parse(source))
-        if isinstance(node, ast.Attribute) and node.attr in ("commit", "set_acl") and "link" in ast.unparse(node.value)
+        if "demo" not in file.parts
+        for node in ast.walk(ast.parse(file.read_text()))
+        if isinstance(node, ast.Attribute)
+        and node.attr in ("commit", "set_acl")
+        and "client" in ast.unparse(node.value)
     }
     assert callers == {"znodes/edit/writer.py"}
 

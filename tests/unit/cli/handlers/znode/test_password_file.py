@@ -64,8 +64,8 @@ def test_endless_file_is_rejected() -> None:
     """The memory limit keeps an unbounded read from harming the machine."""
     code = (
         "import resource; resource.setrlimit(resource.RLIMIT_AS, (1 << 29, 1 << 29));"
-        "from zktui.cli.handlers.znode.auth import access_of;"
-        "access_of('digest:ann', '/dev/zero', False, '', '', '', None)"
+        "from zktui.cli.handlers.znode.auth import build_credentials;"
+        "build_credentials('digest:ann', '/dev/zero', False, '', '', '', None)"
     )
     result = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, timeout=DEADLINE, check=False)
     assert "UsageError" in result.stderr and "first line is longer than 64 KiB" in result.stderr

@@ -130,7 +130,7 @@ async def test_connection_reset_reports_failure_and_resumes_without_relist(
     )
     server.on("GET", NODES_PATH, route_by_query("watch", watch, respond_with(make_page(make_node("a"), version="10"))))
     deltas = await collect_deltas(make_connection(), until_count(Upsert, 2))
-    assert get_delta_types(deltas) == ["Reset", "Upsert", "Lost", "Upsert"]
+    assert get_delta_types(deltas) == ["Reset", "Upsert", "SourceFailure", "Upsert"]
     assert get_watch_versions(server) == ["10", "20"]
     failure_index = next(index for index, delta in enumerate(deltas) if isinstance(delta, SourceFailure))
     assert isinstance(deltas[failure_index + 1], SourceHeartbeat)
@@ -187,7 +187,7 @@ async def test_forbidden_list_is_permanent_failure_but_is_retried(
         route_by_query("watch", HOLD_OPEN, in_sequence(forbidden, respond_with(make_page(make_node("a"))))),
     )
     deltas = await collect_deltas(make_connection(), until_count(Reset, 1))
-    assert get_delta_types(deltas) == ["Lost", "Reset"]
+    assert get_delta_types(deltas) == ["SourceFailure", "Reset"]
     failure = deltas[0]
     assert isinstance(failure, SourceFailure)
     assert failure.permanent
@@ -207,7 +207,7 @@ async def test_throttled_list_honors_retry_after(server: FakeApiServer, make_con
 
     server.on("GET", NODES_PATH, route_by_query("watch", HOLD_OPEN, in_sequence(throttled, granted)))
     deltas = await collect_deltas(make_connection(), until_count(Reset, 1))
-    assert get_delta_types(deltas) == ["Lost", "Reset"]
+    assert get_delta_types(deltas) == ["SourceFailure", "Reset"]
     assert times[1] - times[0] >= 0.99
 
 
@@ -318,7 +318,7 @@ async def test_undecodable_object_triggers_relist(server: FakeApiServer, make_co
     watch = in_sequence(stream_chunks(malformed), HOLD_OPEN)
     server.on("GET", NODES_PATH, route_by_query("watch", watch, respond_with(make_page(make_node("a"), version="10"))))
     deltas = await collect_deltas(make_connection(), until_count(Reset, 2))
-    assert get_delta_types(deltas) == ["Reset", "Lost", "Reset"]
+    assert get_delta_types(deltas) == ["Reset", "SourceFailure", "Reset"]
 
 
 async def test_internal_error_is_reported_and_watch_recovers(
@@ -340,7 +340,7 @@ async def test_internal_error_is_reported_and_watch_recovers(
         "GET", NODES_PATH, route_by_query("watch", changes, respond_with(make_page(make_node("a"), version="10")))
     )
     deltas = await collect_deltas(make_connection(), until_count(Upsert, 1))
-    assert get_delta_types(deltas)[:4] == ["Reset", "Lost", "Reset", "Upsert"]
+    assert get_delta_types(deltas)[:4] == ["Reset", "SourceFailure", "Reset", "Upsert"]
     assert [delta.error for delta in deltas if isinstance(delta, SourceFailure)] == [
         "zktui failed to read it (LookupError)"
     ]

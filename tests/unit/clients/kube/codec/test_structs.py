@@ -14,21 +14,22 @@ import sys, threading
 from zktui.clients.kube.codec import structs
 
 sys.setswitchinterval(1e-6)
-KINDS = (structs.Pod, structs.Node, structs.StatefulSet, structs.Budget, structs.Object)
+KINDS = (structs.Pod, structs.Node, structs.StatefulSet, structs.PodDisruptionBudget, structs.KubeObject)
 OWNED = b'{"metadata": {"name": "a", "ownerReferences": [{"kind": "b"}]}}'
-together = threading.Barrier(2 * len(KINDS))
-read = []
+barrier = threading.Barrier(2 * len(KINDS))
+names = []
 
-def list_them(kind):
-    together.wait()
-    read.append(structs.decoder(structs.Page[kind]).decode(b'{"items": [' + OWNED + b']}').items[0].metadata.name)
+def decode_page(kind):
+    barrier.wait()
+    decoder = structs.get_decoder(structs.ListPage[kind])
+    names.append(decoder.decode(b'{"items": [' + OWNED + b']}').items[0].metadata.name)
 
-threads = [threading.Thread(target=list_them, args=(kind,)) for kind in KINDS * 2]
+threads = [threading.Thread(target=decode_page, args=(kind,)) for kind in KINDS * 2]
 for thread in threads:
     thread.start()
 for thread in threads:
     thread.join()
-print(len(read))
+print(len(names))
 """
 
 

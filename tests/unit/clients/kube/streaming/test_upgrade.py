@@ -49,7 +49,10 @@ ConnectionFactory = Callable[..., ClusterConnection]
 def make_pod_handler(serve: Any) -> Handler:
     async def handler(request: web.Request) -> web.StreamResponse:
         info = SimpleNamespace(
-            namespace="zoo", name="zk-0", query=request.query, flag=lambda name: request.query.get(name) == "true"
+            namespace="zoo",
+            name="zk-0",
+            query=request.query,
+            get_bool_param=lambda name: request.query.get(name) == "true",
         )
         pod = make_member_pod("zk-0", "node-1")
         pod["metadata"]["uid"] = POD_KEY.uid

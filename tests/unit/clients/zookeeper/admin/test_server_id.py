@@ -61,7 +61,7 @@ class Harness:
 
         # Session IDs are signed on the wire.
         session_id = int.from_bytes(bytes((self.ids[pod.name] & 0xFF, *b"1234567")), signed=True)
-        return Mock(alive=False, id=(session_id, b""), open=open_, call=call)
+        return Mock(is_alive=False, id=(session_id, b""), open=open_, call=call)
 
     def enable_conf(self, name: str, myid: int) -> None:
         """Make this member answer `conf`."""

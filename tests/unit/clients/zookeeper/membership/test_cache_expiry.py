@@ -25,7 +25,7 @@ async def test_deleted_pod_expires_and_its_session_is_closed(
     sessions: dict[str, list[Any]] = {"zk-0": [], "zk-1": []}
 
     def make_session(_: object, pod: Any, port: int) -> Any:
-        session = Mock(alive=True, id=(1 << 56, b""), call=Mock(return_value=(DYNAMIC_CONFIG, Mock(mtime=2e12))))
+        session = Mock(is_alive=True, id=(1 << 56, b""), call=Mock(return_value=(DYNAMIC_CONFIG, Mock(mtime=2e12))))
         sessions[pod.name].append(session)
         return session
 

@@ -85,7 +85,7 @@ async def test_adminserver_voting_view_is_not_used_for_weighted_ensemble(
     def make_session(_: object, pod: Any, port: int) -> Any:
         text, mtime = znodes[pod.name]
         return Mock(
-            alive=True,
+            is_alive=True,
             id=(int(pod.name[-1]) + 1 << 56, b""),
             call=Mock(return_value=(text.encode(), Mock(mtime=mtime * 1000))),
         )

@@ -104,8 +104,8 @@ def test_member_that_is_not_running_fails() -> None:
 @pytest.mark.parametrize(
     ("changes", "expected"),
     [
-        ({"trouble": CONNECTION_LOST}, ONE_FAILS),
-        ({"trouble": ACL_DENIED}, ONE_UNKNOWN),
+        ({"failure": CONNECTION_LOST}, ONE_FAILS),
+        ({"failure": ACL_DENIED}, ONE_UNKNOWN),
         ({"seconds": 1.0}, ONE_WARNS),
     ],
 )
@@ -121,8 +121,8 @@ def test_failed_denied_or_slow_write_is_reported(changes: dict[str, object], exp
 @pytest.mark.parametrize(
     ("changes", "expected"),
     [
-        ({"trouble": StepFailure("it is not there after a sync")}, ONE_FAILS),
-        ({"trouble": ACL_DENIED}, ONE_UNKNOWN),
+        ({"failure": StepFailure("it is not there after a sync")}, ONE_FAILS),
+        ({"failure": ACL_DENIED}, ONE_UNKNOWN),
         ({"matches": False}, ONE_FAILS),
         ({"sync_seconds": 0.9, "seconds": 0.1}, ONE_WARNS),
     ],
