@@ -21,7 +21,7 @@ from textual.pilot import Pilot
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.znode_client import ZnodeTestClient
-from tests.ui.pilots import read_screen
+from tests.ui.helpers import read_screen
 from zktui.cli.bootstrap import open_session
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.config.settings import Settings

@@ -12,7 +12,7 @@ from pathlib import Path
 from typing import Any, TypeVar, cast
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.e2e import controlplane, gobuild, machine, network, nodes
+from tests.e2e import controlplane, gobuild, network, nodes, reservations
 from tests.e2e.controlplane import ControlPlane
 from tests.e2e.gobuild import ProgressCallback
 from tests.e2e.network import ClusterNetwork
@@ -119,7 +119,7 @@ class Cluster:
         return stopped
 
     def _up_real(self, count: int) -> ControlPlane:
-        net = machine.reserve(self.folder, persistent=self.persistent)
+        net = reservations.reserve(self.folder, persistent=self.persistent)
         self.registry.update_metadata(net=net.index, kind=REAL)
         network.up(net)
         plane = controlplane.start(self.registry, net.host_ip, net.service_cidr, net.kubernetes_service_ip)
@@ -162,7 +162,7 @@ class Cluster:
 
 def clean_up_abandoned(on_progress: ProgressCallback) -> None:
     """Stop the clusters that killed runs left behind, in whichever directories they were."""
-    for reservation in machine.list_reservations():
+    for reservation in reservations.list_reservations():
         if reservation.is_abandoned:
             on_progress(f"ending what was left behind in {reservation.folder}")
             Cluster(reservation.folder).down()
@@ -173,7 +173,7 @@ def _release_resources(net: ClusterNetwork, containers: Iterable[str]) -> None:
     """Remove the network, cgroups and reservation of the cluster on this subnet. Its processes must have exited."""
     network.down(net)
     nodes.remove_cgroups([*containers, nodes.get_parent_cgroup(net)])
-    machine.release(net)
+    reservations.release(net)
 
 
 def apply(plane: ControlPlane, objects: Iterable[dict[str, Any]]) -> None:

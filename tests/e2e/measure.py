@@ -24,10 +24,10 @@ from pathlib import Path
 import msgspec
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.e2e import measured, requirements
+from tests.e2e import measurement_report, requirements
 from tests.e2e.__main__ import EXIT_SKIPPED, log_progress, print_stderr
 from tests.e2e.drain_methods import METHODS, DrainHarness, DrainTiming
-from tests.e2e.measured import MeasuredRun
+from tests.e2e.measurement_report import MeasuredRun
 from tests.e2e.quorum_monitor import READY_MESSAGE
 from tests.e2e.quorum_stats import QuorumStats
 from tests.e2e.shapes import SHAPES, ShapedCluster
@@ -86,7 +86,7 @@ def measure_once(
 ) -> MeasuredRun:
     """Measure one maintenance of all nodes. Raises AssertionError if the maintenance fails."""
     folder.mkdir(parents=True)
-    harness.reset(settle_seconds if method in measured.ZKTUI_METHODS else 0.0)
+    harness.reset(settle_seconds if method in measurement_report.ZKTUI_METHODS else 0.0)
     cpu_usage = measure_cpu_usage()
     if cpu_usage > MAX_IDLE_CPU_USAGE:
         print_stderr(f"{cpu_usage:.0%} of the processors are in use already: what follows says little")
@@ -146,7 +146,7 @@ def measure_repeatedly(
                 run = measure_once(harness, shape, method, folder / f"{shape}-{method}-{number}")
             except (AssertionError, subprocess.SubprocessError) as error:
                 print_stderr(f"{shape}, {method}, run {number} failed: {error}")
-                run = measured.make_failed_run(shape, method, str(error).partition("\n")[0])
+                run = measurement_report.make_failed_run(shape, method, str(error).partition("\n")[0])
             log_progress(json.dumps(dataclasses.asdict(run)))
             yield run
 
@@ -171,10 +171,10 @@ def main(argv: list[str]) -> int:
             for run in measure_repeatedly(DrainHarness(cluster), shape, methods, args.runs, shape_dir):
                 runs.append(run)
                 if args.keep:
-                    measured.save_runs(runs)
+                    measurement_report.save_runs(runs)
         finally:
             cluster.stop()
-    sys.stdout.write(measured.render_tables(runs))
+    sys.stdout.write(measurement_report.render_tables(runs))
     return 1 if any(run.failed for run in runs) else 0
 
 

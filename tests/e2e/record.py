@@ -30,8 +30,8 @@ from tests.e2e.controlplane import ControlPlane
 from tests.e2e.process_registry import ProcessRegistry
 from tests.scenarios.cleanup import CleanupGuard
 from tests.vectors import catalogue
-from tests.vectors.client import Exchange, run_case
 from tests.vectors.compare import find_differences
+from tests.vectors.recorder import Exchange, run_case
 
 UNAUTHORIZED_USER = "zktui-demo"
 """A user without any role. The embedded server's user has the same name, because rejections include it."""
@@ -41,7 +41,7 @@ COMPACTION_INTERVAL = "3s"
 
 
 class RealServer:
-    """An implementation of `tests.vectors.client.Server` for a real API server."""
+    """An implementation of `tests.vectors.recorder.Server` for a real API server."""
 
     def __init__(self, plane: ControlPlane, session: aiohttp.ClientSession, anonymous: aiohttp.ClientSession) -> None:
         self.plane = plane

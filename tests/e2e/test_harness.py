@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.e2e import cluster, controlplane, machine, nodes
+from tests.e2e import cluster, controlplane, nodes, reservations
 from tests.e2e.cluster import Cluster
 from tests.e2e.controlplane import ControlPlane
 from tests.e2e.network import ClusterNetwork
@@ -160,7 +160,7 @@ def assert_nothing_left(cluster_dir: Path, processes: list[ProcessRecord], net: 
     assert net.bridge not in subprocess.run(["ip", "-br", "link"], capture_output=True, text=True, check=True).stdout
     assert str(cluster_dir) not in Path("/proc/self/mountinfo").read_text()
     assert not list(nodes.CGROUP_ROOT.glob(f"*/{nodes.get_parent_cgroup(net)}"))
-    assert net not in [reservation.net for reservation in machine.list_reservations()]
+    assert net not in [reservation.net for reservation in reservations.list_reservations()]
 
 
 def test_killed_run_leaves_nothing_behind(short_tmp_path: Path, live_cluster: RealCluster) -> None:
@@ -175,7 +175,9 @@ def test_next_run_cleans_up_after_run_killed_with_its_guard(short_tmp_path: Path
     """This happens when all processes of a CI job are killed at once."""
     cluster_dir = short_tmp_path / "run"
     processes, net = start_and_kill_run(cluster_dir, kill_guard=True)
-    assert [reservation.is_abandoned for reservation in machine.list_reservations() if reservation.net == net] == [True]
+    assert [reservation.is_abandoned for reservation in reservations.list_reservations() if reservation.net == net] == [
+        True
+    ]
     cluster.clean_up_abandoned(lambda text: None)
     assert_nothing_left(cluster_dir, processes, net)
     assert live_cluster.backend.describe_dead_process() is None, "another cluster is not touched"
@@ -207,22 +209,22 @@ def test_releasing_last_reservation_restores_kernel_settings(
     assert live_cluster.backend.is_running
     setting = short_tmp_path / "overcommit"
     setting.write_text("0\n")
-    monkeypatch.setattr(machine, "RESERVATIONS_DIR", short_tmp_path / "register")
-    monkeypatch.setattr(machine, "KERNEL_SETTINGS", (str(setting),))
+    monkeypatch.setattr(reservations, "RESERVATIONS_DIR", short_tmp_path / "register")
+    monkeypatch.setattr(reservations, "KERNEL_SETTINGS", (str(setting),))
     instances = short_tmp_path / "instances"
     instances.write_text("128\n")
-    monkeypatch.setattr(machine, "INOTIFY_SETTING", str(instances))
-    first = machine.reserve(short_tmp_path / "first", persistent=False)
+    monkeypatch.setattr(reservations, "INOTIFY_SETTING", str(instances))
+    first = reservations.reserve(short_tmp_path / "first", persistent=False)
     setting.write_text("1\n")  # as the cluster's kubelets would
-    second = machine.reserve(short_tmp_path / "second", persistent=True)
+    second = reservations.reserve(short_tmp_path / "second", persistent=True)
     assert first != second
     assert instances.read_text() == "1024"
-    machine.release(first)
+    reservations.release(first)
     assert setting.read_text().strip() == "1", "the second's kubelets still want it so"
-    machine.release(second)
+    reservations.release(second)
     assert setting.read_text().strip() == "0"
     assert instances.read_text().strip() == "128"
-    assert machine.list_reservations() == []
+    assert reservations.list_reservations() == []
 
 
 def test_cleanup_guard_runs_on_kill_unless_dismissed(short_tmp_path: Path) -> None:

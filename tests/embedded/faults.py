@@ -16,7 +16,7 @@ from aiohttp import web
 
 from tests.deadline import DEADLINE
 from tests.embedded.audit import EVICTIONS, LEASE_KEY, LEASES, NODES, POLL_INTERVAL, Audit
-from tests.embedded.cluster import wait_until
+from tests.embedded.schedule_env import wait_until
 from tests.status_errors import STATUS_ERRORS
 from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.cluster import DemoCluster

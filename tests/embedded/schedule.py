@@ -14,8 +14,8 @@ from msgspec.structs import replace
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.embedded.audit import EVICTIONS, LEASES, NODES, read_journals
-from tests.embedded.cluster import AdjustableClock, ScheduleEnv, wait_until, wait_until_async
 from tests.embedded.faults import EVICTION_FAULTS, WRITE_FAULTS, FaultInjector
+from tests.embedded.schedule_env import AdjustableClock, ScheduleEnv, wait_until, wait_until_async
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import (

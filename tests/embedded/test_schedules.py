@@ -18,8 +18,8 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.embedded.cluster import ScheduleEnv, open_env, patch_clocks
 from tests.embedded.schedule import CLUSTER_FAULTS, REQUEST_FAULTS, ROUND_SIZE, Schedule
+from tests.embedded.schedule_env import ScheduleEnv, open_env, patch_clocks
 
 SEED = os.environ.get("ZKTUI_SEED", "")
 NEW_SEED_COUNT = int(os.environ.get("SCHEDULES", "3"))

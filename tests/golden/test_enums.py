@@ -16,7 +16,7 @@ from zktui.maintenance.state.lease import OperationKind
 from zktui.operations.checks.model import CheckResult
 from zktui.operations.rollout.apply import ApplyStatus as ApplyVerdict
 from zktui.operations.rollout.rolling_update import RolloutStatus
-from zktui.operations.rollout.template_change import UpdateAction
+from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.merge import MergeVerdict as ImportVerdict
 from zktui.znodes.transfer.diff import DifferenceKind

@@ -8,26 +8,26 @@ import shutil
 from tests.golden.compare import assert_golden, describe_documents, parse_documents
 from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command
 from tests.ui.maintenance.run_states import make_review_plan
-from tests.unit.core.discovery.test_membership import ZOO_PODS, make_owner_groups
+from tests.unit.core.discovery.test_merge_groups import ZOO_PODS, make_owner_groups
 from tests.unit.maintenance.engine.test_recorder import ALL_NODES, FAST_OPTIONS, make_recording_harness
 from tests.unit.maintenance.schedules.test_schedules import DIRECTED, make_schedule
-from tests.unit.maintenance.state.test_lease_payload import make_state
+from tests.unit.maintenance.state.test_lease_record import make_state
 from tests.unit.maintenance.state.test_stored_ensemble import ZOO_CONFIG
 from tests.unit.operations.drills.fakes import DrillHarness
 from tests.unit.operations.drills.test_storage_drill import _interrupt_drill
 from tests.unit.operations.drills.test_storage_drill import run_drill as run_storage_drill
 from zktui.cli.commands.maintain import build_request
 from zktui.cli.handlers.maintain import _RunFollower, resolve_options
-from zktui.cli.handlers.plan import build_plan_document
+from zktui.cli.handlers.plan_format import build_plan_document
 from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.event_recorder import _build_event
-from zktui.core.discovery.membership import merge_owner_groups
+from zktui.core.discovery.merge_groups import merge_owner_groups
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.plan import FindingLevel
 from zktui.maintenance.state.journal import to_json
-from zktui.maintenance.state.journal_header import options_to_json
-from zktui.maintenance.state.lease_payload import decode_record, encode_record
+from zktui.maintenance.state.journal_metadata import options_to_json
+from zktui.maintenance.state.lease_record import decode_record, encode_record
 from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
 
 ALL_OPTIONS = """

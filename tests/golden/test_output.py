@@ -9,7 +9,7 @@ import pytest
 
 from tests.golden.compare import assert_golden, describe_documents, parse_documents
 from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command, read_unfinished_drill
-from tests.ui.checks.reports import MIXED_REPORT
+from tests.ui.checks.sample_reports import MIXED_REPORT
 from tests.ui.fakes import FakeWorld
 from tests.unit.cli.handlers.test_incident import make_log_line
 from tests.unit.cli.handlers.test_status_explain import make_session
@@ -17,7 +17,7 @@ from tests.unit.cli.handlers.test_where import LEASE_DENIED, PROD_RUN, RUN, STAG
 from tests.unit.maintenance.engine.test_recorder import FakeProbe
 from tests.unit.operations.rollout.simulator import RolloutSimulator as WorkloadWorld
 from tests.unit.operations.rollout.test_service import FakeApplyClient
-from tests.unit.znodes.memory_client import FakeZnodeClient
+from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.cli.commands.deploy import build_request as build_deploy_request
 from zktui.cli.commands.rollout import build_request as build_rollout_request
 from zktui.cli.commands.znode import build_handler
@@ -30,7 +30,7 @@ from zktui.cli.handlers.rollout import run_rollout
 from zktui.cli.handlers.status import run_status
 from zktui.cli.handlers.unfinished import UnfinishedOverview
 from zktui.cli.handlers.where import build_overview_document as build_where_document
-from zktui.cli.handlers.znode.common import ZnodeRequest, run_in_thread
+from zktui.cli.handlers.znode.context import ZnodeRequest, run_in_thread
 from zktui.config.settings import Settings
 from zktui.core.interfaces.znodes import AclEntry, CreateMode, WatchEventType
 from zktui.core.kube.objects import Node

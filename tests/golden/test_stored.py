@@ -24,10 +24,10 @@ from zktui.core.kube.objects import Node
 from zktui.logs.incident.from_events import convert_kube_events
 from zktui.maintenance.model.run import STATE_ANNOTATION
 from zktui.maintenance.state.journal import read_journal, to_json
-from zktui.maintenance.state.journal_header import context_to_json as encode_place
-from zktui.maintenance.state.journal_header import parse_context
+from zktui.maintenance.state.journal_metadata import context_to_json as encode_place
+from zktui.maintenance.state.journal_metadata import parse_context
 from zktui.maintenance.state.lease import OperationKind, parse_operation_kind
-from zktui.maintenance.state.lease_payload import _encode_options, decode_record
+from zktui.maintenance.state.lease_record import _encode_options, decode_record
 from zktui.maintenance.state.node_annotations import (
     build_cordon_annotations,
     build_uncordon_annotations,

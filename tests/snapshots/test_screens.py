@@ -11,12 +11,12 @@ from typing import cast
 import pytest
 from syrupy.assertion import SnapshotAssertion
 
-from tests.ui.checks import reports
+from tests.ui.checks import sample_reports
 from tests.ui.checks.test_pane import open_checks_pane, run_checks_in_pane, select_row
 from tests.ui.fakes import FakeWorld
+from tests.ui.helpers import read_screen, wait_for_paint
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService
-from tests.ui.pilots import read_screen, wait_for_paint
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.service import MaintenanceService
 from zktui.tui.app import ZktuiApp
@@ -66,7 +66,7 @@ async def test_checks(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[i
             await open_checks_pane(pilot)
         else:
             await run_checks_in_pane(
-                pilot, world, reports.UNKNOWN_REPORT if state == "nothing-told" else reports.MIXED_REPORT
+                pilot, world, sample_reports.UNKNOWN_REPORT if state == "nothing-told" else sample_reports.MIXED_REPORT
             )
         if state == "running":
             world.inspector.gate.clear()

@@ -16,7 +16,7 @@ from tests.deadline import DEADLINE
 from zktui.core.log_buffer import LogLine
 from zktui.tui.support.theme import THEMES
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.key_queue import OrderedKeysApp
+from zktui.tui.widgets.ordered_keys import OrderedKeysApp
 
 
 async def wait_until(condition: Callable[[], object], description: str = "the condition") -> None:

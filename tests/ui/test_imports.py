@@ -12,7 +12,7 @@ from typing import Any
 from textual._styles_cache import StylesCache
 
 from tests.ui.fakes import FakeWorld
-from tests.ui.pilots import wait_for_paint
+from tests.ui.helpers import wait_for_paint
 from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp
 
@@ -31,7 +31,7 @@ LAZY_MODULES = (
     "zktui.maintenance.engine.runner",
     "zktui.maintenance.planner.build_plan",
     "zktui.tui.maintenance",
-    "zktui.tui.operations.task_screen",
+    "zktui.tui.operations.operation_screen",
     "zktui.tui.reports.screen",
     "cryptography",
     "jsonpatch",
@@ -39,7 +39,7 @@ LAZY_MODULES = (
 
 
 def test_first_screen_does_not_import_lazy_modules() -> None:
-    modules = "zktui.cli.bootstrap, zktui.znodes.tree_client, zktui.clients.zookeeper.status.watcher, zktui.tui.app"
+    modules = "zktui.cli.bootstrap, zktui.znodes.browser_session, zktui.clients.zookeeper.status.watcher, zktui.tui.app"
     code = f"import sys, {modules}; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout.split()
     assert "zktui.tui.screens.main" in loaded

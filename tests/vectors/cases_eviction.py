@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.vectors.client import MERGE_PATCH, Case, Object, Recorder
+from tests.vectors.recorder import MERGE_PATCH, Case, Object, Recorder
 
 WRONG_UID = "11111111-2222-4333-8444-555555555555"
 

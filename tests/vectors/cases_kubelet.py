@@ -6,7 +6,7 @@ import asyncio
 from typing import Any
 
 from tests.deadline import DEADLINE
-from tests.vectors.client import Case, Object, Recorder, make_pod_body
+from tests.vectors.recorder import Case, Object, Recorder, make_pod_body
 
 PORT_FORWARD_PROTOCOL = "v4.channel.k8s.io"
 EXEC_PROTOCOL = "v5.channel.k8s.io"

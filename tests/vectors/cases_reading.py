@@ -7,7 +7,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any
 
 from tests.deadline import DEADLINE
-from tests.vectors.client import ACCEPT_TABLE, MERGE_PATCH, Case, Object, Recorder, make_pod_body
+from tests.vectors.recorder import ACCEPT_TABLE, MERGE_PATCH, Case, Object, Recorder, make_pod_body
 
 ACCEPT_METADATA = "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io,application/json"
 ACCEPT_METADATA_LIST = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io,application/json"

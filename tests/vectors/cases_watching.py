@@ -5,7 +5,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 
-from tests.vectors.client import ACCEPT_TABLE, MERGE_PATCH, Case, Object, Recorder, make_pod_body
+from tests.vectors.recorder import ACCEPT_TABLE, MERGE_PATCH, Case, Object, Recorder, make_pod_body
 
 Events = list[Object]
 

@@ -8,7 +8,7 @@ from typing import Any
 import yaml
 
 from tests.vectors.cases_reading import make_statefulset_body, run_with_node
-from tests.vectors.client import MERGE_PATCH, Case, Object, Recorder, make_pod_body
+from tests.vectors.recorder import MERGE_PATCH, Case, Object, Recorder, make_pod_body
 
 MANIFEST = Path(__file__).parent / "manifest.yaml"
 STRATEGIC_MERGE_PATCH = "application/strategic-merge-patch+json"

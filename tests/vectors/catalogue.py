@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 
 from tests.vectors import cases_eviction, cases_kubelet, cases_reading, cases_watching, cases_writing
-from tests.vectors.client import Case, Exchange
+from tests.vectors.recorder import Case, Exchange
 
 RECORDED_DIR = Path(__file__).parent / "recorded"
 NODE_CASES: dict[str, Case] = cases_kubelet.NODE_CASES

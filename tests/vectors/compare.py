@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, NamedTuple, cast
 
-from tests.vectors.client import Exchange
+from tests.vectors.recorder import Exchange
 
 ABSENT = "(absent)"
 

@@ -256,7 +256,7 @@ async def open_session(
     from zktui.clients.zookeeper.status.member_client import PodMemberClient
     from zktui.clients.zookeeper.status.multi_owner import MultiOwnerClient
     from zktui.clients.zookeeper.status.watcher import MemberWatcher
-    from zktui.znodes.tree_client import AnonymousConnector
+    from zktui.znodes.browser_session import AnonymousConnector
 
     settings = settings.restrict(config.read_only_reason(connection.context.context))
     clock = SystemClock()

@@ -21,21 +21,22 @@ from zktui.demo.controllers.deployment import DeploymentController
 from zktui.demo.controllers.disruption import DisruptionController
 from zktui.demo.controllers.endpoints import EndpointsController
 from zktui.demo.controllers.garbage_collector import GarbageCollector
+from zktui.demo.controllers.node_heartbeat import LEASE_NAMESPACE, NodeController, register_node
 from zktui.demo.controllers.node_lifecycle import NodeLifecycleController
-from zktui.demo.controllers.nodes import LEASE_NAMESPACE, NodeController, register_node
 from zktui.demo.controllers.pv_binder import PROVISIONER, STORAGE_CLASS, PersistentVolumeController
 from zktui.demo.controllers.replicaset import ReplicaSetController
 from zktui.demo.controllers.scheduler import Scheduler
 from zktui.demo.controllers.statefulset import StatefulSetController
 from zktui.demo.fault_client import CONTEXT_NAME
 from zktui.demo.faults import FaultManager
-from zktui.demo.kubelet import namespaces, zk_distribution
+from zktui.demo.kubelet import sandbox as namespaces
+from zktui.demo.kubelet import zk_distribution
 from zktui.demo.kubelet.container_runner import KubeletDeps
 from zktui.demo.kubelet.fake_pods import create_fake_pods
 from zktui.demo.kubelet.kubelet import Kubelet
-from zktui.demo.kubelet.namespaces import NamespaceSandbox
 from zktui.demo.kubelet.network import ClusterNetwork
 from zktui.demo.kubelet.process import ProcessSupervisor
+from zktui.demo.kubelet.sandbox import NamespaceSandbox
 from zktui.demo.state_dir import NotWritableError, StateDir
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.field_manager import LAST_APPLIED_ANNOTATION, FieldManager

@@ -10,7 +10,7 @@ from operator import attrgetter
 
 from zktui.core.log_buffer import LogLine, LogRing
 from zktui.logs.buffer import LogBuffer
-from zktui.logs.merge import LineKeyer, stamp_sort_key
+from zktui.logs.sort_keys import LineKeyer, stamp_sort_key
 
 MAX_BACKFILL_LINES = 2_000_000
 """At most this many older lines are kept. The newest of them have priority."""

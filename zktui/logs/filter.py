@@ -15,7 +15,7 @@ from msgspec import Struct, field
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.own_sessions import is_own_session, starts_with_own_session
 from zktui.logs.parser import LEVEL_RANKS, EventGrouper, LogLevel, infer_level
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
 
 _NO_SESSION_TEXT = "(no session established for client)"
 _NO_DATA_TEXT = "Unable to read additional data from client, "

@@ -13,7 +13,7 @@ from typing import cast
 from zktui.core.interfaces import LogBatch, LogRange, LogSource
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
-from zktui.logs.merge import LineKeyer, stamp_sort_key
+from zktui.logs.sort_keys import LineKeyer, stamp_sort_key
 
 _get_sort_key = itemgetter(0)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left
 
 from zktui.logs.buffer import LogBuffer
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
 
 
 class LogSearch:

@@ -10,7 +10,7 @@ from zktui.core.interfaces import Clock, LogSource
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.core.zookeeper.types import Ensemble
-from zktui.logs.merge import LineKeyer, stamp_sort_key
+from zktui.logs.sort_keys import LineKeyer, stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
 from zktui.util.concurrency import spawn_task
 

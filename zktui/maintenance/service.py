@@ -50,7 +50,7 @@ from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError, get_journal_path
 from zktui.maintenance.state.lease import generate_run_id, unfinished_run_reason
-from zktui.maintenance.state.lease_payload import find_plan_size_error
+from zktui.maintenance.state.lease_record import find_plan_size_error
 from zktui.maintenance.state.out_of_service import check_out_of_service
 from zktui.maintenance.state.run_state import MachineState
 

@@ -23,8 +23,8 @@ from zktui.core.cache.view import ClusterView
 from zktui.core.interfaces import FaultInjector
 from zktui.maintenance.model.run import CommandKind, RunCommand
 from zktui.session import Session
-from zktui.tui.ensemble.bell import QuorumAlarm
-from zktui.tui.operations.task import OperationRun, OperationRunner
+from zktui.tui.ensemble.alarm import QuorumAlarm
+from zktui.tui.operations.operation import OperationRun, OperationRunner
 from zktui.tui.screens.confirm_quit import LeaveScreen, QuitChoice
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.screens.theme_choice import resolve_initial_theme, save_theme
@@ -37,7 +37,7 @@ from zktui.tui.support.textual_internals import clear_styles_cache
 from zktui.tui.support.theme import ANSI_VARIABLES, THEMES, Tone, ensure_contrast
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyHint, build_key_hints
-from zktui.tui.widgets.key_queue import OrderedKeysApp
+from zktui.tui.widgets.ordered_keys import OrderedKeysApp
 from zktui.tui.widgets.page import build_row
 
 

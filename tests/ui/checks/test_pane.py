@@ -8,15 +8,15 @@ import pytest
 from textual.pilot import Pilot
 from textual.widgets import Static
 
-from tests.ui.checks import reports
+from tests.ui.checks import sample_reports
 from tests.ui.fakes import FakeWorld
-from tests.ui.pilots import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
-from tests.unit.operations.checks.inventories import make_healthy_inventory
+from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.unit.operations.checks.builders import make_healthy_inventory
 from zktui.operations.checks.model import Chapter, CheckReport, CheckResult
-from zktui.operations.checks.registry import run_checks
+from zktui.operations.checks.runner import run_checks
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.checks import text as check_text
+from zktui.tui.checks import rows as check_text
 from zktui.tui.checks.pane import ChecksGrid, ChecksPane
 from zktui.tui.screens.help import HelpScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
@@ -43,7 +43,9 @@ async def open_checks_pane(pilot: Pilot[None]) -> None:
     await wait_until(pilot, lambda: get_pane(pilot).query_one(ChecksGrid).has_focus)
 
 
-async def run_checks_in_pane(pilot: Pilot[None], world: FakeWorld, report: CheckReport = reports.MIXED_REPORT) -> None:
+async def run_checks_in_pane(
+    pilot: Pilot[None], world: FakeWorld, report: CheckReport = sample_reports.MIXED_REPORT
+) -> None:
     """Open the pane and run all checks, with `report` as their result."""
     world.inspector.report = report
     await open_checks_pane(pilot)
@@ -106,7 +108,7 @@ async def test_details_show_evidence_per_member_advice_and_commands(
         assert "Fix" not in read_details(pilot)
         await select_row(pilot, "discovery.publish-not-ready")
         assert "Fix   y copies" in read_details(pilot)
-        assert f"   $ {reports.PATCH_COMMAND}" in read_details(pilot)
+        assert f"   $ {sample_reports.PATCH_COMMAND}" in read_details(pilot)
         await select_row(pilot, "identity.hostname")
         assert "What to know" not in read_details(pilot)
 
@@ -122,7 +124,7 @@ async def test_untrusted_text_is_escaped(world: FakeWorld, session: Session) -> 
 async def test_running_checks_show_elapsed_time_and_do_not_block_keys(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         world.inspector.gate.clear()
-        world.inspector.report = reports.MIXED_REPORT
+        world.inspector.report = sample_reports.MIXED_REPORT
         await open_checks_pane(pilot)
         await pilot.press("r")
         await wait_until(pilot, lambda: "… looking, every chapter: 0s" in read_screen(pilot))
@@ -149,7 +151,7 @@ async def test_single_chapter_runs_alone_and_has_own_age(world: FakeWorld, sessi
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await run_checks_in_pane(pilot, world)
         world.clock.advance(300)
-        world.inspector.report = CheckReport("default", "zk", reports.DISCOVERY)
+        world.inspector.report = CheckReport("default", "zk", sample_reports.DISCOVERY)
         await select_row(pilot, "discovery.publish-not-ready")
         await pilot.press("c")
         await wait_until(pilot, lambda: len(world.inspector.requests) == 2 and not get_pane(pilot).is_checking)
@@ -187,7 +189,7 @@ async def test_sanity_check_needs_no_confirmation_in_read_only_mode(world: FakeW
 
 async def test_reason_is_shown_when_all_results_are_unknown(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        await run_checks_in_pane(pilot, world, reports.UNKNOWN_REPORT)
+        await run_checks_in_pane(pilot, world, sample_reports.UNKNOWN_REPORT)
         assert "✗ No check could be made: not permitted: pods/exec is forbidden"[:50] in read_screen(pilot)
 
 
@@ -208,7 +210,7 @@ async def test_filter_and_hide_passing_checks(world: FakeWorld, session: Session
 
 async def test_hiding_passing_checks_shows_hint_when_all_pass(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
-        await run_checks_in_pane(pilot, world, reports.PASSING_REPORT)
+        await run_checks_in_pane(pilot, world, sample_reports.PASSING_REPORT)
         await pilot.press("p")
         await wait_until(pilot, lambda: list_row_uids(pilot) == [])
         assert "Everything that was checked passes: p shows it." in read_screen(pilot)
@@ -220,7 +222,7 @@ async def test_y_copies_patch_or_falls_back_to_manual_command(world: FakeWorld, 
         await run_checks_in_pane(pilot, world)
         await select_row(pilot, "discovery.publish-not-ready")
         await pilot.press("y")
-        assert pilot.app.clipboard == reports.PATCH_COMMAND
+        assert pilot.app.clipboard == sample_reports.PATCH_COMMAND
         await select_row(pilot, "identity.hostname")
         await pilot.press("y")
         assert pilot.app.clipboard.startswith("for i in 0 1 2")
@@ -307,7 +309,7 @@ async def test_app_quits_cleanly_while_checks_are_running(world: FakeWorld, sess
 
 
 def test_chapter_details_list_failing_checks() -> None:
-    results = check_text.merge_report({}, reports.MIXED_REPORT, (), 10.0)
+    results = check_text.merge_report({}, sample_reports.MIXED_REPORT, (), 10.0)
     lines = [
         row.head.plain + row.body.plain
         for row in check_text.build_chapter_details(Chapter.IDENTITY, results[Chapter.IDENTITY], 12.0)

@@ -9,8 +9,8 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import FakeWorld, make_node
+from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
-from tests.ui.pilots import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from zktui.core.deltas import ConfigUpdate, SourceKind
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleConfig, EnsembleKey, Server, ServerMode, VoterView

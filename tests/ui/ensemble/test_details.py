@@ -8,7 +8,7 @@ from typing import Any, cast
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
-from tests.ui.pilots import read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import read_screen, wait_for_paint, wait_until
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
 from zktui.core.kube.unstructured import Document

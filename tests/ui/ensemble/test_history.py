@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from tests.ui.helpers import read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance.test_wizard import start_wizard
 from tests.ui.pane_app import PaneApp, make_log_line, read_lines
-from tests.ui.pilots import read_screen, wait_for_paint, wait_until
 from zktui.config.settings import ScreenSettings, UserConfig
 from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp

@@ -13,13 +13,13 @@ from textual.pilot import Pilot
 from textual.widget import Widget
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
+from tests.ui.helpers import wait_for_paint
 from tests.ui.logs.test_pane import LogPaneDriver, open_log_pane
 from tests.ui.pane_app import PaneApp, make_log_line, read_lines, type_text, wait_until
-from tests.ui.pilots import wait_for_paint
 from zktui.core.deltas import SourceKind
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import ServerMode
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import format_log_stamp
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp

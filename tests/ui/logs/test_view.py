@@ -10,8 +10,8 @@ from textual.pilot import Pilot
 from textual.signal import Signal
 
 from tests.ui.pane_app import PaneApp, make_log_line, read_lines, wait_until
-from zktui.logs.pattern import SearchQuery
-from zktui.tui.logs import lines as log_lines
+from zktui.logs.query import SearchQuery
+from zktui.tui.logs import base_view as log_lines
 from zktui.tui.logs.line_renderer import TimestampFormat
 from zktui.tui.logs.view import LogView
 

@@ -6,7 +6,7 @@ from collections.abc import Callable
 
 from textual.pilot import Pilot
 
-from tests.ui.pilots import wait_until
+from tests.ui.helpers import wait_until
 from zktui.tui.app import ZktuiApp
 from zktui.tui.maintenance.panels.status_banner import StatusBanner
 from zktui.tui.widgets.footer import KeyBar

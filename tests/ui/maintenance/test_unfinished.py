@@ -12,10 +12,10 @@ from msgspec.structs import replace
 from textual import events
 
 from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld
+from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.driver import SMALL, WIDE, WizardDriver
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService
-from tests.ui.pilots import get_main_screen, read_screen, wait_for_paint, wait_until
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.read_errors import ReadFailure
 from zktui.maintenance.model.run import UnfinishedRun

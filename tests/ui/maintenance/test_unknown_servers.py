@@ -7,9 +7,9 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
+from tests.ui.helpers import read_screen
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService, start_wizard
-from tests.ui.pilots import read_screen
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, Plan, PodDrainVerdict
 from zktui.tui.maintenance.review import ReviewScreen

@@ -18,9 +18,9 @@ from textual.screen import Screen
 from textual.widgets import Input
 
 from tests.ui.fakes import FakeWorld, make_node
+from tests.ui.helpers import read_screen
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.driver import SMALL, WIDE, WizardDriver
-from tests.ui.pilots import read_screen
 from zktui.core.deltas import SourceKind
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.errors import NoNodesError, RunInProgressError, RunStartError

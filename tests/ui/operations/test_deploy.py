@@ -10,7 +10,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.ui.fakes import FakeWorld
-from tests.ui.pilots import get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.unit.core.builders import make_statefulset
 from tests.unit.operations.rollout import simulator
 from zktui.core.interfaces import ApiResource, Rejection, Reply, StatusCause, Success
@@ -21,7 +21,7 @@ from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.deploy import DeployOperation
 from zktui.tui.operations.deploy_form import DeployFormScreen, parse_deploy_form
-from zktui.tui.operations.task_screen import OperationScreen
+from zktui.tui.operations.operation_screen import OperationScreen
 
 SPEC = DeploySpec("default", "zk", 3)
 

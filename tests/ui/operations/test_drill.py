@@ -12,7 +12,7 @@ from textual.app import App
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP
-from tests.ui.pilots import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.unit.core.builders import make_statefulset
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
@@ -30,9 +30,9 @@ from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.drill import FinishDrillOperation, ProcessDrillOperation, StorageDrillOperation
+from zktui.tui.operations.operation import OperationPreview
+from zktui.tui.operations.operation_screen import OperationScreen
 from zktui.tui.operations.palette import iter_operation_commands
-from zktui.tui.operations.task import OperationPreview
-from zktui.tui.operations.task_screen import OperationScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 
 ENSEMBLE = Ensemble(make_statefulset(), "zookeeper")

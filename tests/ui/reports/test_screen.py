@@ -11,8 +11,8 @@ from msgspec.structs import replace
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
+from tests.ui.helpers import read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance.driver import SMALL, WIDE
-from tests.ui.pilots import read_screen, wait_for_paint, wait_until
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.log_buffer import LogLine
 from zktui.logs.timestamps import format_log_stamp

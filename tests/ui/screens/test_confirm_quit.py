@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from textual.pilot import Pilot
 
 from tests.ui.fakes import FakeWorld
+from tests.ui.helpers import get_app, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
-from tests.ui.pilots import get_app, read_screen, wait_for_paint, wait_until
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import CommandKind, GateName, RunStatus

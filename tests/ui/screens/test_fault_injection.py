@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+from tests.ui.helpers import read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance.driver import WIDE
-from tests.ui.pilots import read_screen, wait_for_paint, wait_until
 from zktui.core.interfaces import FaultChoice
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp

@@ -12,7 +12,7 @@ from textual import events
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
-from tests.ui.pilots import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from zktui.config.settings import UserConfig
 from zktui.core.deltas import Reset, SourceKind
 from zktui.core.kube.objects import StatefulSet

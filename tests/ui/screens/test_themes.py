@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 from textual.color import BLACK, WHITE, Color
 
-from tests.ui.pilots import read_screen, wait_for_paint, wait_until
-from tests.ui.znodes.memory_tree import FakeSharedClient, make_shared_session
+from tests.ui.helpers import read_screen, wait_for_paint, wait_until
+from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from zktui.config.loader import read_config
 from zktui.config.settings import ContextSettings, ScreenSettings
 from zktui.tui.app import ZktuiApp

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from tests.ui.pilots import read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import read_screen, wait_for_paint, wait_until
 from zktui.core.zookeeper.types import ServerMode
 from zktui.tui.app import ZktuiApp
 

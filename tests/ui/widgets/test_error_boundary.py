@@ -15,8 +15,8 @@ from textual.screen import Screen
 from textual.widget import Widget
 
 from tests.ui.fakes import FakeWorld, make_node
+from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
-from tests.ui.pilots import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from zktui import tui
 from zktui.core.cache.store import Store
 from zktui.core.deltas import SourceKind
@@ -25,8 +25,8 @@ from zktui.maintenance.service import MaintenanceService
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.checks.pane import ChecksPane
+from zktui.tui.ensemble.alarm import QuorumAlarm
 from zktui.tui.ensemble.banner import Banner
-from zktui.tui.ensemble.bell import QuorumAlarm
 from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.ensemble.nodes import NodesPane
 from zktui.tui.logs.pane import LogPane

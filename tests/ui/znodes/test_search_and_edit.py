@@ -11,7 +11,7 @@ from textual.widgets import Input
 from tests.ui.fakes import FakeWorld
 from tests.ui.pane_app import read_lines, type_text, wait_until
 from tests.ui.znodes.driver import ZnodePaneDriver, open_znode_pane
-from tests.ui.znodes.memory_tree import FakeSharedClient, make_shared_session
+from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from zktui.core.interfaces.znodes import CreateMode, SetDataOp, WatchEventType
 from zktui.tui.znodes import edit
 from zktui.tui.znodes.progress import DiffScreen, has_conflict_markers, merge_with_markers

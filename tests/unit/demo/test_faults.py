@@ -1,4 +1,4 @@
-"""Tests of each demo fault in isolation. tests/embedded/test_break.py injects faults into a whole cluster."""
+"""Tests of each demo fault in isolation. tests/embedded/test_demo_break.py injects faults into a whole cluster."""
 
 from __future__ import annotations
 
@@ -21,8 +21,8 @@ from zktui.cli.demo_launcher import DemoFaultInjector
 from zktui.demo import __main__ as demo_main
 from zktui.demo import fault_api, fault_client
 from zktui.demo.apiserver.server import ApiServer
+from zktui.demo.controllers.node_heartbeat import LEASE_NAMESPACE, LEASES
 from zktui.demo.controllers.node_lifecycle import OUT_OF_SERVICE_TAINT, NodeLifecycleController
-from zktui.demo.controllers.nodes import LEASE_NAMESPACE, LEASES
 from zktui.demo.fault_client import CONTROL_PATH
 from zktui.demo.faults import FaultManager
 from zktui.demo.kubelet import network_partition

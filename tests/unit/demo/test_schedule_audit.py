@@ -15,8 +15,8 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.embedded.audit import EVICTIONS, LEASE_KEY, Audit, MemberPoller
-from tests.embedded.cluster import wait_until
 from tests.embedded.faults import FaultInjector
+from tests.embedded.schedule_env import wait_until
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.storage.store import ObjectStore
 

@@ -7,8 +7,8 @@ import pytest
 from zktui.core.log_buffer import LogLine, LogRing
 from zktui.logs import buffer
 from zktui.logs.filter import LogFilter
-from zktui.logs.merge import LineKeyer
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
+from zktui.logs.sort_keys import LineKeyer
 
 LINE_PREFIX = "2026-01-01 00:00:00,000 - INFO  [main] - "
 TEXTS = [f"{LINE_PREFIX}plain", f"{LINE_PREFIX}needle", f"{LINE_PREFIX}Processing ruok command from /a"] * 4 + [

@@ -10,7 +10,7 @@ from tests.unit.logs.test_buffer import TRACE, make_event, make_line
 from zktui.core.log_buffer import LogLine
 from zktui.logs.filter import LogFilter, StreamFilter
 from zktui.logs.parser import LogLevel
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
 
 
 def extract_messages(lines: list[LogLine | None]) -> list[str]:

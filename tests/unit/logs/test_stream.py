@@ -14,7 +14,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.types import Ensemble
 from zktui.logs import stream
-from zktui.logs.merge import stamp_sort_key
+from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.stream import END_MARKER_DELAY, RECONNECT_BACKOFF, REMOVED_POD_TIMEOUT, LogFeed
 
 

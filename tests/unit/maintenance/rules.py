@@ -26,7 +26,7 @@ STATE_MACHINE = "maintenance/engine/test_state_machine.py"
 PLAN = "maintenance/planner/test_build_plan.py"
 REMEDIATIONS = "maintenance/gates/test_remediations.py"
 RUNNER = "maintenance/engine/test_runner.py"
-CORDON = "maintenance/engine/test_cordon.py"
+CORDON = "maintenance/engine/test_cordon_ahead.py"
 EVICT = "maintenance/engine/test_evict.py"
 EVICTION_RESULT = "maintenance/model/test_eviction_result.py"
 SIMULATION = "maintenance/planner/test_simulation.py"
@@ -204,7 +204,7 @@ PRECONDITION_RULES = (
     ),
     make_rule(
         "after go the run completes, and after no-go it evicts no member",
-        "maintenance/planner/test_verdict.py::test_go_completes_and_no_go_evicts_no_member",
+        "maintenance/planner/test_gate_forecast.py::test_go_completes_and_no_go_evicts_no_member",
     ),
     make_rule(
         "landing: emptyDir as dataDir wants a typed word, and only while all others serve",

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from pathlib import Path
 
-from tests.unit.znodes.memory_client import FakeZnodeClient
+from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.znodes.edit.backup import find_last_change
 from zktui.znodes.edit.execute import WriteAccess, execute_edit
 from zktui.znodes.edit.operations import Edit

@@ -17,7 +17,7 @@ from tests.deadline import CLUSTER_DEADLINE
 from tests.unit.clients.zookeeper.releases import find_release
 from tests.unit.clients.zookeeper.servers import LocalEnsemble
 from zktui.cli.commands.znode import build_handler
-from zktui.cli.handlers.znode.common import ZnodeRequest, run_in_thread
+from zktui.cli.handlers.znode.context import ZnodeRequest, run_in_thread
 from zktui.cli.parser import build_parser
 from zktui.clients.zookeeper.znode_connect import connect
 from zktui.config.settings import Settings

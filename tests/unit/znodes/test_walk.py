@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from tests.unit.znodes.memory_client import FakeZnodeClient
+from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.core.interfaces.znodes import AclEntry, CreateMode, ZnodeError
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.errors import UsageError

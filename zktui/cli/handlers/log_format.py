@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from zktui.core.kube.unstructured import dump_json
 from zktui.core.log_buffer import LogLine
 from zktui.logs.parser import LogLevel, parse_log_line
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import StampFormatter
 from zktui.util import terminal
 from zktui.util.text import sanitize

@@ -19,9 +19,9 @@ from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.logs.filter import LogFilter, StreamFilter, is_poll
 from zktui.logs.history import LogHistoryReader
-from zktui.logs.merge import stamp_sort_key
 from zktui.logs.parser import LogLevel
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
+from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.stream import LogFeed, has_log
 from zktui.logs.timestamps import format_log_stamp, parse_time
 from zktui.session import Session
@@ -234,7 +234,7 @@ async def _resolve_time_range(session: Session, request: LogsRequest) -> _TimeRa
             raise UsageError(f"--since: {error}.") from None
     if request.since or request.tail is not None:
         raise UsageError("--run says itself which time is meant.", "Leave out --since and --tail.")
-    from zktui.cli.handlers.run_logs import read_run_timeline  # noqa: PLC0415  # only --run reads journals
+    from zktui.cli.handlers.run_timeline import read_run_timeline  # noqa: PLC0415  # only --run reads journals
 
     began, ended, markers = await asyncio.to_thread(read_run_timeline, session.settings.state_dir, request.run)
     return _TimeRange(

@@ -9,8 +9,8 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.cli.handlers import plan as plan_output
 from zktui.cli.handlers import plan_explain
+from zktui.cli.handlers import plan_format as plan_output
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.run_prompts import prompt_user

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from zktui.cli.handlers.output import TextColumn, format_table
-from zktui.cli.handlers.plan import describe_missing_budget
+from zktui.cli.handlers.plan_format import describe_missing_budget
 from zktui.maintenance.model.run import (
     Gate,
     GateStatus,

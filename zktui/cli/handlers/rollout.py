@@ -35,7 +35,7 @@ from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.revisions import Revision, list_revisions, select_undo_target
 from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
 from zktui.operations.rollout.snapshot import RolloutSnapshot, read_snapshot
-from zktui.operations.rollout.template_change import UpdateAction, UpdatePlan, UpdateRequest, is_update_open
+from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest, is_update_open
 from zktui.operations.rollout.wait import is_ensemble_healthy
 from zktui.session import Session
 from zktui.util.errors import EXIT_BLOCKED, EXIT_FAILED, EXIT_INTERRUPTED, EXIT_OK, BlockedError

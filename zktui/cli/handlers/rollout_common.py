@@ -17,7 +17,7 @@ from zktui.core.deltas import SourceKind
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.interfaces import NoResponse, Rejection, Success
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.blockers import require_acknowledged
+from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.run import Finding, JsonValue
 from zktui.operations.rollout.preconditions import NO_WAIVERS, Obstacle, ObstacleCode, Waivers, obstacle_from_reply

@@ -15,7 +15,7 @@ from zktui.maintenance.report.archive import PastRun, find_runs, list_runs
 from zktui.maintenance.report.as_json import to_document, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import RunReport
-from zktui.maintenance.state.journal_header import parse_context
+from zktui.maintenance.state.journal_metadata import parse_context
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, UsageError
 from zktui.util.text import format_age, format_datetime, sanitize
 

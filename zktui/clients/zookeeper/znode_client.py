@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from typing import Any, NamedTuple, TypeVar, cast
 
 from zktui.clients.zookeeper.protocol import requests
-from zktui.clients.zookeeper.protocol.pipeline import MAX_BATCH_SIZE, Batch, ErrorCode, RequestRecord
+from zktui.clients.zookeeper.protocol.batching import MAX_BATCH_SIZE, Batch, ErrorCode, RequestRecord
 from zktui.clients.zookeeper.protocol.sasl import SaslError
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionLostError

@@ -14,7 +14,7 @@ from zktui.clients.zookeeper.admin.parsers import parse_clients
 from zktui.clients.zookeeper.connection.endpoints import SessionDialer
 from zktui.clients.zookeeper.membership.limit_lookup import LimitLookup
 from zktui.clients.zookeeper.protocol import requests
-from zktui.clients.zookeeper.protocol.pipeline import BatchingDialer
+from zktui.clients.zookeeper.protocol.batching import BatchingDialer
 from zktui.clients.zookeeper.protocol.sasl import DigestMd5, SaslError
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionLostError

@@ -29,7 +29,7 @@ from zktui.core.deltas import (
     Upsert,
     WatchedObject,
 )
-from zktui.core.discovery.membership import MergedEnsemble, OwnerGroup
+from zktui.core.discovery.merge_groups import MergedEnsemble, OwnerGroup
 from zktui.core.discovery.owner_groups import OwnerGroupRegistry
 from zktui.core.discovery.remote_voters import evaluate_with_remote_voters
 from zktui.core.discovery.workloads import detect_ensembles

@@ -12,7 +12,7 @@ from functools import reduce
 from msgspec.structs import replace
 
 from zktui.core.discovery.detect import detect_server
-from zktui.core.discovery.membership import MergedEnsemble, OwnerGroup, merge_owner_groups
+from zktui.core.discovery.merge_groups import MergedEnsemble, OwnerGroup, merge_owner_groups
 from zktui.core.discovery.workloads import build_ensemble
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import OwnerReference, Pod, StatefulSet

@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from zktui.demo.kubelet.namespaces import NamespaceSandbox
 from zktui.demo.kubelet.process import ChildProcess, ProcessSupervisor
 from zktui.demo.kubelet.runtime import ExecStartError
+from zktui.demo.kubelet.sandbox import NamespaceSandbox
 from zktui.demo.kubelet.volumes import PodFileSystem
-from zktui.demo.kubelet.zk_config import ServerConfig
 from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.kubelet.zk_start_script import ServerConfig
 from zktui.demo.storage.unstructured import JsonObject, get_map
 
 CONTAINER_STOPPED_MESSAGE = (

@@ -1,6 +1,6 @@
 """The first process in a container's new namespaces. It mounts files, drops capabilities and execs the program.
 
-`namespaces.py` runs this file as a script, so it imports nothing from zktui. Its arguments are the PID of the waiting
+`sandbox.py` runs this file as a script, so it imports nothing from zktui. Its arguments are the PID of the waiting
 parent, a passwd file, argv[0], the program, and the program's arguments.
 """
 

@@ -17,19 +17,11 @@ from pathlib import Path, PurePosixPath
 from zktui.demo.certificates import CertificateAuthority
 from zktui.demo.kubelet.container import RunningContainer, get_run_as_ids
 from zktui.demo.kubelet.container_log import ContainerLog
-from zktui.demo.kubelet.namespaces import NamespaceSandbox
 from zktui.demo.kubelet.network import ClusterNetwork
 from zktui.demo.kubelet.prober import run_probe_loop
 from zktui.demo.kubelet.process import ChildProcess, ProcessSupervisor
+from zktui.demo.kubelet.sandbox import NamespaceSandbox
 from zktui.demo.kubelet.volumes import PodFileSystem
-from zktui.demo.kubelet.zk_config import (
-    InvalidCommandError,
-    ServerConfig,
-    StartScriptLauncher,
-    get_container_argv,
-    is_start_command,
-    parse_start_command,
-)
 from zktui.demo.kubelet.zk_custom_config import (
     ZOO_CFG_ANNOTATION,
     CustomLauncher,
@@ -37,6 +29,14 @@ from zktui.demo.kubelet.zk_custom_config import (
     is_server_container,
 )
 from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.kubelet.zk_start_script import (
+    InvalidCommandError,
+    ServerConfig,
+    StartScriptLauncher,
+    get_container_argv,
+    is_start_command,
+    parse_start_command,
+)
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.names import format_now
 from zktui.demo.storage.store import ObjectStore

@@ -1,7 +1,7 @@
 """The commands that `kubectl exec` can run in a demo container.
 
 A container has only a few directories instead of its own file system, so most commands are emulated from those. With
-Linux namespaces (`namespaces.py`), the commands that list and signal processes are real and see only the container's
+Linux namespaces (`sandbox.py`), the commands that list and signal processes are real and see only the container's
 processes. Without namespaces, they are emulated too. `zkCli.sh` is ZooKeeper's real client. Any other command fails as
 in a container that lacks the program. User input is never run by the host's shell.
 """
@@ -17,13 +17,13 @@ import uuid
 from collections.abc import AsyncIterator, Awaitable, Callable
 from pathlib import Path, PurePosixPath
 
-from zktui.demo.kubelet import exec_coreutils, exec_file_filters, exec_pipelines, four_letter
+from zktui.demo.kubelet import exec_coreutils, exec_file_filters, exec_netcat, four_letter
 from zktui.demo.kubelet.container import CommandResult, RunningContainer
-from zktui.demo.kubelet.namespaces import CONTAINER_ENV, REAL_PROGRAMS
 from zktui.demo.kubelet.network import get_pod_fqdn
 from zktui.demo.kubelet.process import ChildProcess
 from zktui.demo.kubelet.runtime import ExecProcess, ExecStartError
-from zktui.demo.kubelet.zk_config import InvalidCommandError, unwrap_shell
+from zktui.demo.kubelet.sandbox import CONTAINER_ENV, REAL_PROGRAMS
+from zktui.demo.kubelet.zk_start_script import InvalidCommandError, unwrap_shell
 
 CLI_JVM_FLAGS = ("-Xmx64m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xshare:auto", "-XX:-UsePerfData")
 CLI_LOGBACK_CONFIG = (
@@ -39,8 +39,8 @@ async def start_command(
     container: RunningContainer, argv: list[str], stdin: AsyncIterator[bytes] | None = None
 ) -> ExecProcess:
     """Start `argv` in the container. Raise `ExecStartError` for an unknown program."""
-    if pipeline := exec_pipelines.parse_pipeline(argv):
-        return FinishedProcess(await exec_pipelines.run_pipeline(container, pipeline))
+    if pipeline := exec_netcat.parse_pipeline(argv):
+        return FinishedProcess(await exec_netcat.run_pipeline(container, pipeline))
     if (result := exec_file_filters.run_pipeline(container, argv)) is not None:
         return FinishedProcess(result)
     try:

@@ -11,8 +11,8 @@ import time
 from pathlib import Path
 
 from zktui.demo.kubelet.container import CommandResult, RunningContainer
-from zktui.demo.kubelet.namespaces import USER_NAMES
 from zktui.demo.kubelet.network import get_pod_fqdn
+from zktui.demo.kubelet.sandbox import USER_NAMES
 from zktui.demo.storage.unstructured import get_map
 
 PROCESS_SIZE_PAGES = 1127

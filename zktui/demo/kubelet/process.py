@@ -79,7 +79,7 @@ class ProcessSupervisor:
         """Start `command` in its own session, so that a terminal's Ctrl-C reaches only this process.
 
         `ignores_sigterm` imitates a program behind a PID 1 that does not forward SIGTERM, so `terminate` has no effect.
-        `sandboxed` means that `command` only waits for a PID 1 in new namespaces (see `namespaces.py`). Raise `OSError`
+        `sandboxed` means that `command` only waits for a PID 1 in new namespaces (see `sandbox.py`). Raise `OSError`
         if the program cannot be started.
         """
         parent_pid = os.getpid()

@@ -28,8 +28,13 @@ from zktui.demo.certificates import CertificateAuthority
 from zktui.demo.kubelet import zk_tls
 from zktui.demo.kubelet.network import get_pod_fqdn
 from zktui.demo.kubelet.volumes import PodFileSystem
-from zktui.demo.kubelet.zk_config import LOGBACK_TEMPLATE, InvalidCommandError, build_jvm_command, format_image_command
 from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.kubelet.zk_start_script import (
+    LOGBACK_TEMPLATE,
+    InvalidCommandError,
+    build_jvm_command,
+    format_image_command,
+)
 from zktui.demo.storage.unstructured import (
     JsonObject,
     get_controller_ref,

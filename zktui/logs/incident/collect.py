@@ -18,12 +18,12 @@ from zktui.logs.incident.from_events import EVENTS, NODE_EVENTS_NAMESPACE, conve
 from zktui.logs.incident.from_logs import IncidentScanner
 from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.incident.timeline import build_timeline, convert_run_steps
-from zktui.logs.merge import stamp_sort_key
+from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.stream import has_log
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.report.archive import list_runs
 from zktui.maintenance.report.log_markers import load_markers
-from zktui.maintenance.state.journal_header import parse_context
+from zktui.maintenance.state.journal_metadata import parse_context
 
 CHUNK_LINES = 5_000
 """The number of lines that are scanned before yielding to the event loop, which a screen may be waiting for."""

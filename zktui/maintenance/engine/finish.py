@@ -11,7 +11,7 @@ from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.run import STATE_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import UpdateLease
-from zktui.maintenance.state.lease_payload import build_lease_annotations
+from zktui.maintenance.state.lease_record import build_lease_annotations
 from zktui.maintenance.state.node_annotations import format_uncordon_commands
 from zktui.maintenance.state.run_state import StepContext
 

@@ -24,7 +24,7 @@ from zktui.maintenance.state.lease import (
     observe_lease,
     unfinished_run_reason,
 )
-from zktui.maintenance.state.lease_payload import build_lease_annotations, encode_record, find_record_size_error
+from zktui.maintenance.state.lease_record import build_lease_annotations, encode_record, find_record_size_error
 from zktui.maintenance.state.run_state import StepContext
 
 RETRY_DELAY = 1.0

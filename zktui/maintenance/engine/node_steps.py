@@ -9,7 +9,14 @@ from msgspec.structs import replace
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import ServerMode
-from zktui.maintenance.engine import cordon, election_budget, evict, lease_renewal, node_heartbeat, unknown_servers
+from zktui.maintenance.engine import (
+    cordon_ahead,
+    election_budget,
+    evict,
+    lease_renewal,
+    node_heartbeat,
+    unknown_servers,
+)
 from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.engine.pod_list import PodListing, list_pods
 from zktui.maintenance.gates.remediations import find_discard_action
@@ -71,7 +78,7 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
     if not evict.can_start_drain(ctx):
         return
     observed = find_node(ctx.snapshot, node.name)
-    if not has_leases or observed is None or _pause_for_elections(ctx) or cordon.cordon_ahead(ctx):
+    if not has_leases or observed is None or _pause_for_elections(ctx) or cordon_ahead.cordon_ahead(ctx):
         return
     if observed.unschedulable:
         _on_already_cordoned(ctx, observed)
@@ -95,7 +102,7 @@ def _pause_for_elections(ctx: StepContext) -> bool:
 
 
 def _on_already_cordoned(ctx: StepContext, observed: Node) -> None:
-    cordon.resolve_unconfirmed_cordon(ctx, observed)
+    cordon_ahead.resolve_unconfirmed_cordon(ctx, observed)
     if not ctx.node.cordoned_by_us:
         run_id = get_cordon_run_id(observed)
         author = f"run {run_id}" if run_id else "someone else"

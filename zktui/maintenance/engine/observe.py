@@ -8,7 +8,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.pdb import find_pod_budgets
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine import unknown_servers
-from zktui.maintenance.engine.cordon import track_early_cordons
+from zktui.maintenance.engine.cordon_ahead import track_early_cordons
 from zktui.maintenance.engine.quorum_tracker import track_quorum
 from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members

@@ -42,7 +42,7 @@ from zktui.maintenance.state.effects import (
     UpdateLease,
 )
 from zktui.maintenance.state.journal import IN_DOUBT_OUTCOME
-from zktui.maintenance.state.journal_header import plan_to_json
+from zktui.maintenance.state.journal_metadata import plan_to_json
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations
 from zktui.maintenance.state.run_state import MachineState, StepContext, find_node
 from zktui.util.text import join_names

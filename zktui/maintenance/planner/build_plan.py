@@ -30,6 +30,7 @@ from zktui.maintenance.model.run import (
     PodDrainVerdict,
     RemedyKind,
 )
+from zktui.maintenance.planner.gate_forecast import find_closed_gate
 from zktui.maintenance.planner.node_order import NodeOrder, count_elections, order_nodes
 from zktui.maintenance.planner.pdb_deadlock import find_deadlocks
 from zktui.maintenance.planner.preflight import (
@@ -42,7 +43,6 @@ from zktui.maintenance.planner.preflight import (
     find_shortest_session_timeout,
 )
 from zktui.maintenance.planner.simulation import NodeVisit, SimulatedMove, Simulation
-from zktui.maintenance.planner.verdict import find_closed_gate
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection, classify_pods
 from zktui.maintenance.state.node_annotations import get_cordon_run_id

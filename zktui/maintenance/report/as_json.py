@@ -10,7 +10,7 @@ from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.blind_spots import BlindSpot, sum_seconds
 from zktui.maintenance.report.model import BudgetPoint, EvictionRecord, JournalMessage, NodeTimeline, RunReport
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, Election, Outage, QuorumPeriod
-from zktui.maintenance.state.journal_header import parse_context
+from zktui.maintenance.state.journal_metadata import parse_context
 
 Document = dict[str, JsonValue]
 

@@ -10,7 +10,7 @@ from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.report.blind_spots import describe_remote_parts
 from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport
 from zktui.maintenance.report.outline import ReportSection, build_outline
-from zktui.maintenance.state.journal_header import parse_context, to_connection_flags
+from zktui.maintenance.state.journal_metadata import parse_context, to_connection_flags
 from zktui.util.text import format_age, format_time, sanitize
 
 _MARKUP_PATTERN = re.compile(r"([\\`*_\[\]<>|#~&!])")

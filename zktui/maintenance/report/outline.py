@@ -22,7 +22,7 @@ from zktui.maintenance.report.outages import (
     format_upper_bound,
 )
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
-from zktui.maintenance.state.journal_header import format_option_flags
+from zktui.maintenance.state.journal_metadata import format_option_flags
 from zktui.util.text import format_age, format_count, format_time
 
 OPEN_OUTAGE_TEXT = "not over when the journal ended"

@@ -18,8 +18,8 @@ from zktui.core.interfaces import ClusterContext
 from zktui.maintenance.model.run import JournalEvent, JsonValue, NodeRun, RunStatus
 from zktui.maintenance.resume.restore import is_cordoned_by_run
 from zktui.maintenance.state.journal import from_json, has_live_writer, iter_journals, parse_journal_name
-from zktui.maintenance.state.journal_header import CONTEXT_KEY, find_context, to_connection_flags
-from zktui.maintenance.state.lease_payload import LeaseRecord, LeaseRecordError, decode_record
+from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, find_context, to_connection_flags
+from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, decode_record
 
 ENDED_MARKER_SUFFIX = ".over"
 

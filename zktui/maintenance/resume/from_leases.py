@@ -49,9 +49,9 @@ from zktui.maintenance.state.journal import (
     parse_journal_name,
     read_journal,
 )
-from zktui.maintenance.state.journal_header import is_same_context
+from zktui.maintenance.state.journal_metadata import is_same_context
 from zktui.maintenance.state.lease import parse_holder
-from zktui.maintenance.state.lease_payload import LeaseRecord, LeaseRecordError, NewerRecordError, decode_record
+from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, NewerRecordError, decode_record
 from zktui.maintenance.state.node_annotations import format_uncordon_commands, get_cordon_run_id
 
 MAX_LOCAL_RUNS = 5

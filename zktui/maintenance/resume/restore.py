@@ -15,10 +15,10 @@ from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.run import NodePlan, NodeRun, NodeStep, Options, Plan, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
-from zktui.maintenance.state.history import PastEviction
 from zktui.maintenance.state.journal import EvictionStatus
-from zktui.maintenance.state.lease_payload import LeaseRecord
+from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
+from zktui.maintenance.state.past_evictions import PastEviction
 from zktui.maintenance.state.run_state import MachineState
 
 IN_DOUBT_TIMEOUT = 60.0

@@ -35,9 +35,9 @@ from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
-from zktui.maintenance.state.history import collect_evictions
 from zktui.maintenance.state.journal import EvictionStatus, get_eviction_status, get_journal_path, list_run_journals
-from zktui.maintenance.state.lease_payload import LeaseRecord
+from zktui.maintenance.state.lease_record import LeaseRecord
+from zktui.maintenance.state.past_evictions import collect_evictions
 from zktui.maintenance.state.run_state import MachineState
 from zktui.maintenance.state.stored_ensemble import ensemble_from_json, get_statefulset_names, list_namespaces
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Iterable, Sequence
 
-from zktui.core.discovery.membership import (
+from zktui.core.discovery.merge_groups import (
     MergedEnsemble,
     OwnerGroup,
     combine_ensembles,

@@ -17,7 +17,7 @@ from typing import NamedTuple
 from zktui.core import command_hints
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.model.run import LEASE_NAME, PRIMARY_NAMESPACE_ANNOTATION, RUN_ANNOTATION, STATE_ANNOTATION
-from zktui.maintenance.state.lease_payload import LeaseRecordError, decode_record
+from zktui.maintenance.state.lease_record import LeaseRecordError, decode_record
 
 LEASE_SECONDS = 40
 RENEW_INTERVAL = 10.0

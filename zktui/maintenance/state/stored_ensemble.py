@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, cast
 
-from zktui.core.discovery.membership import combine_ensembles
+from zktui.core.discovery.merge_groups import combine_ensembles
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import OwnerReference, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey

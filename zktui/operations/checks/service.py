@@ -13,7 +13,7 @@ from zktui.operations.checks.inventory.collect import InventoryClients, collect_
 from zktui.operations.checks.inventory.drain_preview import MaintenanceReviewer, preview_drain
 from zktui.operations.checks.inventory.model import Lookup
 from zktui.operations.checks.model import Chapter, CheckReport
-from zktui.operations.checks.registry import run_checks
+from zktui.operations.checks.runner import run_checks
 
 
 class EnsembleInspector(Protocol):

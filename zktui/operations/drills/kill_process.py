@@ -19,8 +19,8 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.processes import Process, filter_server_processes, parse_processes
 from zktui.core.zookeeper.types import Ensemble, ServerMode
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
-from zktui.maintenance.gates.blockers import check_restarts, require_acknowledged
 from zktui.maintenance.gates.recovery import check_node_ready
+from zktui.maintenance.gates.restart_checks import check_restarts, require_acknowledged
 from zktui.maintenance.gates.rollout_in_progress import describe_active_update
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Gate, GateName, GateStatus, JournalEvent
@@ -29,8 +29,8 @@ from zktui.maintenance.snapshot.recreation import describe_update_in_progress
 from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError
 from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id
 from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
+from zktui.operations.drills.certificates import review_certificates
 from zktui.operations.drills.model import DrillClients, DrillEventCallback, ProcessOutcome, ProcessReview
-from zktui.operations.drills.monitoring import review_certificates
 from zktui.operations.drills.restart_watch import RestartWatcher
 
 COMMAND_TIMEOUT = 5.0

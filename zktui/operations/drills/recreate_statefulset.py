@@ -15,7 +15,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.kube.unstructured import Document, get_replicas, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
-from zktui.maintenance.gates.blockers import require_acknowledged
+from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Gate, JournalEvent
 from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from zktui.core.interfaces import ClusterContext
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.blockers import require_acknowledged
+from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.operations.drills import kill_process, storage_review
 from zktui.operations.drills.kill_process import ProcessDrill

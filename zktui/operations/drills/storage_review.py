@@ -19,15 +19,15 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.standalone import find_standalone_members
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.monitor import MemberMonitor, create_monitor
-from zktui.maintenance.gates.blockers import check_restarts
 from zktui.maintenance.gates.data_loss import find_volatile_data
+from zktui.maintenance.gates.restart_checks import check_restarts
 from zktui.maintenance.gates.rollout_in_progress import describe_active_update, describe_paused_update
 from zktui.maintenance.model.run import GateName, GateStatus
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.lease_lock import LeaseLock, lease_conflict_reason
 from zktui.operations.checks.inventory.collect import STATEFULSETS
+from zktui.operations.drills.certificates import review_certificates
 from zktui.operations.drills.model import DrillClients, StorageReview
-from zktui.operations.drills.monitoring import review_certificates
 
 FIELD_MANAGER = "zktui"
 """The field manager for zktui's server-side applies."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from zktui.core.zookeeper.types import parse_ordinal
-from zktui.maintenance.gates.blockers import check_restarts
+from zktui.maintenance.gates.restart_checks import check_restarts
 from zktui.maintenance.model.run import Finding
 from zktui.maintenance.snapshot.certificates import check_certificates
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot

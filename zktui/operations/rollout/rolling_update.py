@@ -24,9 +24,9 @@ from zktui.core.kube.unstructured import Document, get_replicas, get_text
 from zktui.core.zookeeper.data_watermark import DataCheck, Watermark, compare_watermarks, take_watermark
 from zktui.core.zookeeper.types import Ensemble, Member, parse_ordinal
 from zktui.maintenance.engine.monitor import create_monitor
-from zktui.maintenance.gates.blockers import check_restarts, require_acknowledged
 from zktui.maintenance.gates.data_loss import format_data_loss_code, is_only_copy
 from zktui.maintenance.gates.evaluate import MovedMember
+from zktui.maintenance.gates.restart_checks import check_restarts, require_acknowledged
 from zktui.maintenance.model.errors import LeaseDeniedError, RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.run import Gate, GateName, GateStatus, Options, PodStep
 from zktui.maintenance.state.lease import OperationKind, format_holder, generate_run_id

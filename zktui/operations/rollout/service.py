@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from zktui.core import command_hints
 from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.gates.blockers import require_acknowledged
+from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
 from zktui.operations.rollout import deploy as deploy
 from zktui.operations.rollout.apply import ApplyResult
@@ -37,7 +37,7 @@ from zktui.operations.rollout.rolling_update import (
     RolloutStatus,
 )
 from zktui.operations.rollout.snapshot import RolloutClients, RolloutSnapshot, read_stable_snapshot
-from zktui.operations.rollout.template_change import (
+from zktui.operations.rollout.update_plan import (
     UpdateAction,
     UpdatePlan,
     UpdateRequest,

@@ -17,14 +17,14 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.operations.checks.model import Chapter, Check, SkippedCheck
 from zktui.session import Session
-from zktui.tui.checks import text as check_text
+from zktui.tui.checks import rows as check_text
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.status_line import StatusBar, StatusLine, StatusPart
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.widgets.table import Grid
 from zktui.util.text import format_age
 

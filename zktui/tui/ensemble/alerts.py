@@ -12,7 +12,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.separate_data import describe_separate_data, describe_separate_servers
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import Run
-from zktui.tui.ensemble.bell import list_voters_taken_down
+from zktui.tui.ensemble.alarm import list_voters_taken_down
 from zktui.tui.support.member_problems import (
     SEPARATE_DATA,
     VOTER_MISMATCH,

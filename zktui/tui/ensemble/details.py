@@ -22,11 +22,11 @@ from zktui.tui.support.app_access import get_app
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.errors import ZktuiError
 
 NODES_RESOURCE = ApiResource("/api/v1", "nodes", namespaced=False)

@@ -23,10 +23,10 @@ from zktui.tui.support import timezone
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.text import format_age, format_count, format_time
 
 SAMPLE_INTERVAL, HISTORY_SECONDS = 5.0, 3600.0

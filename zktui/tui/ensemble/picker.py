@@ -16,10 +16,10 @@ from zktui.tui.ensemble.pdb import budgets_unknown_reason, build_tolerance_span
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import GridPane
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
 
 

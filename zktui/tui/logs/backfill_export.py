@@ -16,7 +16,7 @@ from zktui.logs.backfill import backfill_history
 from zktui.logs.export import expand_path, format_log_line, save_lines, suggest_file_name
 from zktui.logs.history import LogHistoryReader
 from zktui.logs.markers import get_marker_run_id, make_step_marker
-from zktui.logs.merge import stamp_sort_key
+from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.report.log_markers import load_markers
 from zktui.tui.support.app_access import get_app

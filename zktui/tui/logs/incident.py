@@ -18,12 +18,12 @@ from zktui.tui.logs.line_renderer import TimestampFormat
 from zktui.tui.support import timezone
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.prompt import Prompt
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
 from zktui.util.text import format_count, format_datetime
 

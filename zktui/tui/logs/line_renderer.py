@@ -11,7 +11,7 @@ from rich.style import Style as RichStyle
 
 from zktui.core.log_buffer import LogLine
 from zktui.logs.parser import LogLevel, parse_log_line
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import StampFormatter
 from zktui.tui.support.text import fit_to_width, sanitize
 from zktui.tui.support.theme import Tone

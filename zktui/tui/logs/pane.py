@@ -13,7 +13,7 @@ from textual.style import Style
 from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.logs.parser import LogLevel
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
 from zktui.logs.stream import LogFeed
 from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
@@ -25,9 +25,9 @@ from zktui.tui.support import timezone
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import sanitize
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.prompt import Prompt
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.errors import UsageError
 from zktui.util.text import format_count
 

@@ -15,10 +15,10 @@ from textual.strip import Strip
 from zktui.core.log_buffer import LogLine
 from zktui.logs.buffer import LogBuffer
 from zktui.logs.filter import LogFilter
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
 from zktui.logs.search import LogSearch
+from zktui.tui.logs.base_view import BaseLogView
 from zktui.tui.logs.line_renderer import LineRenderer
-from zktui.tui.logs.lines import BaseLogView
 from zktui.tui.support.theme import Tone
 from zktui.util.concurrency import spawn_task
 

@@ -14,8 +14,8 @@ from zktui.session import Session
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone, apply_context_color
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 
 T = TypeVar("T")
 MIN_SPLIT_WIDTH = 100

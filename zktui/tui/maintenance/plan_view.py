@@ -19,7 +19,7 @@ from zktui.maintenance.model.run import (
     RemedyKind,
 )
 from zktui.maintenance.model.unknown_servers import get_confirmation
-from zktui.maintenance.state.journal_header import format_option_flags, options_to_json
+from zktui.maintenance.state.journal_metadata import format_option_flags, options_to_json
 from zktui.tui.maintenance.panels.safety import Headline, Severity
 from zktui.tui.support.format import (
     OK_MARK,

@@ -10,8 +10,8 @@ from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.manifest import DeploySpec
 from zktui.operations.rollout.preconditions import Waivers
 from zktui.operations.rollout.service import RolloutService
+from zktui.tui.operations.operation import OperationPreview, OperationResult, ProgressCallback, list_stop_codes
 from zktui.tui.operations.rollout import summarize_rollout
-from zktui.tui.operations.task import OperationPreview, OperationResult, ProgressCallback, list_stop_codes
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row

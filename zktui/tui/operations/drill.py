@@ -11,7 +11,7 @@ from zktui.maintenance.model.run import Gate, GateStatus, JournalEvent
 from zktui.operations.drills.model import ProcessOutcome, ProcessReview, StorageOutcome, StorageReview
 from zktui.operations.drills.service import DrillService
 from zktui.operations.drills.storage_recovery import DrillRecovery
-from zktui.tui.operations.task import OperationPreview, OperationResult, ProgressCallback, list_stop_codes
+from zktui.tui.operations.operation import OperationPreview, OperationResult, ProgressCallback, list_stop_codes
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_heading, build_indented_row, build_row

@@ -11,7 +11,7 @@ from textual.app import App, SystemCommand
 from zktui.core import command_hints
 from zktui.core.cache.view import EnsembleView
 from zktui.session import Session
-from zktui.tui.operations.task import Operation, OperationRunner
+from zktui.tui.operations.operation import Operation, OperationRunner
 from zktui.tui.support.repaint import Painter
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ def iter_operation_commands(
 ) -> Iterator[SystemCommand]:
     """Yield the palette's commands. Each opens a preview screen, and nothing changes until the user confirms there."""
     # Imported on first use, to keep the first paint fast.
-    from zktui.tui.operations.task_screen import OperationScreen  # noqa: PLC0415
+    from zktui.tui.operations.operation_screen import OperationScreen  # noqa: PLC0415
 
     def open_operation(operation: Operation | None) -> None:
         app.push_screen(
@@ -68,7 +68,7 @@ def _iter_rollout_commands(
     app: App[object], session: Session, view: EnsembleView, open_operation: Callable[[Operation | None], None]
 ) -> Iterator[SystemCommand]:
     from zktui.operations.rollout.resources import ResourceRequirements  # noqa: PLC0415  # as above
-    from zktui.operations.rollout.template_change import UpdateAction  # noqa: PLC0415  # as above
+    from zktui.operations.rollout.update_plan import UpdateAction  # noqa: PLC0415  # as above
     from zktui.tui.operations.resources_form import ResourcesFormScreen  # noqa: PLC0415  # as above
     from zktui.tui.operations.rollout import ACTION_TITLES, HISTORY_TITLE, HistoryOperation, UpdateOperation  # noqa: PLC0415  # as above
 

@@ -14,8 +14,8 @@ from zktui.operations.rollout.revisions import Revision
 from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import RolloutSnapshot
-from zktui.operations.rollout.template_change import UpdateAction, UpdatePlan, UpdateRequest
-from zktui.tui.operations.task import OperationPreview, OperationResult, ProgressCallback, list_stop_codes
+from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
+from zktui.tui.operations.operation import OperationPreview, OperationResult, ProgressCallback, list_stop_codes
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_heading, build_indented_row, build_row

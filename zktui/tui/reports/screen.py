@@ -19,18 +19,18 @@ from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport
 from zktui.maintenance.report.outages import BELOW_MAJORITY, QUORUM_UNKNOWN, SINGLE_POLL_SECONDS
 from zktui.maintenance.report.outline import ReportSection, TextStyle, build_outline
 from zktui.maintenance.report.probe_gaps import list_open_gaps
-from zktui.maintenance.state.journal_header import parse_context, to_connection_flags
+from zktui.maintenance.state.journal_metadata import parse_context, to_connection_flags
 from zktui.maintenance.state.lease import parse_holder
 from zktui.session import Session
 from zktui.tui.support.format import LEADER_MARK, CellContent, format_duration, format_table
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.widgets.table import Grid
 from zktui.util.text import format_path, format_time
 

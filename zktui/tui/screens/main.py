@@ -35,8 +35,8 @@ from zktui.tui.ensemble.members import EnsemblePane
 from zktui.tui.ensemble.nodes import NodesPane
 from zktui.tui.logs.backfill_export import RunRequested
 from zktui.tui.logs.pane import LogPane
+from zktui.tui.operations.operation import OperationRunner
 from zktui.tui.operations.palette import iter_operation_commands
-from zktui.tui.operations.task import OperationRunner
 from zktui.tui.screens.pane_tabs import PaneTabs
 from zktui.tui.support import timezone
 from zktui.tui.support.app_access import get_app
@@ -44,8 +44,8 @@ from zktui.tui.support.member_problems import OnsetTracker
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import apply_context_color
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.widgets.table import Grid
 from zktui.tui.znodes.pane import ZnodePane
 

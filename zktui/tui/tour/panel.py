@@ -21,8 +21,8 @@ from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.tour.lessons import LESSONS, LessonAction, LessonState, LessonStep, is_healthy
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.errors import ZktuiError
 
 PROGRESS_FILE = "lesson"

@@ -13,9 +13,9 @@ from zktui.core.zookeeper.types import Stat
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.watch import BranchWatcher
 from zktui.util.concurrency import spawn_task
-from zktui.znodes.connection import SessionRoute, SessionRouter
 from zktui.znodes.owners import OwnerResolver, explain_znode
 from zktui.znodes.reader import ZnodeReader
+from zktui.znodes.routing import SessionRoute, SessionRouter
 from zktui.znodes.tree_model import Branch, BranchState, get_basename, get_parent_path, join_path
 
 MAX_AUTO_LIST = 10_000

@@ -18,7 +18,7 @@ from zktui.tui.znodes.confirm import EditQuestion, PlanDialog
 from zktui.tui.znodes.forms import build_acl_form, build_create_form
 from zktui.tui.znodes.progress import DiffScreen, ProgressScreen, ProgressTask, has_conflict_markers, merge_with_markers
 from zktui.util.text import format_count, format_time, sanitize
-from zktui.znodes.edit import basic
+from zktui.znodes.edit import single_znode
 from zktui.znodes.edit.backup import find_last_change
 from zktui.znodes.edit.delete import build_delete_edit
 from zktui.znodes.edit.describe import describe_failure, describe_leftovers
@@ -55,7 +55,7 @@ class ZnodeEditor:
             return ""
         question = EditQuestion(f"Create {znode.path}?", "create it", optional=True)
         execution = await self._execute(
-            basic.build_create_edit(znode), question, held if znode.mode.is_ephemeral else None
+            single_znode.build_create_edit(znode), question, held if znode.mode.is_ephemeral else None
         )
         outcome = execution and execution.outcome
         path = outcome.last_result.path if outcome is not None and outcome.last_result is not None else ""
@@ -68,7 +68,7 @@ class ZnodeEditor:
         if znode is None or (answer := await self._app.push_screen_wait(build_acl_form(path, znode.acl or ()))) is None:
             return False
         acl, recursive = answer
-        edit = basic.build_acl_edit(path, acl, recursive=recursive, expected_stat=znode.stat)
+        edit = single_znode.build_acl_edit(path, acl, recursive=recursive, expected_stat=znode.stat)
         execution = await self._execute(
             edit, EditQuestion(f"Change the ACL of {path}?", "change it", path, must_type_path=True)
         )
@@ -107,7 +107,9 @@ class ZnodeEditor:
                 warning = "It still has marks of a conflict: e edits it again."
                 continue
             question = EditQuestion(f"Change {path}?", "write it", path, optional=True)
-            execution = await self._execute(basic.build_set_edit(path, data, expected_stat=original.stat), question)
+            execution = await self._execute(
+                single_znode.build_set_edit(path, data, expected_stat=original.stat), question
+            )
             outcome = execution and execution.outcome
             if outcome is not None and outcome.error is None:
                 return self._report(execution, lambda _: f"Wrote {path}")

@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from zktui.core.interfaces.znodes import PASSWORD_ENV_VAR, AclEntry, ClientCredentials, CreateMode, Login, TlsFiles
 from zktui.tui.widgets.form import FormField, FormScreen, FormValues
 from zktui.znodes.acl import OPEN_ACL, InvalidAclError, format_entry, parse_acl
-from zktui.znodes.connection import SessionRoute
 from zktui.znodes.edit.operations import CreateZnode
 from zktui.znodes.paths import find_path_error
+from zktui.znodes.routing import SessionRoute
 
 CREATE_MODES = {mode.name.lower().replace("_", " "): mode for mode in CreateMode}
 

@@ -17,21 +17,21 @@ from zktui.session import Session
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span, elide_middle, measure_width, sanitize
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.pane import Pane
 from zktui.tui.widgets.prompt import Prompt
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.znodes.bookmarks import NavigationHistory
 from zktui.tui.znodes.controller import BrowserController
 from zktui.tui.znodes.tree import ZnodeTree
 from zktui.tui.znodes.value import ValuePane
-from zktui.znodes.connection import SessionRoute, SessionRouter
 from zktui.znodes.owners import OwnerResolver
 from zktui.znodes.paths import normalize_path
 from zktui.znodes.reader import ZnodeReader
+from zktui.znodes.routing import SessionRoute, SessionRouter
 from zktui.znodes.tree_model import Branch, get_parent_path
 
 if TYPE_CHECKING:
-    from zktui.tui.znodes.actions import ZnodeTools
+    from zktui.tui.znodes.tools import ZnodeTools
 
 RECHECK_INTERVAL = 3.0
 """Seconds between polls of the visible znodes' stats."""
@@ -354,7 +354,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
 
     @cached_property
     def _tools(self) -> ZnodeTools:
-        from zktui.tui.znodes.actions import ZnodeTools  # noqa: PLC0415  # keeps the first paint fast
+        from zktui.tui.znodes.tools import ZnodeTools  # noqa: PLC0415  # keeps the first paint fast
 
         return ZnodeTools(self._session, self._router, self._prompt, self._value_pane, self._show_tool_result)
 

@@ -16,9 +16,9 @@ from textual.screen import Screen
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.znodes.value import DataView
 from zktui.znodes.formats.render import DisplayFormat, format_size, render_value
 

@@ -19,11 +19,11 @@ from zktui.core.interfaces import BrowserError
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.znodes.errors import ChangeRefusedError, InvalidExportError, StorageError
 from zktui.znodes.progress import Progress, StoppedError

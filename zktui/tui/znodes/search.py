@@ -16,10 +16,10 @@ from zktui.core.interfaces import BrowserError
 from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import GridPane
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
 from zktui.util.concurrency import DaemonThreadPool
 from zktui.util.text import format_count

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError, ZnodeErrorReason
 from zktui.util.text import format_count
-from zktui.znodes.edit.basic import require_version
 from zktui.znodes.edit.operations import DeleteZnode, Edit, PlanBlocker, PlanItem
+from zktui.znodes.edit.single_znode import require_version
 from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState, fetch_znode
 from zktui.znodes.progress import Progress

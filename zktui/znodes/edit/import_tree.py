@@ -8,9 +8,7 @@ from typing import NamedTuple
 from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.util.text import format_count
 from zktui.znodes.acl import OPEN_ACL
-from zktui.znodes.disk_map import PathStore
 from zktui.znodes.edit.actions import SkippedZnode
-from zktui.znodes.edit.basic import plan_missing_parents
 from zktui.znodes.edit.delete import plan_deletion
 from zktui.znodes.edit.merge import (
     AclChoice,
@@ -21,8 +19,10 @@ from zktui.znodes.edit.merge import (
     pair_with_targets,
 )
 from zktui.znodes.edit.operations import Edit, PlanBlocker, PlanItem
+from zktui.znodes.edit.single_znode import plan_missing_parents
 from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import fetch_stats
+from zktui.znodes.path_store import PathStore
 from zktui.znodes.paths import is_within, split_path, to_absolute, to_relative
 from zktui.znodes.progress import Progress
 from zktui.znodes.protected import get_reserved_roots

@@ -8,10 +8,10 @@ from typing import NamedTuple, Self
 
 from zktui.core.interfaces.znodes import AclEntry, ZnodeError, ZnodeOp
 from zktui.core.zookeeper.types import Stat
-from zktui.znodes.disk_map import PathStore
 from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Edit, Operation, get_change_kinds
 from zktui.znodes.errors import ChangeRefusedError
+from zktui.znodes.path_store import PathStore
 from zktui.znodes.protected import protection_reason
 from zktui.znodes.stat import get_owner_session
 from zktui.znodes.transfer.export_format import ZnodeRecord

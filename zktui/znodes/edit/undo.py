@@ -8,7 +8,6 @@ from functools import cached_property
 
 from zktui.core.interfaces.znodes import AclEntry, ZnodeClient
 from zktui.znodes.acl import OPEN_ACL, is_masked, is_same_acl
-from zktui.znodes.disk_map import PathStore
 from zktui.znodes.edit.actions import ChangeKind, SkippedZnode
 from zktui.znodes.edit.backup import (
     UNDO_PREFIX,
@@ -22,6 +21,7 @@ from zktui.znodes.edit.backup import (
 from zktui.znodes.edit.operations import CreateZnode, DeleteZnode, Edit, PlanItem, UpdateZnode
 from zktui.znodes.errors import ChangeRefusedError
 from zktui.znodes.fetch import ZnodeState, batched, fetch_znodes
+from zktui.znodes.path_store import PathStore
 from zktui.znodes.paths import find_path_error
 from zktui.znodes.progress import Progress
 from zktui.znodes.protected import protection_reason

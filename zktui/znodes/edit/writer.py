@@ -24,13 +24,13 @@ from zktui.core.interfaces.znodes import (
 )
 from zktui.core.zookeeper.types import Stat
 from zktui.znodes.acl import OPEN_ACL
-from zktui.znodes.disk_map import PathStore
 from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.backup import BackupEntry, BackupWriter, fingerprint_acl, fingerprint_data
 from zktui.znodes.edit.plan import AdvanceCounterOp, EditPlan, EditStep, PathNotes, SetAclOp
 from zktui.znodes.edit.sizes import MAX_REQUEST_BYTES, compute_request_size
 from zktui.znodes.errors import StorageError
 from zktui.znodes.fetch import TARGET_REPLY_BYTES, ZnodeState, fetch_acls, fetch_values, fetch_znodes
+from zktui.znodes.path_store import PathStore
 from zktui.znodes.paths import join_path
 from zktui.znodes.progress import Progress, StoppedError
 from zktui.znodes.transfer.export_format import ZnodeRecord, to_record

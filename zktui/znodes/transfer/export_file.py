@@ -17,8 +17,8 @@ from typing import IO, Any, NamedTuple
 
 from zktui.core.interfaces.znodes import ZnodeClient
 from zktui.znodes.acl import is_masked
-from zktui.znodes.disk_map import PathStore
 from zktui.znodes.errors import InvalidExportError, StorageError
+from zktui.znodes.path_store import PathStore
 from zktui.znodes.progress import Progress
 from zktui.znodes.transfer.export_format import MAX_LINE_BYTES, ZnodeRecord, decode_export, encode_export, read_subtree
 

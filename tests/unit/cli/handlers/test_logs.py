@@ -18,7 +18,7 @@ from zktui.cli.handlers.logs import LogsRequest, run_logs
 from zktui.core.deltas import SourceKind
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.logs.parser import LogLevel
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.model.run import JournalEvent
 from zktui.maintenance.state.journal import FileJournal, get_journal_path

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.maintenance.plans import PLAN_OPTIONS, make_drain_plan, make_world
+from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, make_drain_plan, make_world
 from zktui.cli.handlers.maintain import MaintainRequest, resolve_options
 
 

@@ -6,10 +6,10 @@ from typing import Any, cast
 
 from msgspec.structs import replace
 
-from tests.unit.maintenance.plans import ALL_NODES, PLAN_OPTIONS, edit_budgets, make_drain_plan, make_world
+from tests.unit.maintenance.plan_helpers import ALL_NODES, PLAN_OPTIONS, edit_budgets, make_drain_plan, make_world
 from zktui.cli.handlers import plan_explain
 from zktui.cli.handlers.maintain import get_plan_exit_code
-from zktui.cli.handlers.plan import build_plan_document, format_plan, format_verdict
+from zktui.cli.handlers.plan_format import build_plan_document, format_plan, format_verdict
 from zktui.maintenance.model.run import Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 

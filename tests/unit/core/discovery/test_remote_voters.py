@@ -5,8 +5,8 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_report, make_statefulset
-from tests.unit.core.discovery.test_membership import make_pod
-from zktui.core.discovery.membership import MergedEnsemble, OwnerGroup, merge_owner_groups
+from tests.unit.core.discovery.test_merge_groups import make_pod
+from zktui.core.discovery.merge_groups import MergedEnsemble, OwnerGroup, merge_owner_groups
 from zktui.core.discovery.remote_voters import describe_remote_voters, evaluate_with_remote_voters
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.kube.objects import OwnerReference

@@ -16,10 +16,10 @@ from tests.deadline import DEADLINE
 from tests.unit.demo.apiserver.vector_differences import ALLOWED_DIFFERENCES, find_unexpected, find_used_allowances
 from tests.unit.demo.conftest import create_client_context
 from tests.vectors import catalogue
-from tests.vectors.client import run_case
 from tests.vectors.compare import find_differences
+from tests.vectors.recorder import run_case
 from zktui.demo.apiserver.server import ApiServer
-from zktui.demo.controllers.nodes import register_node
+from zktui.demo.controllers.node_heartbeat import register_node
 from zktui.demo.kubelet.container_runner import KubeletDeps
 from zktui.demo.kubelet.kubelet import Kubelet
 from zktui.demo.kubelet.network import ClusterNetwork
@@ -31,7 +31,7 @@ from zktui.demo.storage.store import ObjectStore
 
 
 class EmbeddedServer:
-    """An adapter of the demo API server for `tests.vectors.client`. As in the recording, no controllers run."""
+    """An adapter of the demo API server for `tests.vectors.recorder`. As in the recording, no controllers run."""
 
     def __init__(self, api: ApiServer, store: ObjectStore) -> None:
         self._api, self._store = api, store

@@ -14,7 +14,7 @@ from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.disruption import DisruptionController
 from zktui.demo.controllers.endpoints import EndpointsController
 from zktui.demo.controllers.garbage_collector import GarbageCollector
-from zktui.demo.controllers.nodes import NodeController, register_node
+from zktui.demo.controllers.node_heartbeat import NodeController, register_node
 from zktui.demo.controllers.pv_binder import PersistentVolumeController
 from zktui.demo.kubelet.network import ClusterNetwork, list_dns_records
 from zktui.demo.storage.errors import new_forbidden

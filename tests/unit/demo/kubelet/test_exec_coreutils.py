@@ -14,7 +14,7 @@ from zktui.demo.cluster import load_manifest
 from zktui.demo.kubelet.container import RunningContainer
 from zktui.demo.kubelet.exec_commands import start_command
 from zktui.demo.kubelet.volumes import PodFileSystem
-from zktui.demo.kubelet.zk_config import get_container_argv, parse_start_command
+from zktui.demo.kubelet.zk_start_script import get_container_argv, parse_start_command
 from zktui.demo.storage.store import ObjectStore
 
 OWN_FQDN = "zk-1.zk-hs.default.svc.cluster.local"

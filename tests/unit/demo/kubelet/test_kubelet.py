@@ -13,7 +13,7 @@ import pytest
 
 from tests.deadline import DEADLINE
 from zktui.demo.cluster import load_manifest
-from zktui.demo.controllers.nodes import register_node
+from zktui.demo.controllers.node_heartbeat import register_node
 from zktui.demo.kubelet import prober
 from zktui.demo.kubelet.container import RunningContainer
 from zktui.demo.kubelet.container_log import ContainerLog
@@ -25,8 +25,8 @@ from zktui.demo.kubelet.pod_status import compute_pod_phase
 from zktui.demo.kubelet.process import ProcessSupervisor
 from zktui.demo.kubelet.runtime import ExecStartError, PodLogOptions
 from zktui.demo.kubelet.volumes import PodFileSystem
-from zktui.demo.kubelet.zk_config import parse_start_command
 from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.kubelet.zk_start_script import parse_start_command
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.store import ObjectStore

@@ -11,7 +11,6 @@ import pytest
 
 from zktui.demo.certificates import CertificateAuthority
 from zktui.demo.kubelet.volumes import PodFileSystem
-from zktui.demo.kubelet.zk_config import InvalidCommandError
 from zktui.demo.kubelet.zk_custom_config import (
     CustomLauncher,
     get_server_container_name,
@@ -19,6 +18,7 @@ from zktui.demo.kubelet.zk_custom_config import (
     is_server_container,
 )
 from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.kubelet.zk_start_script import InvalidCommandError
 from zktui.demo.storage.store import ObjectStore
 
 ZOO_CFG = """

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from tests.unit.maintenance.schedules.operators import SimEngine
 from tests.unit.maintenance.schedules.runner import Schedule
+from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from zktui.core.interfaces import Rejection
 from zktui.maintenance.model.run import NodeStep, RunStatus
 from zktui.maintenance.state.effects import Input, ReplyInput

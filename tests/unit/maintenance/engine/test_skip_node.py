@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from tests.unit.maintenance.schedules.operators import SimEngine
+from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, run_schedule
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.effects import CordonNode, EvictPod, Input

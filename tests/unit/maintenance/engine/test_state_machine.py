@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.schedules.operators import SimEngine
 from tests.unit.maintenance.schedules.runner import HOLDER, FaultProfile, Schedule, read_snapshot
+from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import NAMESPACE, SimPod
 from zktui.core.interfaces import Rejection, Reply
 from zktui.core.kube.objects import Pod

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.test_runner import FAST_OPTIONS, start_run, wait_for_run_end
-from tests.unit.maintenance.plans import PLAN_OPTIONS, edit_members, make_drain_plan, make_world
+from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, edit_members, make_drain_plan, make_world
 from tests.unit.maintenance.sim.cluster import POD_SPEC, SimWorld
 from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness
 from tests.unit.maintenance.sim.snapshots import read_snapshot

@@ -17,7 +17,7 @@ from tests.unit.maintenance.engine.test_state_machine import (
     make_scenario,
     trigger_once,
 )
-from tests.unit.maintenance.plans import PLAN_OPTIONS, edit_budgets, edit_members, get_finding_codes, make_world
+from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, edit_budgets, edit_members, get_finding_codes, make_world
 from tests.unit.maintenance.schedules.runner import read_snapshot
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.fakes import make_harness

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.plans import PLAN_OPTIONS, make_drain_plan, make_world
+from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, make_drain_plan, make_world
 from tests.unit.maintenance.resume.test_from_leases import (
     assert_run_completes,
     get_unfinished_run,

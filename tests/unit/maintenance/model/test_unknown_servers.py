@@ -11,12 +11,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.state.test_lease_payload import corrupt_value, make_state
+from tests.unit.maintenance.state.test_lease_record import corrupt_value, make_state
 from zktui.core.kube.labels import Labels
 from zktui.core.kube.objects import OwnerReference, Pod, PodKey
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
 from zktui.maintenance.model.unknown_servers import ReplacementTracker, create_tracker, get_confirmation, is_related
-from zktui.maintenance.state.lease_payload import LeaseRecordError, decode_record, encode_record
+from zktui.maintenance.state.lease_record import LeaseRecordError, decode_record, encode_record
 
 LEGACY_RECORD = (
     '{"v":1,"run":"run-1","who":"ann@laptop/1 (run-1)","started":1800000000.0,"status":"running","at":0,'

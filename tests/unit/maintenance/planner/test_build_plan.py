@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.plans import (
+from tests.unit.maintenance.plan_helpers import (
     ALL_NODES,
     PLAN_OPTIONS,
     SnapshotEdit,

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_pod, make_report
-from tests.unit.maintenance.plans import (
+from tests.unit.maintenance.plan_helpers import (
     ALL_NODES,
     PLAN_OPTIONS,
     SnapshotEdit,

@@ -18,7 +18,7 @@ from zktui.maintenance.report.model import build_report
 from zktui.maintenance.resume.from_journals import list_journaled_runs
 from zktui.maintenance.resume.from_leases import LeaseObserver, LeaseScan
 from zktui.maintenance.state.journal import FileJournal, get_journal_path, iter_journals, read_journal
-from zktui.maintenance.state.journal_header import context_to_json, find_context
+from zktui.maintenance.state.journal_metadata import context_to_json, find_context
 
 PROD = ClusterContext("prod", "c1", "https://prod.example:6443", "ann", NAMESPACE, "/home/ann/.kube/prod")
 STAGING = ClusterContext("staging", "c2", "https://staging.example:6443", "ann", NAMESPACE, "/home/ann/.kube/staging")

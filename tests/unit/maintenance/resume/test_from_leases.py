@@ -36,7 +36,7 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.state.effects import ReadSnapshot
 from zktui.maintenance.state.journal import FileJournal, has_live_writer, list_run_journals, read_journal
-from zktui.maintenance.state.lease_payload import decode_record
+from zktui.maintenance.state.lease_record import decode_record
 
 QUICK_OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 1.0))
 MANUAL_HOLD_OPTIONS = replace(QUICK_OPTIONS, hold=Hold(HoldKind.ASK))

@@ -13,7 +13,7 @@ from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, m
 from zktui.maintenance.model.run import STATE_ANNOTATION, Hold, HoldKind, NodeStep, PodStep, RunStatus
 from zktui.maintenance.resume.restore import IN_DOUBT_TIMEOUT
 from zktui.maintenance.state.effects import CordonNode, EvictPod
-from zktui.maintenance.state.lease_payload import decode_record
+from zktui.maintenance.state.lease_record import decode_record
 
 
 @functools.cache

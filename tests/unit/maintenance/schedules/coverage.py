@@ -26,7 +26,7 @@ from zktui.maintenance.state.effects import (
 from zktui.maintenance.state.run_state import MachineState
 
 if TYPE_CHECKING:
-    from tests.unit.maintenance.schedules.operators import SimEngine
+    from tests.unit.maintenance.schedules.sim_engine import SimEngine
 
 CoveragePoint = tuple[str, ...]
 ACTIVE_STEPS = (

@@ -9,8 +9,8 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from tests.unit.maintenance.schedules.faults import AUTOSCALER_TAINT
-from tests.unit.maintenance.schedules.operators import SimEngine
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, Schedule
+from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import SimWorld
 from zktui.maintenance.engine.state_machine import step
 from zktui.maintenance.model.run import CommandKind, GateName, NodeStep, Options, PodStep

@@ -13,8 +13,8 @@ from zktui.core.kube.objects import Taint
 from zktui.maintenance.model.run import Action, ActionKind, CommandKind, GateName, NodeStep, RunStatus
 
 if TYPE_CHECKING:
-    from tests.unit.maintenance.schedules.operators import SimEngine
     from tests.unit.maintenance.schedules.runner import Schedule
+    from tests.unit.maintenance.schedules.sim_engine import SimEngine
 
 FaultAction = Callable[["Schedule"], None]
 UNOFFERED_ACTION = Action(ActionKind.ABORT, "", "nothing that zktui offers")

@@ -41,11 +41,11 @@ from zktui.maintenance.state.effects import (
     UpdateLease,
 )
 from zktui.maintenance.state.lease import MAX_RENEWAL_AGE
-from zktui.maintenance.state.lease_payload import LeaseRecord, decode_record
+from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
 from zktui.maintenance.state.run_state import MachineState
 
 if TYPE_CHECKING:
-    from tests.unit.maintenance.schedules.operators import SimEngine
+    from tests.unit.maintenance.schedules.sim_engine import SimEngine
 
 EVIDENCE_WINDOW = EVIDENCE_MAX_AGE + 2 * TICK
 """The seconds before a decision in which a state may have been observed, with a margin for the world's ticks."""

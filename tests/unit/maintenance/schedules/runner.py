@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules.coverage import ACTIVE_STEPS
 from tests.unit.maintenance.schedules.faults import FAULT_ACTIONS, TARGETED_KINDS, simulate_user, trigger_targeted_fault
-from tests.unit.maintenance.schedules.operators import SimEngine
+from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import EPOCH, SimWorld
 from tests.unit.maintenance.sim.scaled_ensembles import VoterViewChecker, maybe_assign_weights, maybe_scale_up
 from tests.unit.maintenance.sim.snapshots import read_snapshot

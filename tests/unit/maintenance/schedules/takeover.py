@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING
 
-from tests.unit.maintenance.schedules.operators import SimEngine
+from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.snapshots import SnapshotReader
 from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, JournalEvent
 from zktui.maintenance.planner.build_plan import build_plan
@@ -15,7 +15,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.journal import EvictionStatus, find_last_holder, get_eviction_status
 from zktui.maintenance.state.lease import LEASE_SECONDS
-from zktui.maintenance.state.lease_payload import LeaseRecord, decode_record
+from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.runner import Schedule

@@ -25,7 +25,7 @@ from tests.unit.maintenance.schedules.directed import (
 )
 from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule
 from zktui.core.zookeeper import types
-from zktui.maintenance.engine import commands, cordon, finish, lease_renewal, node_steps, observe, state_machine
+from zktui.maintenance.engine import commands, cordon_ahead, finish, lease_renewal, node_steps, observe, state_machine
 from zktui.maintenance.gates import evaluate
 from zktui.maintenance.model.run import Gate, GateName, GateStatus, RunStatus
 from zktui.maintenance.snapshot import cluster_snapshot
@@ -195,7 +195,9 @@ def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
         "another node of the name": [
             (module, "is_node_gone", _stub_returning(False)) for module in (observe, node_steps)
         ],
-        "whose cordon": [(module, "get_cordon_run_id", _stub_returning("run-1")) for module in (cordon, node_steps)],
+        "whose cordon": [
+            (module, "get_cordon_run_id", _stub_returning("run-1")) for module in (cordon_ahead, node_steps)
+        ],
         "what is left at the end": [(finish, "describe_leftovers", _stub_returning(""))],
         "what is left without a journal": [(state_machine, "describe_current_leftovers", _stub_returning(""))],
     }

@@ -11,8 +11,8 @@ from typing import Any
 from msgspec.structs import replace
 
 from tests.unit.maintenance.schedules.invariants import InvariantChecker
-from tests.unit.maintenance.schedules.operators import SimEngine
 from tests.unit.maintenance.schedules.runner import HOLDER, FaultProfile, Schedule
+from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.snapshots import SnapshotReader, read_snapshot
 from zktui.core.kube.objects import Lease
@@ -24,7 +24,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import Change, CordonNode, EvictPod, Input, StartInput
 from zktui.maintenance.state.journal import EvictionStatus, find_last_holder, get_eviction_status
-from zktui.maintenance.state.lease_payload import LeaseRecord, decode_record
+from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
 
 FAST_OPTIONS = Options(ignore_daemonsets=True, hold=Hold(HoldKind.SECONDS, 1.0), dwell=2.0)
 

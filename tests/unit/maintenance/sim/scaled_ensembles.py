@@ -10,7 +10,7 @@ import math
 import random
 
 from tests.unit.maintenance.schedules.invariants import InvariantChecker
-from tests.unit.maintenance.schedules.operators import SimEngine
+from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import SimPod, SimWorld
 from zktui.core.zookeeper.quorum import majority_size
 from zktui.core.zookeeper.types import parse_ordinal

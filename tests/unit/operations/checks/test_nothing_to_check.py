@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from tests.unit.operations.checks.inventories import (
+from tests.unit.operations.checks.builders import (
     EXEC_DENIED,
     get_member_results,
     make_healthy_inventory,

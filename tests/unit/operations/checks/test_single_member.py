@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_report
-from tests.unit.operations.checks.inventories import make_ensemble, make_healthy_inventory, run_check
+from tests.unit.operations.checks.builders import make_ensemble, make_healthy_inventory, run_check
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.types import EnsembleConfig, ServerMode
 from zktui.operations.checks.inventory.collect import with_standalone_config

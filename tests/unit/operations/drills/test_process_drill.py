@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.operations.drills.fakes import PS_OUTPUT, DrillHarness
-from zktui.core.discovery.membership import combine_ensembles
+from zktui.core.discovery.merge_groups import combine_ensembles
 from zktui.core.interfaces import ExecResult, Rejection, Success
 from zktui.core.kube.objects import Lease, OwnerReference, StatefulSet
 from zktui.core.zookeeper.types import Ensemble

@@ -14,7 +14,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
 from zktui.maintenance.model.run import Finding, FindingLevel, GateName
-from zktui.operations.drills import monitoring
+from zktui.operations.drills import certificates
 
 
 def simulate_standalone(harness: DrillHarness, name: str, condition: Callable[[Pod], bool] = lambda _: True) -> None:
@@ -106,7 +106,7 @@ async def test_expired_certificate_stops_both_drills(tmp_path: Path, monkeypatch
             ),
         )
 
-    monkeypatch.setattr(monitoring, "check_certificates", report_expiry)
+    monkeypatch.setattr(certificates, "check_certificates", report_expiry)
     harness = DrillHarness(tmp_path)
     with pytest.raises(UnacknowledgedFindingError, match="expired"):
         await run_process_drill(harness, harness.follower)

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from zktui.demo.kubelet.zk_config import LOGBACK_TEMPLATE, StartScriptConfig, parse_start_command
+from zktui.demo.kubelet.zk_start_script import LOGBACK_TEMPLATE, StartScriptConfig, parse_start_command
 from zktui.operations.rollout.manifest import DeploySpec, render_manifest
 
 HOSTNAME_STUB = '#!/bin/sh\n[ "$1" = -s ] && echo zk-1 || echo zk-hs.default.svc.cluster.local\n'

@@ -19,7 +19,7 @@ from zktui.operations.rollout.preconditions import ObstacleCode
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.rolling_update import ProgressEvent, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
-from zktui.operations.rollout.template_change import UpdateAction, UpdateRequest
+from zktui.operations.rollout.update_plan import UpdateAction, UpdateRequest
 
 DEPLOY_SPEC = DeploySpec("default", "zk", 3)
 

@@ -24,7 +24,7 @@ from zktui.operations.rollout.revisions import Revision, is_rollback
 from zktui.operations.rollout.rolling_update import RolloutResult, RolloutStatus
 from zktui.operations.rollout.service import RolloutService
 from zktui.operations.rollout.snapshot import read_snapshot
-from zktui.operations.rollout.template_change import UpdateAction, UpdatePlan, UpdateRequest
+from zktui.operations.rollout.update_plan import UpdateAction, UpdatePlan, UpdateRequest
 
 UNDO_PATCH: dict[str, Any] = {"spec": {"template": {"revision": OLD_REVISION}}}
 DATA_LOSS_CODE = "data-loss:default/zk-0"

@@ -13,7 +13,7 @@ import pytest
 
 import zktui
 from tests.unit.znodes.editing import ConfirmingUser, apply_edit, undo_last
-from tests.unit.znodes.memory_client import FakeZnodeClient
+from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.core.interfaces.znodes import (
     AclEntry,
     ConnectionLostError,
@@ -25,7 +25,7 @@ from zktui.core.interfaces.znodes import (
     ZnodeErrorReason,
 )
 from zktui.znodes.acl import OPEN_ACL, parse_acl
-from zktui.znodes.edit import basic
+from zktui.znodes.edit import single_znode
 from zktui.znodes.edit.backup import list_backups
 from zktui.znodes.edit.copy_move import build_copy_edit
 from zktui.znodes.edit.delete import build_delete_edit
@@ -233,7 +233,7 @@ def test_overwrite_exposes_neither_new_nor_old_secret(tmp_path, source_is_privat
         build_delete_edit("/a", recursive=True),
         build_copy_edit("/a", "/b", move=True),
         build_copy_edit("/a", "/c", overwrite=True),
-        basic.build_acl_edit("/a", NO_CREATE_ACL, recursive=True),
+        single_znode.build_acl_edit("/a", NO_CREATE_ACL, recursive=True),
     ],
     ids=lambda edit: edit.description,
 )
@@ -282,7 +282,7 @@ def test_undo_skips_znodes_changed_since_and_restores_rest(tmp_path):
 
 def test_rejected_znode_does_not_block_others_or_earlier_undo(tmp_path):
     client = make_large_tree(20).populate(flag=b"old")
-    apply_edit(client, tmp_path, basic.build_set_edit("/flag", b"new"))
+    apply_edit(client, tmp_path, single_znode.build_set_edit("/flag", b"new"))
     apply_edit(client, tmp_path, build_delete_edit("/a", recursive=True))
 
     def reject_one(changes):
@@ -307,7 +307,7 @@ def test_damaged_backup_line_does_not_block_others(tmp_path):
 
 def test_undo_removes_created_znode_that_earlier_undo_recreated(tmp_path):
     client = FakeZnodeClient()
-    apply_edit(client, tmp_path, basic.build_create_edit(CreateZnode("/a", b"1", OPEN_ACL)))
+    apply_edit(client, tmp_path, single_znode.build_create_edit(CreateZnode("/a", b"1", OPEN_ACL)))
     apply_edit(client, tmp_path, build_delete_edit("/a"))
     assert undo_last(client, tmp_path) == undo_last(client, tmp_path) == {}
     assert set(client.nodes) == {"/"}
@@ -387,7 +387,7 @@ def test_full_disk_after_change_still_reports_it_and_allows_undo(tmp_path, monke
 def test_nothing_is_sent_without_backup(tmp_path):
     client = FakeZnodeClient().populate(a=b"1")
     (tmp_path / "znodes").write_text("")
-    assert "Cannot write the backup" in str(apply_edit(client, tmp_path, basic.build_set_edit("/a", b"2")).error)
+    assert "Cannot write the backup" in str(apply_edit(client, tmp_path, single_znode.build_set_edit("/a", b"2")).error)
     assert not client.commits
 
 

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.znodes.editing import apply_edit, undo_last
-from tests.unit.znodes.memory_client import FakeZnodeClient
+from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.core.interfaces.znodes import ConnectionLostError
 from zktui.znodes.acl import OPEN_ACL, InvalidAclError, parse_acl, parse_entry
 from zktui.znodes.edit.backup import BackupEntry, list_backups, read_entries

@@ -19,7 +19,7 @@ from zktui.cli.commands.znode import write_flags
 from zktui.util.errors import UsageError
 
 if TYPE_CHECKING:
-    from zktui.cli.handlers.znode.common import ZnodeHandler
+    from zktui.cli.handlers.znode.context import ZnodeHandler
     from zktui.config.settings import Settings
 
 RANK = 25
@@ -143,7 +143,7 @@ def _add_connection_flags(parser: Parser) -> None:
 def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli import bootstrap
     from zktui.cli.handlers.znode.auth import build_credentials
-    from zktui.cli.handlers.znode.common import ZnodeRequest, run_in_thread, run_offline, run_on_cluster
+    from zktui.cli.handlers.znode.context import ZnodeRequest, run_in_thread, run_offline, run_on_cluster
     from zktui.core.interfaces.znodes import ClientCredentials
 
     handler = build_handler(args, settings)

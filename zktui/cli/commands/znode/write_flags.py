@@ -12,7 +12,7 @@ from zktui.cli.arguments import Parser, parse_duration, parse_non_negative_int
 from zktui.util.errors import UsageError
 
 if TYPE_CHECKING:
-    from zktui.cli.handlers.znode.common import ZnodeHandler
+    from zktui.cli.handlers.znode.context import ZnodeHandler
     from zktui.core.interfaces.znodes import AclEntry, CreateMode
     from zktui.znodes.edit.merge import AclChoice
 

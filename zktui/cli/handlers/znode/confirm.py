@@ -10,7 +10,7 @@ from typing import NamedTuple
 from msgspec import Struct
 
 from zktui.cli.handlers.output import warn
-from zktui.cli.handlers.znode.common import CommandContext, get_exit_code
+from zktui.cli.handlers.znode.context import CommandContext, get_exit_code
 from zktui.core.interfaces.znodes import ZnodeClient, ZnodeError
 from zktui.util.errors import EXIT_BLOCKED, EXIT_OK, BlockedError
 from zktui.util.text import sanitize

@@ -6,7 +6,6 @@ from collections import Counter
 from functools import partial
 
 from zktui.cli.handlers.output import TextColumn, format_table, warn
-from zktui.cli.handlers.znode.common import CommandContext
 from zktui.cli.handlers.znode.confirm import (
     Confirmation,
     Document,
@@ -15,11 +14,12 @@ from zktui.cli.handlers.znode.confirm import (
     build_outcome_document,
     run_edit,
 )
+from zktui.cli.handlers.znode.context import CommandContext
 from zktui.core.interfaces.znodes import AclEntry, ZnodeClient
 from zktui.util.errors import EXIT_OK, BlockedError, UsageError
 from zktui.util.text import format_count, format_time
 from zktui.znodes.acl import format_acl
-from zktui.znodes.edit import basic, copy_move
+from zktui.znodes.edit import copy_move, single_znode
 from zktui.znodes.edit.actions import ChangeKind
 from zktui.znodes.edit.backup import find_last_change, list_backups
 from zktui.znodes.edit.delete import build_delete_edit
@@ -43,7 +43,7 @@ def run_set(ctx: CommandContext, path: str, data: bytes | None, version: int | N
         return f"Wrote {path}: version {outcome.last_result.stat.version}, {format_size(len(data or b''))}"
 
     presentation = Presentation(summarize, json_fields=lambda _: {"path": path})
-    return run_edit(ctx, basic.build_set_edit(path, data, version=version), confirmation, presentation)
+    return run_edit(ctx, single_znode.build_set_edit(path, data, version=version), confirmation, presentation)
 
 
 def run_create(ctx: CommandContext, znode: CreateZnode, confirmation: Confirmation, *, parents: bool) -> int:
@@ -54,7 +54,7 @@ def run_create(ctx: CommandContext, znode: CreateZnode, confirmation: Confirmati
         json_fields=lambda _: {"path": znode.path},
     )
     hold = held.append if znode.mode.is_ephemeral else None
-    code = run_edit(ctx, basic.build_create_edit(znode, parents=parents), confirmation, presentation, hold=hold)
+    code = run_edit(ctx, single_znode.build_create_edit(znode, parents=parents), confirmation, presentation, hold=hold)
     if not held:
         return code
     ctx.out.flush()
@@ -88,7 +88,7 @@ def run_set_acl(
         answer=path,
         json_fields=lambda _: {"path": path},
     )
-    return run_edit(ctx, basic.build_acl_edit(path, acl, recursive=recursive), confirmation, presentation)
+    return run_edit(ctx, single_znode.build_acl_edit(path, acl, recursive=recursive), confirmation, presentation)
 
 
 def run_copy(

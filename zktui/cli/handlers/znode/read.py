@@ -11,7 +11,7 @@ from datetime import UTC, datetime
 from msgspec import Struct
 
 from zktui.cli.handlers.output import TextColumn, format_table, warn
-from zktui.cli.handlers.znode.common import CommandContext
+from zktui.cli.handlers.znode.context import CommandContext
 from zktui.cli.handlers.znode.output import build_stat_document, build_znode_document, format_millis
 from zktui.core.interfaces import Znode
 from zktui.core.interfaces.znode_browser import BrowserError

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from zktui.cli.handlers.output import warn
-from zktui.cli.handlers.znode.common import CommandContext
+from zktui.cli.handlers.znode.context import CommandContext
 from zktui.cli.handlers.znode.output import build_znode_document
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_OK
 from zktui.util.text import format_count, sanitize

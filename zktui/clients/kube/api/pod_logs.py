@@ -15,7 +15,7 @@ from itertools import chain
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.clients.kube.api.batcher import BatchQueue
+from zktui.clients.kube.api.batch_queue import BatchQueue
 from zktui.clients.kube.api.log_lines import LogLineDecoder, to_since_time
 from zktui.clients.kube.api.log_rotation import HEAD_BYTES, describe_rotation, find_lifetime
 from zktui.clients.kube.api.resources import PODS

@@ -14,7 +14,7 @@ from typing import Any
 
 from msgspec import Struct
 
-from zktui.clients.kube.api.batcher import BatchQueue
+from zktui.clients.kube.api.batch_queue import BatchQueue
 from zktui.clients.kube.api.heartbeat import Heartbeat, HeartbeatIntervals
 from zktui.clients.kube.api.resources import Resource
 from zktui.clients.kube.codec import structs

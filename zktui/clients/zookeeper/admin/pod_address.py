@@ -16,9 +16,9 @@ from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, is_connection_refused
-from zktui.clients.zookeeper.admin.member_poll import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
+from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
 from zktui.clients.zookeeper.admin.parsers import format_excerpt, is_zookeeper
-from zktui.clients.zookeeper.admin.via_exec import TlsExecClient
+from zktui.clients.zookeeper.admin.tls_exec import TlsExecClient
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache
 from zktui.core.interfaces import Clock, PodExecutor, Rejection, Success, failure_reason
 from zktui.core.kube.objects import Pod

@@ -9,7 +9,7 @@ import struct
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 
-from zktui.clients.zookeeper.protocol.pipeline import ErrorCode
+from zktui.clients.zookeeper.protocol.batching import ErrorCode
 from zktui.core.interfaces.znodes import (
     AclEntry,
     CheckOp,

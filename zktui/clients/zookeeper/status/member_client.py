@@ -15,7 +15,7 @@ from msgspec.structs import replace
 
 from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import RETRY_DELAY, NoReplyError, describe_error, send_word
-from zktui.clients.zookeeper.admin.member_poll import DEFAULT_TIMEOUT, MemberPoller, PollOutcome
+from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, MemberPoller, PollOutcome
 from zktui.clients.zookeeper.admin.parsers import (
     NOT_SERVING_MESSAGE,
     ConfigParseError,
@@ -26,7 +26,7 @@ from zktui.clients.zookeeper.admin.parsers import (
     parse_dump,
 )
 from zktui.clients.zookeeper.admin.pod_address import InconclusiveError, PodAddressFallback
-from zktui.clients.zookeeper.admin.via_exec import TlsExecClient
+from zktui.clients.zookeeper.admin.tls_exec import TlsExecClient
 from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache, SessionDialer
 from zktui.clients.zookeeper.connection.limiter import BackgroundDialer, ConnectionLimiter, CountedExecutor
@@ -38,7 +38,7 @@ from zktui.clients.zookeeper.membership.voters import MembershipReader
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionLostError
 from zktui.clients.zookeeper.status.leader_check import LeaderLivenessCheck
-from zktui.clients.zookeeper.status.role_poll import MIN_REPLY_TIMEOUT, STATS_MAX_AGE, RolePoller
+from zktui.clients.zookeeper.status.role_poller import MIN_REPLY_TIMEOUT, STATS_MAX_AGE, RolePoller
 from zktui.core.interfaces import Clock, Dialer, LogSource, NoResponse, PodExecutor, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.own_sessions import is_own_session

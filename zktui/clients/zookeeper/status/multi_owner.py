@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from zktui.core.discovery.membership import OwnerGroup, merge_configs
+from zktui.core.discovery.merge_groups import OwnerGroup, merge_configs
 from zktui.core.interfaces import FourLetterClient, MemberClient, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.leader_inference import infer_leader

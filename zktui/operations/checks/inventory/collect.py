@@ -32,7 +32,7 @@ from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, Server, ServerMode, parse_ordinal
 from zktui.core.zookeeper.write_check import WriteCheckResult
 from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE, to_zoo_cfg
-from zktui.operations.checks.inventory.log_files import (
+from zktui.operations.checks.inventory.log_discovery import (
     build_class_path_commands,
     build_log_config_commands,
     has_log_config,

@@ -10,7 +10,7 @@ from msgspec import Struct
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep, Run, RunStatus
-from zktui.tui.ensemble.bell import has_unplanned_loss
+from zktui.tui.ensemble.alarm import has_unplanned_loss
 from zktui.tui.support.format import format_duration
 from zktui.util.text import join_names
 

@@ -15,10 +15,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.znodes.memory_client import SESSION_ID, FakeZnodeClient
+from tests.unit.znodes.fake_client import SESSION_ID, FakeZnodeClient
 from zktui.cli.commands.znode import _build_connection_flags, build_handler
 from zktui.cli.handlers.znode.auth import build_credentials
-from zktui.cli.handlers.znode.common import CommandContext, ZnodeRequest, run_in_thread
+from zktui.cli.handlers.znode.context import CommandContext, ZnodeRequest, run_in_thread
 from zktui.cli.parser import build_parser
 from zktui.config.settings import Settings
 from zktui.core.interfaces.znodes import AclEntry, CreateMode
@@ -114,8 +114,8 @@ async def test_recursive_rm_requires_full_path_as_confirmation(
     async def read_line() -> str | None:
         return next(user_inputs)
 
-    monkeypatch.setattr("zktui.cli.handlers.znode.common.is_interactive", lambda: True)
-    monkeypatch.setattr("zktui.cli.handlers.znode.common.read_line", read_line)
+    monkeypatch.setattr("zktui.cli.handlers.znode.context.is_interactive", lambda: True)
+    monkeypatch.setattr("zktui.cli.handlers.znode.context.read_line", read_line)
     for _ in range(3):
         assert await run_znode("rm", "-r", "/app") == 0
         assert "/app" in tree.nodes

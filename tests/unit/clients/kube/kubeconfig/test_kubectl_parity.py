@@ -25,8 +25,8 @@ from aiohttp import web
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ANY_PATH, FakeApiServer, respond_with
-from tests.unit.clients.kube.kubeconfigs import FILE_CASES, SERVER_CASES, KubeconfigCase
-from tests.unit.clients.kube.logins import LOGIN_CASES, PLUGIN_CASES
+from tests.unit.clients.kube.kubeconfig_cases import FILE_CASES, SERVER_CASES, KubeconfigCase
+from tests.unit.clients.kube.login_cases import LOGIN_CASES, PLUGIN_CASES
 from zktui.cli.main import main
 from zktui.demo.certificates import CertificateAuthority, KeyPair
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_USAGE

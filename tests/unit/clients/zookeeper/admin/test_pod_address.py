@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Sequence
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.clients.zookeeper.adminservers import (
+from tests.unit.clients.zookeeper.fake_admin import (
     VOTERS,
     FakePortDialer,
     ServerFactory,

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.admin.test_zoo_cfg import FakeExecutor
-from tests.unit.clients.zookeeper.adminservers import (
+from tests.unit.clients.zookeeper.fake_admin import (
     NOT_SERVING,
     VOTERS,
     FakePortDialer,

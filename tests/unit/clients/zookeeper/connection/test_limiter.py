@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.admin.test_zoo_cfg import FakeExecutor
-from tests.unit.clients.zookeeper.adminservers import make_admin_handler
+from tests.unit.clients.zookeeper.fake_admin import make_admin_handler
 from tests.unit.clients.zookeeper.servers import (
     Address,
     LocalEnsemble,

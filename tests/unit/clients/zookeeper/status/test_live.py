@@ -35,7 +35,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, evaluate_quorum
 from zktui.core.zookeeper.types import EnsembleConfig, MemberReport, ServerMode
 from zktui.util.concurrency import run_in_daemon_thread
-from zktui.znodes.tree_client import AnonymousConnector
+from zktui.znodes.browser_session import AnonymousConnector
 
 pytestmark = pytest.mark.cluster
 
@@ -268,7 +268,7 @@ async def test_frozen_member_blocks_neither_browser_reads_nor_close(
     harness: Harness, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     close_in_thread = Mock(wraps=run_in_daemon_thread)
-    monkeypatch.setattr("zktui.znodes.tree_client.run_in_daemon_thread", close_in_thread)
+    monkeypatch.setattr("zktui.znodes.browser_session.run_in_daemon_thread", close_in_thread)
     leader = await harness.wait_for_all_serving()
     first, second = [name for name in harness.servers.hosts if name != leader][::-1]
     browser = harness.connector.open(ENSEMBLE, [harness.get_pod(first), harness.get_pod(second)])

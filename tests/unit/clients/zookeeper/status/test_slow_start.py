@@ -9,11 +9,11 @@ from collections.abc import Sequence
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.zookeeper.adminservers import FakePortDialer
 from tests.unit.clients.zookeeper.connection.test_endpoints import FakeTlsServer
+from tests.unit.clients.zookeeper.fake_admin import FakePortDialer
 from tests.unit.clients.zookeeper.servers import RealClock, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.status.test_member_client import load_reply
-from zktui.clients.zookeeper.admin.via_exec import TlsExecClient
+from zktui.clients.zookeeper.admin.tls_exec import TlsExecClient
 from zktui.clients.zookeeper.admin.zoo_cfg import ZooCfgReader
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.clients.zookeeper.membership.timing import TimingReader

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from tests.unit.core.builders import FakeClock
-from tests.unit.operations.checks.manifests import make_inventory
+from tests.unit.operations.checks.manifest_inventory import make_inventory
 from tests.unit.operations.checks.rules.test_fixes import (
     NAMESPACE,
     TOPOLOGIES,
@@ -18,7 +18,7 @@ from zktui.core.kube.objects import Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport
 from zktui.operations.checks.inventory.collect import InventoryClients, collect_inventory
 from zktui.operations.checks.inventory.model import Inventory
-from zktui.operations.checks.registry import run_checks
+from zktui.operations.checks.runner import run_checks
 
 
 class FakeInventoryClients:

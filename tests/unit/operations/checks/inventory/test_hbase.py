@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.operations.checks.inventories import make_ensemble
+from tests.unit.operations.checks.builders import make_ensemble
 from zktui.core.kube.objects import Container, PodSpec
 from zktui.operations.checks.inventory.hbase import to_zoo_cfg
 from zktui.operations.checks.inventory.log_config import is_log4j2, parse_log4j2

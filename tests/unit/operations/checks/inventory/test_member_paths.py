@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.unit.operations.checks.inventories import COMMAND, PS_OUTPUT, ZOO_CFG, make_ensemble
+from tests.unit.operations.checks.builders import COMMAND, PS_OUTPUT, ZOO_CFG, make_ensemble
 from zktui.core.kube.objects import Container, PodSpec
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.member_paths import MemberPaths, find_member_paths

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_report
-from tests.unit.operations.checks.inventories import (
+from tests.unit.operations.checks.builders import (
     EXEC_DENIED,
     POD_NAMES,
     SERVER_LINES,

@@ -9,12 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_config, make_report
-from tests.unit.operations.checks.inventories import (
-    get_member_results,
-    make_ensemble,
-    make_healthy_inventory,
-    run_check,
-)
+from tests.unit.operations.checks.builders import get_member_results, make_ensemble, make_healthy_inventory, run_check
 from zktui.core.zookeeper.types import EnsembleConfig, Member, Server, ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Check, CheckResult

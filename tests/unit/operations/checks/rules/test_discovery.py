@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.checks.inventories import (
+from tests.unit.operations.checks.builders import (
     DOMAIN,
     EXEC_DENIED,
     PS_OUTPUT,

@@ -11,10 +11,10 @@ import pytest
 
 from tests.scenarios import shapes
 from tests.scenarios.shapes import PEER_PORTS, KubeObject
-from tests.unit.operations.checks.manifests import make_inventory
+from tests.unit.operations.checks.manifest_inventory import make_inventory
 from zktui.operations.checks.model import Check, CheckReport, CheckResult, take_next_commands
-from zktui.operations.checks.registry import run_checks
-from zktui.tui.checks.text import build_skipped_details
+from zktui.operations.checks.runner import run_checks
+from zktui.tui.checks.rows import build_skipped_details
 
 NAMESPACE = "space"
 APP_LABELS = {"app": "zk"}

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_config
-from tests.unit.operations.checks.inventories import (
+from tests.unit.operations.checks.builders import (
     EXEC_DENIED,
     get_member_results,
     make_ensemble,

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.plans import (
+from tests.unit.maintenance.plan_helpers import (
     PLAN_OPTIONS,
     SnapshotEdit,
     edit_budgets,
@@ -19,7 +19,7 @@ from tests.unit.maintenance.plans import (
     no_edit,
 )
 from tests.unit.maintenance.sim.cluster import SimWorld
-from tests.unit.operations.checks.inventories import make_healthy_inventory
+from tests.unit.operations.checks.builders import make_healthy_inventory
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import Finding, FindingLevel, Gate, GateName, GateStatus, Options, Plan, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation

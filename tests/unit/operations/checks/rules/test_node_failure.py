@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_config, make_statefulset
-from tests.unit.operations.checks.inventories import (
+from tests.unit.operations.checks.builders import (
     get_member_results,
     make_ensemble,
     make_healthy_inventory,

@@ -12,7 +12,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.checks.inventories import (
+from tests.unit.operations.checks.builders import (
     EXEC_DENIED,
     POD_NAMES,
     PROBE_PATH,

@@ -5,13 +5,13 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.checks.inventories import POD_NAMES, get_member_results, make_healthy_inventory, run_check
+from tests.unit.operations.checks.builders import POD_NAMES, get_member_results, make_healthy_inventory, run_check
 from zktui.core.zookeeper.types import Zxid
 from zktui.core.zookeeper.write_check import ReadResult, StepFailure, WriteCheckResult, WriteResult
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Chapter, Check, CheckResult
-from zktui.operations.checks.registry import run_checks
 from zktui.operations.checks.rules.sanity import check_sanity
+from zktui.operations.checks.runner import run_checks
 
 ZXIDS = {name: Zxid(0x500000010 + n) for n, name in enumerate(POD_NAMES)}
 ONE_FAILS = {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.checks.inventories import (
+from tests.unit.operations.checks.builders import (
     DF_OUTPUT,
     EXEC_DENIED,
     POD_NAMES,

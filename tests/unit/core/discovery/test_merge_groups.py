@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_report, make_statefulset
-from zktui.core.discovery.membership import MergedEnsemble, OwnerGroup, merge_owner_groups
+from zktui.core.discovery.merge_groups import MergedEnsemble, OwnerGroup, merge_owner_groups
 from zktui.core.discovery.owner_groups import OwnerGroupRegistry, group_pods_by_owner
 from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.kube.labels import NO_LABELS, Labels

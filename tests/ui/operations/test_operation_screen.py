@@ -12,18 +12,18 @@ from msgspec.structs import replace
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
-from tests.ui.pilots import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
 from tests.unit.operations.rollout import simulator
 from zktui.core.interfaces import Rejection
 from zktui.operations.rollout.resources import ResourceRequirements
 from zktui.operations.rollout.service import RolloutService
-from zktui.operations.rollout.template_change import UpdateAction
+from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
+from zktui.tui.operations.operation import OperationPreview, OperationResult, ProgressCallback
+from zktui.tui.operations.operation_screen import OperationScreen
 from zktui.tui.operations.resources_form import ResourcesFormScreen
 from zktui.tui.operations.rollout import HistoryOperation, UpdateOperation
-from zktui.tui.operations.task import OperationPreview, OperationResult, ProgressCallback
-from zktui.tui.operations.task_screen import OperationScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.page import build_row

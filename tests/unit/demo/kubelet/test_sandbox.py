@@ -17,11 +17,12 @@ import pytest
 
 from tests.deadline import DEADLINE
 from zktui.demo.cluster import DemoCluster, IsolationError
-from zktui.demo.kubelet import namespaces, zk_distribution
+from zktui.demo.kubelet import sandbox as namespaces
+from zktui.demo.kubelet import zk_distribution
 from zktui.demo.kubelet.container import RunningContainer
-from zktui.demo.kubelet.namespaces import NamespaceSandbox
 from zktui.demo.kubelet.process import ChildProcess, ProcessSupervisor, list_child_pids
 from zktui.demo.kubelet.runtime import ExecStartError
+from zktui.demo.kubelet.sandbox import NamespaceSandbox
 from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
 
 SIGTERM_HANDLER_SCRIPT = """
@@ -225,7 +226,7 @@ async def test_ps_shows_server_command_line_of_image(
 PARENT_SCRIPT = """
 import asyncio, sys
 from pathlib import Path
-from zktui.demo.kubelet.namespaces import NamespaceSandbox
+from zktui.demo.kubelet.sandbox import NamespaceSandbox
 from zktui.demo.kubelet.process import ProcessSupervisor
 async def main():
     sandbox, supervisor = NamespaceSandbox(sys.argv[1], sys.argv[2], Path(sys.argv[3])), ProcessSupervisor()

@@ -25,10 +25,10 @@ from zktui.tui.znodes.search import (
 from zktui.tui.znodes.transfer import SubtreeEditor
 from zktui.tui.znodes.value import ValuePane
 from zktui.util.concurrency import run_in_daemon_thread
-from zktui.znodes.connection import SessionRoute, SessionRouter
 from zktui.znodes.edit.execute import WriteAccess
 from zktui.znodes.paths import get_basename, normalize_path
 from zktui.znodes.reader import rank_pods
+from zktui.znodes.routing import SessionRoute, SessionRouter
 
 WORKER_GROUP = "work on znodes"
 ToolResult = Awaitable[bool | str | None]

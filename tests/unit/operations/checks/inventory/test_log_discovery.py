@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import AsyncIterator
 
 from tests.unit.core.builders import make_pod
-from tests.unit.operations.checks.inventories import make_exec_result
+from tests.unit.operations.checks.builders import make_exec_result
 from zktui.core.interfaces import LogBatch
 from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogCursor, LogLine
-from zktui.operations.checks.inventory.log_files import (
+from zktui.operations.checks.inventory.log_discovery import (
     build_class_path_commands,
     build_log_config_commands,
     read_log_tails,

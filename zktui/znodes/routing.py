@@ -12,7 +12,7 @@ from zktui.core.interfaces import BrowserConnector, BrowserSession
 from zktui.core.interfaces.znodes import ClientCredentials, ConnectionLostError, ZnodeClient, ZnodeConnector
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
-from zktui.znodes.tree_client import FailoverSession, order_pods
+from zktui.znodes.browser_session import FailoverSession, order_pods
 
 
 class SessionRoute(NamedTuple):

@@ -29,7 +29,7 @@ from zktui.maintenance.model.run import (
     Run,
     RunStatus,
 )
-from zktui.maintenance.state.lease_payload import (
+from zktui.maintenance.state.lease_record import (
     MAX_RECORD_BYTES,
     LeaseRecordError,
     decode_record,

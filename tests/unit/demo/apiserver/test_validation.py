@@ -13,7 +13,7 @@ import pytest
 
 from tests.deadline import DEADLINE
 from zktui.demo.controllers.base import Controller
-from zktui.demo.controllers.nodes import NodeController, register_node
+from zktui.demo.controllers.node_heartbeat import NodeController, register_node
 from zktui.demo.controllers.pv_binder import PersistentVolumeController
 from zktui.demo.kubelet.network import ClusterNetwork
 from zktui.demo.storage.events import EventRecorder

@@ -16,13 +16,13 @@ from zktui.core.log_buffer import LogLine, LogRing
 from zktui.logs.backfill import merge_late_lines
 from zktui.logs.buffer import LogBuffer, RowChange
 from zktui.logs.filter import LogFilter
-from zktui.logs.merge import stamp_sort_key
-from zktui.logs.pattern import SearchQuery
+from zktui.logs.query import SearchQuery
+from zktui.logs.sort_keys import stamp_sort_key
 from zktui.tui.logs.line_renderer import LineRenderer, TimestampFormat
 from zktui.tui.support.text import measure_width, sanitize
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.line_view import VirtualLineView
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.concurrency import spawn_task
 
 MAX_LINES = 200_000

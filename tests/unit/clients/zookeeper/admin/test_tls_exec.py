@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.clients.zookeeper.adminservers import FakePortDialer
 from tests.unit.clients.zookeeper.connection.test_endpoints import FakeTlsServer
+from tests.unit.clients.zookeeper.fake_admin import FakePortDialer
 from tests.unit.clients.zookeeper.servers import RealClock, make_ensemble, make_pod
 from tests.unit.clients.zookeeper.status.test_member_client import load_reply
 from zktui.clients.zookeeper.status.member_client import PodMemberClient

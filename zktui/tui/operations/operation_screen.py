@@ -15,7 +15,7 @@ from zktui.maintenance.model.run import Finding
 from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.session import Session
 from zktui.tui.ensemble.banner import Banner
-from zktui.tui.operations.task import (
+from zktui.tui.operations.operation import (
     Operation,
     OperationPreview,
     OperationResult,
@@ -28,11 +28,11 @@ from zktui.tui.support.member_problems import OnsetTracker
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
+from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import Pane
-from zktui.tui.widgets.subscriptions import CancelOnRemoveMixin
 from zktui.util.text import format_time
 
 REFRESH_INTERVAL = 0.2

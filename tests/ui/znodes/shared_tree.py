@@ -7,7 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 from tests.ui.fakes import FakeWorld, FakeZnodes
-from tests.unit.znodes.memory_client import FakeZnodeClient
+from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.core.interfaces import BrowserError
 from zktui.core.interfaces.znodes import ClientCredentials, WatchEventType, WatchListener, ZnodeClient, ZnodeOp
 from zktui.core.kube.objects import Pod

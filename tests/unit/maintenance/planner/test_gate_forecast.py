@@ -6,7 +6,7 @@ import random
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.plans import ALL_NODES, PLAN_OPTIONS, make_drain_plan, make_world
+from tests.unit.maintenance.plan_helpers import ALL_NODES, PLAN_OPTIONS, make_drain_plan, make_world
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from tests.unit.maintenance.sim.fakes import Harness
 from zktui.cli.handlers.maintain import get_plan_exit_code

@@ -1,11 +1,11 @@
-"""Authentication cases with kubectl's behavior for each, in the format of `kubeconfigs.py`."""
+"""Authentication cases with kubectl's behavior for each, in the format of `kubeconfig_cases.py`."""
 
 from __future__ import annotations
 
 import json
 from typing import Any
 
-from tests.unit.clients.kube.kubeconfigs import (
+from tests.unit.clients.kube.kubeconfig_cases import (
     CA_FIELD,
     NUMBER_TYPE_ERROR,
     TOKEN,

@@ -9,7 +9,7 @@ from tests.ui.maintenance import run_states
 from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.run import PodStep, Run, RunStatus
-from zktui.tui.ensemble.bell import ALARM_DELAY, ELECTION_GRACE_PERIOD, QuorumAlarm, has_unplanned_loss
+from zktui.tui.ensemble.alarm import ALARM_DELAY, ELECTION_GRACE_PERIOD, QuorumAlarm, has_unplanned_loss
 
 
 class AlarmDriver:

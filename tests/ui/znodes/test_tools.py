@@ -10,10 +10,10 @@ import pytest
 
 from tests.ui.pane_app import wait_until
 from tests.ui.znodes.driver import open_znode_pane, send_burst
-from tests.ui.znodes.memory_tree import FakeSharedClient, make_shared_session
+from tests.ui.znodes.shared_tree import FakeSharedClient, make_shared_session
 from tests.ui.znodes.test_search_and_edit import stub_editor, wait_for_texts
 from tests.unit.znodes.editing import apply_edit
-from tests.unit.znodes.memory_client import FakeZnodeClient
+from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.core.interfaces.znodes import AclEntry, ConnectionLostError, CreateMode, CreateOp, DeleteOp, Login, SetDataOp
 from zktui.tui.znodes import pipe
 from zktui.znodes.acl import OPEN_ACL, parse_acl

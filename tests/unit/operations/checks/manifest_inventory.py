@@ -13,10 +13,10 @@ import msgspec
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_report
-from tests.unit.operations.checks.inventories import DF_OUTPUT, make_exec_result, make_node_document
+from tests.unit.operations.checks.builders import DF_OUTPUT, make_exec_result, make_node_document
 from zktui.clients.kube.codec import decode, structs
 from zktui.clients.zookeeper.admin.parsers import parse_config, with_own_host
-from zktui.core.discovery.membership import OwnerGroup, merge_owner_groups
+from zktui.core.discovery.merge_groups import OwnerGroup, merge_owner_groups
 from zktui.core.discovery.owner_groups import group_pods_by_owner
 from zktui.core.discovery.workloads import detect_ensemble
 from zktui.core.kube.objects import Pod

@@ -1,6 +1,6 @@
 """Stores the measured runs and generates docs/measured.md from them.
 
-``python -m tests.e2e.measured`` regenerates the page from the data file.
+``python -m tests.e2e.measurement_report`` regenerates the page from the data file.
 """
 
 from __future__ import annotations

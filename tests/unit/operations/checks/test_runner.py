@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from tests.unit.operations.checks.inventories import make_healthy_inventory
+from tests.unit.operations.checks.builders import make_healthy_inventory
 from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import CheckResult
-from zktui.operations.checks.registry import run_checks
+from zktui.operations.checks.runner import run_checks
 
 
 def test_denied_pod_list_makes_every_check_unknown() -> None:

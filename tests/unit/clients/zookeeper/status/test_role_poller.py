@@ -23,7 +23,7 @@ from tests.unit.clients.zookeeper.servers import (
     make_pod,
 )
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
-from zktui.clients.zookeeper.status.role_poll import STATS_MAX_AGE, AdminConnection, LeaderReply, parse_leader_reply
+from zktui.clients.zookeeper.status.role_poller import STATS_MAX_AGE, AdminConnection, LeaderReply, parse_leader_reply
 from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, ServerMode
 from zktui.demo.kubelet import zk_distribution

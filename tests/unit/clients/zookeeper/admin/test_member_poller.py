@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ScriptedServer, make_pod
-from zktui.clients.zookeeper.admin import member_poll
-from zktui.clients.zookeeper.admin.member_poll import MemberPoller
+from zktui.clients.zookeeper.admin import member_poller
+from zktui.clients.zookeeper.admin.member_poller import MemberPoller
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces.zookeeper import TunnelLostError
@@ -156,7 +156,7 @@ def test_only_slow_tunnel_extends_max_wait(
         max_waits.append(max_wait)
         return SRVR.decode()
 
-    monkeypatch.setattr(member_poll, "exchange", exchange)
+    monkeypatch.setattr(member_poller, "exchange", exchange)
     poller.poll(Endpoint(2181), POD_KEY, 0.7, detail=False)
     assert max_waits == [expected_max_wait]
 

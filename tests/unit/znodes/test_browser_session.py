@@ -4,9 +4,9 @@ from unittest.mock import Mock
 
 import pytest
 
-from tests.unit.znodes.memory_client import FakeZnodeClient
+from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.core.interfaces.znodes import ConnectionLostError
-from zktui.znodes.tree_client import READ_TIMEOUT, FailoverSession
+from zktui.znodes.browser_session import READ_TIMEOUT, FailoverSession
 
 
 async def test_timeouts_grow_with_reply_size():

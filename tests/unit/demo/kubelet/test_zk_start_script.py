@@ -11,7 +11,8 @@ import pytest
 from tests.deadline import DEADLINE
 from zktui.demo.cluster import load_manifest, with_members
 from zktui.demo.kubelet.volumes import PodFileSystem
-from zktui.demo.kubelet.zk_config import (
+from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.kubelet.zk_start_script import (
     InvalidCommandError,
     StartScriptLauncher,
     get_container_argv,
@@ -20,7 +21,6 @@ from zktui.demo.kubelet.zk_config import (
     parse_start_command,
     unwrap_shell,
 )
-from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
 from zktui.demo.storage.store import ObjectStore
 
 TUTORIAL_ZOO_CFG = """clientPort=2181

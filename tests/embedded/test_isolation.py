@@ -11,7 +11,7 @@ import pytest
 import pytest_asyncio
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.embedded.test_break import SLEEPER_SOURCE
+from tests.embedded.test_demo_break import SLEEPER_SOURCE
 from zktui.demo.cluster import DemoCluster, IsolationError
 from zktui.demo.kubelet.runtime import ExecProcess
 from zktui.demo.kubelet.zk_distribution import find_java

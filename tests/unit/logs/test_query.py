@@ -6,7 +6,7 @@ import time
 
 import pytest
 
-from zktui.logs.pattern import MAX_PATTERN_CHARS, RegexMatcher, SearchQuery
+from zktui.logs.query import MAX_PATTERN_CHARS, RegexMatcher, SearchQuery
 from zktui.util.errors import UsageError
 
 

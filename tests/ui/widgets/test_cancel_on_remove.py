@@ -15,8 +15,8 @@ from textual.screen import Screen
 
 from tests.deadline import DEADLINE
 from tests.ui.fakes import FakeWorld, make_node
+from tests.ui.helpers import get_app, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
-from tests.ui.pilots import get_app, wait_for_paint, wait_until
 from zktui.core.deltas import SourceKind
 from zktui.logs import stream
 from zktui.maintenance.engine.runner import Engine

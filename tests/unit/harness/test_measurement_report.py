@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e import measured, shapes
-from tests.e2e.measured import MeasuredRun
+from tests.e2e import measurement_report, shapes
+from tests.e2e.measurement_report import MeasuredRun
 
 RUN = MeasuredRun(
     shape="ours",
@@ -41,7 +41,7 @@ def find_row(text: str, method: str) -> list[str]:
 
 
 def test_table_shows_median_and_worst_value() -> None:
-    text = measured.render_tables(
+    text = measurement_report.render_tables(
         make_runs(seconds=[60.0, 58.0, 71.0], longest_gap=[1.5, 1.5, 4.1], elections=[1, 1, 2])
     )
     assert find_row(text, "`zktui maintain --ensemble-nodes --yes`") == [
@@ -51,25 +51,28 @@ def test_table_shows_median_and_worst_value() -> None:
 
 def test_unchecked_member_counts_as_loss() -> None:
     assert (
-        find_row(measured.render_tables(make_runs(unchecked=[1])), "`zktui maintain --ensemble-nodes --yes`")[6] == "1"
+        find_row(measurement_report.render_tables(make_runs(unchecked=[1])), "`zktui maintain --ensemble-nodes --yes`")[
+            6
+        ]
+        == "1"
     )
 
 
 def test_failed_run_is_counted_without_figures() -> None:
-    failed = measured.make_failed_run("ours", "headless", "the budget never opened")
-    cells = find_row(measured.render_tables([RUN, failed]), "`zktui maintain --ensemble-nodes --yes`")
+    failed = measurement_report.make_failed_run("ours", "headless", "the budget never opened")
+    cells = find_row(measurement_report.render_tables([RUN, failed]), "`zktui maintain --ensemble-nodes --yes`")
     assert cells[:2] == ["2, of which 1 failed", "3"]
-    assert find_row(measured.render_tables([failed]), "`zktui maintain --ensemble-nodes --yes`")[1] == "–"
+    assert find_row(measurement_report.render_tables([failed]), "`zktui maintain --ensemble-nodes --yes`")[1] == "–"
 
 
 def test_duration_is_compared_with_manual_procedure() -> None:
     manual = dataclasses.replace(RUN, way="by-hand", seconds=25.0, dwell=0.0)
-    assert "`zktui maintain --ensemble-nodes --yes` 1.20 times" in measured.render_tables([RUN, manual])
-    assert "times" not in measured.render_tables([RUN])
+    assert "`zktui maintain --ensemble-nodes --yes` 1.20 times" in measurement_report.render_tables([RUN, manual])
+    assert "times" not in measurement_report.render_tables([RUN])
 
 
 def test_page_reports_machine_load() -> None:
-    text = measured.render_page(make_runs(busy=[0.1, 0.62], blind=[0.11, 0.4]))
+    text = measurement_report.render_page(make_runs(busy=[0.1, 0.62], blind=[0.11, 0.4]))
     assert "36% of the processors were in use, the idle cluster included, and 62% at most" in text
     assert "longer than 0.40 s" in text
 
@@ -77,25 +80,25 @@ def test_page_reports_machine_load() -> None:
 def test_new_measurement_replaces_runs_of_same_shape_and_method(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(measured, "DATA_PATH", tmp_path / "measured.jsonl")
-    monkeypatch.setattr(measured, "PAGE_PATH", tmp_path / "measured.md")
+    monkeypatch.setattr(measurement_report, "DATA_PATH", tmp_path / "measured.jsonl")
+    monkeypatch.setattr(measurement_report, "PAGE_PATH", tmp_path / "measured.md")
     other = dataclasses.replace(RUN, way="kubectl")
-    measured.save_runs([*make_runs(seconds=[90.0, 91.0]), other])
-    measured.save_runs([RUN])
-    assert measured.load_runs() == [other, RUN]
-    assert measured.PAGE_PATH.read_text() == measured.render_page([other, RUN])
+    measurement_report.save_runs([*make_runs(seconds=[90.0, 91.0]), other])
+    measurement_report.save_runs([RUN])
+    assert measurement_report.load_runs() == [other, RUN]
+    assert measurement_report.PAGE_PATH.read_text() == measurement_report.render_page([other, RUN])
 
 
 def test_committed_page_matches_recorded_runs() -> None:
-    runs = measured.load_runs()
-    assert measured.PAGE_PATH.read_text() == measured.render_page(runs)
+    runs = measurement_report.load_runs()
+    assert measurement_report.PAGE_PATH.read_text() == measurement_report.render_page(runs)
 
 
 def test_every_zktui_run_has_one_election_and_no_lost_write() -> None:
     """docs/measured.md exists to show this. If it stops being true, that page's opening and the README must say so."""
-    zktui_runs = [run for run in measured.load_runs() if run.way in measured.ZKTUI_METHODS]
+    zktui_runs = [run for run in measurement_report.load_runs() if run.way in measurement_report.ZKTUI_METHODS]
     assert {(run.shape, run.way) for run in zktui_runs} == {
-        (s, w) for s in shapes.SHAPES for w in measured.ZKTUI_METHODS
+        (s, w) for s in shapes.SHAPES for w in measurement_report.ZKTUI_METHODS
     }
     assert {(run.evictions, run.elections, run.lost, run.unchecked, run.failed) for run in zktui_runs} == {
         (3, 1, 0, 0, "")
