@@ -104,16 +104,18 @@ class MaintenanceService:
         self.engine: Engine | None = None
         """The engine of the current or most recent run."""
         self.task: asyncio.Task[Run] | None = None
-        """The task that drives `engine` and returns the ended run. Never cancel it: that could cut off a change."""
+        """The task that drives `engine` and returns the ended run.
+
+        Never cancel it directly, because that could cut off a change. Use `detach`.
+        """
 
     async def review(self, nodes: Sequence[str], options: Options) -> Plan:
         """Read a fresh snapshot and build a plan. Changes nothing and never raises: problems are STOP findings."""
         names = tuple(dict.fromkeys(nodes))
         view = self._view()
         leaders = frozenset(m.pod.uid for e in view.ensembles for m in e.members if m.role is ServerMode.LEADER)
-        initial = await read_snapshot(
-            self._cluster, self._members, self._clock, SnapshotScope((), names, for_drain_filters=True)
-        )
+        initial_scope = SnapshotScope((), names, for_drain_filters=True)
+        initial = await read_snapshot(self._cluster, self._members, self._clock, initial_scope)
         # Every ensemble with a member on one of these nodes is part of the plan, even if the view is narrower.
         shown = (e.ensemble for e in view.ensembles)
         discovered = await find_ensembles(self._cluster, self._members, shown, initial)
@@ -143,16 +145,17 @@ class MaintenanceService:
     async def _check_certificates(
         self, snapshot: ClusterSnapshot, plan: Plan, ensembles: Sequence[Ensemble]
     ) -> list[Finding]:
-        """Check each ensemble that has a member to evict. This runs after the snapshot, so that it cannot slow that
-        down.
+        """Check the certificates of each ensemble that has a member to evict.
+
+        This runs after the snapshot has been read, so that it cannot delay the snapshot.
         """
         if self._executor is None:
             return []
         keys = {member.ensemble for node in plan.nodes for member in node.members}
-        accepted = plan.options.acknowledged
+        acknowledged = plan.options.acknowledged
         checks = [
             check_certificates(
-                self._executor, self._logs, e, snapshot.get_member_pods(e), self._clock.timestamp(), accepted
+                self._executor, self._logs, e, snapshot.get_member_pods(e), self._clock.timestamp(), acknowledged
             )
             for e in ensembles
             if e.key in keys

@@ -30,9 +30,8 @@ def cordon_ahead(ctx: StepContext) -> bool:
         if later_node is None or later_node.step is not NodeStep.PENDING or name in ctx.state.cordon_ahead_done:
             continue
         if not ctx.snapshot.nodes.is_fresh(ctx.now):
-            ctx.set_message(
-                f"{name} is to be cordoned ahead: {ctx.snapshot.nodes.reason or 'the nodes were read too long ago'}"
-            )
+            reason = ctx.snapshot.nodes.reason or "the nodes were read too long ago"
+            ctx.set_message(f"{name} is to be cordoned ahead: {reason}")
             return True
         observed = next((n for n in ctx.snapshot.nodes.value or () if n.name == name and n.uid == later_node.uid), None)
         if observed is None:
@@ -62,9 +61,8 @@ def _send_cordon(ctx: StepContext, observed: Node) -> None:
     if ctx.now < ctx.state.cordon_retry_at or not lease_renewal.announce_intent(ctx, "cordon", observed.name):
         return
     ctx.set_message(f"cordoning {observed.name} ahead")
-    change = CordonNode(
-        observed, True, build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.keep_node)
-    )
+    patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.keep_node)
+    change = CordonNode(observed, True, patch)
     ctx.send(change, "cordon", f"cordon ahead {observed.name}, so that no member lands there to be moved again")
 
 
@@ -84,6 +82,5 @@ def _check_early_cordon(ctx: StepContext, later_node: NodeRun, observed: Node | 
         ctx.record("note", f"{later_node.name}, cordoned ahead, is gone: nothing to uncordon")
     elif not observed.unschedulable:
         ctx.update_named_node(later_node.name, cordoned_by_us=False)
-        ctx.record(
-            "note", f"{later_node.name}, cordoned ahead, was uncordoned by someone else: it stays so until its turn"
-        )
+        text = f"{later_node.name}, cordoned ahead, was uncordoned by someone else: it stays so until its turn"
+        ctx.record("note", text)

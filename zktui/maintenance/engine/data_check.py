@@ -13,7 +13,7 @@ from zktui.maintenance.state.run_state import StepContext
 
 
 def check_data(ctx: StepContext) -> None:
-    """Record each such member's watermark while it runs, and compare it with its replacement's first reply."""
+    """Record the watermark of each member with the only copy, and compare it with its replacement's first reply."""
     node = ctx.run.node
     for pod in node.pods if node is not None else ():
         ensemble = ctx.state.get_ensemble(pod.ensemble)

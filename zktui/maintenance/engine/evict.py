@@ -319,9 +319,8 @@ def _resolve_unknown_eviction(ctx: StepContext, pod: PodRun) -> None:
         return
     granting = [b for b in find_pod_budgets(observed, budgets.value or ()) if observed.name in b.disrupted_pods]
     if granting:
-        ctx.update_pod(
-            pod.pod.uid, note=f"{granting[0].name} counts it as being disrupted: the deletion may still come"
-        )
+        note = f"{granting[0].name} counts it as being disrupted: the deletion may still come"
+        ctx.update_pod(pod.pod.uid, note=note)
         return
     # The UID stays in `evicted`, because a server that crashed midway may have marked the pod for this eviction.
     ctx.record("note", f"{pod.pod.name} was not evicted; checking its gates again", pod.pod)
@@ -331,9 +330,9 @@ def _resolve_unknown_eviction(ctx: StepContext, pod: PodRun) -> None:
 def _track_termination(ctx: StepContext, pod: PodRun) -> None:
     observed = find_pod(ctx.snapshot, pod.pod.uid, ctx.node.name)
     grace = _get_grace_period(ctx, pod)
-    time_limit = (
-        grace if grace is not None else (observed.spec.grace_period if observed is not None else 30)
-    ) + GRACE_MARGIN
+    if grace is None:
+        grace = observed.spec.grace_period if observed is not None else 30
+    time_limit = grace + GRACE_MARGIN
     waited = ctx.get_wait_time(pod.pod.uid)
     ctx.set_message(f"{pod.pod.name} terminates")
     overdue_finding = (

@@ -93,11 +93,8 @@ def release_leases(ctx: StepContext) -> None:
     for namespace, lease in ctx.state.leases.items():
         lease_annotations = build_lease_annotations(ctx.state, lease)
         released = replace(lease, holder="", renewed_at=ctx.timestamp, annotations=lease_annotations)
-        data = (
-            {"state": json.loads(lease_annotations[STATE_ANNOTATION])}
-            if STATE_ANNOTATION in lease_annotations
-            else None
-        )
+        payload = lease_annotations.get(STATE_ANNOTATION)
+        data = {"state": json.loads(payload)} if payload is not None else None
         ctx.send(UpdateLease(released), "release", f"release the lease in {namespace}", data=data)
         return
     if ctx.state.unconfirmed_leases and ctx.state.release_checks < MAX_RELEASE_CHECKS:

@@ -15,7 +15,7 @@ REASON_VERIFIED = "ZktuiVerified"
 REASON_STOPPED = "ZktuiStopped"
 """A warning that the run has ended and left the node cordoned."""
 DRAINED_STEPS = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.LEFT_CORDONED)
-"""The steps of a drained node. One step of the state machine may pass straight through DRAINED."""
+"""The steps of a drained node. A single input to the state machine may pass straight through DRAINED."""
 
 
 def build_events(before: MachineState, after: MachineState) -> tuple[EventSpec, ...]:
@@ -44,9 +44,8 @@ class _EventBuilder:
         if _has_confirmed_cordon(self._after, new) and not _has_confirmed_cordon(self._before, old):
             yield _build_node_event(new, REASON_CORDONED, f"cordoned for maintenance by {self._after.holder}")
         if new.step in DRAINED_STEPS and old.step not in DRAINED_STEPS:
-            yield _build_node_event(
-                new, REASON_DRAINED, f"drained by {self._run_label}" + (f"; {names} had to leave" if names else "")
-            )
+            suffix = f"; {names} had to leave" if names else ""
+            yield _build_node_event(new, REASON_DRAINED, f"drained by {self._run_label}{suffix}")
             yield from _build_statefulset_events(
                 self._after, new, REASON_DRAINED, f"{names} had to leave node {new.name}, by {self._run_label}"
             )

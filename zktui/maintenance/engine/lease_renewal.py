@@ -56,10 +56,9 @@ def ensure_leases(ctx: StepContext) -> bool:
 
 
 def _on_lease_lost(ctx: StepContext, lease: Lease) -> None:
-    """Fail the run. If another process took over this same run, the cordons are its own, so suggest no undo."""
-    reason = (
-        f"the lease {lease.namespace}/{lease.name} was lost to {lease.holder or 'someone who has released it since'}"
-    )
+    """Fail the run. If another process took over this same run, it owns the cordons, so suggest no undo."""
+    holder = lease.holder or "someone who has released it since"
+    reason = f"the lease {lease.namespace}/{lease.name} was lost to {holder}"
     if lease.annotations.get(RUN_ANNOTATION) != ctx.run.id:
         fail_run(ctx, reason)
         return

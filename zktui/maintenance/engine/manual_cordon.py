@@ -34,9 +34,8 @@ async def set_cordon(
         return f"{node.name} is {'cordoned' if unschedulable else 'open'} already."
     description = f"{'cordon' if unschedulable else 'uncordon'} {node.name}"
     data = {"node": current.name, "uid": current.uid, "unschedulable": unschedulable}
-    journal.append(
-        JournalEvent(0, clock.timestamp(), description.partition(" ")[0], description, current.name, data=data)
-    )
+    kind = description.partition(" ")[0]
+    journal.append(JournalEvent(0, clock.timestamp(), kind, description, current.name, data=data))
     reply = await cluster.cordon(current, unschedulable, None if unschedulable else build_uncordon_annotations(current))
     result = "done" if isinstance(reply, Success) else reply.message if isinstance(reply, Rejection) else reply.error
     journal.append(JournalEvent(0, clock.timestamp(), "reply", f"{description}: {result}", current.name))

@@ -68,9 +68,9 @@ class MemberMonitor:
             sync_uids=self._unproven,
         )
         snapshot = await read_snapshot(self._cluster, self._members, self._clock, scope, self.snapshot)
-        self.snapshot = snapshot = (
-            snapshot if for_gates else replace(snapshot, configs={**self.snapshot.configs, **snapshot.configs})
-        )
+        if not for_gates:
+            snapshot = replace(snapshot, configs={**self.snapshot.configs, **snapshot.configs})
+        self.snapshot = snapshot
         statefulset = snapshot.get_statefulset(self.ensemble).value if self.ensemble.is_statefulset else None
         ensemble = replace(self.ensemble, statefulset=statefulset or self.ensemble.statefulset)
         self.ensemble = ensemble = ensemble.with_timing(snapshot.get_config(ensemble))
@@ -103,9 +103,8 @@ class MemberMonitor:
         snapshot, ensemble = self.snapshot, self.ensemble
         if self._cause_monitor is None or snapshot.pods[ensemble.key].value is None:
             return
-        diagnoses = self._cause_monitor.update(
-            find_absences(ensemble, snapshot.list_members(ensemble), snapshot.get_config(ensemble))
-        )
+        absences = find_absences(ensemble, snapshot.list_members(ensemble), snapshot.get_config(ensemble))
+        diagnoses = self._cause_monitor.update(absences)
         causes = tuple(f"{entry.absence.name} is down: {entry.cause}" for entry in diagnoses)
         for cause in causes:
             if cause not in self._causes:

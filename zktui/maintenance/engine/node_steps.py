@@ -176,17 +176,12 @@ def _reorder_nodes(ctx: StepContext) -> bool:
     leader_nodes = {p.node for p in member_pods if _is_leader(ctx, p.uid)} - blocking_nodes
     member_nodes = {p.node for p in member_pods} - blocking_nodes if blocking_nodes else set[str]()
     # The sort is stable, so nodes that were planned first because they have no members stay first.
-    remaining = sorted(
-        run.nodes[run.current :], key=lambda candidate: (candidate.name in leader_nodes, candidate.name in member_nodes)
-    )
+    remaining = sorted(run.nodes[run.current :], key=lambda n: (n.name in leader_nodes, n.name in member_nodes))
     if remaining == list(run.nodes[run.current :]):
         return False
     changed = remaining[0].name != node.name
     if changed:
-        remaining = [
-            replace(candidate, step=NodeStep.PENDING, pods=()) if candidate.name == node.name else candidate
-            for candidate in remaining
-        ]
+        remaining = [replace(n, step=NodeStep.PENDING, pods=()) if n.name == node.name else n for n in remaining]
     ctx.update_run(nodes=(*run.nodes[: run.current], *remaining))
     if not changed:
         return False
@@ -397,9 +392,8 @@ def _step_uncordon(ctx: StepContext) -> None:
         ctx.record("uncordon", f"{describe_gone_node(ctx)}: nothing to uncordon")
         _enter_rejoin(ctx)
     elif observation is None or observation.value is None:
-        ctx.set_message(
-            f"{node.name} is to be uncordoned: {observation.reason if observation is not None else 'it was not read yet'}"
-        )
+        reason = observation.reason if observation is not None else "it was not read yet"
+        ctx.set_message(f"{node.name} is to be uncordoned: {reason}")
     elif not _has_foreign_cordon(ctx, observation.value) and node_heartbeat.wait_for_node(ctx, observation.value):
         return
     elif not observation.value.unschedulable or _has_foreign_cordon(ctx, observation.value):
@@ -482,17 +476,10 @@ def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
         since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
         reason = f"{pod.pod.name} waits for a volume that is tied to a node that does not exist any more"
         at = ctx.snapshot.volumes.at
-        gates = (
-            Gate(
-                GateName.PLACEMENT,
-                GateStatus.BLOCKED,
-                reason,
-                at,
-                remedy=action.text,
-                action=action,
-                closed_since=since,
-            ),
+        gate = Gate(
+            GateName.PLACEMENT, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action, closed_since=since
         )
+        gates = (gate,)
     if gates != pod.gates:
         ctx.update_pod(pod.pod.uid, gates=gates)
 

@@ -66,9 +66,8 @@ def _record_leaders(ctx: StepContext) -> None:
         leaders[ensemble.key] = leader.pod
         if old is not None:
             epoch = f" in epoch {leader.zxid.epoch}" if leader.zxid is not None else ""
-            ctx.record(
-                "note", f"{leader.pod.name} leads {ensemble.name} now{epoch}; before, {old.name} did", leader.pod
-            )
+            text = f"{leader.pod.name} leads {ensemble.name} now{epoch}; before, {old.name} did"
+            ctx.record("note", text, leader.pod)
     ctx.update(leaders=leaders)
 
 
@@ -82,9 +81,12 @@ def _record_budgets(ctx: StepContext) -> None:
             counts = (budget.disruptions_allowed, budget.current_healthy, budget.desired_healthy, budget.expected_pods)
             if budget_counts.get(uid) != counts:
                 budget_counts[uid] = counts
-                text = f"{budget.name} allows {budget.disruptions_allowed}: {budget.current_healthy} healthy, {budget.desired_healthy} needed"
+                text = (
+                    f"{budget.name} allows {budget.disruptions_allowed}: {budget.current_healthy} healthy, "
+                    f"{budget.desired_healthy} needed, {budget.expected_pods} expected"
+                )
                 data = dict(zip(("allowed", "current", "desired", "expected"), counts, strict=True))
-                ctx.record("budget", f"{text}, {budget.expected_pods} expected", data={**data, "budget": budget.name})
+                ctx.record("budget", text, data={**data, "budget": budget.name})
     ctx.update(budget_counts=budget_counts)
 
 
@@ -164,9 +166,8 @@ def _track_successor(ctx: StepContext, pod: PodRun) -> None:
     if not successor.node:
         _track_unscheduled(ctx, pod, successor)
     elif successor.node == ctx.node.name and ctx.node.step in _EMPTYING_STEPS and not is_node_gone(ctx):
-        ctx.record(
-            "note", f"{successor.name} was recreated on {successor.node}: it will be evicted again", successor.key
-        )
+        text = f"{successor.name} was recreated on {successor.node}: it will be evicted again"
+        ctx.record("note", text, successor.key)
         requeued = PodRun(
             successor.key, True, PodStep.PENDING, pod.ensemble, attempts=pod.attempts, note="recreated here"
         )

@@ -28,9 +28,11 @@ class PodListing(Struct, frozen=True):
     """The pods in eviction order, with members last."""
     new_pod_messages: tuple[str, ...] = ()
     error: str = ""
-    """The reason why there is no list. `needs_user` means that the user must act, and `final` needs a new review."""
+    """The reason why there is no list."""
     needs_user: bool = False
+    """Whether the user must act to resolve `error`."""
     final: bool = False
+    """Whether only a new review can resolve `error`."""
 
 
 def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> PodListing:
@@ -38,32 +40,30 @@ def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> 
     node_pods = snapshot.pods_by_node.get(node.name)
     if node_pods is None or node_pods.value is None:
         return PodListing(error=f"pods on {node.name} are not known: {node_pods.reason if node_pods else 'not read'}")
-    selected = classify_pods(
-        snapshot, node.name, state.ensembles, without_zero_grace(_acknowledge_successors(state, node_pods.value))
-    )
+    options = without_zero_grace(_acknowledge_successors(state, node_pods.value))
+    selected = classify_pods(snapshot, node.name, state.ensembles, options)
     known_keys = {group.key for ensemble in state.ensembles for group in ensemble.parts}
     unreviewed = {e.key for e in discover_ensembles(snapshot)} - known_keys
     for pod, verdict in selected.others:
         if pod.owner is not None and any(key.uid == pod.owner.uid for key in unreviewed):
-            cause = f"{pod.name} on {node.name} is a member of an ensemble that the review did not know: review again"
-            return PodListing(error=cause, final=True)
+            text = f"{pod.name} on {node.name} is a member of an ensemble that the review did not know: review again"
+            return PodListing(error=text, final=True)
         maybe_member = (
             pod.owner is not None and pod.owner.kind == "StatefulSet" and verdict.action is not DrainAction.SKIP
         )
         statefulsets = snapshot.statefulsets.get(pod.namespace)
         if maybe_member and (statefulsets is None or statefulsets.value is None):
-            cause = statefulsets.reason if statefulsets is not None else "not read"
-            return PodListing(error=f"whether {pod.name} belongs to an ensemble is not known: {cause}")
+            reason = statefulsets.reason if statefulsets is not None else "not read"
+            return PodListing(error=f"whether {pod.name} belongs to an ensemble is not known: {reason}")
     refused = [v for _, v in selected.others if v.action is DrainAction.REFUSE]
     refused += [v for _, _, v in selected.members if v.action is DrainAction.REFUSE]
     if refused:
-        cause = refused[0].findings[0] if refused[0].findings else None
-        text = f"{refused[0].pod.name} on {node.name} can't be evicted: {cause.text if cause else 'refused'}"
+        finding = refused[0].findings[0] if refused[0].findings else None
+        text = f"{refused[0].pod.name} on {node.name} can't be evicted: {finding.text if finding else 'refused'}"
         # A failed read may succeed next time, so involve the user only if they can change something.
-        read_failed = cause is not None and cause.code == "daemonset-unknown"
-        return PodListing(
-            error=text, needs_user=not read_failed or any(owner.denied for owner in snapshot.owners.values())
-        )
+        read_failed = finding is not None and finding.code == "daemonset-unknown"
+        needs_user = not read_failed or any(owner.denied for owner in snapshot.owners.values())
+        return PodListing(error=text, needs_user=needs_user)
     previous = {pod.pod.uid: pod for pod in node.pods}
     others = [
         _build_other_run(previous, pod, verdict)

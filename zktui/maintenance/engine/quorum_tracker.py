@@ -37,9 +37,8 @@ def _evaluate_quorum(ctx: StepContext, ensemble: Ensemble) -> QuorumStatus:
     config = ctx.state.configs.get(ensemble.key)
     if ensemble_pods is None or ensemble_pods.value is None:
         voters = len(config.voters) if config is not None else 0
-        return QuorumStatus(
-            QuorumHealth.UNKNOWN, voters, 0, reason=ensemble_pods.reason if ensemble_pods is not None else "not read"
-        )
+        reason = ensemble_pods.reason if ensemble_pods is not None else "not read"
+        return QuorumStatus(QuorumHealth.UNKNOWN, voters, 0, reason=reason)
     pods = ctx.snapshot.get_member_pods(ensemble)
     return evaluate_quorum(assemble_members(pods, ctx.snapshot.reports, config), config, ctx.now)
 

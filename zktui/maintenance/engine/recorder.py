@@ -54,7 +54,7 @@ class RunRecorder:
     def probe_summary(self) -> ProbeSummary | None:
         return self._probe.summarize() if self._probe is not None else None
 
-    def read(self, snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble]) -> None:
+    def on_snapshot(self, snapshot: ClusterSnapshot, ensembles: Iterable[Ensemble]) -> None:
         """Pass the current pods to the probe. If a pod list could not be read, the probe keeps the previous one."""
         self._snapshot_count += 1
         if self._last_snapshot_at is not None:
@@ -70,7 +70,7 @@ class RunRecorder:
             self._probe_off_reason = reason
             self._append(JournalEvent(0, 0.0, "note", reason))
 
-    def follow(self, before: MachineState, after: MachineState) -> None:
+    def on_transition(self, before: MachineState, after: MachineState) -> None:
         """Write the Events for a state transition in the background."""
         self._resumed = after.part > 1
         self._last_poll = max(
@@ -96,9 +96,8 @@ class RunRecorder:
         if reason not in self._reported_errors:
             self._reported_errors.add(reason)
             target = f"{event.kind} {event.name}"
-            self._append(
-                JournalEvent(0, 0.0, "note", f"the Event {event.reason} could not be written on {target}: {reason}")
-            )
+            text = f"the Event {event.reason} could not be written on {target}: {reason}"
+            self._append(JournalEvent(0, 0.0, "note", text))
 
     async def finish(self) -> None:
         """Stop the probe and journal its results, once the run has ended or is left unattended. Never raises."""

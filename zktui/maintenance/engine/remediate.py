@@ -98,11 +98,7 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
 
     A snapshot that was in flight during the request may lack the necessary data, so the action waits for the next one.
     """
-    if (
-        ctx.state.requested_action is None
-        and not ctx.state.pending_remediations
-        and (untaint := _find_automatic_untaint(ctx)) is not None
-    ):
+    if not has_pending_remediation(ctx.state) and (untaint := _find_automatic_untaint(ctx)) is not None:
         ctx.update(requested_action=(untaint, untaint.confirmation))
     scope = ctx.state.scope
     if ctx.state.requested_action is not None and has_leases and scope is not None and scope.for_gates:

@@ -74,18 +74,18 @@ async def watch_store(
     store_watch: StoreWatch, ensembles: Collection[EnsembleKey], on_change: Callable[[], None]
 ) -> None:
     """Call `on_change` whenever a condition that a run waits for may have changed. Runs until canceled."""
-    previous = _fingerprint(store_watch.view(), ensembles)
+    previous = _compute_fingerprint(store_watch.view(), ensembles)
     async with store_watch.changes() as changed:
         while True:
             await changed.wait()
             changed.clear()
-            current = _fingerprint(store_watch.view(), ensembles)
+            current = _compute_fingerprint(store_watch.view(), ensembles)
             if current != previous:
                 previous = current
                 on_change()
 
 
-def _fingerprint(view: ClusterView, ensembles: Collection[EnsembleKey]) -> Hashable:
+def _compute_fingerprint(view: ClusterView, ensembles: Collection[EnsembleKey]) -> Hashable:
     """Return a comparable summary of the ensembles' pod states, member modes and PDB counts."""
     views = [ensemble_view for ensemble_view in view.ensembles if ensemble_view.ensemble.key in ensembles]
     members = [
@@ -260,7 +260,7 @@ class Engine:
                 self._state, _ = step(self._state, JournalFailureInput(journal_error), self._clock.now())
         except Exception as error:  # noqa: BLE001 - a bug must end the run with a list of its cordons
             self._on_internal_error(error)
-        self._recorder.follow(before, self._state)
+        self._recorder.on_transition(before, self._state)
         self._notify()
 
     def _notify(self) -> None:
@@ -329,7 +329,7 @@ class Engine:
         ensembles = self._state.ensembles
         self._timeline.sample(snapshot, ensembles)
         self._members = tuple(member for e in ensembles for member in snapshot.list_members(e))
-        self._recorder.read(snapshot, ensembles)
+        self._recorder.on_snapshot(snapshot, ensembles)
         self._feed(SnapshotInput(snapshot, self._update_causes(snapshot)))
 
     def _update_causes(self, snapshot: ClusterSnapshot) -> tuple[AbsenceCause, ...]:

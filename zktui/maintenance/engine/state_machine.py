@@ -177,6 +177,7 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         node.step.is_untouched or (node.step is NodeStep.DRAIN and not state.pods_listed)
     )
     remediating = remediate.has_pending_remediation(state)
+    action = state.requested_action[0] if state.requested_action is not None else None
     # A held node's member waits only for the uncordon. Skip the configuration query, which takes seconds without a
     # quorum and would delay the uncordon.
     stuck = (
@@ -190,8 +191,7 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         for_gates=lacks_lease or remediating or stuck or (node is not None and _has_gate_ahead(state, node)),
         uncached=lacks_lease or remediating or evict.is_eviction_imminent(ctx),
         preferred_nodes=_list_preferred_nodes(state, node),
-        configs=not remediating
-        or remediate.needs_quorum(state.requested_action[0] if state.requested_action is not None else None),
+        configs=not remediating or remediate.needs_quorum(action),
         for_drain_filters=needs_pod_list,
         namespaces=other_namespaces if node is not None and node.step is NodeStep.DRAIN else frozenset(),
         leaders=frozenset(leader.uid for leader in state.leaders.values()),
@@ -372,11 +372,8 @@ def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
         ctx.update(extra_uncordon="")
         return False
     if lease_renewal.announce_intent(ctx, "uncordon", name):
-        ctx.send(
-            CordonNode(node, False, build_uncordon_annotations(node)),
-            "uncordon",
-            f"uncordon {name}, as the operator asked",
-        )
+        change = CordonNode(node, False, build_uncordon_annotations(node))
+        ctx.send(change, "uncordon", f"uncordon {name}, as the operator asked")
     return True
 
 

@@ -1,8 +1,8 @@
-"""Eviction of ZooKeeper servers of no known ensemble, one at a time across the run, each after the last is replaced.
+"""Eviction of ZooKeeper servers of no known ensemble, one at a time across the run.
 
-A successor counts as serving when it is Ready and its own `srvr` confirms that. If none of the related servers can be
-queried, for example because they accept only TLS clients, it must have been Ready for `MIN_READY_SECONDS`, and the user
-is told.
+Each server waits until the previous one has a serving successor. A successor counts as serving when it is Ready and its
+own `srvr` confirms that. If none of the related servers can be queried, for example because they accept only TLS
+clients, it must have been Ready for `MIN_READY_SECONDS`, and a note tells the user so.
 """
 
 from __future__ import annotations
@@ -143,9 +143,8 @@ def _update_tracker(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) 
     responds = tracker.responds or any(report.mode not in _UNREACHABLE_MODES for report in reports)
     lost = (tracker.siblings or {p.uid for p in related_pods}) - present
     new_count = len(present - tracker.siblings) if tracker.siblings else 0
-    awaited = sorted(uid for uid in lost if _get_time_since_deletion(ctx, uid) < RECREATE_TIMEOUT)[
-        : max(0, len(lost) - new_count)
-    ]
+    recently_lost = sorted(uid for uid in lost if _get_time_since_deletion(ctx, uid) < RECREATE_TIMEOUT)
+    awaited = recently_lost[: max(0, len(lost) - new_count)]
     return replace(tracker, siblings=frozenset((*present, *awaited)), responds=responds)
 
 
@@ -172,15 +171,8 @@ def _track_successor(ctx: StepContext, node: NodeRun, pod: PodRun, tracker: Repl
     )
     ctx.record("note", f"{pod.pod.name} is replaced: {successor} {evidence}", pod.pod)
     key = successors[0].key if successors else None
-    _update_pod(
-        ctx,
-        node,
-        pod,
-        step=PodStep.REJOINED,
-        successor=key,
-        successor_node=successors[0].node if successors else "",
-        note="",
-    )
+    successor_node = successors[0].node if successors else ""
+    _update_pod(ctx, node, pod, step=PodStep.REJOINED, successor=key, successor_node=successor_node, note="")
 
 
 def _update_pod(ctx: StepContext, node: NodeRun, pod: PodRun, **fields: object) -> None:
@@ -227,11 +219,9 @@ def _not_serving_reason(ctx: StepContext, pod: Pod, tracker: ReplacementTracker,
         return f"is Ready, and does not answer srvr{f': {report.error}' if report is not None else ' yet'}"
     since, _ = ctx.state.sibling_periods.get(pod.uid, (ctx.now, ctx.now))
     ready_for = ctx.now - since
-    return (
-        ""
-        if ready_for >= min_ready
-        else f"is Ready for {ready_for:.0f} s of {min_ready:.0f} s: it can't be asked whether it serves"
-    )
+    if ready_for >= min_ready:
+        return ""
+    return f"is Ready for {ready_for:.0f} s of {min_ready:.0f} s: it can't be asked whether it serves"
 
 
 def awaits_successor(pod: PodRun) -> bool:
@@ -289,15 +279,10 @@ def check_gate(ctx: StepContext, pod: PodRun) -> Gate | None:
         pods = _get_namespace_pods(ctx.snapshot, other.pod.namespace)
         if not pods.is_fresh(ctx.now):
             return _build_gate(ctx, pod, other, pods.reason or f"pods of {other.pod.namespace} were read too long ago")
-        reason = _find_shortfall(ctx, other, tracker)
-        if reason or other.step not in (PodStep.SKIPPED, PodStep.REJOINED):
-            return _build_gate(
-                ctx,
-                pod,
-                other,
-                str(reason or f"{other.pod.name} leaves"),
-                permanent=_is_permanently_deleted(other, tracker),
-            )
+        shortfall = _find_shortfall(ctx, other, tracker)
+        if shortfall or other.step not in (PodStep.SKIPPED, PodStep.REJOINED):
+            reason = str(shortfall or f"{other.pod.name} leaves")
+            return _build_gate(ctx, pod, other, reason, permanent=_is_permanently_deleted(other, tracker))
     pods = _get_namespace_pods(ctx.snapshot, pod.pod.namespace)
     if not pods.is_fresh(ctx.now) or not pod.unknown_server.siblings:
         return _build_gate(ctx, pod, pod, pods.reason or f"pods of {pod.pod.namespace} were read too long ago")
@@ -305,10 +290,10 @@ def check_gate(ctx: StepContext, pod: PodRun) -> Gate | None:
         # The check on its successor depends on whether these servers respond to `srvr`.
         return _build_gate(ctx, pod, pod, f"{pod.pod.name} is not asked yet whether it serves")
     siblings = _list_siblings(ctx.snapshot, pod, pod.unknown_server)
-    for other in siblings:
-        reason = _not_serving_reason(ctx, other, pod.unknown_server, 0.0) if other.uid != pod.pod.uid else ""
+    for sibling in siblings:
+        reason = _not_serving_reason(ctx, sibling, pod.unknown_server, 0.0) if sibling.uid != pod.pod.uid else ""
         if reason:
-            return _build_gate(ctx, pod, pod, f"{other.name}, of the same owner, {reason}")
+            return _build_gate(ctx, pod, pod, f"{sibling.name}, of the same owner, {reason}")
     if len(siblings) < len(pod.unknown_server.siblings):
         return _build_gate(ctx, pod, pod, "another one of the same owner is gone, and not recreated yet")
     return None

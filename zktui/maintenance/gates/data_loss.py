@@ -126,9 +126,8 @@ def is_loss_accepted(
     if any(format_data_loss_code(key) in options.acknowledged for key in keys):
         return True
     volatile = find_volatile_data(snapshot, ensemble, pod, leaves_node=False)
-    return not _is_stray_standalone(snapshot, ensemble, pod) and is_emptydir_deletion_accepted(
-        volatile, ensemble, pod, options
-    )
+    is_stray = _is_stray_standalone(snapshot, ensemble, pod)
+    return not is_stray and is_emptydir_deletion_accepted(volatile, ensemble, pod, options)
 
 
 def _is_stray_standalone(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> bool:

@@ -252,9 +252,8 @@ def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
         for m in remaining
         if m.myid in voter_ids and m.report.is_serving(now) and m.report.mode is not ServerMode.OBSERVER
     }
-    verdict = check_removal(
-        members, config, pod.uid, now, {m.pod.uid for m in members} - {m.pod.uid for m in remaining}
-    )
+    leaving = {m.pod.uid for m in members} - {m.pod.uid for m in remaining}
+    verdict = check_removal(members, config, pod.uid, now, leaving)
     voter_count, serving_count = len(voter_ids), len(serving)
     loses_voter = target is not None and myid in voter_ids and _is_possibly_serving(target)
     spare = (
@@ -263,9 +262,8 @@ def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
         else 0
     )
     margin = compute_margin(VoterView(config.servers), serving)
-    summary = (
-        f"{serving_count} of {voter_count} serve without {pod.name}, {_describe_requirement(config, margin, spare)}"
-    )
+    requirement = _describe_requirement(config, margin, spare)
+    summary = f"{serving_count} of {voter_count} serve without {pod.name}, {requirement}"
     if verdict.margin >= spare:
         veto = _unsynced_followers_reason(snapshot, ensemble, voter_ids, now)
         if veto:
@@ -279,20 +277,14 @@ def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
     if action is not None:
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action)
     if verdict.unreported_pod:
-        return Gate(
-            name,
-            GateStatus.BLOCKED,
-            reason,
-            at,
-            remedy=_describe_voter_list_remedy(verdict.unreported_pod, snapshot, ensemble),
-        )
+        remedy = _describe_voter_list_remedy(verdict.unreported_pod, snapshot, ensemble)
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=remedy)
     status = GateStatus.WAITING if quorum.health is not QuorumHealth.QUORUM else GateStatus.BLOCKED
     if _is_member_expected(snapshot, ensemble, pod, now):
         status = GateStatus.WAITING
     shortfall = max(1, spare - (verdict.margin if verdict.margin >= 0 else margin))
-    remedy = f"{shortfall} more of the others serve" + (
-        f"; or --spare {verdict.margin}" if verdict.ok and request.has_options else ""
-    )
+    spare_hint = f"; or --spare {verdict.margin}" if verdict.ok and request.has_options else ""
+    remedy = f"{shortfall} more of the others serve{spare_hint}"
     return Gate(name, status, f"{reason}{_describe_missing_members(snapshot, ensemble, pod, now)}", at, remedy=remedy)
 
 
@@ -365,9 +357,8 @@ def _describe_missing_members(snapshot: ClusterSnapshot, ensemble: Ensemble, pod
         if member.pod.uid not in remaining:
             problems.append(f"{member.pod.name} is leaving")
         elif not member.report.is_serving(now):
-            problems.append(
-                f"{member.pod.name} {member.report.mode if member.report.is_fresh(now) else 'silent for 2 s'}"
-            )
+            status = member.report.mode if member.report.is_fresh(now) else "silent for 2 s"
+            problems.append(f"{member.pod.name} {status}")
     absent = find_voters_without_pod(snapshot.list_members(ensemble), snapshot.get_config(ensemble))
     problems += [f"{server.host} has no pod here" for server in absent]
     return f": {', '.join(problems)}" if problems else ""
@@ -409,12 +400,8 @@ def evaluate_settled_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Po
         reason = f"{pod_name} started recently and has served for {elapsed:.0f} s of {period:.0f} s"
         return Gate(name, GateStatus.WAITING, reason, snapshot.at, progress=(elapsed, period))
     moved_count = sum(1 for m in request.moved if m.ensemble_uid == request.ensemble.key.uid)
-    return Gate(
-        name,
-        GateStatus.OK,
-        f"all {moved_count} moved so far are back" if moved_count else "none moved yet",
-        snapshot.at,
-    )
+    evidence = f"all {moved_count} moved so far are back" if moved_count else "none moved yet"
+    return Gate(name, GateStatus.OK, evidence, snapshot.at)
 
 
 def _build_unsettled_gate(
@@ -425,9 +412,8 @@ def _build_unsettled_gate(
     if successor is None:
         return Gate(name, GateStatus.WAITING, f"{moved.name} is not back yet", snapshot.at)
     if not successor.node:
-        action = find_uncordon_action(snapshot, request.ensemble, request.node) or find_discard_action(
-            successor, snapshot
-        )
+        uncordon = find_uncordon_action(snapshot, request.ensemble, request.node)
+        action = uncordon or find_discard_action(successor, snapshot)
         reason = f"{moved.name} is Pending{': ' + successor.message if successor.message else ''}"
         remedy_kind = (
             RemedyKind.CONFIRMATION if action is not None and action.confirmation else RemedyKind.CLUSTER_CHANGE
@@ -457,9 +443,8 @@ def evaluate_alone_gate(snapshot: ClusterSnapshot, request: GateInput, now: floa
         if lease is not None and lease.holder and lease.holder != request.holder:
             return _build_lease_held_gate(lease, snapshot.timestamp, observation.at)
         if lease is None or own_lease is None or lease.holder != request.holder:
-            return Gate(
-                name, GateStatus.WAITING, f"the lease in {namespace} is to be taken", observation.at, final=True
-            )
+            evidence = f"the lease in {namespace} is to be taken"
+            return Gate(name, GateStatus.WAITING, evidence, observation.at, final=True)
         at = min(at, observation.at)
     disruptions = [
         r
@@ -467,13 +452,8 @@ def evaluate_alone_gate(snapshot: ClusterSnapshot, request: GateInput, now: floa
         if r.text not in request.accepted_disruptions
     ]
     if disruptions:
-        return Gate(
-            name,
-            GateStatus.BLOCKED,
-            "; ".join(reason.text for reason in disruptions),
-            at,
-            remedy="the other disruption is over",
-        )
+        evidence = "; ".join(reason.text for reason in disruptions)
+        return Gate(name, GateStatus.BLOCKED, evidence, at, remedy="the other disruption is over")
     return Gate(name, GateStatus.OK, f"{'lease held, ' if snapshot.leases else ''}no other disruption", at)
 
 

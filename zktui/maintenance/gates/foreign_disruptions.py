@@ -28,7 +28,7 @@ DISRUPTION_TAINTS = frozenset(
 
 
 def _describe_notice(taint: Taint) -> str:
-    """Describe a taint that only announces a possible later disruption, and so never pauses a run. Else return ""."""
+    """Describe a taint that only announces a possible disruption and never pauses a run. Return "" for any other."""
     if taint.key == "DeletionCandidateOfClusterAutoscaler":
         return "an autoscaler may remove it"
     if taint.key == KURED_TAINT and taint.effect == "PreferNoSchedule":
@@ -100,9 +100,8 @@ def track_foreign_cordons(ctx: StepContext) -> None:
 
 def _record_notices(ctx: StepContext) -> None:
     member_nodes = {pod.node for e in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(e)}
-    for reason in find_disruption_notices(
-        ctx.snapshot, member_nodes | {n.name for n in ctx.run.nodes[ctx.run.current :]}
-    ):
+    remaining_nodes = {n.name for n in ctx.run.nodes[ctx.run.current :]}
+    for reason in find_disruption_notices(ctx.snapshot, member_nodes | remaining_nodes):
         if ctx.mark_reported(reason):
             ctx.record("note", reason.text)
 

@@ -54,9 +54,8 @@ def evaluate_recovery_gate(
         return not_ready_gate
     all_pods = snapshot.get_member_pods(ensemble)
     for owner_group in ensemble.parts:
-        if closed := _check_group_stable(
-            snapshot, ensemble, owner_group, [p for p in all_pods if owner_group.owns(p)], pod, now
-        ):
+        group_pods = [p for p in all_pods if owner_group.owns(p)]
+        if closed := _check_group_stable(snapshot, ensemble, owner_group, group_pods, pod, now):
             return closed
     group = ensemble.get_owner_group(pod)
     pods = [p for p in all_pods if group.owns(p)]
@@ -99,9 +98,8 @@ def _check_group_stable(
     observation = snapshot.get_statefulset(group)
     if observation.value is None or not observation.is_fresh(now):
         status = GateStatus.BLOCKED if observation.denied or observation.absent else GateStatus.WAITING
-        reason = (
-            observation.reason or f"the StatefulSet was read {now - observation.at:.1f} s ago: too old to decide on"
-        )
+        age = now - observation.at
+        reason = observation.reason or f"the StatefulSet was read {age:.1f} s ago: too old to decide on"
         return Gate(name, status, reason, observation.at)
     statefulset = observation.value
     if reason := describe_active_update(statefulset, pods) or (
@@ -193,16 +191,11 @@ def evaluate_placement_gate(
         return Gate(name, GateStatus.OK, text, at)
     pinned_note = f" (its volume is tied to {node})" if placement.pinned else ""
     if planned is not None and planned.placement.needs_uncordon and not stays_cordoned:
-        return Gate(
-            name, GateStatus.OK, f"nowhere to land{pinned_note}: it waits until {node} is uncordoned, as planned", at
-        )
+        text = f"nowhere to land{pinned_note}: it waits until {node} is uncordoned, as planned"
+        return Gate(name, GateStatus.OK, text, at)
     if planned is not None and planned.placement.needs_uncordon:
-        return Gate(
-            name,
-            GateStatus.OK,
-            f"nowhere to land{pinned_note}: it stays Pending until someone uncordons, as planned",
-            at,
-        )
+        text = f"nowhere to land{pinned_note}: it stays Pending until someone uncordons, as planned"
+        return Gate(name, GateStatus.OK, text, at)
     cordoned = [other for other in find_uncordon_candidates(pod, snapshot) if other != node]
     if cordoned:
         action = Action(ActionKind.UNCORDON, cordoned[0], f"uncordon {cordoned[0]} so that {pod.name} can land there")

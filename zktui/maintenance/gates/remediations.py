@@ -92,7 +92,10 @@ def _require_node(name: str, snapshot: ClusterSnapshot) -> Node:
 
 
 def build_out_of_service_action(name: str) -> Action:
-    text = f"once {name} is powered off: type “{POWERED_OFF_CONFIRMATION}” to take it out of service, so that its pods are released"
+    text = (
+        f"once {name} is powered off: type “{POWERED_OFF_CONFIRMATION}” to take it out of service, "
+        "so that its pods are released"
+    )
     return Action(ActionKind.OUT_OF_SERVICE, name, text, POWERED_OFF_CONFIRMATION)
 
 

@@ -37,7 +37,8 @@ def describe_paused_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str
     outdated = _list_outdated_pods(statefulset, pods)
     if statefulset.update_strategy != "RollingUpdate" or not outdated or describe_active_update(statefulset, pods):
         return ""
-    return f"its update is held at partition {statefulset.partition}, with {', '.join(p.name for p in outdated)} on another revision"
+    names = ", ".join(p.name for p in outdated)
+    return f"its update is held at partition {statefulset.partition}, with {names} on another revision"
 
 
 def _list_outdated_pods(statefulset: StatefulSet, pods: Sequence[Pod]) -> tuple[Pod, ...]:
@@ -49,11 +50,8 @@ def describe_rollout_holder(snapshot: ClusterSnapshot, ensemble: Ensemble) -> st
     """Describe the holder of the Lease if it is running a rollout, else return ""."""
     observation = snapshot.leases.get(ensemble.namespace)
     lease = observation.value if observation is not None else None
-    return (
-        describe_holder(lease)
-        if lease is not None and parse_operation_kind(lease.holder) is OperationKind.ROLLOUT
-        else ""
-    )
+    is_rollout = lease is not None and parse_operation_kind(lease.holder) is OperationKind.ROLLOUT
+    return describe_holder(lease) if is_rollout else ""
 
 
 def check_update(snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble) -> Finding | None:
@@ -64,20 +62,17 @@ def check_update(snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble)
         update = describe_update_in_progress(group, pods)
         command = format_rollout_status_command(group)
         return Finding(FindingLevel.STOP, f"{name}: {update}", command, "updating", command=command) if update else None
-    statefulset = snapshot.get_statefulset(group)
-    if statefulset.value is None:
-        return Finding(FindingLevel.STOP, statefulset.reason, code="statefulset-unknown")
-    statefulset = statefulset.value
-    active, paused, holder = (
-        describe_active_update(statefulset, pods),
-        describe_paused_update(statefulset, pods),
-        describe_rollout_holder(snapshot, ensemble),
-    )
+    observation = snapshot.get_statefulset(group)
+    if observation.value is None:
+        return Finding(FindingLevel.STOP, observation.reason, code="statefulset-unknown")
+    statefulset = observation.value
+    active = describe_active_update(statefulset, pods)
+    paused = describe_paused_update(statefulset, pods)
+    holder = describe_rollout_holder(snapshot, ensemble)
     if holder and (active or paused):
         command = command_hints.format_zktui("rollout", "status", statefulset.name, namespace=statefulset.namespace)
-        return Finding(
-            FindingLevel.WARN, f"{name}: {holder}: a run waits until it ends", command, "updating", command=command
-        )
+        text = f"{name}: {holder}: a run waits until it ends"
+        return Finding(FindingLevel.WARN, text, command, "updating", command=command)
     if active:
         text = f"{name}: a rolling update is in progress, which deletes pods without asking any budget"
         command = command_hints.format_kubectl(

@@ -1,4 +1,4 @@
-"""Classification of eviction replies. It follows the maintenance rules' reply table, observed on Kubernetes 1.37."""
+"""Classification of eviction replies. It follows the table in docs/maintenance.md, observed on Kubernetes 1.37."""
 
 from __future__ import annotations
 

@@ -1,6 +1,6 @@
 """The immutable parts of a plan: findings, placements, gates, steps, and the actions that they offer.
 
-Times named `at` and `closed_since` are monotonic seconds. `wall` is seconds since the epoch.
+Times named `at` and `closed_since` are monotonic seconds. `timestamp` is seconds since the epoch.
 """
 
 from __future__ import annotations

@@ -78,7 +78,8 @@ def build_plan(
     nodes = tuple(builder.build(name) for name in order.names)
     repeat_evictions = len(simulation.evicted) - len(set(simulation.evicted))
     if repeat_evictions:
-        text = f"{repeat_evictions} member{'s are' if repeat_evictions > 1 else ' is'} evicted twice: no other room while the nodes are drained"
+        subject = f"{repeat_evictions} member{'s are' if repeat_evictions > 1 else ' is'}"
+        text = f"{subject} evicted twice: no other room while the nodes are drained"
         findings.append(Finding(FindingLevel.WARN, text, "one more node that is not drained", "moves-twice"))
     moved_ensembles = [e for e in plan_ensembles if any(m.ensemble == e.key for node in nodes for m in node.members)]
     findings += [finding for ensemble in moved_ensembles for finding in check_sessions(snapshot, ensemble)]
@@ -144,13 +145,10 @@ def _describe_savings(
     requested: Sequence[str],
 ) -> str:
     """Describe the evictions and elections saved over the requested order with worst-case scheduling, or return ""."""
-    baseline_evictions = (
-        Simulation(snapshot, ensembles, options, selections, tuple(requested), worst_case=True).run().evicted
-    )
-    moves = len(baseline_evictions) - len(simulation.evicted)
-    elections = count_elections(snapshot, ensembles, baseline_evictions) - count_elections(
-        snapshot, ensembles, simulation.evicted
-    )
+    baseline = Simulation(snapshot, ensembles, options, selections, tuple(requested), worst_case=True).run()
+    moves = len(baseline.evicted) - len(simulation.evicted)
+    baseline_elections = count_elections(snapshot, ensembles, baseline.evicted)
+    elections = baseline_elections - count_elections(snapshot, ensembles, simulation.evicted)
     saved = [
         format_count(number, noun) for number, noun in ((moves, "eviction"), (elections, "election")) if number > 0
     ]
@@ -220,11 +218,8 @@ class _NodePlanBuilder:
             yield Finding(FindingLevel.WARN, text, uncordon, "was-cordoned", command=uncordon)
         node_pods = self.snapshot.pods_by_node.get(name)
         if node_pods is None or node_pods.value is None:
-            yield Finding(
-                FindingLevel.STOP,
-                node_pods.reason if node_pods else f"pods on {name} were not read",
-                code="pods-unknown",
-            )
+            reason = node_pods.reason if node_pods else f"pods on {name} were not read"
+            yield Finding(FindingLevel.STOP, reason, code="pods-unknown")
         refused = sum(1 for other in others if other.action is DrainAction.REFUSE)
         if refused:
             text = f"{refused} other pod{'s' if refused > 1 else ''} on {name} can't be evicted with these options"
@@ -259,17 +254,11 @@ class _NodePlanBuilder:
     def _evaluate_gates(
         self, name: str, ensemble: Ensemble, member: Member, planned: PlannedMember
     ) -> tuple[Gate, ...]:
-        gate_input = GateInput(
-            ensemble,
-            member.pod.key,
-            name,
-            self.options,
-            "",
-            {},
-            planned,
-            stays_cordoned=self._stays_cordoned(name),
+        stays_cordoned = self._stays_cordoned(name)
+        request = GateInput(
+            ensemble, member.pod.key, name, self.options, "", {}, planned, stays_cordoned=stays_cordoned
         )
-        return evaluate_gates(self.snapshot, gate_input, self._now)
+        return evaluate_gates(self.snapshot, request, self._now)
 
     def _stays_cordoned(self, name: str) -> bool:
         return name == self.order[-1] and self.options.hold.kind is HoldKind.LEAVE
@@ -315,5 +304,6 @@ class _NodePlanBuilder:
 def _explain_cordon_ahead(visit: NodeVisit) -> Iterable[Finding]:
     if visit.cordoned_ahead:
         pod_names = ", ".join(move.member.pod.name for move in visit.moves)
-        text = f"{', '.join(visit.cordoned_ahead)}: cordoned ahead, so that {pod_names} can't land where it would be evicted again"
+        node_names = ", ".join(visit.cordoned_ahead)
+        text = f"{node_names}: cordoned ahead, so that {pod_names} can't land where it would be evicted again"
         yield Finding(FindingLevel.INFO, text, "--no-cordon-ahead", "cordon-ahead", remedy_kind=RemedyKind.OPTION)

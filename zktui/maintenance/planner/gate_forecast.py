@@ -136,10 +136,9 @@ def _find_closed_member_gate(
     leases = {namespace: lease.value for namespace, lease in snapshot.leases.items() if lease.value is not None}
     # The simulation has already placed the member. The snapshot does not show the capacity that earlier moves free.
     placed = replace(member, placement=Placement(()))
+    request = GateInput(ensemble, member.pod, node, options, _SIMULATED_HOLDER, leases, placed)
     # Evidence is evaluated as of the snapshot's start. The run reads everything again before it evicts.
-    gates = evaluate_gates(
-        snapshot, GateInput(ensemble, member.pod, node, options, _SIMULATED_HOLDER, leases, placed), snapshot.at
-    )
+    gates = evaluate_gates(snapshot, request, snapshot.at)
     return next((gate for gate in gates if not gate.is_open), None)
 
 

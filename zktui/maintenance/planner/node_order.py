@@ -67,9 +67,8 @@ def order_nodes(snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequ
         reasons.append(f"{', '.join(empty)} first: no member is there, so the next ones can move to it for good")
     order = (*empty, *best)
     if degraded_nodes and len(degraded_nodes) < len(occupied):
-        reasons.append(
-            f"{', '.join(name for name in order if name in degraded_nodes)} first: a member there is already down"
-        )
+        degraded_names = ", ".join(name for name in order if name in degraded_nodes)
+        reasons.append(f"{degraded_names} first: a member there is already down")
     for name in (name for name in order if name in blocking_nodes):
         pod_names = ", ".join(p.name for p in members[name] if p.uid in blocking_leaders)
         reason = "its count of the voters keeps the others from going, and its own move ends that"

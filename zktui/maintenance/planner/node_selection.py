@@ -39,9 +39,8 @@ async def select_nodes(
         names |= await _list_matching_nodes(cluster, selector)
     if ensemble_nodes:
         member_nodes = frozenset(await _list_member_nodes(cluster, known_ensembles))
-        snapshot = await read_snapshot(
-            cluster, members, clock, SnapshotScope(known_ensembles, tuple(member_nodes), for_gates=True)
-        )
+        scope = SnapshotScope(known_ensembles, tuple(member_nodes), for_gates=True)
+        snapshot = await read_snapshot(cluster, members, clock, scope)
         if snapshot.nodes.value is None:
             # Otherwise an empty node that must take a member would be silently left out.
             raise NoNodesError(
@@ -77,18 +76,15 @@ async def _list_matching_nodes(cluster: KubeClient, selector: str) -> set[str]:
     try:
         parsed = parse_selector(selector)
     except ValueError as error:
-        raise NoNodesError(
-            f"--selector: {error}.", f"See {command_hints.format_kubectl('get', 'nodes', '--show-labels')}"
-        ) from error
+        command = command_hints.format_kubectl("get", "nodes", "--show-labels")
+        raise NoNodesError(f"--selector: {error}.", f"See {command}") from error
     reply = await cluster.list_nodes()
     if not isinstance(reply, Success):
         raise NoNodesError(f"The nodes can't be read: {failure_reason(reply)}.")
     names = {node.name for node in reply.value if parsed.matches(node.labels)}
     if not names:
-        raise NoNodesError(
-            f"No node has the labels {selector}.",
-            f"See {command_hints.format_kubectl('get', 'nodes', '--show-labels')}",
-        )
+        command = command_hints.format_kubectl("get", "nodes", "--show-labels")
+        raise NoNodesError(f"No node has the labels {selector}.", f"See {command}")
     return names
 
 

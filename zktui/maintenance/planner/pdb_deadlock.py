@@ -40,9 +40,9 @@ def find_deadlocks(
 
 
 def _is_counted(pod: Pod, budget: DisruptionBudget) -> bool:
-    return predict_eviction(
-        pod, (replace(budget, disruptions_allowed=1, observed_generation=budget.generation),)
-    ).consumes_disruption
+    """Return whether evicting the pod would use up one of the PDB's disruptions."""
+    open_budget = replace(budget, disruptions_allowed=1, observed_generation=budget.generation)
+    return predict_eviction(pod, (open_budget,)).consumes_disruption
 
 
 def _find_stuck(pods: Sequence[Pod], state: SchedulingState) -> list[Pod]:

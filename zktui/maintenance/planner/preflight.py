@@ -111,15 +111,13 @@ def _check_quorum(snapshot: ClusterSnapshot, ensemble: Ensemble, options: Option
     differing = describe_voter_conflicts(snapshot.list_members(ensemble), snapshot.get_config(ensemble))
     if differing:
         text = f"{name}: its members count different voters: {'; '.join(differing)}"
-        yield Finding(
-            FindingLevel.WARN, text, "each reads its configuration again when it is moved or restarted", "counts-differ"
-        )
+        remedy = "each reads its configuration again when it is moved or restarted"
+        yield Finding(FindingLevel.WARN, text, remedy, "counts-differ")
     if quorum.voters in (1, 2) and quorum.weighted is None:
         text = f"{name} has {quorum.voters} voter{'s'[: quorum.voters - 1]}: any eviction is an outage, 5 to 40 s each"
         level = FindingLevel.WARN if options.accept_outage else FindingLevel.STOP
-        yield Finding(
-            level, text, "" if options.accept_outage else "--accept-outage", "outage", remedy_kind=RemedyKind.OPTION
-        )
+        remedy = "" if options.accept_outage else "--accept-outage"
+        yield Finding(level, text, remedy, "outage", remedy_kind=RemedyKind.OPTION)
     elif quorum.health is QuorumHealth.QUORUM and quorum.serving < quorum.voters:
         text = f"{name}: {quorum.serving} of {quorum.voters} voters serve ({quorum.describe()})"
         yield Finding(FindingLevel.WARN, text, "the others serve", "degraded")
@@ -170,9 +168,8 @@ def check_member(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member, 
     if config is not None and config.is_hierarchical and is_indispensable(config, member.myid):
         text = f"by groups and weights there is no quorum without {pod.name}: its eviction is an outage, 5 to 40 s"
         level = FindingLevel.WARN if options.accept_outage else FindingLevel.STOP
-        yield Finding(
-            level, text, "" if options.accept_outage else "--accept-outage", "outage", remedy_kind=RemedyKind.OPTION
-        )
+        remedy = "" if options.accept_outage else "--accept-outage"
+        yield Finding(level, text, remedy, "outage", remedy_kind=RemedyKind.OPTION)
     group = ensemble.get_owner_group(pod)
     owner = snapshot.get_statefulset(group).value
     if owner is not None:
@@ -202,9 +199,8 @@ def check_member_data(
         yield loss
     elif volatile:
         text = f"{data_loss.describe_dirs(volatile)}: its data is lost with the pod"
-        needs_confirmation = ensemble.get_owner_group(pod).controller is None and data_loss.is_on_scratch_volume(
-            volatile
-        )
+        in_statefulset = ensemble.get_owner_group(pod).controller is None
+        needs_confirmation = in_statefulset and data_loss.is_on_scratch_volume(volatile)
         remedy = (
             f"type {pod.name} when its gate asks" if needs_confirmation else "it is evicted only while all others serve"
         )
@@ -225,15 +221,11 @@ def _check_data_size(ensemble: Ensemble, member: Member, pod: Pod) -> Iterator[F
 def check_permissions(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     for permission, observation in snapshot.permissions.items():
         if observation.value is False:
-            yield Finding(
-                FindingLevel.STOP, f"not permitted: {permission}", "ask for a role that allows it", "permission"
-            )
+            text = f"not permitted: {permission}"
+            yield Finding(FindingLevel.STOP, text, "ask for a role that allows it", "permission")
         elif observation.value is None:
-            yield Finding(
-                FindingLevel.WARN,
-                f"whether you may {permission} is not known: {observation.reason}",
-                code="permission-unknown",
-            )
+            text = f"whether you may {permission} is not known: {observation.reason}"
+            yield Finding(FindingLevel.WARN, text, code="permission-unknown")
 
 
 # --- client sessions ---
@@ -270,5 +262,8 @@ def check_sessions(snapshot: ClusterSnapshot, ensemble: Ensemble) -> Iterator[Fi
             if is_observed
             else f"sessions may time out in {timeout:g} s"
         )
-        text = f"{name}: {risk}, and a client of a moved member is away for about {CLIENT_GAP_SECONDS:g} s: its ephemeral znodes"
-        yield Finding(FindingLevel.WARN, f"{text} would be deleted", "longer session timeouts", "session-timeout")
+        text = (
+            f"{name}: {risk}, and a client of a moved member is away for about {CLIENT_GAP_SECONDS:g} s: "
+            "its ephemeral znodes would be deleted"
+        )
+        yield Finding(FindingLevel.WARN, text, "longer session timeouts", "session-timeout")

@@ -215,9 +215,8 @@ class Simulation:
         before = after = None
         if budget is not None:
             before = max(0, self._disruptions_allowed[budget.uid])
-            self._disruptions_allowed[budget.uid] += predict_eviction(
-                pod, (replace(budget, disruptions_allowed=1),)
-            ).consumes_disruption
+            verdict = predict_eviction(pod, (replace(budget, disruptions_allowed=1),))
+            self._disruptions_allowed[budget.uid] += verdict.consumes_disruption
             after = max(0, self._disruptions_allowed[budget.uid])
         if any(voter.pod.uid == pod.uid for voter in self._list_voters(ensemble)):
             self._serving[ensemble.key].add(pod.uid)

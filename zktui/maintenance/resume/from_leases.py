@@ -19,7 +19,6 @@ from zktui.core import command_hints
 from zktui.core.interfaces import Clock, ClusterContext, KubeClient, Rejection, Reply, Success
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey
-from zktui.maintenance.engine.lease_renewal import LEASE_SECONDS
 from zktui.maintenance.model.read_errors import ReadFailure, to_read_failure
 from zktui.maintenance.model.run import (
     LEASE_NAME,
@@ -50,7 +49,7 @@ from zktui.maintenance.state.journal import (
     read_journal,
 )
 from zktui.maintenance.state.journal_metadata import is_same_context
-from zktui.maintenance.state.lease import parse_holder
+from zktui.maintenance.state.lease import LEASE_SECONDS, parse_holder
 from zktui.maintenance.state.lease_record import LeaseRecord, LeaseRecordError, NewerRecordError, decode_record
 from zktui.maintenance.state.node_annotations import format_uncordon_commands, get_cordon_run_id
 

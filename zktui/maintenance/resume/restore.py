@@ -166,9 +166,8 @@ def _merge_past_evictions(node: NodeRun, record: LeaseRecord, inputs: ResumeInpu
 
 def _restore_times(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRun:
     past = inputs.past_evictions.get(pod.pod.uid)
-    if not (pod.step is PodStep.TERMINATING or pod.step.is_deleted) or (
-        past is None and pod.pod.uid not in record.evicted
-    ):
+    has_left = pod.step is PodStep.TERMINATING or pod.step.is_deleted
+    if not has_left or (past is None and pod.pod.uid not in record.evicted):
         return pod
     if past is None:
         return replace(pod, attempts=max(1, pod.attempts))  # evicted from another machine, at an unknown time
@@ -177,13 +176,12 @@ def _restore_times(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> Pod
     def to_monotonic(at: float | None) -> float | None:
         return inputs.now - max(0.0, timestamp - at) if at is not None else None
 
-    evicted_at, deleted_at, rejoined_at = (
-        to_monotonic(past.evicted_at),
-        to_monotonic(past.deleted_at),
-        to_monotonic(past.rejoined_at),
-    )
     return replace(
-        pod, attempts=max(1, pod.attempts), evicted_at=evicted_at, deleted_at=deleted_at, rejoined_at=rejoined_at
+        pod,
+        attempts=max(1, pod.attempts),
+        evicted_at=to_monotonic(past.evicted_at),
+        deleted_at=to_monotonic(past.deleted_at),
+        rejoined_at=to_monotonic(past.rejoined_at),
     )
 
 

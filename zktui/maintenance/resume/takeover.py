@@ -88,10 +88,8 @@ class RunLoader:
         """Return the state from which the run continues, or raise `RunStartError`. `hold` replaces the run's own."""
         record = run.record
         if record is None:
-            raise RunStartError(
-                run.error,
-                f"End it with {command_hints.format_zktui('abort')}, or by hand: {command_hints.format_zktui('where')}",
-            )
+            abort_command, where_command = command_hints.format_zktui("abort"), command_hints.format_zktui("where")
+            raise RunStartError(run.error, f"End it with {abort_command}, or by hand: {where_command}")
         if record.status is RunStatus.DONE:
             raise RunStartError(f"Run {run.run_id} is done.")
         if hold is not None:
@@ -129,9 +127,8 @@ class RunLoader:
         leases = await self._read_leases({part.namespace for e in ensembles for part in e.parts})
         snapshot = ClusterSnapshot(now, self._clock.timestamp(), nodes=nodes)
         new_plan = build_empty_plan(record.options, snapshot.timestamp)
-        return self._build_state(
-            run, record, ResumeInput(ensembles, snapshot, new_plan, "", now, abandoning=True), leases
-        )
+        inputs = ResumeInput(ensembles, snapshot, new_plan, "", now, abandoning=True)
+        return self._build_state(run, record, inputs, leases)
 
     def _build_state(
         self, run: LeasedRun, record: LeaseRecord, inputs: ResumeInput, leases: dict[str, Lease]

@@ -21,7 +21,7 @@ from zktui.core import command_hints
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.run import JournalEvent, JsonValue
-from zktui.maintenance.state import journal_metadata
+from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
 
 JOURNAL_ERROR_HINT = (
     "zktui changes nothing without it: make room there, or set XDG_STATE_HOME to a folder that can be written."
@@ -97,10 +97,7 @@ class FileJournal(MemoryJournal):
         if self._error:
             raise JournalError(self._error)
         if self._context is not None and not self._events:
-            event = replace(
-                event,
-                data={**event.data, journal_metadata.CONTEXT_KEY: journal_metadata.context_to_json(self._context)},
-            )
+            event = replace(event, data={**event.data, CONTEXT_KEY: context_to_json(self._context)})
         numbered = _with_seq(event, len(self._events) + 1)
         line = dump_json(to_json(numbered)).encode() + b"\n"
         try:

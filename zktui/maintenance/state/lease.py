@@ -118,15 +118,18 @@ def unfinished_run_reason(lease: Lease, run_id: str) -> str:
         return ""
     if payload is None:
         primary_namespace = lease.annotations.get(PRIMARY_NAMESPACE_ANNOTATION, "")
-        reason = f"{describe_lease(lease)} is of the unfinished run {lease_run_id}: see {command_hints.format_zktui('where', namespace=primary_namespace)}"
+        where_command = command_hints.format_zktui("where", namespace=primary_namespace)
+        reason = f"{describe_lease(lease)} is of the unfinished run {lease_run_id}: see {where_command}"
         return reason if primary_namespace and lease.holder else ""
     try:
         record = decode_record(payload)
     except LeaseRecordError as error:
-        return (
-            f"{describe_lease(lease)} is of the run {lease_run_id}. {error} See {command_hints.format_zktui('where')}"
-        )
+        where_command = command_hints.format_zktui("where")
+        return f"{describe_lease(lease)} is of the run {lease_run_id}. {error} See {where_command}"
     if record.status.has_ended:
         return ""
     resume_command, abort_command = command_hints.format_zktui("resume"), command_hints.format_zktui("abort")
-    return f"{describe_lease(lease)} has the unfinished run {record.run_id} of {record.holder}: {resume_command} or {abort_command} comes first"
+    return (
+        f"{describe_lease(lease)} has the unfinished run {record.run_id} of {record.holder}: "
+        f"{resume_command} or {abort_command} comes first"
+    )

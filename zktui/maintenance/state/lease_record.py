@@ -202,9 +202,8 @@ def find_plan_size_error(state: MachineState) -> str:
         pods += [PodRun(o.pod, False, PodStep.PENDING) for o in to_evict]
         worst_case.append(NodeRun(node.name, node.uid, NodeStep.DRAIN, tuple(pods), cordoned_by_us=True, since=0.0))
     evicted = frozenset(pod.pod.uid for node in worst_case for pod in node.pods)
-    return find_record_size_error(
-        encode_record(replace(state.with_nodes(tuple(worst_case)), evicted=evicted)), len(worst_case)
-    )
+    worst_state = replace(state.with_nodes(tuple(worst_case)), evicted=evicted)
+    return find_record_size_error(encode_record(worst_state), len(worst_case))
 
 
 def find_record_size_error(text: str, node_count: int) -> str:

@@ -75,12 +75,8 @@ def format_uncordon_commands(names: Iterable[str], *, keep_node: bool) -> tuple[
     nodes = tuple(names)
     if not nodes:
         return ()
-    removals = (
-        f"{key}-"
-        for key in (
-            (RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION, *AUTOSCALER_ANNOTATIONS) if keep_node else (RUN_ANNOTATION,)
-        )
-    )
+    keys = (RUN_ANNOTATION, SAVED_AUTOSCALER_ANNOTATION, *AUTOSCALER_ANNOTATIONS) if keep_node else (RUN_ANNOTATION,)
+    removals = (f"{key}-" for key in keys)
     return (
         command_hints.format_kubectl("uncordon", *nodes),
         command_hints.format_kubectl("annotate", "nodes", *nodes, *removals),

@@ -1,10 +1,9 @@
 """Nodes that zktui has taken out of service, and their return to service.
 
 The taint `node.kubernetes.io/out-of-service` makes Kubernetes force-delete the pods of a powered-off node. It is never
-removed automatically. If it remains on a recovered node, it keeps pods away. As soon as that node is briefly
-unreachable, it also has pods force-deleted while their processes may be alive. The request that adds the taint
-therefore records its author in the annotation `zktui/out-of-service`, and the request that removes the taint removes
-that too.
+removed automatically. If it remains on a recovered node, it keeps pods away. If that node is then briefly unreachable,
+its pods are force-deleted while their processes may be alive. The request that adds the taint therefore records its
+author in the annotation `zktui/out-of-service`, and the request that removes the taint also removes the annotation.
 """
 
 from __future__ import annotations
@@ -95,11 +94,5 @@ def check_out_of_service(nodes: Iterable[Node]) -> Iterator[Finding]:
             author = tainted.tainted_by or "zktui"
             text = f"{tainted.node} is Ready again, and still out of service (by {author}): no pod may run there"
             action = build_in_service_action(tainted.node)
-            yield Finding(
-                FindingLevel.WARN,
-                text,
-                tainted.manual_command,
-                "out-of-service",
-                action=action,
-                command=tainted.manual_command,
-            )
+            command = tainted.manual_command
+            yield Finding(FindingLevel.WARN, text, command, "out-of-service", action=action, command=command)

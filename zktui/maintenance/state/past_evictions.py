@@ -29,9 +29,8 @@ def collect_evictions(events: Sequence[JournalEvent]) -> dict[str, PastEviction]
     for event in events:
         uid = get_string(event.data, "was") or event.uid
         if event.kind == "evict":
-            evictions.setdefault(
-                uid, PastEviction(PodKey(get_string(event.data, "namespace"), event.pod, uid), event.node)
-            )
+            pod = PodKey(get_string(event.data, "namespace"), event.pod, uid)
+            evictions.setdefault(uid, PastEviction(pod, event.node))
         elif uid not in evictions:
             continue
         elif event.kind == "reply" and event.data.get("outcome") == "granted":

@@ -311,20 +311,9 @@ class StepContext:
     ) -> None:
         """Append a journal event about the current node."""
         node = self.run.node
-        self.effects.append(
-            AppendEvent(
-                JournalEvent(
-                    0,
-                    0.0,
-                    kind,
-                    text,
-                    node.name if node is not None else "",
-                    pod.name if pod is not None else "",
-                    pod.uid if pod is not None else "",
-                    data or {},
-                )
-            )
-        )
+        node_name = node.name if node is not None else ""
+        pod_name, uid = (pod.name, pod.uid) if pod is not None else ("", "")
+        self.effects.append(AppendEvent(JournalEvent(0, 0.0, kind, text, node_name, pod_name, uid, data or {})))
 
     def send(
         self,
