@@ -8,7 +8,7 @@ import atexit, ssl, sys, threading, time
 from zktui import __main__
 from zktui.cli import main as cli
 
-def shake_hands(context):
+def handshake_forever(context):
     while True:
         try:
             context.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname="a").do_handshake()
@@ -17,7 +17,7 @@ def shake_hands(context):
 
 def command():
     for _ in range(8):
-        threading.Thread(target=shake_hands, args=(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT),), daemon=True).start()
+        threading.Thread(target=handshake_forever, args=(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT),), daemon=True).start()
     time.sleep(0.05)
     atexit.register(print, "tidied")
     return 3

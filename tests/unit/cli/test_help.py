@@ -84,8 +84,8 @@ def test_man_page_covers_every_command_and_renders_without_warnings(tmp_path: Pa
 
 
 def test_role_names_match_manifest() -> None:
-    documents = {name: yaml.safe_load(read_manifest(name))["metadata"]["name"] for name in ROLES}
-    assert documents == ROLES
+    role_names = {name: yaml.safe_load(read_manifest(name))["metadata"]["name"] for name in ROLES}
+    assert role_names == ROLES
     assert [document["metadata"]["name"] for document in yaml.safe_load_all(read_manifest())] == [*ROLES.values()]
 
 

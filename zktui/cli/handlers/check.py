@@ -36,9 +36,8 @@ async def run_check(session: Session, chapters: Sequence[str], output: str = "te
         raise build_no_ensemble_error(session)
     reports = [await session.inspector.inspect(e.ensemble, selected) for e in view.ensembles]
     if output == "json":
-        echo_json(
-            {"apiVersion": "zktui/v1", "kind": "Check", "ensembles": [build_document(r) for r in reports]}, indent=2
-        )
+        documents: list[JsonValue] = [build_document(report) for report in reports]
+        echo_json({"apiVersion": "zktui/v1", "kind": "Check", "ensembles": documents}, indent=2)
     else:
         echo("\n\n".join(format_report(report) for report in reports))
     return get_exit_code(reports)
@@ -69,7 +68,7 @@ def get_exit_code(reports: Sequence[CheckReport]) -> int:
 def format_report(report: CheckReport) -> str:
     lines = [f"{sanitize(report.namespace)}/{sanitize(report.name)}   {_format_totals(report)}"]
     common = _find_common_evidence(report)
-    lines += [f"{_format_evidence(evidence)} ({format_count(checks, 'check')})" for evidence, checks in common.items()]
+    lines += [f"{_format_evidence(evidence)} ({format_count(count, 'check')})" for evidence, count in common.items()]
     for chapter in Chapter:
         checks = report.list_checks(chapter)
         skipped = report.list_skipped(chapter)
@@ -93,14 +92,10 @@ def _format_totals(report: CheckReport) -> str:
 
 
 def _find_common_evidence(report: CheckReport) -> dict[CheckEvidence, int]:
-    """Return the evidence that makes many checks unknown, such as a missing permission, with their number."""
-    unknown = (
-        evidence
-        for check in report.checks
-        for evidence in set(check.evidence)
-        if evidence.result is CheckResult.UNKNOWN
-    )
-    return {evidence: checks for evidence, checks in Counter(unknown).items() if checks > MAX_REPEATED_EVIDENCE}
+    """Return the evidence that makes many checks unknown, such as a missing permission, with the number of checks."""
+    all_evidence = (evidence for check in report.checks for evidence in set(check.evidence))
+    unknown = (evidence for evidence in all_evidence if evidence.result is CheckResult.UNKNOWN)
+    return {evidence: count for evidence, count in Counter(unknown).items() if count > MAX_REPEATED_EVIDENCE}
 
 
 def _format_evidence(evidence: CheckEvidence) -> str:

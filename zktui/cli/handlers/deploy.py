@@ -81,10 +81,8 @@ async def run_deploy(session: Session, request: DeployRequest) -> int:
             echo_json(_build_document(deployment.spec, deployment.results, "diff"), indent=2)
         return EXIT_OK
     if deployment.change_count:
-        objects = (
-            f"{format_count(deployment.change_count, 'object')} in namespace {sanitize(deployment.spec.namespace)}"
-        )
-        question = f"\nApply {objects} of context {sanitize(session.context.context)}?"
+        objects, namespace = format_count(deployment.change_count, "object"), sanitize(deployment.spec.namespace)
+        question = f"\nApply {objects} in namespace {namespace} of context {sanitize(session.context.context)}?"
         if not await confirm_change(question, options):
             return EXIT_FAILED
     result = await run_interruptible(
@@ -118,9 +116,8 @@ def format_preview(outcomes: Sequence[ApplyResult], *, full: bool) -> str:
                 if full and outcome.after is not None:
                     lines += [f"    {line}" for line in to_yaml(outcome.document).splitlines()]
             case ApplyStatus.CONFIGURED:
-                lines.append(
-                    f"~ {outcome.title}" + ("   (its members are replaced)" if outcome.replaces_members else "")
-                )
+                note = "   (its members are replaced)" if outcome.replaces_members else ""
+                lines.append(f"~ {outcome.title}{note}")
                 lines += [f"    {line}" for difference in outcome.differences for line in difference.format_lines()]
             case ApplyStatus.UNCHANGED:
                 lines.append(f"= {outcome.title}")
@@ -197,8 +194,8 @@ def _report_quorum(spec: DeploySpec, result: DeployResult, snapshot: RolloutSnap
             members = format_count(len(snapshot.members), "member")
             echo(sanitize(f"{snapshot.ensemble.name} is in quorum: {members}, leader {snapshot.quorum.leader}."))
         return EXIT_OK
-    for condition in result.unready_reasons:
-        warn(f"waits for {sanitize(condition)}")
+    for reason in result.unready_reasons:
+        warn(f"waits for {sanitize(reason)}")
     if result.stopped:
         warn("Left before everything was in quorum. What was applied stays.")
         return EXIT_INTERRUPTED

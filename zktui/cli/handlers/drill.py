@@ -178,9 +178,8 @@ async def run_storage_drill(session: Session, request: StorageDrillRequest) -> i
     if not review.can_start:
         raise BlockedError("Nothing was deleted.", f"Not now: {sanitize(review.blockers[0])}.")
     check_findings(review.findings, request.acknowledged)
-    question = (
-        f"\nThis deletes the StatefulSet {sanitize(review.confirmation)} and creates it again. Type its name to go on: "
-    )
+    name = sanitize(review.confirmation)
+    question = f"\nThis deletes the StatefulSet {name} and creates it again. Type its name to go on: "
     confirmation = await prompt_confirmation(question, review.confirmation, yes=request.yes)
     if confirmation is None:
         return EXIT_FAILED

@@ -60,10 +60,10 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
 def _format_timeline(
     view: EnsembleView, since: float, until: float, events: Sequence[IncidentEvent], request: IncidentRequest
 ) -> str:
-    clock = StampFormatter(utc=request.utc)
+    stamp_formatter = StampFormatter(utc=request.utc)
 
     def format_time(timestamp: float) -> str:
-        text = clock.format(format_log_stamp(timestamp))
+        text = stamp_formatter.format(format_log_stamp(timestamp))
         return f"{text[:10]} {text[11:19]}{text[23:]}"
 
     name = f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}"
@@ -72,11 +72,10 @@ def _format_timeline(
     for event in events:
         repeats = f" ({event.count} times until {format_time(event.until)[11:19]})" if event.count > 1 else ""
         mark = "!" if event.severe else " "
-        rows.append(
-            f"{format_time(event.timestamp)} {mark} {sanitize(event.member):<{member_width}}  {sanitize(event.text)}{repeats}"
-        )
+        member = sanitize(event.member).ljust(member_width)
+        rows.append(f"{format_time(event.timestamp)} {mark} {member}  {sanitize(event.text)}{repeats}")
         for line in event.lines[: request.lines]:
-            line_time = clock.format(line.stamp)[11:23]
+            line_time = stamp_formatter.format(line.stamp)[11:23]
             rows.append(f"{' ' * 11}{line_time}  {sanitize(parse_log_line(line.text).message, 8)}")
         if request.lines and event.count > request.lines and event.lines:
             rows.append(f"{' ' * 11}… and {event.count - min(request.lines, len(event.lines))} more lines")

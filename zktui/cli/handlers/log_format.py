@@ -29,7 +29,7 @@ def should_use_color() -> bool:
 
 def build_text_formatter(names: Sequence[str], pattern: SearchQuery, *, utc: bool, use_color: bool) -> LineFormatter:
     """Return a formatter that renders each entry as one line, free of terminal control characters."""
-    clock = StampFormatter(utc=utc)
+    stamp_formatter = StampFormatter(utc=utc)
     name_width = max((terminal.display_width(sanitize(name)) for name in names), default=0)
     member_colors = {name: _MEMBER_COLORS[number % len(_MEMBER_COLORS)] for number, name in enumerate(names)}
 
@@ -51,18 +51,16 @@ def build_text_formatter(names: Sequence[str], pattern: SearchQuery, *, utc: boo
 
     def build_prefix(pod: str) -> str:
         name = sanitize(pod)
-        prefixes[pod] = (
-            f" {colorize(name, member_colors.get(pod, 0))}{' ' * max(0, name_width - terminal.display_width(name))} "
-        )
+        padding = " " * max(0, name_width - terminal.display_width(name))
+        prefixes[pod] = f" {colorize(name, member_colors.get(pod, 0))}{padding} "
         return prefixes[pod]
 
     def format_line(line: LogLine | None) -> str:
         if line is None:
             return "--"
         pod, _, stamp, text, marker = line
-        prefix = (colorize(clock.format(stamp), 2) if use_color else clock.format(stamp)) + (
-            prefixes.get(pod) or build_prefix(pod)
-        )
+        time_text = stamp_formatter.format(stamp)
+        prefix = (colorize(time_text, 2) if use_color else time_text) + (prefixes.get(pod) or build_prefix(pod))
         if marker:
             return f"{prefix}{colorize(f'── {sanitize(text)} ──', 33)}"
         level, message, source = parse_log_line(text)
@@ -88,8 +86,8 @@ def build_json_formatter(namespace: str) -> LineFormatter:
         fields = {"time": line.stamp or None, "namespace": namespace, "pod": line.pod or None, "uid": line.uid or None}
         if line.marker:
             return dump_json({"kind": "Marker", **fields, "message": line.text}, ascii_only=ascii_only)
-        event = parse_log_line(line.text)
-        parsed_fields = {"level": event.level or None, "message": event.message, "source": event.source or None}
+        parsed = parse_log_line(line.text)
+        parsed_fields = {"level": parsed.level or None, "message": parsed.message, "source": parsed.source or None}
         return dump_json({"kind": "Line", **fields, **parsed_fields, "text": line.text}, ascii_only=ascii_only)
 
     return format_line

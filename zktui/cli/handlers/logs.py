@@ -91,11 +91,8 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
     history = LogHistoryReader(session.logs)
     tail = request.tail
     filter_tail = tail is not None and not request.health_checks and tail <= MAX_FILTERED_TAIL
-    log_range = LogRange(
-        max(tail * TAIL_READ_FACTOR, MAX_FILTERED_TAIL) if filter_tail and tail is not None else tail,
-        time_range.since,
-        request.previous,
-    )
+    read_tail = max(tail * TAIL_READ_FACTOR, MAX_FILTERED_TAIL) if filter_tail and tail is not None else tail
+    log_range = LogRange(read_tail, time_range.since, request.previous)
     containers = [(pod, view.ensemble.get_owner_group(pod).container) for pod in pods]
     start_cursor = LogCursor(format_log_stamp(session.clock.timestamp()), 0)
     async with aclosing(history.read(containers, log_range, time_range.markers)) as batches:
@@ -219,9 +216,8 @@ def _warn_of_restarts(view: EnsembleView, pods: Sequence[Pod], since: str) -> No
     for pod in pods:
         started = pod.get_start_time(view.ensemble.get_owner_group(pod).container)
         if pod.restarts and started is not None and stamp_sort_key(format_log_stamp(started)) > stamp_sort_key(since):
-            warn(
-                f"{sanitize(pod.name)} was restarted at {format_log_stamp(started)[:19]}Z. Add --previous for the lines before."
-            )
+            restarted = format_log_stamp(started)[:19]
+            warn(f"{sanitize(pod.name)} was restarted at {restarted}Z. Add --previous for the lines before.")
 
 
 async def _resolve_time_range(session: Session, request: LogsRequest) -> _TimeRange:
@@ -236,7 +232,7 @@ async def _resolve_time_range(session: Session, request: LogsRequest) -> _TimeRa
         raise UsageError("--run says itself which time is meant.", "Leave out --since and --tail.")
     from zktui.cli.handlers.run_timeline import read_run_timeline  # noqa: PLC0415  # only --run reads journals
 
-    began, ended, markers = await asyncio.to_thread(read_run_timeline, session.settings.state_dir, request.run)
-    return _TimeRange(
-        format_log_stamp(began - RUN_MARGIN), format_log_stamp(ended + RUN_MARGIN) if ended is not None else "", markers
-    )
+    started, ended, markers = await asyncio.to_thread(read_run_timeline, session.settings.state_dir, request.run)
+    since = format_log_stamp(started - RUN_MARGIN)
+    until = format_log_stamp(ended + RUN_MARGIN) if ended is not None else ""
+    return _TimeRange(since, until, markers)

@@ -9,8 +9,7 @@ from typing import Literal
 from msgspec import Struct
 from msgspec.structs import replace
 
-from zktui.cli.handlers import plan_explain
-from zktui.cli.handlers import plan_format as plan_output
+from zktui.cli.handlers import plan_explain, plan_format
 from zktui.cli.handlers.console import handle_interrupts, is_interactive, read_line
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.run_prompts import prompt_user
@@ -109,7 +108,8 @@ async def detach_from_run(service: MaintenanceService, run: Run) -> int:
     await service.detach()
     where_command, resume_command = command_hints.format_zktui("where"), command_hints.format_zktui("resume")
     warn(
-        f"The run is unattended. {_describe_cordoned(run)}\nTo see its progress: {where_command}. To continue: {resume_command}"
+        f"The run is unattended. {_describe_cordoned(run)}\n"
+        f"To see its progress: {where_command}. To continue: {resume_command}"
     )
     return EXIT_INTERRUPTED
 
@@ -146,20 +146,20 @@ def resolve_options(request: MaintainRequest, node_count: int) -> Options:
             "There is no terminal to ask whether to begin, or when to uncordon.",
             "Give --yes, and with it --hold SECONDS or --hold leave.",
         )
-    accepted = {BUDGET_NEVER_CODE} if request.yes else set[str]()
-    return replace(request.options, hold=hold, acknowledged=request.options.acknowledged | accepted)
+    implied = {BUDGET_NEVER_CODE} if request.yes else set[str]()
+    return replace(request.options, hold=hold, acknowledged=request.options.acknowledged | implied)
 
 
 def _print_plan(plan: Plan, request: MaintainRequest) -> None:
     if request.output == "text":
-        sections = [plan_output.format_plan(plan)]
+        sections = [plan_format.format_plan(plan)]
         if request.explain:
             sections.insert(0, plan_explain.format_explanation(plan).lstrip())
         echo("\n\n".join(sections))
     elif request.output == "json":
-        echo_json(plan_output.build_plan_document(plan), indent=2)
+        echo_json(plan_format.build_plan_document(plan), indent=2)
     else:
-        echo_json(plan_output.build_plan_document(plan))
+        echo_json(plan_format.build_plan_document(plan))
 
 
 async def _confirm_plan(plan: Plan) -> bool:

@@ -39,13 +39,13 @@ def describe_cluster(view: ClusterView) -> Iterator[str]:
         yield f"Ensemble {name}: {quorum.describe()}.{serving}"
         for member in ensemble_view.members:
             pod, report = member.pod, member.report
-            role = (
-                member.role if report.is_fresh(view.at) or member.role is ServerMode.UNREACHABLE else ServerMode.UNKNOWN
-            )
+            role_known = report.is_fresh(view.at) or member.role is ServerMode.UNREACHABLE
+            role = member.role if role_known else ServerMode.UNKNOWN
             state = "ready" if pod.ready and not pod.is_terminating else f"{pod.status}, not ready"
             yield f"Member {pod.namespace}/{pod.name}: {role}, {state}, on {pod.node or 'no node'}."
         for budget in ensemble_view.budgets:
-            yield f"Budget {budget.namespace}/{budget.name} allows {format_count(budget.disruptions_allowed, 'disruption')}."
+            disruptions = format_count(budget.disruptions_allowed, "disruption")
+            yield f"Budget {budget.namespace}/{budget.name} allows {disruptions}."
     yield f"Cordoned nodes: {', '.join(node.name for node in view.nodes if node.unschedulable) or 'none'}."
     if not view.list_stale_sources():
         yield "All of this is current."

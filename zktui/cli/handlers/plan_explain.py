@@ -55,9 +55,8 @@ def _format_member(member: PlannedMember) -> Iterator[str]:
     if impact := _format_client_impact(member):
         yield f"    client impact: {impact}"
     placement = member.placement
-    destinations = ", ".join(placement.nodes) or (
-        "nowhere before the uncordon" if member.placement.is_known else "not known"
-    )
+    fallback = "nowhere before the uncordon" if placement.is_known else "not known"
+    destinations = ", ".join(placement.nodes) or fallback
     yield f"    lands on: {sanitize(destinations)}"
     for name, reason in placement.rejections:
         yield f"      not on {sanitize(name)}: {sanitize(reason)}"
@@ -77,9 +76,7 @@ def _format_client_impact(member: PlannedMember) -> str:
         (member.watches, "watch", "watches"),
         (member.ephemerals, "ephemeral znode", "ephemeral znodes"),
     )
-    return ", ".join(
-        format_count(number, singular, plural) for number, singular, plural in counts if number is not None
-    )
+    return ", ".join(format_count(count, singular, plural) for count, singular, plural in counts if count is not None)
 
 
 def _format_other_pod(other: PodDrainVerdict) -> str:

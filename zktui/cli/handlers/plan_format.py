@@ -49,8 +49,9 @@ def format_verdict(plan: Plan) -> str:
 
 
 def _format_headline(plan: Plan) -> str:
+    nodes = format_count(len(plan.nodes), "node")
     evictions = format_count(plan.evictions, "eviction of a member", "evictions of members")
-    return f"{format_count(len(plan.nodes), 'node')} in this order, {evictions}, {format_count(plan.elections, 'election')}"
+    return f"{nodes} in this order, {evictions}, {format_count(plan.elections, 'election')}"
 
 
 def _describe_client_gap(plan: Plan) -> str:
@@ -82,9 +83,9 @@ def _format_node(number: int, node: NodePlan, no_budget_text: str, format_name: 
         no_members_text = "no member of the ensemble runs here"
         lines.append(f"   {no_members_text if node.has_known_pods else 'whether a member runs here is not known'}")
     evicted = [other for other in node.others if other.action is DrainAction.EVICT]
-    remaining = [other for other in node.others if other.action is DrainAction.SKIP]
-    if evicted or remaining:
-        lines.append(f"   others: {len(evicted)} to evict, {len(remaining)} stay")
+    skipped = [other for other in node.others if other.action is DrainAction.SKIP]
+    if evicted or skipped:
+        lines.append(f"   others: {len(evicted)} to evict, {len(skipped)} stay")
     lines += [_format_finding(finding, "   ") for finding in node.findings]
     for member in node.members:
         prefix = f"{format_name(member.pod)}: " if len(node.members) > 1 else ""
@@ -99,15 +100,13 @@ def _format_members(members: Sequence[PlannedMember], no_budget_text: str, forma
         members,
         TextColumn("MEMBER", lambda member: format_name(member.pod)),
         TextColumn("ROLE", lambda member: member.mode.value),
-        TextColumn(
-            "BUDGET ALLOWS", lambda member: _format_count(member.allowed_before, no_budget_text), align_right=True
-        ),
-        TextColumn("CLIENTS", lambda member: _format_count(member.connections, "?"), align_right=True),
+        TextColumn("BUDGET ALLOWS", lambda m: _format_number(m.allowed_before, no_budget_text), align_right=True),
+        TextColumn("CLIENTS", lambda member: _format_number(member.connections, "?"), align_right=True),
         TextColumn("LANDS ON", _format_placement),
     )
 
 
-def _format_count(number: int | None, missing: str) -> str:
+def _format_number(number: int | None, missing: str) -> str:
     return missing if number is None else str(number)
 
 

@@ -77,11 +77,8 @@ class _ProbeRunner:
                     elif clock.now() - printed_at >= STATUS_INTERVAL:
                         printed_at = clock.now()
                         self._print_status(clock.now() - started_at)
-                    remaining = (
-                        POLL_INTERVAL
-                        if self._request.seconds is None
-                        else started_at + self._request.seconds - clock.now()
-                    )
+                    duration = self._request.seconds
+                    remaining = POLL_INTERVAL if duration is None else started_at + duration - clock.now()
                     if remaining <= 0:
                         break
                     await self._wait(min(POLL_INTERVAL, remaining))
@@ -113,9 +110,8 @@ class _ProbeRunner:
                 echo_json(build_gap_document(gap))
             return bool(new_gaps)
         if sessions_changed:
-            echo(
-                f"{format_time(self._session.clock.timestamp())}  {format_count(len(session_names), 'session')}: {', '.join(session_names)}"
-            )
+            time_text = format_time(self._session.clock.timestamp())
+            echo(f"{time_text}  {format_count(len(session_names), 'session')}: {', '.join(session_names)}")
         for gap in new_gaps:
             echo(format_gap(gap))
         return bool(new_gaps) or sessions_changed
@@ -128,7 +124,8 @@ class _ProbeRunner:
             return
         unresponsive = ", ".join(sanitize(gap.session) for gap in list_open_gaps(summary))
         failed = f"{summary.failures} failed" if summary.failures else "none failed"
-        message = f"{summary.operations} operations in {format_age(seconds)}, {failed}, longest gap {summary.longest_gap:.1f} s"
+        operations = f"{summary.operations} operations in {format_age(seconds)}"
+        message = f"{operations}, {failed}, longest gap {summary.longest_gap:.1f} s"
         echo(f"{format_time(now)}  {message}{f'; no answer in the session of {unresponsive}' if unresponsive else ''}")
 
 

@@ -95,11 +95,8 @@ def _check_absent_run(overview: UnfinishedOverview, request: ResumeRequest) -> N
             else "Whether anything is unfinished is not known"
         )
         reasons = "; ".join(str(failure) for failure in overview.read_failures)
-        error_type = (
-            NotPermittedError
-            if not journal_runs and any(failure.denied for failure in overview.read_failures)
-            else BlockedError
-        )
+        denied = not journal_runs and any(failure.denied for failure in overview.read_failures)
+        error_type = NotPermittedError if denied else BlockedError
         raise error_type(sanitize(f"{problem}: {reasons}."), "Ask for a role that allows it.")
 
 
@@ -159,10 +156,9 @@ async def _wait_until_free(service: MaintenanceService, run: UnfinishedRun) -> U
             warn(f"Watching its lease for {wait}, to make sure that it is not renewed.")
             announced = True
         await asyncio.sleep(LEASE_POLL_INTERVAL)
-        newest = next(
-            (candidate for candidate in await service.list_unfinished() if candidate.run_id == run.run_id), None
-        )
-        if newest is None and service.read_failures:
+        runs = await service.list_unfinished()
+        latest = next((candidate for candidate in runs if candidate.run_id == run.run_id), None)
+        if latest is None and service.read_failures:
             if any(failure.denied for failure in service.read_failures):
                 text = f"Whether run {run.run_id} is under way is not known: {service.read_failures[0]}."
                 raise NotPermittedError(sanitize(text), "Nothing was changed. Ask for a role that allows it.")
@@ -170,10 +166,10 @@ async def _wait_until_free(service: MaintenanceService, run: UnfinishedRun) -> U
                 warn(sanitize(f"Can't be read now, and is tried again: {service.read_failures[0]}"))
                 warned_unreadable = True
             continue
-        if newest is None:
+        if latest is None:
             raise BlockedError(f"Run {run.run_id} has ended.", "Nothing was changed.")
-        if newest.renewed != run.renewed or newest.holder != run.holder:
-            text = f"Run {run.run_id} is under way: {describe_lease(newest, newest.renewed)}"
-            raise BlockedError(f"{text}.", f"{newest.holder or 'Somebody'} is at it.")
-        run = newest
+        if latest.renewed != run.renewed or latest.holder != run.holder:
+            text = f"Run {run.run_id} is under way: {describe_lease(latest, latest.renewed)}"
+            raise BlockedError(f"{text}.", f"{latest.holder or 'Somebody'} is at it.")
+        run = latest
     return run

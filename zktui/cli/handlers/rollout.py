@@ -85,12 +85,12 @@ async def run_rollout(session: Session, request: RolloutRequest) -> int:
 
 async def _run_status(session: Session, ensemble: Ensemble, request: RolloutRequest) -> int:
     """Print the status once, or until the update ends. Return 0 if the update is complete, and 3 if it is not."""
-    ports, signals = require_workloads(session).clients, list[signal.Signals]()
-    clock = ports.clock
+    clients, signals = require_workloads(session).clients, list[signal.Signals]()
+    clock = clients.clock
     deadline, last_text = clock.now() + request.options.timeout, ""
     with handle_interrupts(signals.append):
         while True:
-            snapshot = await read_snapshot(ensemble, ports)
+            snapshot = await read_snapshot(ensemble, clients)
             text = format_status(snapshot)
             complete = is_ensemble_healthy(snapshot) and not is_update_open(snapshot)
             if not request.is_json and text != last_text:
@@ -122,9 +122,8 @@ def format_status(snapshot: RolloutSnapshot) -> str:
     """Format the progress of the update for each member, together with the quorum."""
     sts = snapshot.statefulset
     updated = sum(not snapshot.is_outdated(m) for m in snapshot.members)
-    headline = (
-        f"{snapshot.ensemble.namespace}/{snapshot.ensemble.name}   {updated} of {sts.replicas} on {sts.update_revision}"
-    )
+    name = f"{snapshot.ensemble.namespace}/{snapshot.ensemble.name}"
+    headline = f"{name}   {updated} of {sts.replicas} on {sts.update_revision}"
     if sts.partition:
         headline += f", held below ordinal {sts.first_ordinal + sts.partition}"
     lines = [sanitize(headline), sanitize(describe_quorum(snapshot))]
@@ -133,9 +132,8 @@ def format_status(snapshot: RolloutSnapshot) -> str:
     if outdated:
         lines.append(sanitize(plan_order(snapshot, outdated, on_delete=sts.update_strategy == "OnDelete")[1]))
     elif is_ensemble_healthy(snapshot):
-        lines.append(
-            f"The update is complete: {format_count(len(snapshot.members), 'member')} on {sts.update_revision}."
-        )
+        members = format_count(len(snapshot.members), "member")
+        lines.append(f"The update is complete: {members} on {sts.update_revision}.")
     return "\n".join(lines)
 
 
@@ -173,12 +171,8 @@ async def _run_history(session: Session, ensemble: Ensemble, request: RolloutReq
         documents: list[JsonValue] = [_build_revision_document(r, snapshot) for r in revisions]
         echo_json(build_document("RolloutHistory", ensemble, revisions=documents), indent=2)
     elif request.revision is not None:
-        echo(
-            "\n".join(
-                sanitize(line)
-                for line in [*_format_changes(revisions[0]), *to_yaml(revisions[0].template).splitlines()]
-            )
-        )
+        lines = [*_format_changes(revisions[0]), *to_yaml(revisions[0].template).splitlines()]
+        echo("\n".join(map(sanitize, lines)))
     else:
         echo(format_history(revisions, snapshot))
     return EXIT_OK
@@ -189,7 +183,7 @@ def format_history(revisions: Sequence[Revision], snapshot: RolloutSnapshot) -> 
     if not revisions:
         return "There is no revision."
 
-    def list_members(revision: Revision) -> str:
+    def format_members(revision: Revision) -> str:
         return ", ".join(member.pod.name for member in snapshot.members if member.pod.revision == revision.name) or "-"
 
     header, *lines = format_table(
@@ -197,13 +191,12 @@ def format_history(revisions: Sequence[Revision], snapshot: RolloutSnapshot) -> 
         TextColumn("REVISION", lambda revision: str(revision.number), align_right=True),
         TextColumn("NAME", lambda revision: revision.name),
         TextColumn("CREATED", lambda revision: revision.created),
-        TextColumn("MEMBERS", list_members),
+        TextColumn("MEMBERS", format_members),
         TextColumn("CHANGE-CAUSE", lambda revision: revision.cause or "<none>"),
     ).splitlines()
     rows = zip(lines, revisions, strict=True)
-    return "\n".join(
-        [header, *(part for line, revision in rows for part in (line, *_indent(_format_changes(revision))))]
-    )
+    body = (part for line, revision in rows for part in (line, *_indent(_format_changes(revision))))
+    return "\n".join([header, *body])
 
 
 def _indent(lines: Iterable[str]) -> Iterator[str]:
@@ -242,29 +235,29 @@ def _format_command(ensemble: Ensemble, verb: str) -> str:
 async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequest, update: UpdateRequest) -> int:
     """Print the planned change, check the gates, ask for confirmation, and run the rolling update."""
     workloads, options = require_workloads(session), request.options
-    review = await workloads.plan_update(ensemble, update, lambda reason: warn(sanitize(f"{reason}.")))
-    if not request.is_json and review.steps:
-        echo("\n".join(map(sanitize, review.steps)))
-    if review.fatal_obstacle is not None and review.fatal_obstacle.code is ObstacleCode.NO_CHANGE:
-        echo(sanitize(f"{review.fatal_obstacle.text}: nothing was changed."))
+    plan = await workloads.plan_update(ensemble, update, lambda reason: warn(sanitize(f"{reason}.")))
+    if not request.is_json and plan.steps:
+        echo("\n".join(map(sanitize, plan.steps)))
+    if plan.fatal_obstacle is not None and plan.fatal_obstacle.code is ObstacleCode.NO_CHANGE:
+        echo(sanitize(f"{plan.fatal_obstacle.text}: nothing was changed."))
         return EXIT_OK
-    if review.fatal_obstacle is None:
-        check_findings(review.findings, options.waivers.acknowledged)
-    confirmation = await check_obstacles(review.obstacles, ensemble.name, options.override, quiet=request.is_json)
+    if plan.fatal_obstacle is None:
+        check_findings(plan.findings, options.waivers.acknowledged)
+    confirmation = await check_obstacles(plan.obstacles, ensemble.name, options.override, quiet=request.is_json)
     if update.action is UpdateAction.PAUSE:  # pausing stops no member, so it needs no confirmation
         result = await run_interruptible(
-            lambda _: workloads.execute_update(review, confirmation, build_progress_printer(options.output))
+            lambda _: workloads.execute_update(plan, confirmation, build_progress_printer(options.output))
         )
-        return _report_pause(result, review, request)
+        return _report_pause(result, plan, request)
     if not request.is_json:
-        serving = f" {describe_quorum(review.snapshot)}." if review.snapshot is not None else ""
-        echo(sanitize(f"{review.order}{serving}"))
+        serving = f" {describe_quorum(plan.snapshot)}." if plan.snapshot is not None else ""
+        echo(sanitize(f"{plan.order}{serving}"))
     ensemble_name = sanitize(f"{ensemble.namespace}/{ensemble.name}")
     if not await confirm_change(f"{QUESTIONS[update.action]} {ensemble_name}?", options):
         return EXIT_FAILED
     result = await run_interruptible(
         lambda is_stopped: workloads.execute_update(
-            review,
+            plan,
             confirmation,
             build_progress_printer(options.output),
             is_stopped,
@@ -280,12 +273,12 @@ async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequ
     return get_exit_code(result)
 
 
-def _report_pause(result: RolloutResult, review: UpdatePlan, request: RolloutRequest) -> int:
-    ensemble = review.ensemble
+def _report_pause(result: RolloutResult, plan: UpdatePlan, request: RolloutRequest) -> int:
+    ensemble = plan.ensemble
     if result.status is not RolloutStatus.DONE:
         warn(sanitize(result.message))
     elif request.is_json:
-        echo_json(build_document("Rollout", ensemble, status="held", partition=review.replicas), indent=2)
+        echo_json(build_document("Rollout", ensemble, status="held", partition=plan.replicas), indent=2)
     else:
         echo(sanitize(result.message))
         echo(f"To continue: {sanitize(_format_command(ensemble, 'resume'))}")

@@ -74,10 +74,10 @@ async def select_statefulset(session: Session, name: str) -> Ensemble:
         bare_name = name.removeprefix("statefulset/").removeprefix("statefulset.apps/").removeprefix("sts/")
         return await read_ensemble(session, bare_name)
     await wait_for_sync(session, is_ready=lambda view: view.is_loaded and SourceKind.OTHER_PODS in view.sources)
-    ensembles = [e.ensemble for e in session.store.get_view().ensembles]
-    if not ensembles:
+    all_ensembles = [e.ensemble for e in session.store.get_view().ensembles]
+    if not all_ensembles:
         raise build_no_ensemble_error(session)
-    all_ensembles, ensembles = ensembles, [ensemble for ensemble in ensembles if ensemble.is_statefulset]
+    ensembles = [ensemble for ensemble in all_ensembles if ensemble.is_statefulset]
     if not ensembles:
         raise UsageError(*describe_unsupported_owner(all_ensembles[0]))
     if len(ensembles) > 1:
@@ -124,8 +124,8 @@ def check_findings(findings: Sequence[Finding], acknowledged: frozenset[str]) ->
     """Print the warnings and the acknowledged stops. Raises BlockedError for a stop that was not acknowledged."""
     try:
         require_acknowledged(findings, acknowledged)
-    except UnacknowledgedFindingError as stop:
-        raise BlockedError(f"{sanitize(stop.message)} Nothing was changed.", sanitize(stop.hint)) from stop
+    except UnacknowledgedFindingError as error:
+        raise BlockedError(f"{sanitize(error.message)} Nothing was changed.", sanitize(error.hint)) from error
     for finding in findings:
         warn(sanitize(f"{'Acknowledged' if finding.needs_acknowledgment else 'Warning'}: {finding.text.rstrip('.')}."))
 
@@ -138,9 +138,9 @@ async def check_obstacles(obstacles: Sequence[Obstacle], name: str, override: st
         )
     if not obstacles:
         return ""
-    final = next((o for o in obstacles if o.is_fatal), None)
-    if final is not None:
-        raise build_obstacle_error(final)
+    fatal = next((o for o in obstacles if o.is_fatal), None)
+    if fatal is not None:
+        raise build_obstacle_error(fatal)
     reasons = "; ".join(sanitize(o.text) for o in obstacles)
     if override == name:
         warn(f"Overridden: {reasons}.")

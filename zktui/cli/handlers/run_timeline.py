@@ -12,15 +12,15 @@ from zktui.util.errors import UsageError, ZktuiError
 from zktui.util.text import sanitize
 
 
-def read_run_timeline(state: Path, name: str) -> tuple[float, float | None, tuple[LogLine, ...]]:
+def read_run_timeline(state_dir: Path, name: str) -> tuple[float, float | None, tuple[LogLine, ...]]:
     """Return the run's start and end as Unix timestamps, and its steps. The end is None while the run is active.
 
     Raises UsageError if the name is unknown or ambiguous.
     """
-    candidates = find_runs(state, name)
+    candidates = find_runs(state_dir, name)
     matches = [run for run in candidates if run.id == name] or list(candidates)
     if not matches:
-        raise UsageError(f"There is no run {sanitize(name)} in {state / 'runs'}.", "See: zktui runs")
+        raise UsageError(f"There is no run {sanitize(name)} in {state_dir / 'runs'}.", "See: zktui runs")
     if len(matches) > 1:
         names = ", ".join(run.id for run in matches[:5])
         raise UsageError(f"{sanitize(name)} may be any of {sanitize(names)}.", "Give more of its id.")

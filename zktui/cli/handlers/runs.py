@@ -29,30 +29,29 @@ class RunsRequest(Struct, frozen=True):
     output: OutputFormat = "text"
 
 
-def show_runs(state_folder: Path, request: RunsRequest) -> int:
+def show_runs(state_dir: Path, request: RunsRequest) -> int:
     """Print the list of runs, or one report. Return 1 if that run is unreadable. Raises UsageError if it is unknown."""
     if not request.run:
-        return _print_runs(list_runs(state_folder), state_folder, request.output)
-    candidates = find_runs(state_folder, request.run)
+        return _print_runs(list_runs(state_dir), state_dir, request.output)
+    candidates = find_runs(state_dir, request.run)
     matches = [run for run in candidates if run.id == request.run] or list(candidates)
     if not matches:
-        raise UsageError(f"There is no run {sanitize(request.run)} in {state_folder / 'runs'}.", "See: zktui runs")
+        raise UsageError(f"There is no run {sanitize(request.run)} in {state_dir / 'runs'}.", "See: zktui runs")
     if len(matches) > 1:
         names = ", ".join(run.id for run in matches[:5])
         raise UsageError(f"{sanitize(request.run)} may be any of {sanitize(names)}.", "Give more of its id.")
     return _print_report(matches[0], request.output)
 
 
-def _print_runs(runs: Sequence[PastRun], folder: Path, output: OutputFormat) -> int:
+def _print_runs(runs: Sequence[PastRun], state_dir: Path, output: OutputFormat) -> int:
     if output == "json":
-        echo_json(
-            {"apiVersion": "zktui/v1", "kind": "RunList", "runs": [_build_run_document(run) for run in runs]}, indent=2
-        )
+        documents: list[JsonValue] = [_build_run_document(run) for run in runs]
+        echo_json({"apiVersion": "zktui/v1", "kind": "RunList", "runs": documents}, indent=2)
     elif output == "jsonl":
         for run in runs:
             echo_json({"kind": "Run", **_build_run_document(run)})
     elif not runs:
-        echo(f"No run has been made from here: {folder / 'runs'} has none.")
+        echo(f"No run has been made from here: {state_dir / 'runs'} has none.")
     else:
         echo(_format_runs(runs))
     for run in runs:
@@ -65,20 +64,20 @@ def _format_runs(past_runs: Sequence[PastRun]) -> str:
     return format_table(
         past_runs,
         TextColumn("RUN", lambda run: run.id),
-        TextColumn("BEGAN", _require_report(lambda report: format_datetime(report.started_at))),
+        TextColumn("BEGAN", _from_report(lambda report: format_datetime(report.started_at))),
         TextColumn(
-            "TOOK", _require_report(lambda report: format_age(report.ended_at - report.started_at)), align_right=True
+            "TOOK", _from_report(lambda report: format_age(report.ended_at - report.started_at)), align_right=True
         ),
         TextColumn("STATUS", lambda run: run.status),
-        TextColumn("MOVED", _require_report(lambda report: str(len(report.member_moves))), align_right=True),
-        TextColumn("ELECTIONS", _require_report(lambda report: str(len(report.elections))), align_right=True),
-        TextColumn("CORDONED", _require_report(lambda report: ",".join(report.cordoned) or "none")),
-        TextColumn("NODES", _require_report(lambda report: ",".join(get_strings(report.plan, "nodes")))),
-        TextColumn("CONTEXT", _require_report(_format_context)),
+        TextColumn("MOVED", _from_report(lambda report: str(len(report.member_moves))), align_right=True),
+        TextColumn("ELECTIONS", _from_report(lambda report: str(len(report.elections))), align_right=True),
+        TextColumn("CORDONED", _from_report(lambda report: ",".join(report.cordoned) or "none")),
+        TextColumn("NODES", _from_report(lambda report: ",".join(get_strings(report.plan, "nodes")))),
+        TextColumn("CONTEXT", _from_report(_format_context)),
     )
 
 
-def _require_report(format_cell: Callable[[RunReport], str]) -> Callable[[PastRun], str]:
+def _from_report(format_cell: Callable[[RunReport], str]) -> Callable[[PastRun], str]:
     """Wrap `format_cell` so that a run whose report cannot be read has an empty cell."""
     return lambda run: "" if run.report is None else format_cell(run.report)
 

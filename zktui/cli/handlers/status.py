@@ -130,9 +130,8 @@ def _print_status(view: ClusterView, session: Session, output: str, explanation:
         extra_fields: Document = {"workloads": explanation.build_documents(view)} if explanation is not None else {}
         echo_json(build_status_document(view, session) | extra_fields, indent=2)
     else:
-        echo(
-            _format_status(view, session) + (f"\n\n{explanation.format_text(view)}" if explanation is not None else "")
-        )
+        text = _format_status(view, session)
+        echo(text if explanation is None else f"{text}\n\n{explanation.format_text(view)}")
 
 
 async def _find_permission_error(session: Session, ensemble: EnsembleView) -> str:
@@ -251,23 +250,21 @@ def build_no_ensemble_error(session: Session) -> ZktuiError:
 
 def build_status_document(view: ClusterView, session: Session) -> Document:
     """Return the JSON document of `zktui status -o json`. Its keys are stable."""
+    nodes_known = find_list_failure(view, SourceKind.NODES) is None
     return {
         "apiVersion": "zktui/v1",
         "kind": "Status",
         "context": session.context.context,
         "ensembles": [_build_ensemble_document(e, view) for e in view.ensembles],
-        "nodes": [_build_node_document(node) for node in view.nodes]
-        if find_list_failure(view, SourceKind.NODES) is None
-        else None,
+        "nodes": [_build_node_document(node) for node in view.nodes] if nodes_known else None,
         "stale": [kind.value for kind in view.list_stale_sources()],
     }
 
 
 def _build_ensemble_document(view: EnsembleView, cluster_view: ClusterView) -> Document:
     quorum = view.quorum
-    pods_known, budgets_known = (
-        find_list_failure(cluster_view, kind) is None for kind in (SourceKind.PODS, SourceKind.BUDGETS)
-    )
+    pods_known = find_list_failure(cluster_view, SourceKind.PODS) is None
+    budgets_known = find_list_failure(cluster_view, SourceKind.BUDGETS) is None
     return {
         "namespace": view.ensemble.namespace,
         "name": view.ensemble.name,
@@ -339,10 +336,8 @@ def _format_status(view: ClusterView, session: Session) -> str:
 
 def _format_ensemble(view: EnsembleView, cluster_view: ClusterView) -> str:
     lines = [f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}   {_format_headline(view)}"]
-    pods_error, budgets_error = (
-        find_list_failure(cluster_view, SourceKind.PODS),
-        find_list_failure(cluster_view, SourceKind.BUDGETS),
-    )
+    pods_error = find_list_failure(cluster_view, SourceKind.PODS)
+    budgets_error = find_list_failure(cluster_view, SourceKind.BUDGETS)
     lines.append(
         _format_members(view.members, cluster_view) if pods_error is None else "? which members it has is not known"
     )

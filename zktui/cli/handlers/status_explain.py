@@ -76,22 +76,19 @@ class DetectionReport(NamedTuple):
     def build_documents(self, view: ClusterView) -> list[JsonValue] | None:
         """Return a JSON document for every workload, detected or not, or None if the pods could not be read."""
         members_by_uid = _index_members(view)
-        return (
-            None
-            if self.read_error
-            else [_build_workload_document(workload, members_by_uid) for workload in self.workloads]
-        )
+        if self.read_error:
+            return None
+        return [_build_workload_document(workload, members_by_uid) for workload in self.workloads]
 
 
 async def read_detection_report(session: Session) -> DetectionReport:
     """Read all pods and StatefulSets in the selected namespaces, and run detection on each workload."""
     namespace = "" if session.settings.all_namespaces else session.context.namespace
-    pods_reply, sets_reply = await asyncio.gather(
+    pods_reply, statefulsets_reply = await asyncio.gather(
         session.cluster.list_pods(namespace), session.cluster.list_statefulsets(namespace)
     )
-    config_file = (
-        format_path(session.settings.config_path) if session.settings.config_path is not None else "zktui/config.toml"
-    )
+    config_path = session.settings.config_path
+    config_file = format_path(config_path) if config_path is not None else "zktui/config.toml"
     if not isinstance(pods_reply, Success):
         reason = pods_reply.message if isinstance(pods_reply, Rejection) else pods_reply.error
         return DetectionReport(config_file, read_error=f"pods can't be read: {reason}")
@@ -100,7 +97,7 @@ async def read_detection_report(session: Session) -> DetectionReport:
         if not pod.is_finished:
             pods_by_workload.setdefault((pod.namespace, *pod.workload), []).append(pod)
     samples = {key: max(pods, key=lambda pod: pod.created_at or 0.0) for key, pods in pods_by_workload.items()}
-    for statefulset in sets_reply.value if isinstance(sets_reply, Success) else ():
+    for statefulset in statefulsets_reply.value if isinstance(statefulsets_reply, Success) else ():
         samples[(statefulset.namespace, *statefulset.workload)] = _build_template_pod(statefulset)
     workloads = (
         Workload(pod, tuple(pods_by_workload.get(key, ())), detect_server(pod)) for key, pod in sorted(samples.items())
@@ -138,22 +135,17 @@ def _format_report(report: DetectionReport, members_by_uid: Mapping[str, tuple[E
         yield _wrap(f"What there is can't be explained: {report.read_error}.")
         return
     servers = [workload for workload in report.workloads if workload.detection is not None]
-    near_misses = [
-        workload for workload in report.workloads if workload.detection is None and workload.resembles_zookeeper
-    ]
-    others = [
-        workload for workload in report.workloads if workload.detection is None and not workload.resembles_zookeeper
-    ]
+    undetected = [workload for workload in report.workloads if workload.detection is None]
+    near_misses = [workload for workload in undetected if workload.resembles_zookeeper]
+    others = [workload for workload in undetected if not workload.resembles_zookeeper]
     yield "Recognised as ZooKeeper servers:" if servers else "Nothing is recognised as a ZooKeeper server."
     for workload in servers:
         yield from _format_server(workload, members_by_uid)
     if near_misses:
         yield "\nLeft out, though something about them suggests ZooKeeper:"
         for workload in near_misses:
-            yield _wrap(
-                f"{_format_name(workload)}: {'; '.join((non_detection_reason(workload.sample), *workload.sample.override.errors))}",
-                1,
-            )
+            reasons = "; ".join((non_detection_reason(workload.sample), *workload.sample.override.errors))
+            yield _wrap(f"{_format_name(workload)}: {reasons}", 1)
     if others:
         yield "\nLeft out, with no sign of ZooKeeper:"
         yield _wrap(", ".join(map(_format_name, others)), 1)
@@ -168,14 +160,8 @@ def _format_report(report: DetectionReport, members_by_uid: Mapping[str, tuple[E
 
 def _format_server(workload: Workload, members_by_uid: Mapping[str, tuple[EnsembleView, Member]]) -> Iterator[str]:
     assert workload.detection is not None
-    group = next(
-        (
-            members_by_uid[pod.uid][0].ensemble.get_owner_group(pod)
-            for pod in workload.pods
-            if pod.uid in members_by_uid
-        ),
-        None,
-    )
+    member_pods = (pod for pod in workload.pods if pod.uid in members_by_uid)
+    group = next((members_by_uid[pod.uid][0].ensemble.get_owner_group(pod) for pod in member_pods), None)
     port = f", client port {group.client_port}" if group is not None else ""
     yield _wrap(f"{_format_name(workload)}, container {workload.detection.container.name}{port}", 1)
     for line in (*workload.detection.evidence, *workload.sample.override.errors):
@@ -214,11 +200,8 @@ def _get_id_source(ensemble: EnsembleView, member: Member) -> str | None:
 
 
 def _get_voter_view(ensemble: EnsembleView, member: Member) -> VoterView:
-    return (
-        resolve_voter_view(member, ensemble.config)
-        if ensemble.config is not None
-        else VoterView(error=ensemble.config_error)
-    )
+    config = ensemble.config
+    return resolve_voter_view(member, config) if config is not None else VoterView(error=ensemble.config_error)
 
 
 def _format_name(workload: Workload) -> str:

@@ -54,8 +54,8 @@ async def read_overview(session: Session) -> UnfinishedOverview:
     await wait_for_ensembles(session)
     view = session.store.get_view()
     ensembles_failure = find_list_failure(view, SourceKind.STATEFULSETS)
-    state = session.settings.state_dir
-    observer = LeaseObserver(session.cluster, session.clock, state, "", session.context)
+    state_dir = session.settings.state_dir
+    observer = LeaseObserver(session.cluster, session.clock, state_dir, "", session.context)
     # A run may remain in a namespace that has no ensemble, or none that is visible.
     namespaces = {e.ensemble.namespace for e in view.ensembles} or {session.context.namespace}
     scan = await observer.scan(namespaces)
@@ -66,8 +66,8 @@ async def read_overview(session: Session) -> UnfinishedOverview:
         session.context,
         (*runs, *(to_unfinished_run(lease, observer.get_takeover_status(lease), {}) for lease in others)),
         scan.journaled_runs,
-        list_unfinished_drills(state, session.context),
-        list_other_cluster_drills(state, session.context),
+        list_unfinished_drills(state_dir, session.context),
+        list_other_cluster_drills(state_dir, session.context),
         None if scan.nodes is None else tuple(node for node in scan.nodes if node.unschedulable),
         list_out_of_service(scan.nodes or ()),
         # If the ensembles could not be listed, their Leases were not read either.

@@ -102,9 +102,8 @@ def format_journal_run(run: JournaledRun, timestamp: float) -> str:
 def _format_remote_drill(drill: DrillRecovery) -> str:
     name = f"{drill.namespace}/{drill.name}"
     lines = [f"A storage drill of {name} was interrupted, in another cluster: {drill.server}"]
-    lines.append(
-        f"  To finish it: {drill.connection_flags.format_zktui('drill', 'storage', '--finish', namespace=drill.namespace)}"
-    )
+    command = drill.connection_flags.format_zktui("drill", "storage", "--finish", namespace=drill.namespace)
+    lines.append(f"  To finish it: {command}")
     return "\n".join(sanitize(line) for line in lines)
 
 
@@ -131,9 +130,8 @@ def _describe_cordon_owner(node: Node, overview: UnfinishedOverview) -> str:
 def describe_run(run: UnfinishedRun, timestamp: float) -> str:
     """Describe a run: its holder, its progress, its next step, and the commands that finish it manually."""
     lines = [f"Run {sanitize(run.run_id)}: {format_headline(run)}"]
-    lines.append(
-        f"  begun {_format_time_and_age(run.started, timestamp)} by {sanitize(run.holder) or 'someone who has released it'}"
-    )
+    holder = sanitize(run.holder) or "someone who has released it"
+    lines.append(f"  begun {_format_time_and_age(run.started, timestamp)} by {holder}")
     lines.append(f"  {describe_lease(run, timestamp)}")
     if run.note:
         lines.append(f"  note: {sanitize(run.note)}")

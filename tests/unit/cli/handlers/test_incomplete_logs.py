@@ -52,10 +52,10 @@ def kubelet() -> FakeKubeletLogs:
 
 @pytest.fixture
 async def world(kubelet: FakeKubeletLogs) -> FakeWorld:
-    result = FakeWorld()
-    result.logs = kubelet
-    result.set_ensemble()
-    return result
+    world = FakeWorld()
+    world.logs = kubelet
+    world.set_ensemble()
+    return world
 
 
 async def test_incident_counts_crash_looping_container_once(

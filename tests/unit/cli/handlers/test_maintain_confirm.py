@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from tests.ui.maintenance import run_states as states
+from tests.ui.maintenance import run_states
 from zktui.cli.handlers import maintain
 from zktui.core.kube.objects import PodKey
 from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, PodDrainVerdict
@@ -21,9 +21,9 @@ async def test_prompt_names_unrecognized_servers_and_requires_yes(
     monkeypatch.setattr(maintain, "read_line", read_line)
     text = "looks like a ZooKeeper server: once evicted it never comes back"
     finding = Finding(FindingLevel.WARN, text, code="unknown-zookeeper:a/zoo", needs_acknowledgment=True)
-    first, *rest = states.make_review_plan().nodes
+    first, *rest = run_states.make_review_plan().nodes
     first = replace(first, others=(PodDrainVerdict(PodKey("a", "zoo", "u"), DrainAction.EVICT, (finding,)),))
-    plan = replace(states.make_review_plan(), nodes=(first, *rest))
+    plan = replace(run_states.make_review_plan(), nodes=(first, *rest))
     assert await maintain._confirm_plan(plan) is confirmed  # pyright: ignore[reportPrivateUsage]  # the prompt only
     prompt = capsys.readouterr().out
     assert f"a/zoo {text}." in prompt and prompt.index("a/zoo") < prompt.index("Type yes to begin")

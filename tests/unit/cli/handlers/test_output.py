@@ -150,15 +150,12 @@ def test_format_age_matches_kubectl(seconds: float, expected: str) -> None:
 
 
 def test_format_count_pluralizes() -> None:
-    assert (format_count(1, "node"), format_count(2, "node"), format_count(0, "eviction")) == (
-        "1 node",
-        "2 nodes",
-        "no evictions",
-    )
+    texts = (format_count(1, "node"), format_count(2, "node"), format_count(0, "eviction"))
+    assert texts == ("1 node", "2 nodes", "no evictions")
 
 
-BLOCKED = Gate(GateName.BUDGET, GateStatus.BLOCKED, "allows 0", 0.0)
-PASSED = Gate(GateName.BUDGET, GateStatus.OK, "allows 1", 0.0)
+BLOCKED_GATE = Gate(GateName.BUDGET, GateStatus.BLOCKED, "allows 0", 0.0)
+OPEN_GATE = Gate(GateName.BUDGET, GateStatus.OK, "allows 1", 0.0)
 
 
 @pytest.mark.parametrize(
@@ -168,8 +165,8 @@ PASSED = Gate(GateName.BUDGET, GateStatus.OK, "allows 1", 0.0)
         (make_run(RunStatus.DONE), True, 0),
         (make_run(RunStatus.ABORTED), True, 130),
         (make_run(RunStatus.ABORTED), False, 1),
-        (make_run(RunStatus.FAILED, PASSED), False, 1),
-        (make_run(RunStatus.FAILED, PASSED, BLOCKED), False, 3),
+        (make_run(RunStatus.FAILED, OPEN_GATE), False, 1),
+        (make_run(RunStatus.FAILED, OPEN_GATE, BLOCKED_GATE), False, 3),
     ],
 )
 def test_run_exit_code_reflects_status_and_gates(run: Run, interrupted: bool, code: int) -> None:
@@ -179,7 +176,7 @@ def test_run_exit_code_reflects_status_and_gates(run: Run, interrupted: bool, co
 STOP = Finding(FindingLevel.STOP, "no quorum", "bring it back", "no-quorum")
 DENIED = Finding(FindingLevel.STOP, "not permitted: patch nodes", "", "permission")
 DEGRADED = Finding(FindingLevel.WARN, "2 of 3 voters serve", "", "degraded")
-BLOCKED = Finding(FindingLevel.WARN, "The run would wait before evicting zk-1", "", "gate-closed")
+GATE_CLOSED = Finding(FindingLevel.WARN, "The run would wait before evicting zk-1", "", "gate-closed")
 
 
 @pytest.mark.parametrize(
@@ -190,7 +187,7 @@ BLOCKED = Finding(FindingLevel.WARN, "The run would wait before evicting zk-1", 
         ((STOP, DENIED), 3, "no-go: 2 stops"),
         ((DENIED,), 4, "no-go: 1 stop"),
         ((DEGRADED,), 0, "go: nothing in the review says stop"),
-        ((DEGRADED, BLOCKED), 3, "no-go now: a run would wait before its first eviction"),
+        ((DEGRADED, GATE_CLOSED), 3, "no-go now: a run would wait before its first eviction"),
     ],
 )
 def test_plan_verdict_and_exit_code_follow_findings(findings: tuple[Finding, ...], code: int, last_line: str) -> None:

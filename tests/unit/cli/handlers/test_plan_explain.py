@@ -49,9 +49,8 @@ def test_plan_is_no_go_until_finding_is_acknowledged() -> None:
     assert format_verdict(plan) == "no-go until this is accepted: --acknowledge no-budget"
     assert get_plan_exit_code(plan) == 3 and build_plan_document(plan)["go"] is False
     assert build_plan_document(plan)["unacknowledged"] == ["no-budget"]
-    acknowledged_plan = make_drain_plan(
-        sim, ("node-2",), replace(PLAN_OPTIONS, acknowledged=frozenset({"no-budget"})), edit
-    )
+    options = replace(PLAN_OPTIONS, acknowledged=frozenset({"no-budget"}))
+    acknowledged_plan = make_drain_plan(sim, ("node-2",), options, edit)
     assert get_plan_exit_code(acknowledged_plan) == 0 and build_plan_document(acknowledged_plan)["go"] is True
 
 
@@ -70,14 +69,8 @@ def test_plan_document_has_steps_and_client_impact() -> None:
     document = build_plan_document(make_drain_plan(make_world(), ("node-2",)))
     steps = document["steps"]
     assert isinstance(steps, list)
-    assert [step["action"] for step in steps if isinstance(step, dict)] == [
-        "cordon",
-        "evict",
-        "evict",
-        "return",
-        "hold",
-        "uncordon",
-    ]
+    actions = [step["action"] for step in steps if isinstance(step, dict)]
+    assert actions == ["cordon", "evict", "evict", "return", "hold", "uncordon"]
     assert steps[2] == {
         "action": "evict",
         "node": "node-2",
@@ -101,9 +94,7 @@ def test_plan_document_has_steps_and_client_impact() -> None:
 
 
 def test_failed_reads_are_shown_as_unknown_instead_of_empty() -> None:
-    """Denied PDBs do not mean "no budget", denied nodes do not mean "nowhere", and denied pods do not mean "no
-    member".
-    """
+    """A denied read of PDBs, nodes or pods is not shown as "no budget", "nowhere" or "no member"."""
 
     def deny_nodes_and_budgets(snapshot: ClusterSnapshot) -> ClusterSnapshot:
         forbidden = Observation[Any](snapshot.at, None, "forbidden", denied=True)

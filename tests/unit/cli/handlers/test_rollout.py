@@ -39,20 +39,8 @@ def parse_args(*argv: str) -> Any:
 
 
 def test_deploy_flags_build_request() -> None:
-    argv = (
-        "--name",
-        "zoo",
-        "--members",
-        "5",
-        "--storage-class",
-        "fast",
-        "--size",
-        "20Gi",
-        "--heap",
-        "1G",
-        "--memory",
-        "2Gi",
-    )
+    argv = ["--name", "zoo", "--members", "5", "--storage-class", "fast", "--size", "20Gi"]
+    argv += ["--heap", "1G", "--memory", "2Gi"]
     request = build_deploy_request(parse_args("deploy", *argv, "--diff", "-o", "json", "-n", "prod"))
     spec = request.spec
     assert (spec.name, spec.members, spec.storage_class, spec.volume_size) == ("zoo", 5, "fast", "20Gi")
@@ -175,7 +163,7 @@ async def test_status_and_history_text_output() -> None:
     assert '.spec.containers[name="zk"].image: a:1 -> a:2␛[31m' in history
     with_cause = replace(revisions[0], cause="because\nof that")
     lines = format_history((with_cause, *revisions[1:]), snapshot).splitlines()
-    assert [line.split()[0] for line in lines[:3]] == ["REVISION", "1", "2"], "one table, whatever a cause holds"
+    assert [line.split()[0] for line in lines[:3]] == ["REVISION", "1", "2"], "a multiline cause takes one row"
     assert lines[3].startswith("    .spec.containers")
     assert format_history((), snapshot) == "There is no revision."
 

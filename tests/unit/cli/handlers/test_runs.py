@@ -21,11 +21,8 @@ def write_journal(folder: Path, run_id: str, *, node: str = "node-1", final_stat
     journal = FileJournal(folder / "runs" / f"{run_id}.jsonl")
     journal.append(JournalEvent(0, T0, "plan", "maintenance", data={"run": run_id, "who": "ann", "nodes": [node]}))
     if final_status:
-        journal.append(
-            JournalEvent(
-                0, T0 + 90, final_status, "The end.", data={"cordoned": [] if final_status == "done" else [node]}
-            )
-        )
+        cordoned = [] if final_status == "done" else [node]
+        journal.append(JournalEvent(0, T0 + 90, final_status, "The end.", data={"cordoned": [*cordoned]}))
     journal.close()
 
 

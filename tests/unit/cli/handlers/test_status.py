@@ -105,12 +105,12 @@ async def test_sync_waits_for_voter_view_of_serving_member() -> None:
 
     assert not is_synced(make_view(ServerMode.FOLLOWER, pending=True))
     assert is_synced(make_view(ServerMode.FOLLOWER, pending=False))
-    assert is_synced(make_view(ServerMode.UNREACHABLE, pending=True)), "whoever is down is not"
+    assert is_synced(make_view(ServerMode.UNREACHABLE, pending=True)), "a member that is down is not waited for"
     pending_config = replace(ensemble, config=None, config_error="no answer yet", config_pending=True)
     assert not is_synced(replace(world.store.get_view(), ensembles=(pending_config,)))
     partial_config = replace(pending_config, config=ensemble.config)
     assert not is_synced(replace(world.store.get_view(), ensembles=(partial_config,))), (
-        "one of several owners' servers have told"
+        "only one of several owner groups has reported"
     )
 
 
@@ -185,7 +185,7 @@ async def test_forbidden_port_forward_is_reported_as_unknown(
     world.store.apply((PollResult(world.key, tuple(reports), world.clock.now()),))
     view = world.store.get_view()
     without_config = replace(view, ensembles=tuple(replace(e, config=None, config_error="") for e in view.ensembles))
-    assert is_synced(without_config), "nobody will tell the configuration: it is not waited for"
+    assert is_synced(without_config), "an unreadable configuration is not waited for"
     session = world.make_session(tmp_path)
 
     async def check_access(verb: str, resource: str, namespace: str = "", subresource: str = "") -> Reply[bool]:
@@ -217,4 +217,6 @@ async def test_unreachable_member_is_diagnosed_from_its_log(tmp_path: Path, caps
     world.logs.write(pod.key, "java.io.IOException: No snapshot found, but there are log entries. Something is broken!")
     await run_status(world.make_session(tmp_path))
     assert "! zk-2: its data has transactions and no snapshot" in capsys.readouterr().out
-    assert [followed.name for followed, _ in world.logs.follow_calls] == ["zk-2"], "the others serve"
+    assert [followed.name for followed, _ in world.logs.follow_calls] == ["zk-2"], (
+        "logs of serving members are not read"
+    )

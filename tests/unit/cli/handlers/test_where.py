@@ -135,11 +135,11 @@ def test_headline_summarizes_run_status(run: UnfinishedRun, expected: str) -> No
 def test_suggested_commands_depend_on_run_state() -> None:
     text = describe_run(FOREIGN_RUN, NOW)
     assert f"zktui resume --take-over {RUN.run_id}" in text
-    assert "zktui resume" not in describe_run(ACTIVE_RUN, NOW), "it goes on where it is"
+    assert "zktui resume" not in describe_run(ACTIVE_RUN, NOW), "an active run cannot be resumed"
     blocked = replace(RUN, blocking_reason="The state of the run is corrupted.")
     aborted = replace(RUN, status=RunStatus.ABORTED)
     assert "It is over. Once uncordoned, as below, it leaves nothing: node-2" in describe_run(aborted, NOW)
-    assert "To end it" not in describe_run(aborted, NOW), "it was ended, and ending it once more changes nothing"
+    assert "To end it" not in describe_run(aborted, NOW), "an aborted run cannot be aborted again"
     assert "To continue" not in describe_run(blocked, NOW) and "To end it" in describe_run(blocked, NOW)
 
 
@@ -181,9 +181,8 @@ def test_cordon_with_unreadable_run_is_not_reported_as_finished() -> None:
     node = Node("node-2", "n2", unschedulable=True, annotations={"zktui/run": RUN.run_id})
     text = format_overview(replace(EMPTY_OVERVIEW, cordoned=(node,), read_failures=(LEASE_DENIED,)), NOW)
     assert "which is over" not in text and "of which nothing else is known" in text
-    assert build_overview_document(replace(EMPTY_OVERVIEW, cordoned=None))["cordoned"] is None, (
-        "unknown is not an empty list"
-    )
+    document = build_overview_document(replace(EMPTY_OVERVIEW, cordoned=None))
+    assert document["cordoned"] is None, "unreadable nodes are null, not an empty list"
 
 
 def test_run_in_other_context_is_shown_with_command_to_reach_it(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -201,29 +200,16 @@ def test_run_in_other_context_is_shown_with_command_to_reach_it(monkeypatch: pyt
 def test_resume_fails_when_lease_is_unreadable() -> None:
     with pytest.raises(NotPermittedError, match=r"Whether anything is unfinished is not known.*cannot get"):
         check_absent_run(replace(EMPTY_OVERVIEW, read_failures=(LEASE_DENIED,)), ResumeRequest())
+    local_run = replace(PROD_RUN, in_this_cluster=True)
+    overview = replace(EMPTY_OVERVIEW, read_failures=(LEASE_DENIED,), journal_runs=(local_run,))
     with pytest.raises(BlockedError, match=f"Run {RUN.run_id} can't be resumed"):
-        check_absent_run(
-            replace(
-                EMPTY_OVERVIEW, read_failures=(LEASE_DENIED,), journal_runs=(replace(PROD_RUN, in_this_cluster=True),)
-            ),
-            ResumeRequest(),
-        )
+        check_absent_run(overview, ResumeRequest())
     check_absent_run(EMPTY_OVERVIEW, ResumeRequest())
 
 
 def test_run_description_is_sanitized() -> None:
-    control_chars = "\x1b[2J\u202e\r"
-    text = describe_run(
-        replace(
-            RUN,
-            note=control_chars,
-            message=control_chars,
-            holder=control_chars,
-            next_step=control_chars,
-            manual_commands=(control_chars,),
-        ),
-        NOW,
-    )
+    raw = "\x1b[2J\u202e\r"
+    text = describe_run(replace(RUN, note=raw, message=raw, holder=raw, next_step=raw, manual_commands=(raw,)), NOW)
     assert "\x1b" not in text and "\u202e" not in text and "\r" not in text
 
 
@@ -285,12 +271,8 @@ def test_check_resumable_accepts_confirmed_request(run: UnfinishedRun, resume_re
 
 def test_resume_flags_parse_and_conflicting_ids_are_rejected() -> None:
     args = build_parser().parse_args(["resume", "--take-over", "r", "--hold", "30s", "-o", "jsonl", "-n", "kafka"])
-    assert (args.command, args.take_over, args.hold, args.output) == (
-        "resume",
-        "r",
-        Hold(HoldKind.SECONDS, 30.0),
-        "jsonl",
-    )
+    assert (args.command, args.take_over, args.output) == ("resume", "r", "jsonl")
+    assert args.hold == Hold(HoldKind.SECONDS, 30.0)
     assert main(["abort", "one", "--take-over", "two"]) == 2
 
 

@@ -69,15 +69,14 @@ def run_edit(
             raise BlockedError(ctx.request.read_only_reason, "Nothing was changed.")
         access = WriteAccess(ctx.connect_writable, ctx.request.state_folder, hold)
     try:
-        execution = execute_edit(
-            edit, reader or ctx.connect(), _TerminalFrontend(ctx, confirmation, presentation), access
-        )
+        client = reader or ctx.connect()
+        result = execute_edit(edit, client, _TerminalFrontend(ctx, confirmation, presentation), access)
     except ProtectedZnodesError as error:
-        flags = shlex.join(word for path in islice(error.reasons, _MAX_SHOWN) for word in ("--unprotect", path))
+        flags = shlex.join(arg for path in islice(error.reasons, _MAX_SHOWN) for arg in ("--unprotect", path))
         action = "If it really has to go" if error.deletes else "To change it anyway"
         raise BlockedError(str(error), f"Nothing was changed. {action}: {flags}") from None
     ctx.clear_progress()
-    return _report_outcome(ctx, execution, confirmation, presentation)
+    return _report_outcome(ctx, result, confirmation, presentation)
 
 
 class _TerminalFrontend:
@@ -178,9 +177,9 @@ def _build_change_document(action: ChangeKind, operation: Operation) -> Document
 
 
 def _report_outcome(
-    ctx: CommandContext, execution: EditResult, confirmation: Confirmation, presentation: Presentation
+    ctx: CommandContext, result: EditResult, confirmation: Confirmation, presentation: Presentation
 ) -> int:
-    plan, outcome = execution
+    plan, outcome = result
     if outcome is None and confirmation.plan_only:
         return EXIT_OK
     if ctx.out.json:

@@ -212,7 +212,7 @@ def to_user_error(error: Exception) -> ZktuiError:
 
 
 def get_exit_code(error: Exception | None) -> int:
-    """Return the exit code for the error of an edit's outcome, or EXIT_DONE if there is none."""
+    """Return the exit code for the error of an edit's outcome, or 0 if there is none."""
     if error is None:
         return 0
     if isinstance(error, StoppedError):

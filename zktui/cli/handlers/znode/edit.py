@@ -104,7 +104,8 @@ def run_copy(
     def summarize(plan: EditPlan, _: EditOutcome) -> str:
         if move:
             return f"Moved {format_count(plan.counts[ChangeKind.DELETE], 'znode')} to {target}"
-        return f"Copied {format_count(plan.counts[ChangeKind.CREATE] + plan.counts[ChangeKind.WRITE], 'znode')} to {target}"
+        copied = plan.counts[ChangeKind.CREATE] + plan.counts[ChangeKind.WRITE]
+        return f"Copied {format_count(copied, 'znode')} to {target}"
 
     presentation = Presentation(summarize, json_fields=lambda _: {"path": source, "target": target})
     edit = copy_move.build_copy_edit(source, target, move=move, overwrite=overwrite, acl=acl)
@@ -142,11 +143,11 @@ def run_import(ctx: CommandContext, path: str, file: str, options: ImportOptions
 
 def run_undo(ctx: CommandContext, backup_id: str, acl: tuple[AclEntry, ...] | None, confirmation: Confirmation) -> int:
     """Undo the change with this id or, without one, the last change of this ensemble that is not undone."""
-    reader, state = ctx.connect(), ctx.request.state_folder
+    reader, state_dir = ctx.connect(), ctx.request.state_folder
     if backup_id:
-        backup = next((backup for backup in list_backups(state) if backup.id == backup_id), None)
+        backup = next((backup for backup in list_backups(state_dir) if backup.id == backup_id), None)
     else:
-        backup = find_last_change(state, reader.ensemble_id)
+        backup = find_last_change(state_dir, reader.ensemble_id)
     if backup is None:
         missing = (
             f"There is no change {backup_id}" if backup_id else f"There is no change to undo on {reader.ensemble_id}"

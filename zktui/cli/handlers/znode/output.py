@@ -36,23 +36,22 @@ class OutputWriter:
         if self._size >= _BUFFER_SIZE or time.monotonic() >= self._flush_at:
             self.flush()
 
-    def write_json(self, write_json: dict[str, object]) -> None:
+    def write_json(self, document: dict[str, object]) -> None:
         """Write one JSON object on its own line."""
-        self._parts.append(dump_json(write_json, ascii_only=not terminal.supports_unicode()) + "\n")
+        self._parts.append(dump_json(document, ascii_only=not terminal.supports_unicode()) + "\n")
         self._size += 100
         if self._size >= _BUFFER_SIZE or time.monotonic() >= self._flush_at:
             self.flush()
 
-    def write_data(self, write_data: bytes) -> None:
+    def write_data(self, data: bytes) -> None:
         """Write a znode's value unchanged. On a terminal, write it as lines, with unprintable bytes escaped."""
         self.flush()
         if not self.is_terminal:
-            terminal.write_stdout_bytes(write_data)
+            terminal.write_stdout_bytes(data)
             return
-        text = write_data.decode("utf-8", "backslashreplace")
-        terminal.write_stdout(
-            "".join(f"{sanitize(line, _TAB_WIDTH)}\n" for line in text.removesuffix("\n").split("\n"))
-        )
+        text = data.decode("utf-8", "backslashreplace")
+        lines = text.removesuffix("\n").split("\n")
+        terminal.write_stdout("".join(f"{sanitize(line, _TAB_WIDTH)}\n" for line in lines))
 
     def flush(self, *, final: bool = False) -> None:
         """Write the buffered output. Raises StoppedError if standard output is closed, unless `final` is set."""

@@ -71,11 +71,8 @@ def run_tree(ctx: CommandContext, path: str, *, depth: int | None = None) -> int
             continue
         level = 0 if znode.path == "/" else znode.path.count("/") - base_depth
         name = znode.path if level == 0 else get_basename(znode.path)
-        hidden = (
-            f"  … {format_count(znode.stat.num_children, 'child', 'children')}"
-            if level == depth and znode.stat.num_children
-            else ""
-        )
+        child_count = znode.stat.num_children
+        hidden = f"  … {format_count(child_count, 'child', 'children')}" if level == depth and child_count else ""
         ctx.out.write_line(f"{'  ' * level}{name}{hidden}{f'  ({znode.read_error})' if znode.read_error else ''}")
     return _report_denied(progress)
 
@@ -99,9 +96,8 @@ def run_get(ctx: CommandContext, path: str) -> int:
 def run_stat(ctx: CommandContext, path: str) -> int:
     client = ctx.connect()
     znode = fetch_znode(client, path, value=False)
-    znode = (
-        znode._replace(data=b"") if znode.stat.data_length else fetch_znode(client, path)
-    )  # distinguishes null from empty
+    # The data is fetched only if its length is 0, to distinguish null from empty.
+    znode = znode._replace(data=b"") if znode.stat.data_length else fetch_znode(client, path)
     if ctx.out.json:
         ctx.out.write_json(build_znode_document(to_record(znode), path, with_data=False))
         return EXIT_OK
@@ -174,8 +170,8 @@ def run_du(ctx: CommandContext, path: str, *, depth: int = 1, top: int = 20) -> 
         return _report_denied(progress)
     counter = itertools.count()
     counted = (subtree for subtree, _ in zip(usages, counter, strict=False))
-    total, *heaviest = heapq.nsmallest(top + 1, counted, key=lambda u: (-u.size, -u.znodes, u.path))
-    rows = (*heaviest, total)
+    total, *largest = heapq.nsmallest(top + 1, counted, key=lambda u: (-u.size, -u.znodes, u.path))
+    rows = (*largest, total)
     listing = format_table(
         rows,
         TextColumn("BYTES", lambda subtree: f"{subtree.size:,}", align_right=True),
@@ -220,9 +216,8 @@ def run_watch(ctx: CommandContext, path: str) -> int:
         if not ctx.out.json:
             warn(f"Watching {sanitize(path)} through {sanitize(client.member_name)}; Ctrl-C ends it.")
         _print_events(ctx, client, events)
-        warn(
-            f"The session through {sanitize(client.member_name)} was lost: what happens until the next one is not told."
-        )
+        member = sanitize(client.member_name)
+        warn(f"The session through {member} was lost: what happens until the next one is not told.")
         client = _reconnect(ctx)
 
 

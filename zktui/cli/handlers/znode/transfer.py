@@ -23,30 +23,26 @@ from zktui.znodes.transfer.export_format import ZnodeRecord, read_subtree
 def run_export(ctx: CommandContext, path: str, file: str, *, acls: bool = True, without: tuple[str, ...] = ()) -> int:
     """Write an export to `file`, or to standard output if that is empty."""
     client, progress = ctx.connect(), ctx.start_progress(DEFAULT_RATE, "exported" if file else "read")
-    lines = ExportStream(client, path, progress, acls=acls, excluded=without)
+    export = ExportStream(client, path, progress, acls=acls, excluded=without)
     if file:
-        saved = save_export(Path(file), lines)
+        saved = save_export(Path(file), export)
         ctx.clear_progress()
         replaced = ", which replaced the previous file" if saved.replaced else ""
-        warn(
-            sanitize(
-                f"Exported {format_count(lines.count, 'znode')} ({format_size(progress.byte_count)}) to {saved.file}{replaced}."
-            )
-        )
+        totals = f"{format_count(export.count, 'znode')} ({format_size(progress.byte_count)})"
+        warn(sanitize(f"Exported {totals} to {saved.file}{replaced}."))
         if saved.file != Path(file):
             warn(f"{sanitize(file)} was not replaced: it holds a complete export, and this one is incomplete.")
     else:
-        for line in lines:
+        for line in export:
             ctx.out.write_line(line.decode().removesuffix("\n"))
-    if lines.unreadable:
-        warn(f"ACLs forbid reading {format_count(lines.unreadable, 'znode')}. The export marks them as unread.")
-    if lines.masked:
-        warn(
-            f"The ACL of {format_count(lines.masked, 'znode')} is masked without the admin permission and cannot be imported."
-        )
-    if not lines.is_complete:
+    if export.unreadable:
+        warn(f"ACLs forbid reading {format_count(export.unreadable, 'znode')}. The export marks them as unread.")
+    if export.masked:
+        masked = format_count(export.masked, "znode")
+        warn(f"The ACL of {masked} is masked without the admin permission and cannot be imported.")
+    if not export.is_complete:
         warn("For a complete export, log in with --auth SCHEME:USER.")
-    return EXIT_OK if lines.is_complete else EXIT_FORBIDDEN
+    return EXIT_OK if export.is_complete else EXIT_FORBIDDEN
 
 
 def run_diff(ctx: CommandContext, left: str, right: str, *, acls: bool = True, unified: bool = False) -> int:
@@ -83,9 +79,7 @@ def _print_difference(ctx: CommandContext, difference: Difference, *, unified: b
             for name, record in sides
             if record is not None
         }
-        ctx.out.write_json(
-            {"path": difference.path, "differs": [aspect.value for aspect in difference.kinds], **values}
-        )
+        ctx.out.write_json({"path": difference.path, "differs": [kind.value for kind in difference.kinds], **values})
         return
     sign = {DifferenceKind.LEFT_ONLY: "-", DifferenceKind.RIGHT_ONLY: "+"}.get(difference.kinds[0], "~")
     ctx.out.write_line(f"{sign} {difference.path}{_format_details(difference)}")
@@ -98,19 +92,18 @@ def _print_difference(ctx: CommandContext, difference: Difference, *, unified: b
 def _format_details(difference: Difference) -> str:
     if difference.left is None or difference.right is None:
         return ""
-    parts = [
-        f"{aspect.value} ({', '.join(_format_aspect(record, aspect) for record in (difference.left, difference.right))})"
-        for aspect in difference.kinds
-    ]
+    records = (difference.left, difference.right)
+    parts = [f"{kind.value} ({', '.join(_format_side(r, kind) for r in records)})" for kind in difference.kinds]
     return f"  {'; '.join(parts)}"
 
 
-def _format_aspect(record: ZnodeRecord, aspect: DifferenceKind) -> str:
-    if aspect is DifferenceKind.ACL:
+def _format_side(record: ZnodeRecord, kind: DifferenceKind) -> str:
+    """Format the attribute of one side's znode that this kind of difference refers to."""
+    if kind is DifferenceKind.ACL:
         return " ".join(map(format_entry, record.acl or ()))
-    if aspect is DifferenceKind.OWNER:
+    if kind is DifferenceKind.OWNER:
         return record.owner or "persistent"
-    if aspect is DifferenceKind.UNREADABLE:
+    if kind is DifferenceKind.UNREADABLE:
         return record.read_error or "read"
     return "null" if record.data is None else format_size(len(record.data))
 

@@ -343,9 +343,9 @@ async def test_watch_warns_that_unreadable_znodes_are_not_reported(
     if not readable:
         tree.nodes["/app"].acl = (AclEntry(2, "world", "anyone"),)
     assert await run_znode("watch", "/app") == EXIT_INTERRUPTED
-    notes = capfd.readouterr().err
-    assert "reports no changes to znodes that your login cannot read" in notes
-    assert ("The ACL of /app forbids reading it" in notes) != readable
+    err = capfd.readouterr().err
+    assert "reports no changes to znodes that your login cannot read" in err
+    assert ("The ACL of /app forbids reading it" in err) != readable
 
 
 async def test_stat_only_commands_fetch_no_values(run_znode: ZnodeRunner, tree: FakeZnodeClient) -> None:
