@@ -56,7 +56,7 @@ def infer_scope_from_text(lines: Sequence[str]) -> str | None:
 
 
 def _choose_scope(name: object, keys: Iterable[str]) -> str:
-    """Return the section's name if it has exactly one, and otherwise every context. A second suggests a lost header."""
+    """Return the section's name if it has just one, else every context. A second name suggests a lost header."""
     is_unique = sum(_resembles(key, "name", cutoff=0.75) for key in keys) == 1
     return name if isinstance(name, str) and name.strip() and is_unique else EVERY_CONTEXT
 

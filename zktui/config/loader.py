@@ -139,12 +139,10 @@ class _ConfigParser:
         self._read_only_sections: list[ReadOnlyRule] = []
 
     def parse(self, text: str) -> UserConfig:
-        rules, contexts, screen, keys = (
-            list[OverrideRule](),
-            list[ContextSettings](),
-            ScreenSettings(),
-            dict[str, str](),
-        )
+        rules: list[OverrideRule] = []
+        contexts: list[ContextSettings] = []
+        screen = ScreenSettings()
+        keys: dict[str, str] = {}
         for table in self._iter_tables(text):
             is_rejected = table.name != "context" and self._reject_misplaced_guard(table)
             match table.name:
@@ -159,10 +157,8 @@ class _ConfigParser:
                 case _ if is_rejected:
                     pass
                 case name:
-                    self._warn(
-                        table.find_key_line(name),
-                        f"there is no section or key {name}{_format_suggestion(name, _SECTIONS)}",
-                    )
+                    problem = f"there is no section or key {name}{_format_suggestion(name, _SECTIONS)}"
+                    self._warn(table.find_key_line(name), problem)
         return UserConfig(
             rules=tuple(rules),
             warnings=tuple(self._warnings),
@@ -178,9 +174,8 @@ class _ConfigParser:
         values: dict[str, Any] = {}
         for key, value in get_mapping(table.value).items():
             if key not in schema:
-                self._warn(
-                    table.find_key_line(key), f"[{table.name}] has no key {key}{_format_suggestion(key, tuple(schema))}"
-                )
+                problem = f"[{table.name}] has no key {key}{_format_suggestion(key, tuple(schema))}"
+                self._warn(table.find_key_line(key), problem)
             elif schema[key].accepts(value):
                 values[key] = tuple(_as_list(value)) if key == "columns" else value
             else:
@@ -206,8 +201,9 @@ class _ConfigParser:
             return
         settings = ContextSettings(**valid)
         if settings.read_only:
+            line = table.find_key_line("read_only")
             reason = (
-                f"zktui is read-only because {self._file} line {table.find_key_line('read_only')} sets read_only for the "
+                f"zktui is read-only because {self._file} line {line} sets read_only for the "
                 f"contexts that match {_format_value(settings.name)}; edit that [[context]] section to make changes."
             )
             self._read_only_sections.append(ReadOnlyRule(settings.name, _redact_and_sanitize(reason)))
@@ -226,7 +222,8 @@ class _ConfigParser:
     def _reject(self, line: int, problem: str, pattern: str) -> None:
         """Warn about an error, and make the contexts that match `pattern` read-only."""
         self._warnings.append(self._format_at_line(line, f"{problem}. {_describe_effect(pattern)}"))
-        reason = f"zktui is read-only because of an error in {self._format_at_line(line, problem)}; fix that line to make changes."
+        error = self._format_at_line(line, problem)
+        reason = f"zktui is read-only because of an error in {error}; fix that line to make changes."
         self._guard_errors.append(ReadOnlyRule(pattern, reason))
 
     def _format_at_line(self, line: int, message: str) -> str:
@@ -240,9 +237,8 @@ class _ConfigParser:
         entry = get_mapping(table.value)
         known = (*_SELECTOR_KEYS, *OVERRIDE_KEYS)
         if unknown := next((key for key in entry if key not in known), ""):
-            self._warn(
-                table.find_key_line(unknown), f"[[workload]] has no key {unknown}{_format_suggestion(unknown, known)}"
-            )
+            problem = f"[[workload]] has no key {unknown}{_format_suggestion(unknown, known)}"
+            self._warn(table.find_key_line(unknown), problem)
             return
         selectors = {
             "name": _as_list(entry.get("name")),
@@ -251,22 +247,20 @@ class _ConfigParser:
         }
         for key, patterns in selectors.items():
             if not patterns or not all(isinstance(pattern, str) and pattern for pattern in patterns):
-                self._warn(table.find_key_line(key), f"[[workload]] needs a {key} in quotes, such as {_EXAMPLES[key]}")
+                problem = f"[[workload]] needs a {key} in quotes, such as {_SELECTOR_EXAMPLES[key]}"
+                self._warn(table.find_key_line(key), problem)
                 return
         if not any(key in entry for key in OVERRIDE_KEYS):
-            self._warn(
-                table.line,
-                f"[[workload]] says nothing of {_format_value(entry['name'])}: it needs one of {', '.join(OVERRIDE_KEYS)}",
-            )
+            name = _format_value(entry["name"])
+            self._warn(table.line, f"[[workload]] says nothing of {name}: it needs one of {', '.join(OVERRIDE_KEYS)}")
             return
         override = parse_override(
             entry, lambda key, value: self._format_at_line(table.find_key_line(key), f"{key} = {_format_value(value)}")
         )
         self._warnings += override.errors
         (namespace,), (context,) = selectors["namespace"], selectors["context"]
-        yield OverrideRule(
-            tuple(map(str, selectors["name"])), override._replace(errors=()), str(namespace), str(context)
-        )
+        names = tuple(map(str, selectors["name"]))
+        yield OverrideRule(names, override._replace(errors=()), str(namespace), str(context))
 
     def _iter_tables(self, text: str) -> Iterator[_Table]:
         """Parse each section separately, so that an error in one does not affect the others."""
@@ -274,26 +268,21 @@ class _ConfigParser:
         boundaries = [0, *(i for i, line in enumerate(lines) if i and line.lstrip().startswith("[")), len(lines)]
         index = 0
         while index < len(boundaries) - 1:
-            next_index = index + 1
-            parsed = first_error = _parse_toml(lines[boundaries[index] : boundaries[next_index]])
+            start, next_index = boundaries[index], index + 1
+            parsed = first_error = _parse_toml(lines[start : boundaries[next_index]])
             # A multi-line array or string can contain a line that only looks like a section header.
             while isinstance(parsed, str) and parsed.endswith(_INCOMPLETE_SUFFIX) and next_index < len(boundaries) - 1:
                 next_index += 1
-                parsed = _parse_toml(lines[boundaries[index] : boundaries[next_index]])
+                parsed = _parse_toml(lines[start : boundaries[next_index]])
             if isinstance(parsed, str):
                 next_index = index + 1
-                if self._recover_from_syntax_error(lines, boundaries[index], boundaries[next_index], str(first_error)):
+                if self._recover_from_syntax_error(lines, start, boundaries[next_index], str(first_error)):
                     continue
             else:
+                section = lines[start : boundaries[next_index]]
                 for name, value in parsed.items():
                     for entry in _as_list(value):
-                        yield _Table(
-                            name,
-                            entry,
-                            boundaries[index] + 1,
-                            lines[boundaries[index] : boundaries[next_index]],
-                            isinstance(value, list),
-                        )
+                        yield _Table(name, entry, start + 1, section, isinstance(value, list))
             index = next_index
 
     def _recover_from_syntax_error(self, file_lines: list[str], start: int, end: int, error: str) -> bool:
@@ -306,10 +295,11 @@ class _ConfigParser:
         else:  # something is unclosed: blame the last assignment that follows valid text
             starts = [i for i, line in enumerate(lines) if "=" in line] or [0]
             offset = starts[bisect_left(starts, True, key=lambda stop: isinstance(_parse_toml(lines[:stop]), str)) - 1]
-        is_skippable = 0 < offset < len(lines) and bool(
-            lines[offset].strip() and _REPAIRABLE_HEADER_PATTERN.match(lines[0])
+        is_skippable = (
+            0 < offset < len(lines)
+            and bool(lines[offset].strip() and _REPAIRABLE_HEADER_PATTERN.match(lines[0]))
+            and len(self._warnings) < _MAX_REPAIRS
         )
-        is_skippable = is_skippable and len(self._warnings) < _MAX_REPAIRS
         if (pattern := infer_scope_from_text(lines)) is not None:
             self._reject(start + offset + 1, message, pattern)
         else:
@@ -327,10 +317,8 @@ def _find_context_errors(table: _Table) -> Iterator[tuple[int, str]]:
         yield table.find_key_line(table.name), "a context section must start with [[context]], in double brackets"
     for key, value in entry.items():
         if key not in _CONTEXT_SCHEMA:
-            yield (
-                table.find_key_line(key),
-                f"[[context]] has no key {key}{_format_suggestion(key, tuple(_CONTEXT_SCHEMA))}",
-            )
+            suggestion = _format_suggestion(key, tuple(_CONTEXT_SCHEMA))
+            yield table.find_key_line(key), f"[[context]] has no key {key}{suggestion}"
         elif not _CONTEXT_SCHEMA[key].accepts(value):
             yield table.find_key_line(key), f"{key} takes {_CONTEXT_SCHEMA[key].expected}"
     if "name" not in entry:
@@ -341,7 +329,7 @@ def _redact_and_sanitize(text: str) -> str:
     return sanitize(redact_secrets(text))
 
 
-_EXAMPLES = {"name": '"statefulset/zk" or "zk-*"', "namespace": '"default"', "context": '"production"'}
+_SELECTOR_EXAMPLES = {"name": '"statefulset/zk" or "zk-*"', "namespace": '"default"', "context": '"production"'}
 
 
 def _as_list(value: object) -> list[object]:

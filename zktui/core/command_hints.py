@@ -35,9 +35,8 @@ class ConnectionFlags(Struct, frozen=True):
         is_merged = os.pathsep in self.kubeconfig and not Path(self.kubeconfig).exists()
         prefix = ["env", f"KUBECONFIG={self.kubeconfig}", "kubectl"] if is_merged else ["kubectl"]
         config_flags = ["--kubeconfig", self.kubeconfig] if self.kubeconfig and not is_merged else []
-        return shlex.join(
-            [*prefix, *config_flags, *self._build_context_flags(), *(("-n", namespace) if namespace else ()), *args]
-        )
+        namespace_flags = ["-n", namespace] if namespace else []
+        return shlex.join([*prefix, *config_flags, *self._build_context_flags(), *namespace_flags, *args])
 
     def format_zktui(self, *args: str, namespace: str = "") -> str:
         """Return a shell-quoted zktui command. `namespace` is included only if it differs from the default."""

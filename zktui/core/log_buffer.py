@@ -113,10 +113,8 @@ class LogRing:
         first = self.dropped
         start = max(number, first)
         end = self._total if stop is None else stop
-        entries, origin_ids = (
-            self._lines.slice(start - first, end - first),
-            self._origin_ids.slice(start - first, end - first),
-        )
+        entries = self._lines.slice(start - first, end - first)
+        origin_ids = self._origin_ids.slice(start - first, end - first)
         return zip(range(start, end), map(_decode_line, entries, origin_ids, repeat(self._origins)), strict=False)
 
     def list_first_lines(self) -> list[LogLine]:

@@ -29,21 +29,15 @@ async def backfill_history(buffer: LogBuffer, history: AsyncIterator[list[LogLin
     cutoff = min([oldest, *(marker.stamp for marker in markers)])[:19]
     merged, older = LogBuffer(MAX_BACKFILL_LINES), LogRing(MAX_BACKFILL_LINES)
     merged.set_filter(buffer.filter)
+
+    def is_missing(line: LogLine) -> bool:
+        return line not in markers if line.marker else stamp_sort_key(line.stamp) < first_keys.get(line.uid, oldest)
+
     async for lines in history:
         if not older.total and max(map(attrgetter("stamp"), lines), default="") < cutoff:
             merged.extend(lines)  # older than everything buffered, so no merge is needed
         else:
-            older.extend(
-                [
-                    line
-                    for line in lines
-                    if (
-                        line not in markers
-                        if line.marker
-                        else stamp_sort_key(line.stamp) < first_keys.get(line.uid, oldest)
-                    )
-                ]
-            )
+            older.extend([line for line in lines if is_missing(line)])
             merged.ring.capacity = max(1, MAX_BACKFILL_LINES - len(older))
             merged.extend(())
         await asyncio.sleep(0)

@@ -176,9 +176,7 @@ class LogBuffer:
     # -- changing the filter
 
     def set_filter(self, log_filter: LogFilter) -> None:
-        """Replace the filter. No buffered line is visible until `scan_older` is called, repeatedly while
-        `is_scanning`.
-        """
+        """Replace the filter. To reveal the buffered lines that pass it, call `scan_older` while `is_scanning`."""
         self.filter = log_filter
         if log_filter.accepts_all:
             self._rows = None
@@ -188,9 +186,7 @@ class LogBuffer:
             self._scanned_from = self.ring.total
 
     def scan_older(self, count: int) -> int:
-        """Filter `count` older lines, or a few more to complete an event. Return how many rows were added at the
-        top.
-        """
+        """Filter `count` older lines, or a few more to complete an event. Return the number of rows prepended."""
         stop, first = self._scanned_from, self.ring.first
         if self._rows is None or stop <= first:
             return 0

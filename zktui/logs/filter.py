@@ -153,9 +153,8 @@ class StreamFilter:
                     self._before.append(entry)
                 return
             self._matched.add(uid)
-            for queued in sorted(
-                {queued.number: queued for queued in (*self._before, *event)}.values(), key=_get_number
-            ):
+            by_number = {queued.number: queued for queued in (*self._before, *event)}
+            for queued in sorted(by_number.values(), key=_get_number):
                 self._emit(queued, output)
             self._before.clear()
             event.clear()

@@ -88,9 +88,8 @@ def _parse_generic(match: re.Match[str]) -> ParsedLine:
     level, thread, rest = _LEVELS_BY_NAME[match["level"]], match["thread"] or "", match["rest"]
     logger = _LOGGER_PATTERN.match(rest)
     if logger is not None:
-        return ParsedLine(
-            level, rest[logger.end() :], ":".join(filter(None, (thread or logger["thread"], logger["logger"])))
-        )
+        source = ":".join(filter(None, (thread or logger["thread"], logger["logger"])))
+        return ParsedLine(level, rest[logger.end() :], source)
     # `%m (%c)` and `%m (%c) [%t]` are parsed from the end, because a message may contain brackets too.
     body = rest
     if rest.endswith("]") and (index := rest.rfind(") [")) >= 0:
@@ -134,9 +133,8 @@ def _parse_json(text: str) -> ParsedLine | None:
         return None
     trace = _get_first_field(fields, _TRACE_FIELDS).partition("\n")[0]
     full_message = f"{message}: {trace}" if trace and trace not in message else message
-    source = ":".join(
-        filter(None, (_get_first_field(fields, _THREAD_FIELDS), _get_first_field(fields, _LOGGER_FIELDS)))
-    )
+    thread, logger = _get_first_field(fields, _THREAD_FIELDS), _get_first_field(fields, _LOGGER_FIELDS)
+    source = ":".join(filter(None, (thread, logger)))
     return ParsedLine(level, full_message or text, source or "json")
 
 

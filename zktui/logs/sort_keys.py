@@ -20,13 +20,13 @@ class LineKeyer:
     event get the key of its first line, so that no other member's line comes between them.
     """
 
-    __slots__ = ("_headed", "_more", "key")
+    __slots__ = ("_continuation_count", "_has_header", "key")
 
     def __init__(self) -> None:
         self.key = ""
         """The most recently assigned key."""
-        self._headed = False
-        self._more = 0
+        self._has_header = False
+        self._continuation_count = 0
 
     def assign_keys(self, lines: Sequence[LogLine]) -> list[str]:
         """Return the key of each line, like `assign_key`."""
@@ -39,12 +39,12 @@ class LineKeyer:
     def assign_key(self, line: LogLine) -> str:
         _, _, stamp, text, marker = line
         if marker:
-            self._headed = False
+            self._has_header = False
             return self.key
         if text[:3] == YEAR_PREFIX or starts_event(text):
-            self._headed, self._more = True, 0
-        elif self._headed and self._more < MAX_EVENT_LINES:
-            self._more += 1
+            self._has_header, self._continuation_count = True, 0
+        elif self._has_header and self._continuation_count < MAX_EVENT_LINES:
+            self._continuation_count += 1
             return self.key
         if (key := stamp_sort_key(stamp)) > self.key:
             self.key = key

@@ -102,9 +102,8 @@ class LogFeed:
                 continue
             if pod.restarts > stream.pod.restarts:
                 message = f"the container of {pod.name} was restarted, {pod.restarts} times so far"
-                stream.add_marker(
-                    message, pod.get_start_time(ensemble.get_owner_group(pod).container) or self._clock.timestamp()
-                )
+                started_at = pod.get_start_time(ensemble.get_owner_group(pod).container)
+                stream.add_marker(message, started_at or self._clock.timestamp())
                 self._schedule_flush()
             stream.pod = pod
         started = [pod for pod in pods if pod.uid not in self._streams and has_log(pod)]

@@ -21,18 +21,14 @@ def parse_time(text: str, now: float, zone: tzinfo | None = None) -> float:
     """
     stripped = text.strip()
     if _DURATION_PATTERN.fullmatch(stripped):
-        return max(
-            0.0,
-            now
-            - sum(float(value) * _SECONDS_PER_UNIT[unit] for value, unit in _DURATION_PART_PATTERN.findall(stripped)),
-        )
+        parts = _DURATION_PART_PATTERN.findall(stripped)
+        return max(0.0, now - sum(float(value) * _SECONDS_PER_UNIT[unit] for value, unit in parts))
     try:
         local_now = datetime.fromtimestamp(now, zone).astimezone(zone)
         if (match := _TIME_OF_DAY_PATTERN.fullmatch(stripped)) is not None:
             hour, minute, second = int(match[1]), int(match[2]), int(match[3] or 0)
-            parsed = local_now.replace(
-                hour=hour, minute=minute, second=second, microsecond=int((match[4] or "").ljust(6, "0"))
-            )
+            microsecond = int((match[4] or "").ljust(6, "0"))
+            parsed = local_now.replace(hour=hour, minute=minute, second=second, microsecond=microsecond)
             return (parsed if parsed <= local_now else parsed - timedelta(days=1)).timestamp()
         parsed = datetime.fromisoformat(stripped if len(stripped) <= MAX_DATETIME_CHARS else "")
         return (parsed if parsed.tzinfo is not None else parsed.replace(tzinfo=local_now.tzinfo)).timestamp()

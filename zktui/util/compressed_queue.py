@@ -49,9 +49,7 @@ class CompressedQueue:
         return self._last_read[1][offset]
 
     def slice(self, start: int, end: int) -> Iterator[str]:
-        """Return the strings now at indexes `start` to `end` (exclusive). They can be read later or in another
-        thread.
-        """
+        """Return a snapshot of indexes `start` to `end` (exclusive), which can be read later or in another thread."""
         start, end = self._dropped + max(0, start), self._dropped + min(end, len(self))
         if start >= end:
             return iter(())

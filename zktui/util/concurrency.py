@@ -48,9 +48,8 @@ class DaemonThreadPool:
             if self._closed:
                 raise RuntimeError(f"{self._name} is closed")
             if self._idle <= 0 and len(self._threads) < self._size:
-                thread = threading.Thread(
-                    target=self._run_worker, name=f"{self._name}-{len(self._threads)}", daemon=True
-                )
+                name = f"{self._name}-{len(self._threads)}"
+                thread = threading.Thread(target=self._run_worker, name=name, daemon=True)
                 self._threads.append(thread)
                 thread.start()
             else:
@@ -82,7 +81,7 @@ async def run_in_daemon_thread(func: Callable[[], None], timeout: float) -> None
     """Call `func` in a new daemon thread, and wait at most `timeout` seconds. Its exceptions are discarded."""
     loop = asyncio.get_running_loop()
     future: asyncio.Future[None] = loop.create_future()
-    threading.Thread(target=_call_and_resolve, args=(loop, future, func), name="zk-aside", daemon=True).start()
+    threading.Thread(target=_call_and_resolve, args=(loop, future, func), name="zk-one-shot", daemon=True).start()
     await asyncio.wait({future}, timeout=timeout)
     if future.done():
         future.exception()  # retrieved, so that asyncio does not log it
@@ -111,7 +110,7 @@ def _set_exception(future: asyncio.Future[T], error: Exception) -> None:
         future.set_exception(error)
 
 
-HANDLED_KEY = "contained"
+HANDLED_KEY = "handled"
 """A key in a loop's exception context. It marks an error that was handled where it occurred."""
 
 

@@ -72,7 +72,7 @@ class CrashReporter:
     """
 
     def __init__(self, state_dir: Path) -> None:
-        self._state = state_dir
+        self._state_dir = state_dir
         self._locations: dict[Hashable, str] = {}
         self._pending: list[str] = []
 
@@ -85,7 +85,7 @@ class CrashReporter:
         """Write a crash report unless the error is a duplicate, and return a sentence that gives its path."""
         fingerprint = _compute_fingerprint(error)
         if fingerprint not in self._locations:
-            self._locations[fingerprint] = _write_report(error, self._state)
+            self._locations[fingerprint] = _write_report(error, self._state_dir)
             self._pending.append(_format_summary(error, self._locations[fingerprint]))
         return self._locations[fingerprint]
 

@@ -7,7 +7,7 @@ import sys
 from contextlib import suppress
 
 STARTUP_THRESHOLD, RUNNING_THRESHOLD = 300_000, 3_000
-"""The allocations between collections. At Python's 700, imports trigger a hundred that free nothing."""
+"""The allocations between collections. At Python's default of 700, imports trigger a hundred that free nothing."""
 _M_ARENA_MAX = -8
 
 

@@ -112,9 +112,8 @@ class Framer:
         return Frame(kind, number if kind == PING else number & 0x7FFFFFFF, headers=headers, fin=fin)
 
     def _encode_headers(self, headers: Mapping[str, str]) -> bytes:
-        block = struct.pack(">I", len(headers)) + b"".join(
-            _encode_string(text) for pair in headers.items() for text in pair
-        )
+        strings = (_encode_string(text) for pair in headers.items() for text in pair)
+        block = struct.pack(">I", len(headers)) + b"".join(strings)
         return self._deflate.compress(block) + self._deflate.flush(zlib.Z_SYNC_FLUSH)
 
     def _decode_headers(self, block: bytes) -> dict[str, str]:

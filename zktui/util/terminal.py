@@ -63,10 +63,9 @@ def _replace_unencodable(error: UnicodeError, variant: int) -> tuple[str, int]:
     if not isinstance(error, UnicodeEncodeError):
         raise error
     unencodable = error.object[error.start : error.end]
-    return "".join(
-        _SYMBOL_FALLBACKS[c][variant] if c in _SYMBOL_FALLBACKS else (_escape_char, _approximate_char)[variant](c)
-        for c in unencodable
-    ), error.end
+    fallback = (_escape_char, _approximate_char)[variant]
+    replacements = (_SYMBOL_FALLBACKS[c][variant] if c in _SYMBOL_FALLBACKS else fallback(c) for c in unencodable)
+    return "".join(replacements), error.end
 
 
 def _escape_char(char: str) -> str:
@@ -85,9 +84,8 @@ def _approximate_char(char: str) -> str:
     if 0x2580 <= ord(char) < 0x25A0:
         return " "  # block elements: the background color remains
     plain = unicodedata.normalize("NFKD", char)[0]
-    return (plain if plain.isascii() and plain.isprintable() else "?") * (
-        2 if unicodedata.east_asian_width(char) in "WF" else 0 if unicodedata.combining(char) else 1
-    )
+    width = 2 if unicodedata.east_asian_width(char) in "WF" else 0 if unicodedata.combining(char) else 1
+    return (plain if plain.isascii() and plain.isprintable() else "?") * width
 
 
 codecs.register_error(TEXT_FALLBACK, _replace_for_text)
@@ -104,7 +102,7 @@ def init_streams() -> None:
 
     A closed stream is opened on /dev/null, so that no other file takes its descriptor.
     """
-    global _stdout_lost, _plain  # noqa: PLW0603  # as below
+    global _stdout_lost, _plain  # noqa: PLW0603  # there is one standard output
     _stdout_lost = _plain = False
     for descriptor, name in enumerate(("stdin", "stdout", "stderr")):
         if getattr(sys, name) is None:

@@ -87,9 +87,7 @@ class Store:
         return self._view
 
     def rebuild_view(self) -> ClusterView:
-        """Return a view that is evaluated at the current time, because evidence may have expired since the last
-        change.
-        """
+        """Return a view evaluated at the current time, because evidence may have expired since the last change."""
         self._view = None
         return self.get_view()
 
@@ -104,8 +102,9 @@ class Store:
             self._waiters.discard(event)
 
     async def wait_for(self, predicate: Callable[[ClusterView], bool], timeout: float | None) -> ClusterView:
-        """Return the first view that satisfies `predicate`. Raises TimeoutError after `timeout` seconds of loop
-        time.
+        """Return the first view that satisfies `predicate`.
+
+        Raises TimeoutError after `timeout` seconds on the event loop's clock.
         """
         async with asyncio.timeout(timeout), self.subscribe() as changed:
             while not predicate(view := self.get_view()):
@@ -175,12 +174,8 @@ class Store:
 
     def _build_view(self) -> ClusterView:
         now = self._clock.now()
-        budgets = tuple(
-            sorted(
-                cast(Iterable[DisruptionBudget], self._get_objects(SourceKind.BUDGETS)),
-                key=lambda b: (b.namespace, b.name),
-            )
-        )
+        unsorted_budgets = cast(Iterable[DisruptionBudget], self._get_objects(SourceKind.BUDGETS))
+        budgets = tuple(sorted(unsorted_budgets, key=lambda b: (b.namespace, b.name)))
         ensembles = self._merge_ensembles()
         selected = [self._ensemble_filter is None or self._ensemble_filter(merged.ensemble) for merged in ensembles]
         views = tuple(
@@ -199,7 +194,7 @@ class Store:
             ensembles=views,
             nodes=self._nodes,
             pods=tuple(m.pod for v in views for m in v.members),
-            statefulsets=tuple(c.statefulset for v in views for c in v.ensemble.parts if c.controller is None),
+            statefulsets=tuple(g.statefulset for v in views for g in v.ensemble.parts if g.controller is None),
             budgets=budgets,
             claims={(claim.namespace, claim.name): claim for claim in claims},
             volumes={volume.name: volume for volume in volumes},
@@ -230,7 +225,7 @@ class Store:
 
     def _iter_unresolved_groups(self, merged: MergedEnsemble) -> Iterable[tuple[Ensemble, tuple[Pod, ...]]]:
         """Return the groups of a filtered-out ensemble that have not reported yet, and may belong to a selected one."""
-        return ((c.ensemble, c.pods) for c in merged.owner_groups if c.pods and c.ensemble.key.uid not in self._configs)
+        return ((g.ensemble, g.pods) for g in merged.owner_groups if g.pods and g.ensemble.key.uid not in self._configs)
 
     def _build_ensemble_view(
         self,
@@ -244,10 +239,8 @@ class Store:
         updates = (self._configs.get(group.ensemble.key.uid) for group in merged.owner_groups)
         failed_update = next((update for update in updates if update is not None and update.error), None)
         members = assemble_members(ordered, self._reports, config)
-        remote_voters, quorum = evaluate_with_remote_voters(merged, all_ensembles, self._reports, now) or (
-            (),
-            evaluate_quorum(members, config, now),
-        )
+        with_remote = evaluate_with_remote_voters(merged, all_ensembles, self._reports, now)
+        remote_voters, quorum = with_remote or ((), evaluate_quorum(members, config, now))
         return EnsembleView(
             ensemble.with_timing(config),
             members,

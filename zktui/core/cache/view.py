@@ -106,7 +106,7 @@ class ClusterView(Struct, frozen=True):
         return next((n for n in self.nodes if n.name == name), None)
 
     def list_stale_sources(self) -> tuple[SourceKind, ...]:
-        return tuple(k for k, f in self.sources.items() if f.state in (SourceState.STALE, SourceState.DENIED))
+        return tuple(k for k, s in self.sources.items() if s.state in (SourceState.STALE, SourceState.DENIED))
 
     @property
     def is_loaded(self) -> bool:
@@ -116,8 +116,8 @@ class ClusterView(Struct, frozen=True):
 
     def is_settled(self, now: float) -> bool:
         """Return whether the view is loaded, and the grace period of every failed source has passed."""
-        failed = (f for f in self.sources.values() if f.state is SourceState.STALE)
-        return self.is_loaded and all(now - f.since >= f.grace_period for f in failed)
+        failed = (source for source in self.sources.values() if source.state is SourceState.STALE)
+        return self.is_loaded and all(now - source.since >= source.grace_period for source in failed)
 
 
 def find_covering_budgets(budgets: tuple[DisruptionBudget, ...], pods: tuple[Pod, ...]) -> tuple[DisruptionBudget, ...]:

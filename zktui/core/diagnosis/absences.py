@@ -26,7 +26,7 @@ from zktui.util.text import sanitize
 LOOKUP_TIMEOUT = 5.0
 """The time limit in seconds for one member's lookup."""
 FIRST_LOOKUP_DELAY = 3.0
-"""A monitor ignores a member for this many seconds, because every restart passes through these states."""
+"""A monitor waits this many seconds before its first lookup, because every restart takes a member down briefly."""
 LOOKUP_INTERVAL = 5.0
 """A monitor waits this many seconds between two lookups for one member."""
 MAX_ABSENCES = 9
@@ -69,9 +69,8 @@ def find_absences(ensemble: Ensemble, members: Sequence[Member], config: Ensembl
 
 
 def _is_down(member: Member) -> bool:
-    return member.role in (ServerMode.UNREACHABLE, ServerMode.LOOKING) or not (
-        member.role.is_serving or member.pod.ready
-    )
+    role = member.role
+    return role in (ServerMode.UNREACHABLE, ServerMode.LOOKING) or not (role.is_serving or member.pod.ready)
 
 
 class CauseFinder:
@@ -118,9 +117,8 @@ class CauseFinder:
             return await read_logged_cause(self._logs, pod, absence.owner_group.container)
         if pod.reason and pod.message:
             return f"{pod.reason}: {pod.message}", _EVENT_SOURCE
-        return _quote_latest(
-            await self._list_events(pod.namespace, pod.uid), _SETUP_FAILURE_REASONS, _SETUP_SUCCESS_REASONS
-        ), _EVENT_SOURCE
+        events = await self._list_events(pod.namespace, pod.uid)
+        return _quote_latest(events, _SETUP_FAILURE_REASONS, _SETUP_SUCCESS_REASONS), _EVENT_SOURCE
 
     async def _read_creation_failure(self, absence: Absence) -> str:
         group = absence.owner_group
@@ -129,9 +127,7 @@ class CauseFinder:
             this_pod = re.compile(rf"\bPod {re.escape(absence.name)} ", re.IGNORECASE)
             events = [event for event in events if this_pod.search(get_text(event, "message"))]
         # A PVC is created before its pod, so its success does not end the pod's failure.
-        events = [
-            event for event in events if not re.fullmatch(r"(?i)create claim .* success", get_text(event, "message"))
-        ]
+        events = [e for e in events if not re.fullmatch(r"(?i)create claim .* success", get_text(e, "message"))]
         return _quote_latest(events, ("FailedCreate",), ("SuccessfulCreate", "SuccessfulDelete"))
 
     async def _list_events(self, namespace: str, uid: str) -> list[Document]:
@@ -146,12 +142,8 @@ class CauseFinder:
 
 def _quote_latest(events: Sequence[Document], failures: Sequence[str], successes: Sequence[str] = ()) -> str:
     """Quote the latest failure that no success has followed. The cluster's own timestamps are compared."""
-    recovered = max(
-        (_parse_last_time(event) for event in events if get_text(event, "reason") in successes), default=-1.0
-    )
-    current = [
-        event for event in events if get_text(event, "reason") in failures and _parse_last_time(event) > recovered
-    ]
+    recovered_at = max((_parse_last_time(e) for e in events if get_text(e, "reason") in successes), default=-1.0)
+    current = [e for e in events if get_text(e, "reason") in failures and _parse_last_time(e) > recovered_at]
     # The kubelet's periodic summary is less specific than the failure that precedes it.
     specific = [event for event in current if "timed out waiting for the condition" not in get_text(event, "message")]
     latest = max(specific or current, key=_parse_last_time, default=None)

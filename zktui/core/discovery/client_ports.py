@@ -90,9 +90,7 @@ def infer_listen_ports(container: Container) -> ListenPorts:
     if any(word.endswith(_STRIMZI_SCRIPT) for word in container.command):
         return ListenPorts(_STRIMZI_PORT, DEFAULT_CLIENT_PORT, configured.admin)
     peers = _DEFAULT_PEER_PORTS | _find_peer_ports(text)
-    named = [
-        (number, frozenset(_WORD_PATTERN.findall(name))) for name, number in container.ports if number not in peers
-    ]
+    named = [(port, frozenset(_WORD_PATTERN.findall(name))) for name, port in container.ports if port not in peers]
     candidates = [(number, parts) for number, parts in named if _NON_CLIENT_PORT_WORDS.isdisjoint(parts)]
     secure = configured.secure or next((number for number, parts in candidates if parts & _TLS_PORT_WORDS), None)
     plain = [
@@ -128,14 +126,13 @@ def _parse_port(text: str | None) -> int | None:
 
 def _find_server_line_port(text: str) -> int | None:
     """Return the client port at the end of the server lines, if all lines that have one agree."""
-    ports = {
-        _parse_port(line["line"].partition(";")[2].rpartition(":")[2]) for line in _SERVER_LINE_PATTERN.finditer(text)
-    } - {None}
+    lines = (match["line"] for match in _SERVER_LINE_PATTERN.finditer(text))
+    ports = {_parse_port(line.partition(";")[2].rpartition(":")[2]) for line in lines} - {None}
     return ports.pop() if len(ports) == 1 else None
 
 
 def _find_peer_ports(text: str) -> frozenset[int]:
     """Return the quorum and election ports in the server lines."""
-    peers = (line["line"].partition(";")[0] for line in _SERVER_LINE_PATTERN.finditer(text))
+    peers = (match["line"].partition(";")[0] for match in _SERVER_LINE_PATTERN.finditer(text))
     ports = (_parse_port(part) for line in peers for part in re.split(r"[:|]", line)[1:])
     return frozenset(port for port in ports if port is not None)

@@ -106,9 +106,7 @@ def detect_server_container(
     label_evidence = tuple(
         f"label {key}={labels[key]}" for key, values in OPERATOR_LABELS.items() if labels.get(key) in values
     )
-    assessments = [
-        (_assess_container(candidate), candidate) for candidate in containers if _is_candidate(candidate, override)
-    ]
+    assessments = [(_assess_container(c), c) for c in containers if _is_candidate(c, override)]
     qualified = [
         (assessment, candidate)
         for assessment, candidate in assessments
@@ -125,16 +123,10 @@ def non_detection_reason(pod: Pod) -> str:
     override = pod.override
     if override.zookeeper is not None and not override.zookeeper.value:
         return override.zookeeper.source
-    if override.container is not None and not any(
-        _is_candidate(container, override) for container in pod.spec.containers
-    ):
+    if override.container is not None and not any(_is_candidate(c, override) for c in pod.spec.containers):
         return f"{override.container.source}: it has no such container"
-    return (
-        "; ".join(
-            dict.fromkeys(_assess_container(container).rejection_reason for container in _list_active_containers(pod))
-        )
-        or "its command only sleeps"
-    )
+    reasons = (_assess_container(container).rejection_reason for container in _list_active_containers(pod))
+    return "; ".join(dict.fromkeys(reasons)) or "its command only sleeps"
 
 
 def _list_active_containers(pod: Pod) -> Iterable[Container]:
@@ -181,9 +173,8 @@ def _assess_container(container: Container) -> _Assessment:
         evidence.append("ports 2888 and 3888")
     if DEFAULT_CLIENT_PORT in ports:
         evidence.append(f"port {DEFAULT_CLIENT_PORT}")
-    description = f"image {container.image}" + (
-        f" runs {programs[-1].name}" if programs else " is not ZooKeeper's, by its name"
-    )
+    detail = f"runs {programs[-1].name}" if programs else "is not ZooKeeper's, by its name"
+    description = f"image {container.image} {detail}"
     return _Assessment(rank, tuple(evidence), f"only {evidence[0]} speaks for it" if evidence else description)
 
 
@@ -238,9 +229,8 @@ def _starts_server(program: Program) -> bool:
     if not parts or not _START_SCRIPT_WORDS.issuperset(part for part in parts if part not in _ZOOKEEPER_WORDS):
         return False
     names_zookeeper = not _ZOOKEEPER_WORDS.isdisjoint(parts) if parts != ["zk"] else False
-    return (names_zookeeper or _is_in_zookeeper_dir(program.path)) and _NON_START_ARGUMENTS.isdisjoint(
-        (*program.arguments[:1], *operands[:1])
-    )
+    is_zookeeper_script = names_zookeeper or _is_in_zookeeper_dir(program.path)
+    return is_zookeeper_script and _NON_START_ARGUMENTS.isdisjoint((*program.arguments[:1], *operands[:1]))
 
 
 def _get_first_operands(arguments: Sequence[str]) -> list[str]:

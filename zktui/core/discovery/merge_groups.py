@@ -180,9 +180,8 @@ def _intersect_labels(labels: Sequence[Labels]) -> Labels:
 
 def _choose_name(groups: Sequence[Ensemble]) -> str:
     """Return the name from an override, else from the instance label, else the common prefix of the owners' names."""
-    override_name = next(
-        (override.value for group in groups if (override := group.statefulset.override.ensemble) is not None), ""
-    )
+    overrides = (group.statefulset.override.ensemble for group in groups)
+    override_name = next((override.value for override in overrides if override is not None), "")
     if override_name:
         return override_name
     instances = {group.statefulset.template_labels.get(_INSTANCE_LABEL, "") for group in groups}

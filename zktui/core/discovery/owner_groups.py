@@ -94,10 +94,10 @@ class OwnerGroupRegistry:
         ensembles = tuple(
             merged
             for merged in ensembles
-            if merged.pods or any(c.ensemble.controller is None for c in merged.owner_groups)
+            if merged.pods or any(g.ensemble.controller is None for g in merged.owner_groups)
         )
         self._known = tuple(
-            c.ensemble for merged in ensembles for c in merged.owner_groups if c.ensemble.controller is not None
+            g.ensemble for merged in ensembles for g in merged.owner_groups if g.ensemble.controller is not None
         )
         return ensembles
 

@@ -47,9 +47,8 @@ def evaluate_with_remote_voters(
         RemoteVoter(server, namespace, remote_members.get(myid)) for myid, (server, namespace) in locations.items()
     )
     unseen = {voter.server.myid for voter in remote_voters if voter.member is None}
-    return remote_voters, _adjust_for_unseen(
-        evaluate_quorum(members, merged_config, now), members, merged_config, unseen, now
-    )
+    quorum = evaluate_quorum(members, merged_config, now)
+    return remote_voters, _adjust_for_unseen(quorum, members, merged_config, unseen, now)
 
 
 def find_remote_parts(merged: MergedEnsemble, all_ensembles: Iterable[MergedEnsemble]) -> list[MergedEnsemble]:
@@ -88,14 +87,12 @@ def describe_remote_voters(remote_voters: Iterable[RemoteVoter]) -> list[str]:
         voters = [voter for voter in remote_voters if voter.namespace == namespace]
         unseen = [str(voter.server.myid) for voter in voters if voter.member is None]
         observed = [f"{m.pod.name} (server {m.myid}, {m.role})" for voter in voters if (m := voter.member) is not None]
+        location = f"in namespace {namespace}"
         if observed:
-            messages.append(
-                f"{join_names(observed)} of this ensemble {_conjugate_run(observed)} in namespace {namespace}"
-            )
+            messages.append(f"{join_names(observed)} of this ensemble {_conjugate_run(observed)} {location}")
         if unseen:
-            messages.append(
-                f"{_format_servers(unseen)} {_conjugate_run(unseen)} in namespace {namespace}: --all-namespaces (-A) shows them"
-            )
+            hint = "--all-namespaces (-A) shows them"
+            messages.append(f"{_format_servers(unseen)} {_conjugate_run(unseen)} {location}: {hint}")
     return messages
 
 

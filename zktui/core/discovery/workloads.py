@@ -40,12 +40,11 @@ def build_ensemble(
     ports = infer_listen_ports(container)
     timing = infer_timing(container.command, container.env)
     port_override = statefulset.override.client_port
+    inferred_port = ports.client or ports.secure or DEFAULT_CLIENT_PORT
     return Ensemble(
         statefulset,
         container.name,
-        client_port=port_override.value
-        if port_override is not None
-        else ports.client or ports.secure or DEFAULT_CLIENT_PORT,
+        client_port=port_override.value if port_override is not None else inferred_port,
         evidence=detection.evidence,
         tick_time=timing.tick_time or DEFAULT_TICK_TIME,
         init_limit=timing.init_limit or DEFAULT_INIT_LIMIT,

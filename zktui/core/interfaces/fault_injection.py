@@ -19,9 +19,7 @@ class FaultInjector(Protocol):
     """Injects and repairs faults. Only the demo cluster has an injector."""
 
     async def list_choices(self) -> tuple[tuple[FaultChoice, ...], str]:
-        """Return the available choices and a description of the active faults. Raises ZktuiError if there is no
-        reply.
-        """
+        """Return the choices and a description of the active faults. Raises ZktuiError if there is no reply."""
         ...
 
     async def apply(self, choice: FaultChoice) -> str:

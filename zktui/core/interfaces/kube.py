@@ -68,12 +68,12 @@ class KubeClient(Protocol):
         ...
 
     async def list_budgets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[DisruptionBudget, ...]]:
-        """List the PDBs of a namespace. `allow_cached` works as in `pods`."""
+        """List the PDBs of a namespace. `allow_cached` works as in `list_pods`."""
         ...
 
     async def get_statefulset(self, namespace: str, name: str) -> Reply[StatefulSet]: ...
     async def list_statefulsets(self, namespace: str, *, allow_cached: bool = False) -> Reply[tuple[StatefulSet, ...]]:
-        """List the StatefulSets of a namespace, or of all if it is empty. `allow_cached` works as in `pods`."""
+        """List the StatefulSets of a namespace, or of all if it is empty. `allow_cached` works as in `list_pods`."""
         ...
 
     async def list_claims(self, namespace: str) -> Reply[tuple[VolumeClaim, ...]]: ...
@@ -116,9 +116,7 @@ class KubeClient(Protocol):
         ...
 
     async def delete_claim(self, claim: VolumeClaim) -> Reply[bool]:
-        """Delete a PVC, with its UID as a precondition. The value is True, but the PVC may remain while a pod uses
-        it.
-        """
+        """Delete a PVC, with its UID as a precondition. The value is True, but a PVC in use may remain."""
         ...
 
     async def delete_pod(self, pod: PodKey) -> Reply[bool]:

@@ -52,9 +52,7 @@ class DynamicClient(Protocol):
     async def list(
         self, resource: ApiResource, namespace: str = "", selector: str = "", *, fields: str = ""
     ) -> Reply[tuple[Document, ...]]:
-        """List objects, in all namespaces if `namespace` is empty. `selector` selects by label, and `fields` by
-        field.
-        """
+        """List objects by label (`selector`) and field (`fields`), in all namespaces if `namespace` is empty."""
         ...
 
     async def apply(

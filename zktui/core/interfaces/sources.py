@@ -57,7 +57,5 @@ class LogSource(Protocol):
         ...
 
     def read(self, pod: PodKey, container: str, log_range: LogRange) -> AsyncIterator[LogBatch]:
-        """Read what a container has logged so far. The last batch is `complete` if everything was read. Never
-        raises.
-        """
+        """Read the existing log. The last batch is `complete` if everything was read. Never raises."""
         ...

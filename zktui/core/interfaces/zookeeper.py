@@ -111,7 +111,5 @@ class AckingSocket(Protocol):
     """A socket whose tunnel acknowledges sent data, which distinguishes an unresponsive server from a slow tunnel."""
 
     def get_ack_time(self) -> float | None:
-        """Return the `time.monotonic` at which the pod's node acknowledged the first bytes, or None if it has not
-        yet.
-        """
+        """Return when (`time.monotonic`) the pod's node acknowledged the first bytes, or None if it has not yet."""
         ...

@@ -127,7 +127,7 @@ class Container(Struct, frozen=True):
     mounts: tuple[tuple[str, str], ...] | None = None
     """The (volume name, mountPath) pairs, or None if only the combined mounts of all containers are known."""
     has_exec_probe: bool = False
-    """A startup, readiness or liveness probe runs a command in the container."""
+    """Whether a startup, readiness or liveness probe runs a command in the container."""
 
 
 class PodSpec(Struct, frozen=True):
@@ -178,7 +178,7 @@ class Pod(Struct, frozen=True):
     """The spec.nodeName, or "" while the pod is not scheduled."""
     phase: str = "Unknown"
     ready: bool = False
-    """The pod's Ready condition is True."""
+    """Whether the pod's Ready condition is True."""
     ready_since: float | None = None
     containers_ready: int = 0
     restarts: int = 0
@@ -210,8 +210,9 @@ class Pod(Struct, frozen=True):
 
     @property
     def is_finished(self) -> bool:
-        """Whether the pod is Succeeded or Failed, and not terminating. A terminating pod can show Failed (seen on
-        1.37).
+        """Whether the pod is Succeeded or Failed, and not terminating.
+
+        A terminating pod can show Failed (observed on Kubernetes 1.37).
         """
         return self.phase in ("Succeeded", "Failed") and not self.is_terminating
 

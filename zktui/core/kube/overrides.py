@@ -64,11 +64,9 @@ NO_OVERRIDE = Override()
 def _merge_value(preferred: OverrideValue[T] | None, base: OverrideValue[T] | None) -> OverrideValue[T] | None:
     if preferred is None or base is None:
         return preferred or base
-    return (
-        preferred
-        if preferred.value == base.value
-        else OverrideValue(preferred.value, f"{preferred.source}, over {base.source}")
-    )
+    if preferred.value == base.value:
+        return preferred
+    return OverrideValue(preferred.value, f"{preferred.source}, over {base.source}")
 
 
 def parse_override(settings: Mapping[str, object], describe_source: Callable[[str, object], str]) -> Override:
@@ -105,11 +103,9 @@ def parse_override_annotations(annotations: Mapping[str, str] | None) -> Overrid
     settings = {
         key: annotations[ANNOTATION_PREFIX + key] for key in OVERRIDE_KEYS if ANNOTATION_PREFIX + key in annotations
     }
-    return (
-        parse_override(settings, lambda key, value: f"annotation {ANNOTATION_PREFIX}{key}={value}")
-        if settings
-        else NO_OVERRIDE
-    )
+    if not settings:
+        return NO_OVERRIDE
+    return parse_override(settings, lambda key, value: f"annotation {ANNOTATION_PREFIX}{key}={value}")
 
 
 def _parse_bool(value: object) -> bool:
@@ -145,9 +141,7 @@ class OverrideRule(NamedTuple):
         return fnmatchcase(context, self.context)
 
     def covers(self, namespace: str, kind: str, name: str) -> bool:
-        return fnmatchcase(namespace, self.namespace) and any(
-            _matches_workload(kind, name, pattern) for pattern in self.names
-        )
+        return fnmatchcase(namespace, self.namespace) and any(_matches_workload(kind, name, p) for p in self.names)
 
 
 def _matches_workload(kind: str, name: str, pattern: str) -> bool:

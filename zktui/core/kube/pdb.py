@@ -51,15 +51,13 @@ def predict_eviction(pod: Pod, budgets: Iterable[DisruptionBudget]) -> BudgetVer
         return BudgetVerdict(EvictionAllowance.YES, "no budget covers this pod: the server always says yes")
     if len(covering) > 1:
         names = ", ".join(sorted(budget.name for budget in covering))
-        return BudgetVerdict(
-            EvictionAllowance.MULTIPLE_BUDGETS, f"{names} all cover this pod: the server refuses it (500)", covering[0]
-        )
+        reason = f"{names} all cover this pod: the server refuses it (500)"
+        return BudgetVerdict(EvictionAllowance.MULTIPLE_BUDGETS, reason, covering[0])
     budget = covering[0]
     if not pod.ready:
         if budget.unhealthy_policy == "AlwaysAllow":
-            return BudgetVerdict(
-                EvictionAllowance.YES, f"{budget.name} lets pods that are not ready go (AlwaysAllow)", budget
-            )
+            reason = f"{budget.name} lets pods that are not ready go (AlwaysAllow)"
+            return BudgetVerdict(EvictionAllowance.YES, reason, budget)
         if budget.is_current and budget.current_healthy >= budget.desired_healthy and budget.desired_healthy > 0:
             reason = f"not ready, and {budget.name} has its {budget.desired_healthy} healthy without it"
             return BudgetVerdict(EvictionAllowance.YES, reason, budget)
@@ -72,9 +70,5 @@ def predict_eviction(pod: Pod, budgets: Iterable[DisruptionBudget]) -> BudgetVer
     if budget.disruptions_allowed < 1:
         reason = f"{budget.name} allows 0: needs {budget.desired_healthy} healthy, has {budget.current_healthy}"
         return BudgetVerdict(EvictionAllowance.NO, reason, budget)
-    return BudgetVerdict(
-        EvictionAllowance.YES,
-        f"{budget.name} allows {budget.disruptions_allowed}, status current",
-        budget,
-        consumes_disruption=True,
-    )
+    reason = f"{budget.name} allows {budget.disruptions_allowed}, status current"
+    return BudgetVerdict(EvictionAllowance.YES, reason, budget, consumes_disruption=True)

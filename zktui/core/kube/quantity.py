@@ -35,9 +35,8 @@ def canonicalize_quantity(text: str) -> str:
     if value is None:
         return text
     if text.endswith("i") and value == value.to_integral_value():
-        return _format_with_largest_unit(
-            int(value), {suffix: 1024**power for suffix, power in _BINARY_EXPONENTS.items()}
-        )
+        units = {suffix: 1024**power for suffix, power in _BINARY_EXPONENTS.items()}
+        return _format_with_largest_unit(int(value), units)
     for suffix in ("", "m", "u", "n"):
         scaled = value.scaleb(-_DECIMAL_EXPONENTS[suffix])
         if scaled == scaled.to_integral_value():

@@ -38,9 +38,8 @@ def find_max_ram_percentage(command: Sequence[str], env: Mapping[str, str]) -> D
 
     It is a percentage of the container's memory limit, or else of the node's memory. It applies only without -Xmx.
     """
-    percentages = [
-        m["percent"] for m in _RAM_PERCENTAGE_PATTERN.finditer(f"{_join_jvm_flags(env)} {' '.join(command)}")
-    ]
+    flags = f"{_join_jvm_flags(env)} {' '.join(command)}"
+    percentages = [m["percent"] for m in _RAM_PERCENTAGE_PATTERN.finditer(flags)]
     return Decimal(percentages[-1]) if percentages else None
 
 

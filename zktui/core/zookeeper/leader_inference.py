@@ -48,9 +48,8 @@ def infer_leader(
     recent_followers = {uid for uid, report in followers.items() if report.at >= min(sync_times)}
     follower_ids = {servers[uid].myid for uid in recent_followers if uid in servers}
     running_ids = {servers[pod.uid].myid for pod in pods if pod.uid in servers and _may_be_running(pod)}
-    remaining_ids = (
-        {server.myid for server in config.voters} - follower_ids - (_collect_known_ids(pods, config) - running_ids)
-    )
+    stopped_ids = _collect_known_ids(pods, config) - running_ids
+    remaining_ids = {server.myid for server in config.voters} - follower_ids - stopped_ids
     candidates = [uid for uid in looking if uid in servers and remaining_ids == {servers[uid].myid}]
     if len(candidates) != 1:
         return reports
@@ -64,9 +63,8 @@ def _collect_known_ids(pods: Sequence[Pod], config: EnsembleConfig) -> set[int]:
     """Return the ids of the servers that have or had a pod of these owners. Those without a pod are not running."""
     owners = {pod.owner.uid for pod in pods if pod.owner is not None}
     servers = config.match_servers(pods)
-    return {myid for slot, myid in config.slot_ids.items() if slot.owner_uid in owners} | {
-        s.myid for s in servers.values()
-    }
+    slot_ids = {myid for slot, myid in config.slot_ids.items() if slot.owner_uid in owners}
+    return slot_ids | {server.myid for server in servers.values()}
 
 
 def _may_be_running(pod: Pod) -> bool:

@@ -29,7 +29,7 @@ _LEADER_MODES = (ServerMode.LEADER, ServerMode.STANDALONE)
 
 
 class QuorumHealth(enum.StrEnum):
-    """The overall state of an ensemble's quorum. Only QUORUM is safe, and UNKNOWN is not."""
+    """The overall state of an ensemble's quorum. Only QUORUM is safe. UNKNOWN counts as unsafe."""
 
     QUORUM = "quorum"
     NO_QUORUM = "no quorum"
@@ -37,7 +37,7 @@ class QuorumHealth(enum.StrEnum):
 
 
 class WeightedQuorum(Struct, frozen=True):
-    """The quorum figures of an ensemble that uses groups and weights."""
+    """The quorum size and margin of an ensemble that uses groups and weights."""
 
     min_size: int
     """The smallest number of voters that can form a quorum."""
@@ -268,9 +268,9 @@ def evaluate_quorum(members: Sequence[Member], config: EnsembleConfig | None, no
     if config is None:
         return _evaluate_without_config(members, now)
     status = _evaluate_with_config(members, config, now)
-    return (
-        replace(status, weighted=_evaluate_weighted(status, members, config, now)) if config.is_hierarchical else status
-    )
+    if not config.is_hierarchical:
+        return status
+    return replace(status, weighted=_evaluate_weighted(status, members, config, now))
 
 
 def _evaluate_weighted(
@@ -318,19 +318,17 @@ def _evaluate_with_config(members: Sequence[Member], config: EnsembleConfig, now
     leader = leaders[0] if leaders else None
     unmatched_leaders = [m.pod.name for m in members if m.server is None and m.report.mode is ServerMode.LEADER]
     if leader is None and unmatched_leaders:
-        error_suffix = all(m.pod.uid in config.server_ids for m in members if m.pod.name in unmatched_leaders)
-        reason = "no server line names it" if error_suffix else "which server it is is not known"
-        return QuorumStatus(
-            QuorumHealth.UNKNOWN, len(voters), count, reason=f"{', '.join(unmatched_leaders)} leads, and {reason}"
-        )
+        ids_known = all(m.pod.uid in config.server_ids for m in members if m.pod.name in unmatched_leaders)
+        problem = "no server line names it" if ids_known else "which server it is is not known"
+        reason = f"{', '.join(unmatched_leaders)} leads, and {problem}"
+        return QuorumStatus(QuorumHealth.UNKNOWN, len(voters), count, reason=reason)
     view = _resolve_leader_view(leader, config)
     if leader is None or compute_margin(view, serving_ids) < 0:
         name, epoch = (leader.pod.name, _get_epoch(leader.report.zxid)) if leader else ("", None)
         if leader is None and unknown and leader_reached and compute_margin(view, serving_ids) >= 0:
             # The followers alone form a quorum and one has reached the leader, so only zktui's connection is slow.
-            return QuorumStatus(
-                QuorumHealth.QUORUM, len(voters), count, min_margin=max(0, _check_remaining(serving, config).margin)
-            )
+            min_margin = max(0, _check_remaining(serving, config).margin)
+            return QuorumStatus(QuorumHealth.QUORUM, len(voters), count, min_margin=min_margin)
         if unknown and compute_margin(view, serving_ids | {m.server.myid for m in unknown if m.server}) >= 0:
             names = ", ".join(m.pod.name for m in unknown)
             error_suffix = next((f" ({m.report.error})" for m in unknown if m.report.error), "")
@@ -358,12 +356,8 @@ def _evaluate_without_config(members: Sequence[Member], now: float) -> QuorumSta
         return QuorumStatus(QuorumHealth.QUORUM, 1, 1, members[0].pod.name, _get_epoch(standalone[0].report.zxid))
     if members and all(is_conclusive(m.report, now) and not m.report.mode.is_serving for m in members):
         return QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, reason="no member leads")
-    return QuorumStatus(
-        QuorumHealth.UNKNOWN,
-        0,
-        0,
-        reason=describe_separate_servers(members) or "the running configuration has not been read",
-    )
+    reason = describe_separate_servers(members) or "the running configuration has not been read"
+    return QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason=reason)
 
 
 def is_conclusive(report: MemberReport, now: float) -> bool:

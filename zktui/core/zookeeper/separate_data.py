@@ -12,9 +12,7 @@ from zktui.util.text import join_names
 def describe_separate_servers(members: Sequence[Member]) -> str:
     """Return a warning if several members are standalone and no membership makes them an ensemble, else ""."""
     active = (member for member in members if not (member.pod.is_terminating or member.pod.is_finished))
-    names = [
-        member.pod.name for member in active if member.role is ServerMode.STANDALONE and not member.report.separate
-    ]
+    names = [m.pod.name for m in active if m.role is ServerMode.STANDALONE and not m.report.separate]
     if len(names) < 2:
         return ""
     return f"{join_names(names)} run in standalone mode: they are separate servers with separate data, not an ensemble"

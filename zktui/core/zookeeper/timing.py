@@ -86,11 +86,8 @@ def infer_timing(command: Iterable[str], env: Iterable[tuple[str, str]]) -> Serv
 
 def find_slowest_timing(timings: Iterable[ServerTiming]) -> ServerTiming | None:
     """Return the timing with the longest stabilization period, or None if none was reported."""
-    return max(
-        (timing for timing in timings if timing != UNKNOWN_TIMING),
-        key=lambda timing: timing.stabilization_period,
-        default=None,
-    )
+    reported = (timing for timing in timings if timing != UNKNOWN_TIMING)
+    return max(reported, key=lambda timing: timing.stabilization_period, default=None)
 
 
 def _build_timing(settings: Iterable[tuple[str, str]]) -> ServerTiming:

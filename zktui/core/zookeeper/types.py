@@ -42,9 +42,7 @@ class ServerMode(enum.StrEnum):
 
     @property
     def is_serving(self) -> bool:
-        """Whether the mode serves the ensemble. A read-only server does not: it has no quorum and returns stale
-        data.
-        """
+        """Whether the mode serves the ensemble. A read-only server does not: it has no quorum, and stale data."""
         return self in (ServerMode.LEADER, ServerMode.FOLLOWER, ServerMode.OBSERVER, ServerMode.STANDALONE)
 
 
@@ -108,7 +106,7 @@ class MemberReport(Struct, frozen=True):
     leader_synced_at: float | None = None
     """When a successful `sync` was sent through this follower. It is sent only while no leader replies directly."""
     separate: bool = False
-    """The server runs standalone although its ensemble has other voters. `quorum.assemble_members` sets this."""
+    """Whether the server runs standalone although its ensemble has other voters. Set by `quorum.assemble_members`."""
 
     @property
     def has_serving_role(self) -> bool:
@@ -350,9 +348,7 @@ class Ensemble(Struct, frozen=True):
     @property
     def owner_names(self) -> tuple[str, ...]:
         """The pods' owners in kubectl notation: `statefulset/zk`, `deployment/zoo1`."""
-        owners = (
-            (c.controller or OwnerReference("StatefulSet", c.statefulset.name, c.statefulset.uid)) for c in self.parts
-        )
+        owners = (g.controller or OwnerReference("StatefulSet", g.name, g.statefulset.uid) for g in self.parts)
         return tuple(f"{owner.kind.lower()}/{owner.name}" for owner in owners)
 
     @property
@@ -360,9 +356,8 @@ class Ensemble(Struct, frozen=True):
         """The names that select this ensemble: its own, the one from an override, and those of its pods' owners."""
         override = self.statefulset.override.ensemble
         override_names = (override.value,) if override is not None else ()
-        return tuple(
-            dict.fromkeys((self.name, *override_names, *(owner.partition("/")[2] for owner in self.owner_names)))
-        )
+        owner_names = (owner.partition("/")[2] for owner in self.owner_names)
+        return tuple(dict.fromkeys((self.name, *override_names, *owner_names)))
 
     def get_owner_group(self, pod: Pod) -> Ensemble:
         """Return the owner group of a pod, which has the pod's settings and client port. Defaults to the ensemble."""

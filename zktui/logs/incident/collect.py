@@ -94,9 +94,8 @@ async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float,
     for pod in pods:
         if pod.created_at is not None and pod.created_at > since:
             message = f"got this pod, on {pod.node}: what an earlier one logged is gone with it"
-            evidence.events.append(
-                IncidentEvent(pod.created_at, pod.created_at, "reborn", pod.name, message, source="pod")
-            )
+            event = IncidentEvent(pod.created_at, pod.created_at, "reborn", pod.name, message, source="pod")
+            evidence.events.append(event)
 
 
 async def _scan_lines(scanner: IncidentScanner, lines: Sequence[LogLine]) -> None:

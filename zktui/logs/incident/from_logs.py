@@ -193,6 +193,5 @@ class IncidentScanner:
             open_event.add(line, timestamp)
 
     def list_events(self) -> list[IncidentEvent]:
-        return sorted(
-            [*self._closed, *(open_event.to_event() for open_event in self._open.values())], key=attrgetter("timestamp")
-        )
+        ongoing = (open_event.to_event() for open_event in self._open.values())
+        return sorted([*self._closed, *ongoing], key=attrgetter("timestamp"))

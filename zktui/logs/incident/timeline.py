@@ -41,10 +41,8 @@ def build_timeline(events: Iterable[IncidentEvent]) -> tuple[IncidentEvent, ...]
             cause = _find_cause(timeline, leader if event.kind == "leader-lost" else event.member, event.timestamp)
             if cause is not None:
                 subject = f"{cause.member} " if cause.source == "log" else f"{cause.member}: "
-                annotated = replace(
-                    event,
-                    text=f"{event.text}, {format_age(event.timestamp - cause.timestamp)} after {subject}{cause.text}",
-                )
+                delay = format_age(event.timestamp - cause.timestamp)
+                annotated = replace(event, text=f"{event.text}, {delay} after {subject}{cause.text}")
         elif event.kind == "leads":
             leader = event.member
         timeline.append(annotated)
@@ -55,16 +53,8 @@ def convert_run_steps(run_id: str, user: str, steps: Iterable[JournalEvent]) -> 
     """Return an incident event for each step of a maintenance run, with the user who ran it."""
     suffix = f" (maintenance {run_id}{f' by {user}' if user else ''})"
     return [
-        IncidentEvent(
-            step.timestamp,
-            step.timestamp,
-            step.kind,
-            step.pod,
-            step.text + suffix,
-            step.kind == "evict",
-            source="maintenance",
-        )
-        for step in steps
+        IncidentEvent(s.timestamp, s.timestamp, s.kind, s.pod, s.text + suffix, s.kind == "evict", source="maintenance")
+        for s in steps
     ]
 
 

@@ -111,9 +111,8 @@ def _check_recovery(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now
                 reason = describe_active_update(observation.value, pods)
         if reason:
             return Gate(GateName.RECOVERY, GateStatus.WAITING, reason, at)
-    return Gate(
-        GateName.RECOVERY, GateStatus.OK, f"its kubelet on {pod.node} is heard, no update in progress", snapshot.at
-    )
+    evidence = f"its kubelet on {pod.node} is heard, no update in progress"
+    return Gate(GateName.RECOVERY, GateStatus.OK, evidence, snapshot.at)
 
 
 class ProcessDrill:

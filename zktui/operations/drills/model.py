@@ -29,7 +29,7 @@ class DrillClients(Struct, frozen=True):
     write_checker: WriteChecker
     clock: Clock
     lease_observations: LeaseObservations = {}
-    """Earlier observations of Leases that other holders have."""
+    """Earlier observations of Leases that other processes hold."""
     logs: LogSource | None = None
 
 

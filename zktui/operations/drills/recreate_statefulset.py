@@ -100,15 +100,10 @@ class StorageDrill:
         part = len(list(recovery.folder.glob("*.jsonl"))) + 1
         journal = _open_journal(recovery.folder / f"journal.{part}.jsonl")
         identity = format_holder(holder, OperationKind.DRILL, recovery.folder.name.removesuffix("-storage"))
-        return cls(
-            clients,
-            recovery,
-            journal,
-            LeaseLock(
-                clients.cluster, clients.clock, recovery.namespace, identity, observations=clients.lease_observations
-            ),
-            on_event,
+        lease = LeaseLock(
+            clients.cluster, clients.clock, recovery.namespace, identity, observations=clients.lease_observations
         )
+        return cls(clients, recovery, journal, lease, on_event)
 
     async def run(self, review: StorageReview, acknowledged: frozenset[str], *, accept_outage: bool) -> StorageOutcome:
         """Run the drill. Raises `RunStartError` only if nothing was deleted."""
@@ -143,9 +138,8 @@ class StorageDrill:
                 self._committed = True
                 await self._recreate()
             elif not isinstance(reply, Success):
-                raise RunStartError(
-                    f"{self._recovery.name} can't be read: {failure_reason(reply)}.", "Look again later."
-                )
+                message = f"{self._recovery.name} can't be read: {failure_reason(reply)}."
+                raise RunStartError(message, "Look again later.")
             elif get_text(reply.value, "metadata", "uid") == self._recovery.uid:
                 return await self._finish_without_deletion()
             else:
@@ -190,9 +184,8 @@ class StorageDrill:
         if not isinstance(reply, Success):
             await self._delete_test_znode(review.ensemble, review.pods)
             storage_recovery.mark_finished(recovery)
-            raise RunStartError(
-                f"Nothing can be written to be found again: {failure_reason(reply)}.", "Nothing was deleted."
-            )
+            message = f"Nothing can be written to be found again: {failure_reason(reply)}."
+            raise RunStartError(message, "Nothing was deleted.")
         self._zxid = int(reply.value.zxid)
         self._emit("mark", f"it was acknowledged with zxid {reply.value.zxid}")
 
@@ -201,10 +194,8 @@ class StorageDrill:
     async def _delete_and_recreate(self, review: StorageReview) -> StorageOutcome:
         recovery = self._recovery
         cascade_note = "its pods stay" if review.orphan else "its pods go with it"
-        self._emit(
-            "delete",
-            f"delete StatefulSet {recovery.name} ({cascade_note}); the way back: {recovery.folder / storage_recovery.INSTRUCTIONS_FILE}",
-        )
+        instructions = recovery.folder / storage_recovery.INSTRUCTIONS_FILE
+        self._emit("delete", f"delete StatefulSet {recovery.name} ({cascade_note}); the way back: {instructions}")
         self._committed = True
         self._started_at = self._clients.clock.now()
         reply = await self._clients.objects.delete(
@@ -230,11 +221,8 @@ class StorageDrill:
                 uids = {p.uid for p in pods_reply.value} if isinstance(pods_reply, Success) else None
                 if uids is not None and not any(p.uid in uids for p in pods):
                     self._outcome = replace(self._outcome, deleted=self._get_elapsed())
-                    self._emit(
-                        "gone",
-                        f"{self._recovery.name} is gone{' with its pods' if pods else ''}",
-                        seconds=self._outcome.deleted,
-                    )
+                    message = f"{self._recovery.name} is gone{' with its pods' if pods else ''}"
+                    self._emit("gone", message, seconds=self._outcome.deleted)
                     return True
             await self._clients.clock.sleep(POLL_INTERVAL)
         return False
@@ -252,15 +240,14 @@ class StorageDrill:
             if isinstance(await self._read_statefulset(), Success):
                 break
         else:
-            self._outcome = replace(
-                self._outcome, error=f"{recovery.name} could not be created again: see {recovery.folder}"
-            )
+            error = f"{recovery.name} could not be created again: see {recovery.folder}"
+            self._outcome = replace(self._outcome, error=error)
             return
         self._outcome = replace(self._outcome, recreated=self._get_elapsed())
         self._emit("applied", f"{recovery.name} is there again", seconds=self._outcome.recreated)
 
     async def _send_manifest(self, manifest: Document) -> Reply[Document]:
-        """Use server-side apply if zktui managed the fields, so that it does again.
+        """Send the manifest by server-side apply if zktui managed the fields, so that it manages them again.
 
         Otherwise create the object, so that the annotation from `kubectl apply` stays accurate.
         """
@@ -295,18 +282,16 @@ class StorageDrill:
             missing.extend([f"{pod.name}: {reason}"] if reason else [])
             verified.extend([] if reason else [pod.name])
             if has_test_znode:
-                self._emit(
-                    "data", f"{pod.name} {'has not what was written: ' + reason if reason else 'has what was written'}"
-                )
+                verdict = f"has not what was written: {reason}" if reason else "has what was written"
+                self._emit("data", f"{pod.name} {verdict}")
         self._outcome = replace(
             self._outcome, verified=tuple(verified), missing=tuple(missing), data_checked=has_test_znode
         )
         if not missing and await self._delete_test_znode(ensemble, pods):
             storage_recovery.mark_finished(self._recovery)
         message = "the data is there" if has_test_znode else "nothing was left to find"
-        self._emit(
-            "result", message if self._outcome.succeeded else "not all of it is there", well=self._outcome.succeeded
-        )
+        succeeded = self._outcome.succeeded
+        self._emit("result", message if succeeded else "not all of it is there", well=succeeded)
         return self._outcome
 
     async def _find_data_error(self, ensemble: Ensemble, pod: Pod) -> str:
@@ -365,8 +350,9 @@ class StorageDrill:
         return self._clients.clock.now() - self._started_at
 
     def _emit(self, kind: str, text: str, **data: str | float | bool | None) -> None:
-        """Journal an event and pass it to the callback. A journal error raises `RunStartError` only before the
-        deletion.
+        """Journal an event and pass it to the callback.
+
+        A journal error raises `RunStartError` only before the deletion.
         """
         event = JournalEvent(0, self._clients.clock.timestamp(), kind, text, data=dict(data))
         try:

@@ -90,9 +90,8 @@ class RestartWatcher:
             elif any(
                 m.pod.uid == self._pod.uid for m in find_standalone_members(snapshot.list_members(self._ensemble))
             ):
-                self._update_outcome(
-                    error=f"{self._pod.name} restarted in standalone mode, and has not joined the ensemble"
-                )
+                message = f"{self._pod.name} restarted in standalone mode, and has not joined the ensemble"
+                self._update_outcome(error=message)
                 return self._outcome
             try:
                 await self._renew_lease()
@@ -103,11 +102,8 @@ class RestartWatcher:
             "end" if self._outcome.stopped is None else "start again" if self._outcome.restarted is None else "rejoin"
         )
         outage = ", and the ensemble still has no quorum" if self._in_outage else ""
-        self._update_outcome(
-            error=self._monitor.add_causes(
-                f"{self._pod.name} did not {missing_step} within {REJOIN_TIMEOUT:.0f} s{outage}"
-            )
-        )
+        message = f"{self._pod.name} did not {missing_step} within {REJOIN_TIMEOUT:.0f} s{outage}"
+        self._update_outcome(error=self._monitor.add_causes(message))
         return self._outcome
 
     def _get_elapsed(self) -> float:

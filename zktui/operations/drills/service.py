@@ -58,8 +58,7 @@ class DrillService:
         *,
         acknowledged: frozenset[str] = frozenset(),
     ) -> ProcessOutcome:
-        """Kill the server, and monitor it until it rejoins. The gates are checked again first, and awaited if
-        necessary.
+        """Check the gates again and wait for them if necessary, kill the server, and monitor it until it rejoins.
 
         Raises `RunStartError` if nothing was done, `ReadOnlyError`, or `ConfirmationMissingError` if `confirmation`
         does not match the review's.
@@ -100,13 +99,11 @@ class DrillService:
             raise RunStartError(f"Not now: {review.blockers[0]}.", "Nothing was deleted.")
         require_acknowledged(review.findings, acknowledged)
         key = review.ensemble.key
-        interrupted = next(
-            (u for u in self.list_unfinished() if (u.namespace, u.name) == (key.namespace, key.name)), None
-        )
+        unfinished = self.list_unfinished()
+        interrupted = next((r for r in unfinished if (r.namespace, r.name) == (key.namespace, key.name)), None)
         if interrupted is not None:
-            raise RunStartError(
-                f"An earlier drill of it was interrupted: {interrupted.folder}.", interrupted.finish_command
-            )
+            message = f"An earlier drill of it was interrupted: {interrupted.folder}."
+            raise RunStartError(message, interrupted.finish_command)
         drill = StorageDrill.from_review(self._clients, review, self._state_dir, self._holder, self._context, on_event)
         return await drill.run(review, acknowledged, accept_outage=accept_outage)
 

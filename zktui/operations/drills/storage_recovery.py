@@ -24,13 +24,11 @@ from zktui.core.kube.unstructured import Document, dump_json, get_bool, get_mapp
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.state.journal import JournalError, has_live_writer, read_journal
 
-MANIFEST_FILE, INSTRUCTIONS_FILE, RECORD_FILE, JOURNAL_FILE, FINISHED_FILE = (
-    "statefulset.json",
-    "BY-HAND.txt",
-    "drill.json",
-    "journal.jsonl",
-    "over",
-)
+MANIFEST_FILE = "statefulset.json"
+INSTRUCTIONS_FILE = "BY-HAND.txt"
+RECORD_FILE = "drill.json"
+JOURNAL_FILE = "journal.jsonl"
+FINISHED_FILE = "over"
 DEMO_CONTEXT = "zktui-demo"
 """The context name of the demo cluster."""
 CLEARED_EVENT = "cleared"

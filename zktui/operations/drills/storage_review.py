@@ -163,10 +163,5 @@ def is_applied_by_zktui(document: Document) -> bool:
 
 def build_kubectl_prefix(context: ClusterContext, namespace: str) -> tuple[str, ...]:
     """Return the start of a kubectl command for this cluster and namespace."""
-    return tuple(
-        shlex.split(
-            command_hints.ConnectionFlags.for_any_shell(context.context, context.kubeconfig).format_kubectl(
-                namespace=namespace
-            )
-        )
-    )
+    flags = command_hints.ConnectionFlags.for_any_shell(context.context, context.kubeconfig)
+    return tuple(shlex.split(flags.format_kubectl(namespace=namespace)))
