@@ -1,10 +1,10 @@
 """Reads, searches, compares and changes znodes for both front ends. It depends only on `core` and `util`.
 
-- `reader`, `connection`, `tree_client`: the browser's reads of single znodes, through any serving member
+- `reader`, `routing`, `browser_session`: the browser's reads of single znodes, through any serving member
 - `tree_model`, `formats`: the rows of the tree and of a value
 - `paths`, `acl`, `stat`, `owners`, `protected`: path rules, ACLs, stat fields, ephemeral owners, protected znodes
 - `fetch`, `walk`, `search`: reads of many znodes, with a limit on each reply
-- `transfer`, `disk_map`: the export format, export files, differences and temporary storage
+- `transfer`, `path_store`: the export format, export files, differences and temporary storage
 - `progress`: rate limiting, progress and cancellation
 - `edit`: every change
 

@@ -109,7 +109,7 @@ class ChildLister:
     """Reads child lists in bounded batches. The assumed size of a name grows when longer names are seen."""
 
     def __init__(self, client: ZnodeClient) -> None:
-        self._link = client
+        self._client = client
         self._name_bytes = ASSUMED_NAME_BYTES
 
     def estimate_size(self, znode: ZnodeState) -> int:
@@ -117,7 +117,7 @@ class ChildLister:
 
     def fetch(self, znodes: Iterable[ZnodeState]) -> Iterator[list[str] | ZnodeError]:
         for batch in batched(znodes, self.estimate_size):
-            for names in self._link.read((), [znode.path for znode in batch])[1]:
+            for names in self._client.read((), [znode.path for znode in batch])[1]:
                 if isinstance(names, list) and names:
                     self._name_bytes = max(self._name_bytes, 3 * sum(map(len, names)) // len(names))
                 yield names

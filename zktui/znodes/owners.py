@@ -107,15 +107,13 @@ async def explain_znode(
 async def _describe_queue(reader: ZnodeReader, owners: OwnerResolver, znode: Znode, names: Sequence[str]) -> str:
     """Describe the lock's holder and its waiters in order. The znode may be the lock or an entry in its queue."""
     stat, path = znode.stat, znode.path
-    own_name = (
-        get_basename(path) if get_owner_session(stat) and parse_sequence_number(get_basename(path)) is not None else ""
-    )
+    basename = get_basename(path)
+    own_name = basename if get_owner_session(stat) and parse_sequence_number(basename) is not None else ""
     if own_name:
         path = get_parent_path(path)
         stat = (await reader.stat(path)).stat
     elif not (
-        stat.num_children
-        and (sort_by_sequence(names[:MAX_QUEUE_LENGTH]) or _QUEUE_NAME_PATTERN.search(get_basename(path)))
+        stat.num_children and (sort_by_sequence(names[:MAX_QUEUE_LENGTH]) or _QUEUE_NAME_PATTERN.search(basename))
     ):
         return ""
     if stat.num_children > MAX_QUEUE_LENGTH:

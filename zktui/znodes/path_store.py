@@ -35,10 +35,8 @@ class PathStore(Generic[T]):
 
     def add(self, path: str, value: T) -> bool:
         """Store the value unless the path is already there. Return whether it was stored."""
-        return (
-            self._execute("INSERT OR IGNORE INTO entries VALUES (?, ?)", _to_key(path), pickle.dumps(value)).rowcount
-            > 0
-        )
+        cursor = self._execute("INSERT OR IGNORE INTO entries VALUES (?, ?)", _to_key(path), pickle.dumps(value))
+        return cursor.rowcount > 0
 
     def put(self, path: str, value: T) -> None:
         self._execute("INSERT OR REPLACE INTO entries VALUES (?, ?)", _to_key(path), pickle.dumps(value))

@@ -50,9 +50,8 @@ class Progress:
         self.last_path = last_path or self.last_path
         self.on_progress()
         now = time.monotonic()
-        self._next_request_at = (
-            max(self._next_request_at, now - _BURST_SECONDS) + (count + size / _BYTES_PER_ZNODE) / self._rate
-        )
+        cost_seconds = (count + size / _BYTES_PER_ZNODE) / self._rate
+        self._next_request_at = max(self._next_request_at, now - _BURST_SECONDS) + cost_seconds
         if self.stop.wait(max(0.0, self._next_request_at - now)):
             raise StoppedError
 

@@ -45,9 +45,8 @@ def to_server_path(chroot: str, path: str) -> str:
 def protection_reason(chroot: str, path: str) -> str:
     """Return what the znode holds if it is protected, or ""."""
     names = tuple(to_server_path(chroot, path).rsplit("/", _LONGEST_SUFFIX)[1:])
-    return next(
-        (_PROTECTED_SUFFIXES[names[start:]] for start in range(len(names)) if names[start:] in _PROTECTED_SUFFIXES), ""
-    )
+    suffixes = (names[start:] for start in range(len(names)))
+    return next((_PROTECTED_SUFFIXES[suffix] for suffix in suffixes if suffix in _PROTECTED_SUFFIXES), "")
 
 
 def is_reserved(chroot: str, path: str) -> bool:

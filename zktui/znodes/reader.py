@@ -26,10 +26,7 @@ def rank_pods(view: EnsembleView) -> tuple[Pod, ...]:
 
 
 class ZnodeReader:
-    """Reads through one session at a time, which the first read opens.
-
-    It reopens the session after pods are replaced.
-    """
+    """Reads through one session at a time, which the first read opens. It is reopened after pods are replaced."""
 
     def __init__(self, connector: BrowserConnector, report_error: Callable[[Exception], object]) -> None:
         """`report_error` receives unexpected errors, for which the caller of the read gets a `BrowserError`."""

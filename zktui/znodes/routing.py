@@ -50,8 +50,7 @@ class SessionRouter:
     ) -> Callable[[], ZnodeClient]:
         """Return a function that opens a session, for use in a worker thread.
 
-        It captures the current route, so that credentials entered later for another ensemble are never sent to this
-        one.
+        It captures the current route, so that credentials entered later for another ensemble never reach this one.
         """
         return partial(self._open_client, route or self.route, ensemble, pods)
 

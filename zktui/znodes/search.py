@@ -48,10 +48,7 @@ class ZnodeFilter(Struct, frozen=True):
     """Search criteria. A znode must match all that are set."""
 
     name: str = ""
-    """A shell glob.
-
-    Without any of `*?[`, it matches a substring. With a slash, it is matched against the whole path.
-    """
+    """A shell glob. Without any of `*?[`, it matches a substring. With a slash, it applies to the whole path."""
     value: bytes = b""
     """Bytes that the data must contain."""
     kind: ZnodeKind | None = None
@@ -66,10 +63,7 @@ class ZnodeFilter(Struct, frozen=True):
 
 
 def find_znodes(znodes: Iterable[ZnodeState], criteria: ZnodeFilter) -> Iterator[ZnodeState]:
-    """Yield the matching znodes as they are read.
-
-    The name pattern is case-sensitive only if it has a capital letter.
-    """
+    """Yield the matching znodes as they are read. The name pattern ignores case unless it has a capital letter."""
     predicates = list(_build_predicates(criteria))
     return (znode for znode in znodes if all(predicate(znode) for predicate in predicates))
 

@@ -80,10 +80,9 @@ class Branch:
             return None
         if self._filtered_indexes is None:
             return index
-        position = bisect_left(self._filtered_indexes, index)
-        return (
-            position if position < len(self._filtered_indexes) and self._filtered_indexes[position] == index else None
-        )
+        indexes = self._filtered_indexes
+        position = bisect_left(indexes, index)
+        return position if position < len(indexes) and indexes[position] == index else None
 
     @property
     def has_note(self) -> bool:
@@ -161,10 +160,7 @@ class Branch:
         self._expanded = {name: branch for name, branch in self._expanded.items() if self._find_index(name) is not None}
 
     def set_filter(self, text: str) -> None:
-        """Show only children whose name contains the text.
-
-        The match is case-sensitive only if it has a capital letter.
-        """
+        """Show only children whose name contains the text, ignoring case unless the text has a capital letter."""
         self.filter = text
         self._filtered_indexes = self._apply_filter()
         self._update_layout()
@@ -224,9 +220,7 @@ class Branch:
 
     def get_child_row(self, position: int) -> int:
         """Return the row of the child at this position, relative to this branch."""
-        return position + sum(
-            branch.height for branch_position, branch in self._visible_branches if branch_position < position
-        )
+        return position + sum(branch.height for index, branch in self._visible_branches if index < position)
 
     def get_child(self, name: str) -> Branch | None:
         return self._expanded.get(name)

@@ -71,9 +71,8 @@ class ClusterConnection:
         """
         self._endpoint.prepare()
         retry_budget = RetryBudget(self._transport.clock)
-        reply = self._transport.get(
-            "/version", structs.get_decoder(structs.VersionInfo).decode, retry_budget=retry_budget
-        )
+        decode = structs.get_decoder(structs.VersionInfo).decode
+        reply = self._transport.get("/version", decode, retry_budget=retry_budget)
         if isinstance(reply, Success):
             self.version = reply.value.git_version
             return
@@ -102,7 +101,8 @@ class ClusterConnection:
     def _build_connection_hint(self) -> str:
         proxy = self._endpoint.proxy
         suspects = f"the proxy ({proxy.source}), the network" if proxy else "the network"
-        return f"Nothing was changed. Check {suspects} and context {self.context.context}, or choose another with --context."
+        context = self.context.context
+        return f"Nothing was changed. Check {suspects} and context {context}, or choose another with --context."
 
     def create_sources(self, namespace: str | None) -> tuple[DeltaSource, ...]:
         """Return one source per kind. A namespace of None watches all namespaces. Nodes and PVs are cluster-scoped.

@@ -58,9 +58,8 @@ def find_obstacles(comparison: Comparison) -> dict[str, str]:
     for difference in comparison.differences:
         path, left, right = difference.path, difference.left, difference.right
         sides = [side for side in (left, right) if side is not None]
-        if unreadable_path and is_within(
-            path, unreadable_path
-        ):  # a znode below an unreadable one only seems to be missing
+        # A znode below an unreadable one only seems to be missing.
+        if unreadable_path and is_within(path, unreadable_path):
             reasons[path] = DifferenceKind.UNREADABLE
         elif any(side.read_error for side in sides):
             reasons[path], unreadable_path = DifferenceKind.UNREADABLE, path
@@ -76,7 +75,8 @@ def find_obstacles(comparison: Comparison) -> dict[str, str]:
 def find_selection_error(comparison: Comparison, chosen: Collection[str]) -> str:
     """Return why exactly these differences cannot be applied, or ""."""
     if not comparison.is_complete:
-        return f"There are too many differences to choose from (over {MAX_DIFFERENCES:,}, or {MAX_DIFFERENCE_BYTES >> 20} MB)."
+        limits = f"over {MAX_DIFFERENCES:,}, or {MAX_DIFFERENCE_BYTES >> 20} MB"
+        return f"There are too many differences to choose from ({limits})."
     by_path = {difference.path: difference for difference in comparison.differences}
     obstacles = find_obstacles(comparison)
     for path in by_path:

@@ -1,4 +1,4 @@
-"""Backup files, which save the state that a change replaces to disk before the change is sent.
+"""Backup files. The state that a change replaces is saved to disk before the change is sent.
 
 After a header, each batch has one line per change and then a line with its outcome. A batch is applied as a whole or
 not at all. A batch without an outcome line was sent, and its result is unknown.
@@ -213,6 +213,5 @@ def _with_results(batch: list[BackupEntry], results: list[tuple[str, int]]) -> I
         yield from batch
         return
     yield from batch[:first]
-    yield from (
-        entry._replace(path=path, revision=revision) for entry, (path, revision) in pairs
-    )  # a sequential znode's path has gained its suffix
+    # A sequential znode's path has gained its suffix.
+    yield from (entry._replace(path=path, revision=revision) for entry, (path, revision) in pairs)

@@ -38,10 +38,7 @@ def build_delete_edit(path: str, *, recursive: bool = False, version: int | None
 
 
 def plan_deletion(znode: ZnodeState) -> Iterator[PlanItem]:
-    """Yield the deletion.
-
-    An unreadable znode blocks the plan: it cannot be backed up, nor can its children be listed.
-    """
+    """Yield the deletion. An unreadable znode blocks the plan: it cannot be backed up, nor its children listed."""
     if znode.read_error:
         yield PlanBlocker(ZnodeError(znode.path, ZnodeErrorReason.NO_AUTH, "nothing was deleted"))
     yield DeleteZnode(znode._replace(data=None))

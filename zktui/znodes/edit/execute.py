@@ -61,13 +61,12 @@ class EditResult(NamedTuple):
 
 
 def execute_edit(edit: Edit, reader: ZnodeClient, frontend: EditFrontend, access: WriteAccess | None) -> EditResult:
-    """Plan the edit through `reader` and show it.
+    """Plan the edit through `reader` and show it. With `access`, apply it if the guards pass and the user confirms.
 
-    With `access`, apply it once the guards pass and the user confirms.
+    `reader` is closed after planning, so that no session waits for the user.
 
-    `reader` is closed after planning, so that no session waits for the user. Raises `ChangeRefusedError`,
-    `BrowserError`, `StorageError` and `StoppedError` only while nothing has been changed. Later errors are in the
-    outcome.
+    Raises `ChangeRefusedError`, `BrowserError`, `StorageError` and `StoppedError` only while nothing has been changed.
+    Later errors are in the outcome.
     """
     with EditPlan(edit, reader.ensemble_id, reader.chroot) as plan:
         with closing(reader):

@@ -78,9 +78,8 @@ def _plan_merge(
         if options.parents and verdict is MergeVerdict.CREATE and not (created_root and is_within(path, created_root)):
             created_root = path
             if path == root or path in subtrees:
-                for parent in plan_missing_parents(
-                    client, path, options.acl if isinstance(options.acl, tuple) else OPEN_ACL
-                ):
+                parent_acl = options.acl if isinstance(options.acl, tuple) else OPEN_ACL
+                for parent in plan_missing_parents(client, path, parent_acl):
                     if parent.path not in parents:
                         parents.add(parent.path)
                         yield parent

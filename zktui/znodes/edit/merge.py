@@ -75,9 +75,8 @@ def merge_znode(pair: MergePair, choice: AclChoice) -> CreateZnode | UpdateZnode
     """
     path, source, target, _ = pair
     if target is None:
-        return CreateZnode(
-            path, source.data, choice if isinstance(choice, tuple) else _get_source_acl(pair) or OPEN_ACL
-        )
+        new_acl = choice if isinstance(choice, tuple) else _get_source_acl(pair) or OPEN_ACL
+        return CreateZnode(path, source.data, new_acl)
     assert target.acl is not None
     acl = _resolve_acl(pair, target.acl, choice)
     writes = target.data != source.data
@@ -98,9 +97,8 @@ def get_verdict(operation: CreateZnode | UpdateZnode) -> MergeVerdict:
 def choose_import_acl(pair: MergePair) -> AclChoice:
     """Return an import's default ACL choice: the file's ACL, unless the target's equals it apart from masked hashes."""
     source, target = pair.source.acl, pair.target.acl if pair.target is not None else None
-    return (
-        "target" if source is not None and target is not None and not is_known_to_differ(source, target) else "source"
-    )
+    is_equivalent = source is not None and target is not None and not is_known_to_differ(source, target)
+    return "target" if is_equivalent else "source"
 
 
 def _resolve_acl(pair: MergePair, target_acl: tuple[AclEntry, ...], choice: AclChoice) -> tuple[AclEntry, ...] | None:

@@ -170,9 +170,8 @@ class _Scheduler:
             request = CreateOp(path, None, self._permissions.extend_acl(acl, needed | WRITE))
             extra_steps.append(EditStep(write, previous=ZnodeRecord(path, None, acl), counted=False))
         self._warn_if_too_large(request)
-        self._plan.writes.put(
-            path, [EditStep(request, final_acl=self._note_temporary_acl(path, request.acl, acl)), *extra_steps]
-        )
+        final_acl = self._note_temporary_acl(path, request.acl, acl)
+        self._plan.writes.put(path, [EditStep(request, final_acl=final_acl), *extra_steps])
         if not self._is_undo and not mode.is_ephemeral:
             self._mark_irreversible(node, self._find_undo_create_obstacle(node, operation))
 

@@ -56,12 +56,10 @@ def build_acl_edit(
         excluded = get_reserved_roots(client.chroot) if path == "/" and not client.chroot else ()
         znodes = walk(client, path, progress, acls=True, excluded=excluded) if recursive else fetch_acls(client, [path])
         for znode in znodes:
-            if znode is None or znode.acl is None:
-                raise (
-                    ZnodeError(path, ZnodeErrorReason.NO_NODE)
-                    if znode is None
-                    else ZnodeError(znode.path, ZnodeErrorReason.NO_AUTH)
-                )
+            if znode is None:
+                raise ZnodeError(path, ZnodeErrorReason.NO_NODE)
+            if znode.acl is None:
+                raise ZnodeError(znode.path, ZnodeErrorReason.NO_AUTH)
             if znode.read_error and znode.stat.num_children:
                 raise ZnodeError(
                     znode.path, ZnodeErrorReason.NO_AUTH, "its children cannot be listed; change its own ACL first"

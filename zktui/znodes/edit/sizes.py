@@ -11,9 +11,8 @@ _HEADER_BYTES, _INT_BYTES, _LONG_BYTES = 8, 4, 8
 
 def compute_request_size(change: ZnodeOp, chroot: str) -> int:
     """Return the size of the change as a request of its own."""
-    size = (
-        _HEADER_BYTES + _compute_string_size(chroot + change.path) + _INT_BYTES
-    )  # with the version, or the flags of a create
+    # The integer is the version, or the flags of a create.
+    size = _HEADER_BYTES + _compute_string_size(chroot + change.path) + _INT_BYTES
     if isinstance(change, CreateOp | SetDataOp):
         size += _INT_BYTES + len(change.data or b"")
     if isinstance(change, CreateOp):

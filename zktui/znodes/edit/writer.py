@@ -37,10 +37,12 @@ from zktui.znodes.transfer.export_format import ZnodeRecord, to_record
 
 MAX_TRANSACTION_CHANGES = 500
 MAX_TRANSACTION_BYTES = 32_000
-"""A server keeps several copies of its last 500 transactions on the heap, so a series of large ones can exhaust it.
-A larger change is sent alone."""
+"""The size limit of a transaction. A larger change is sent alone.
+
+A server keeps several copies of its last 500 transactions on the heap, so a series of large ones can exhaust it.
+"""
 MAX_FIRST_TRANSACTION_BYTES = 700_000
-"""One large transaction does no harm, and makes a small plan atomic."""
+"""The size limit of the first transaction. A single large one does no harm, and makes a small plan atomic."""
 
 
 @dataclass(slots=True)
@@ -123,9 +125,8 @@ class PlanWriter:
 
     def _commit(self, batch: list[EditStep]) -> None:
         changes = cast("list[ZnodeOp]", [step.request for step in batch])
-        deleted = fetch_values(
-            self.client, self._verify([step for step in batch if isinstance(step.request, DeleteOp)])
-        )
+        deletes = [step for step in batch if isinstance(step.request, DeleteOp)]
+        deleted = fetch_values(self.client, self._verify(deletes))
         entries = [_build_backup_entry(step, deleted) for step in batch if not isinstance(step.request, CheckOp)]
         self._backup.begin_batch(entries)
         try:
@@ -157,9 +158,8 @@ class PlanWriter:
         """Create and delete a filler within one transaction, so that no client can read it."""
         filler = join_path(request.path, f"zktui-{secrets.token_hex(4)}")
         pair = [CreateOp(filler, None, OPEN_ACL), DeleteOp(filler, ANY_VERSION)]
-        per_transaction = max(
-            1, MAX_TRANSACTION_BYTES // sum(compute_request_size(op, self.client.chroot) for op in pair)
-        )
+        pair_bytes = sum(compute_request_size(op, self.client.chroot) for op in pair)
+        per_transaction = max(1, MAX_TRANSACTION_BYTES // pair_bytes)
         for start in range(0, request.steps, per_transaction):
             try:
                 self.client.commit(pair * min(per_transaction, request.steps - start))
@@ -167,7 +167,7 @@ class PlanWriter:
                 raise ZnodeError(request.path, error.code, "its sequence counter was not advanced") from None
 
     def _set_final_acls(self) -> None:
-        """Replace every temporary ACL, even after an error. None may remain just because the backup's disk is full."""
+        """Replace every temporary ACL, even after an error or if the backup's disk is full."""
         for step in reversed(self._final_acls):
             request = cast("SetAclOp", step.request)
             try:
@@ -187,10 +187,7 @@ class PlanWriter:
             self.client.set_acl(*request)
 
     def _verify(self, steps: Sequence[EditStep]) -> list[ZnodeState]:
-        """Return the current znode of each step that has a precondition.
-
-        Raises `ZnodeError` if one is not as planned.
-        """
+        """Return the current znode of each step with a precondition. Raises `ZnodeError` if one is not as planned."""
         steps = [step for step in steps if step.expected is not None]
         znodes = fetch_acls(self.client, [step.request.path for step in steps])
         return [_require_expected(step, znode) for step, znode in zip(steps, znodes, strict=True)]
@@ -319,6 +316,5 @@ def _is_applied(request: ZnodeOp | SetAclOp | AdvanceCounterOp, znode: ZnodeStat
         return znode.stat.aversion == request.version + 1 and set(znode.acl or ()) == set(request.acl)
     if not isinstance(request, CreateOp | SetDataOp) or znode.read_error:
         return False
-    return znode.data == request.data and znode.stat.version == (
-        request.version + 1 if isinstance(request, SetDataOp) else 0
-    )
+    expected_version = request.version + 1 if isinstance(request, SetDataOp) else 0
+    return znode.data == request.data and znode.stat.version == expected_version

@@ -125,14 +125,14 @@ def indent_json(text: str) -> list[str] | None:
     line, depth, length = "", 0, 0
     # Match lazily. Finding all tokens in one call would block every other thread.
     tokens = (match[0] for match in _JSON_TOKEN_PATTERN.finditer(text))
-    next_token = next(tokens, "")
-    while next_token:
-        token, next_token = next_token, next(tokens, "")
-        opens = token in _OPENERS
-        depth += opens - (token in _CLOSERS)
-        line += token + " " * (token == ":")
-        closing = next_token in _CLOSERS
-        if token == "," or opens != closing:
+    lookahead = next(tokens, "")
+    while lookahead:
+        current, lookahead = lookahead, next(tokens, "")
+        opens = current in _OPENERS
+        depth += opens - (current in _CLOSERS)
+        line += current + " " * (current == ":")
+        closing = lookahead in _CLOSERS
+        if current == "," or opens != closing:
             rows += _wrap_lines(line)
             line = "  " * (depth - closing)
             length += max(len(rows[-1]), len(line))  # A deep indent is wrapped, so the last row may be short.

@@ -161,9 +161,8 @@ def _decode_data(document: Fields, line: int) -> bytes | None:
             return base64.b64decode(encoded, validate=True)
         return None if text is None else text.encode()
     except ValueError as error:
-        raise InvalidExportError(
-            f'Line {line} has an invalid "{"base64" if text is None else "text"}": {error}.'
-        ) from None
+        key = "base64" if text is None else "text"
+        raise InvalidExportError(f'Line {line} has an invalid "{key}": {error}.') from None
 
 
 def _decode_acl(document: Fields, line: int) -> tuple[AclEntry, ...] | None:
@@ -235,6 +234,6 @@ def _decode_line(line: bytes, number: int) -> Fields:
 
 def _exceeds_structure_limit(line: bytes) -> bool:
     unescaped = line.replace(b"\\\\", b"").replace(b'\\"', b"")
-    return (
-        unescaped.count(b'"') > _MAX_STRUCTURE_BYTES or sum(map(len, unescaped.split(b'"')[::2])) > _MAX_STRUCTURE_BYTES
-    )
+    if unescaped.count(b'"') > _MAX_STRUCTURE_BYTES:
+        return True
+    return sum(map(len, unescaped.split(b'"')[::2])) > _MAX_STRUCTURE_BYTES

@@ -19,10 +19,7 @@ T = TypeVar("T")
 
 FIELD_MANAGER = "zktui"
 APPLY_PATCH = "application/apply-patch+yaml"
-"""JSON is valid YAML, and every API server accepts this type.
-
-Only newer ones accept application/apply-patch+json.
-"""
+"""JSON is valid YAML, and every API server accepts this type. Only newer ones accept application/apply-patch+json."""
 STRATEGIC_PATCH = "application/strategic-merge-patch+json"
 
 _DOCUMENT_DECODER = structs.get_decoder(dict[str, object])
@@ -60,18 +57,15 @@ class HttpDynamicClient:
         self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
     ) -> Reply[Document]:
         query = {"fieldManager": FIELD_MANAGER, "force": force} | ({"dryRun": "All"} if dry_run else {})
-        path = _build_path(
-            resource, get_text(document, "metadata", "namespace"), get_text(document, "metadata", "name")
-        )
-        return await self._write("PATCH", path, document, APPLY_PATCH, query)
+        namespace, name = get_text(document, "metadata", "namespace"), get_text(document, "metadata", "name")
+        return await self._write("PATCH", _build_path(resource, namespace, name), document, APPLY_PATCH, query)
 
     async def patch(
         self, resource: ApiResource, namespace: str, name: str, patch: Document | Sequence[Document]
     ) -> Reply[Document]:
         content_type = STRATEGIC_PATCH if isinstance(patch, Mapping) else JSON_PATCH
-        return await self._write(
-            "PATCH", _build_path(resource, namespace, name), patch, content_type, {"fieldManager": FIELD_MANAGER}
-        )
+        path = _build_path(resource, namespace, name)
+        return await self._write("PATCH", path, patch, content_type, {"fieldManager": FIELD_MANAGER})
 
     async def create(self, resource: ApiResource, document: Document) -> Reply[Document]:
         path = _build_path(resource, get_text(document, "metadata", "namespace"))

@@ -82,14 +82,11 @@ class Heartbeat:
         if isinstance(failure, Rejection) and failure.code == 401:
             # The credentials are at fault only if a path that accepted them at startup rejects them too.
             version_failure = self._transport.probe("/version", self._intervals.timeout)
-            return (
-                errors.describe_unauthorized(version_failure.message)
-                if isinstance(version_failure, Rejection) and version_failure.code == 401
-                else ""
-            )
+            if isinstance(version_failure, Rejection) and version_failure.code == 401:
+                return errors.describe_unauthorized(version_failure.message)
+            return ""
         if isinstance(failure, Rejection):
             # Any status below 500 shows that the server is up. It may forbid /livez or not serve it.
-            return (
-                f"the API server is not well (HTTP {failure.code} on {self.PROBE_PATH})" if failure.code >= 500 else ""
-            )
+            code = failure.code
+            return f"the API server is not well (HTTP {code} on {self.PROBE_PATH})" if code >= 500 else ""
         return failure.error

@@ -64,6 +64,5 @@ def describe_rotation(head: str, lifetime: ContainerLifetime, since: float) -> s
     # A server that was slow to start has a late first line too.
     if not first or not lifetime.may_lack_lines(since, first) or _SERVER_STARTUP_PATTERN.search(head):
         return ""
-    return (
-        f"it begins at {to_since_time(first)}, after the requested time and the container's start. {_ROTATED_LOGS_HINT}"
-    )
+    start = to_since_time(first)
+    return f"it begins at {start}, after the requested time and the container's start. {_ROTATED_LOGS_HINT}"

@@ -153,11 +153,8 @@ class _LogFollower:
             try:
                 self._stream_once()
             except _LogEndedError as end:
-                end_reason, complete, denied = (
-                    str(end),
-                    isinstance(end, _LogCompleteError),
-                    isinstance(end, _LogDeniedError),
-                )
+                end_reason = str(end)
+                complete, denied = isinstance(end, _LogCompleteError), isinstance(end, _LogDeniedError)
             except _TransientError as failure:
                 failing_for = self._transport.clock.now() - self._last_success_at
                 if failing_for > self._intervals.retry_timeout:
@@ -222,10 +219,8 @@ class _LogFollower:
         pod = reply.value
         if pod.metadata.uid != self._pod.uid:
             raise _LogEndedError(f"pod {self._pod.name} is gone; another of its name has taken its place")
-        if all(
-            container.name != self._container
-            for container in (*(pod.spec.containers or ()), *(pod.spec.init_containers or ()))
-        ):
+        containers = (*(pod.spec.containers or ()), *(pod.spec.init_containers or ()))
+        if all(container.name != self._container for container in containers):
             raise _LogEndedError(f"pod {self._pod.name} has no container {self._container}")
         statuses = (*(pod.status.container_statuses or ()), *(pod.status.init_container_statuses or ()))
         self._status = next((status for status in statuses if status.name == self._container), None)
@@ -327,9 +322,8 @@ class _LogRangeReader(_LogFollower):
         `first_stamp` is the first line's timestamp, or "" if there is no line.
         """
         since, self._since = self._since, None
-        lifetime = find_lifetime(
-            self._status, self._transport.clock.timestamp(), previous=bool(self._query["previous"])
-        )
+        now = self._transport.clock.timestamp()
+        lifetime = find_lifetime(self._status, now, previous=bool(self._query["previous"]))
         if since is None or lifetime is None or not lifetime.may_lack_lines(since, first_stamp):
             return
         try:

@@ -56,10 +56,7 @@ NODES: Resource[structs.Node, objects.Node] = Resource(
 )
 PODS: Resource[structs.Pod, objects.Pod] = Resource(CORE_API, "pods", structs.Pod, decode.decode_pod)
 STATEFULSET_PODS = replace(PODS, label_selector="statefulset.kubernetes.io/pod-name")
-"""The pods of StatefulSets only.
-
-The controller sets this label on each of them, and restores it if it is removed.
-"""
+"""The pods of StatefulSets. The controller sets this label on each of them, and restores it if it is removed."""
 STATEFULSETS: Resource[structs.StatefulSet, objects.StatefulSet] = Resource(
     APPS_API, "statefulsets", structs.StatefulSet, decode.decode_statefulset
 )
@@ -93,11 +90,9 @@ def with_overrides(rules: Sequence[OverrideRule], resource: Resource[W, Workload
     def convert(item: W) -> Workload:
         converted = resource.convert(item)
         override = apply_override_rules(rules, converted.namespace, *converted.workload)
-        return (
-            converted
-            if override is NO_OVERRIDE
-            else replace(converted, override=override.merge_over(converted.override))
-        )
+        if override is NO_OVERRIDE:
+            return converted
+        return replace(converted, override=override.merge_over(converted.override))
 
     return replace(resource, convert=convert) if rules else resource
 

@@ -41,10 +41,8 @@ def _build_add_ops(node: Node, taint: Taint) -> list[PatchOperation]:
 def _build_remove_ops(node: Node, taint: Taint) -> list[PatchOperation]:
     """Return operations that remove the matching taints, last first, so that the other indexes stay valid."""
     test_uid: PatchOperation = {"op": "test", "path": "/metadata/uid", "value": node.uid}
-    return [
-        test_uid,
-        *(operation for index in reversed(_find_indexes(node, taint)) for operation in _build_remove_at(index, taint)),
-    ]
+    indexes = reversed(_find_indexes(node, taint))
+    return [test_uid, *(operation for index in indexes for operation in _build_remove_at(index, taint))]
 
 
 def _build_remove_at(index: int, taint: Taint) -> list[PatchOperation]:

@@ -96,11 +96,9 @@ class HttpKubeClient:
 
         Pod watches are excluded, because they omit irrelevant pods.
         """
-        return (
-            source
-            if resource.wire_type is structs.Pod
-            else self._list_cache.share(_make_cache_key(resource, namespace), source)
-        )
+        if resource.wire_type is structs.Pod:
+            return source
+        return self._list_cache.share(_make_cache_key(resource, namespace), source)
 
     async def get_node(self, name: str) -> Reply[Node]:
         return self._remember_node(await self._get(NODES, "", name))
@@ -251,10 +249,8 @@ class HttpKubeClient:
         return await self._patch_node(node, body, JSON_PATCH)
 
     async def create_budget(self, budget: DisruptionBudget) -> Reply[DisruptionBudget]:
-        path, decode = (
-            BUDGETS.build_path(budget.namespace),
-            _make_decoder(structs.PodDisruptionBudget, codec.decode_budget),
-        )
+        path = BUDGETS.build_path(budget.namespace)
+        decode = _make_decoder(structs.PodDisruptionBudget, codec.decode_budget)
         body = codec.encode_budget(budget)
         return await self._writers.run(lambda: self._transport.write("POST", path, body, decode))
 

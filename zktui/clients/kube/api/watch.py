@@ -74,12 +74,10 @@ class WatchEventDecoder:
                 item = self._decode(event.object)
                 self.version = item.metadata.resource_version
                 converted = self._convert(item)
-                delta = (
-                    Upsert(self._kind, converted, seen_at)
-                    if converted is not None
-                    else Remove(self._kind, item.metadata.uid, seen_at)
-                )
-                deltas.append(delta)
+                if converted is not None:
+                    deltas.append(Upsert(self._kind, converted, seen_at))
+                else:
+                    deltas.append(Remove(self._kind, item.metadata.uid, seen_at))
             case "DELETED":
                 meta = _OBJECT_DECODER.decode(event.object).metadata
                 self.version = meta.resource_version
@@ -156,9 +154,7 @@ class WatchSource:
         intervals: WatchIntervals,
         version: str = "",
     ) -> None:
-        """If the reader already has a list, pass its `version`. The first delta is then `SourceHeartbeat`, not
-        `Reset`.
-        """
+        """Pass the `version` of a list that the reader already has to start with `SourceHeartbeat`, not `Reset`."""
         self._watch_args = (transport, kind, resource, namespace, intervals, version)
         self._heartbeat = heartbeat
         self._kind = kind
@@ -224,10 +220,7 @@ class _WatchThread:
                 self._stream.close()
 
     def on_heartbeat(self, seen_at: float, error: str) -> None:
-        """Confirm that the watch is live after a successful probe.
-
-        After a failed one, abort the stream, which could hang.
-        """
+        """Confirm that the watch is live if the probe succeeded. Otherwise abort the stream, which could hang."""
         if not error:
             self._wakeup.set()  # the server is reachable again, so cut any backoff short
             if self._live:
@@ -256,14 +249,11 @@ class _WatchThread:
 
     def _report_failure(self, failure: _WatchError) -> None:
         self._live = False
-        retry_timeout = (
-            max(self._intervals.retry_timeout, RETRY_TIMEOUT if failure.retry_after else 0.0)
-            if failure.transient
-            else 0.0
-        )
-        self._queue.put(
-            (SourceFailure(self._kind, failure.reason, self._transport.clock.now(), failure.permanent, retry_timeout),)
-        )
+        retry_timeout = 0.0
+        if failure.transient:
+            retry_timeout = max(self._intervals.retry_timeout, RETRY_TIMEOUT if failure.retry_after else 0.0)
+        now = self._transport.clock.now()
+        self._queue.put((SourceFailure(self._kind, failure.reason, now, failure.permanent, retry_timeout),))
         self._back_off(failure)
 
     def _back_off(self, failure: _WatchError) -> None:
@@ -325,7 +315,7 @@ class _WatchThread:
 
     def _open(self) -> ResponseStream | None:
         """Open the watch stream. Return None if the resourceVersion has expired or the source was closed meanwhile."""
-        jitter = random.uniform(0.9, 1.1)  # noqa: S311 - keeps the six watches from renewing at once
+        jitter = random.uniform(0.9, 1.1)  # noqa: S311 - keeps the watches from renewing at once
         query = {
             **self._selector_query,
             "watch": True,

@@ -29,10 +29,7 @@ from zktui.util.redact import redact_secrets, register_secrets
 from zktui.util.text import parse_timestamp, sanitize
 
 BACKGROUND_TIMEOUT = 60.0
-"""Seconds that a plugin may run while the UI owns the terminal.
-
-Before that, it may wait for the user indefinitely.
-"""
+"""Seconds that a plugin may run while the UI owns the terminal. Before that, it may wait for the user without limit."""
 STDERR_POLL_INTERVAL = 1.0
 """Seconds after which the stderr of a running plugin is shown, because the plugin may be waiting for the user."""
 _EXEC_EXTENSION = "client.authentication.k8s.io/exec"
@@ -69,8 +66,7 @@ class _ExecCredential(msgspec.Struct, rename="camel"):
 def run_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) -> PluginCredential:
     """Run the user's exec plugin. `foreground` means that no UI owns the terminal, so the plugin may prompt.
 
-    Raises `CredentialsRejectedError` if the plugin fails or returns no credential, and `UsageError` if it cannot be
-    run.
+    Raises `CredentialsRejectedError` if the plugin fails or returns no credential, and `UsageError` if it cannot start.
     """
     command, mode = spec.command, spec.interactive_mode
     has_terminal = foreground and sys.stdin is not None and sys.stdin.isatty()  # pyright: ignore[reportUnnecessaryComparison]
@@ -102,11 +98,9 @@ def run_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) 
     if process.returncode != 0:
         reason = f"The credential plugin {command} failed with exit code {process.returncode}"
         # The plugin's stderr is meant for the user and often has the command to type: nothing is appended to it.
-        raise (
-            CredentialsRejectedError(f"{reason}: {stderr}")
-            if stderr
-            else CredentialsRejectedError(f"{reason}.", _LOGIN_HINT)
-        )
+        if stderr:
+            raise CredentialsRejectedError(f"{reason}: {stderr}")
+        raise CredentialsRejectedError(f"{reason}.", _LOGIN_HINT)
     return _parse_credential(command, spec.api_version, output)
 
 

@@ -59,7 +59,8 @@ def get_id_token(context: ResolvedContext, provider: AuthProvider, refresh_margi
         return token, expires_at
     try:
         if not config.get("refresh-token"):
-            reason = f"The id-token of {user_label} {'has expired' if token else 'is missing'}, and there is no refresh-token."
+            problem = "has expired" if token else "is missing"
+            reason = f"The id-token of {user_label} {problem}, and there is no refresh-token."
             raise CredentialsRejectedError(reason, _LOGIN_HINT)
         new_tokens = _refresh_tokens(config, user_label)
     except (CredentialsRejectedError, UsageError):
@@ -80,9 +81,8 @@ def _parse_expiry(token: str, user_label: str) -> float:
         _, claims, _ = token.split(".")
         return float(json.loads(base64.urlsafe_b64decode(claims + "=" * (-len(claims) % 4)))["exp"])
     except (ValueError, KeyError, TypeError, OverflowError):
-        raise CredentialsRejectedError(
-            f"The id-token of {user_label} is no JSON Web Token with an end.", _LOGIN_HINT
-        ) from None
+        reason = f"The id-token of {user_label} is no JSON Web Token with an end."
+        raise CredentialsRejectedError(reason, _LOGIN_HINT) from None
 
 
 def _refresh_tokens(config: Mapping[str, str], user_label: str) -> dict[str, str]:

@@ -87,12 +87,10 @@ def _load_client_certificate(context: ssl.SSLContext, material: TlsMaterial, use
             # Without a password callback, OpenSSL would prompt on the terminal.
             context.load_cert_chain(certificate, key, password=_refuse_password)
     except (ssl.SSLError, ValueError) as error:
-        reason = _SSL_ERROR_REASONS.get(
-            getattr(error, "reason", ""), "one of them is not PEM, or the key has a password"
-        )
-        raise UsageError(
-            f"The client certificate and key of {user_label} can't be used: {reason}.", _LOGIN_HINT
-        ) from None
+        code = getattr(error, "reason", "")
+        reason = _SSL_ERROR_REASONS.get(code, "one of them is not PEM, or the key has a password")
+        message = f"The client certificate and key of {user_label} can't be used: {reason}."
+        raise UsageError(message, _LOGIN_HINT) from None
 
 
 @contextmanager

@@ -34,10 +34,7 @@ _RESOLVERS = (
 
 
 MAX_DEPTH, MAX_ALIASED_VALUES = 100, 400_000
-"""The limits on nesting depth and on the number of values that aliases expand to.
-
-Both apply after alias expansion.
-"""
+"""The limits on nesting depth and on the number of values that aliases stand for, both after alias expansion."""
 _COMPOSER: Any = Composer
 
 

@@ -78,9 +78,8 @@ def load_context(path: str | None, context: str | None, namespace: str | None) -
                 raise _make_missing_error(file) from None
     in_pod = not path and bool(os.environ.get("KUBERNETES_SERVICE_HOST"))
     if files and not (in_pod and not any(file.contexts for file in files)):
-        return _resolve_context(
-            files, context, namespace, explicit=bool(path) and paths != _expand_paths(default_paths)
-        )
+        explicit = bool(path) and paths != _expand_paths(default_paths)
+        return _resolve_context(files, context, namespace, explicit=explicit)
     if in_pod:
         return _load_in_cluster(context, namespace)
     raise _make_missing_error(paths[0] if paths else Path(default_paths))

@@ -141,9 +141,8 @@ def read_kubeconfig(path: Path) -> KubeconfigFile:
         raise UsageError(f"The kubeconfig is not valid YAML ({path}: {error}).", _YAML_HINT) from None
     except go_yaml.yaml.YAMLError as error:
         # The original error quotes the file, which contains secrets.
-        raise UsageError(
-            f"The kubeconfig is not valid YAML ({_describe_yaml_error(path, error)}).", _YAML_HINT
-        ) from None
+        detail = _describe_yaml_error(path, error)
+        raise UsageError(f"The kubeconfig is not valid YAML ({detail}).", _YAML_HINT) from None
     if document is None:
         document = {}
     if not isinstance(document, dict):
@@ -174,9 +173,8 @@ def _describe_yaml_error(path: Path, error: Any) -> str:
         return f"{path}: a control character, or an encoding other than UTF-8"
     # Only this libyaml message is recognized. Other messages may quote the file.
     bad_character = "cannot start any token" in str(getattr(error, "problem", ""))
-    return f"line {mark.line + 1} of {path}" + (
-        ": a tab or another sign that may not stand there" if bad_character else ""
-    )
+    suffix = ": a tab or another sign that may not stand there" if bad_character else ""
+    return f"line {mark.line + 1} of {path}{suffix}"
 
 
 def _drop_nulls(node: Any, *, in_string_list: bool = False) -> Any:
@@ -222,7 +220,9 @@ def _to_usage_error(path: Path, document: dict[str, Any], message: str) -> Usage
         hint = "Encode it (base64 -w0 FILE), or name the file itself by the field without -data."
     else:
         expected, actual = (*re.findall(r"`(\w+)`", problem), "", "")[:2]
-        reason = f"is {_ACTUAL_TYPE_NAMES.get(actual, 'of another kind')}, and has to be {_EXPECTED_TYPE_NAMES.get(expected, 'of another kind')}"
+        actual_name = _ACTUAL_TYPE_NAMES.get(actual, "of another kind")
+        expected_name = _EXPECTED_TYPE_NAMES.get(expected, "of another kind")
+        reason = f"is {actual_name}, and has to be {expected_name}"
         hint = _TYPE_HINTS.get(expected, "Correct the kubeconfig.")
     return UsageError(f"{path} is not a kubeconfig that kubectl takes: {field} {reason}.", hint)
 

@@ -59,9 +59,8 @@ def connect_to_proxy(
         from zktui.clients.kube.net import tls_relay  # noqa: PLC0415 - rarely needed
 
         try:
-            tls_sock = (ssl_context or ssl.create_default_context()).wrap_socket(
-                sock, server_hostname=server_name or proxy.host
-            )
+            context = ssl_context or ssl.create_default_context()
+            tls_sock = context.wrap_socket(sock, server_hostname=server_name or proxy.host)
         except BaseException:
             sock.close()
             raise
@@ -147,11 +146,8 @@ def _handshake_socks(sock: socket.socket, proxy: Proxy, host: str, port: int, de
     if code:
         reason = _SOCKS_ERROR_MESSAGES.get(code, "refuses a connection to {}").format(format_authority(host, port))
         raise ProxyError(f"the {proxy} {reason}")
-    _recv_exactly(
-        sock,
-        2 + (_recv_exactly(sock, 1, deadline)[0] if address_type == 3 else 16 if address_type == 4 else 4),
-        deadline,
-    )
+    address_size = _recv_exactly(sock, 1, deadline)[0] if address_type == 3 else 16 if address_type == 4 else 4
+    _recv_exactly(sock, address_size + 2, deadline)  # skip the bound address and port
 
 
 def _encode_socks_address(host: str) -> bytes:

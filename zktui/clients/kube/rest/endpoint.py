@@ -22,10 +22,7 @@ RENEW_MARGIN = 60.0
 MIN_RENEW_INTERVAL = 10.0
 """The minimum number of seconds between renewals that are triggered by a 401 or a failure."""
 CERTIFICATE_RELOAD_INTERVAL = 300.0
-"""Seconds after which a client certificate is reloaded.
-
-A gateway may drop an outdated one without sending a 401.
-"""
+"""Seconds after which a client certificate is reloaded. A gateway may drop an outdated one without sending a 401."""
 
 
 class _AuthSession(Struct, frozen=True):
@@ -202,7 +199,8 @@ class ApiEndpoint:
         current, original = reloaded.context, self.context
         if (current.server, current.cluster, current.user) != (original.server, original.cluster, original.user):
             self._reload_error = (
-                f"Context {current.context} of the kubeconfig now leads to {current.server} as {current.user or 'nobody'}. "
+                f"Context {current.context} of the kubeconfig now leads to {current.server} "
+                f"as {current.user or 'nobody'}. "
                 f"This session stays with {original.server}: start zktui again to go there."
             )
             return self._resolved
@@ -225,9 +223,7 @@ class ApiEndpoint:
             return _AuthSession(
                 resolved, credentials, material, previous.client, previous.upgrade_client, expires_at, renew_at
             )
-        tls = (
-            create_ssl_context(material, resolved.user_label, resolved.cluster_label) if material is not None else None
-        )
+        tls = None if material is None else create_ssl_context(material, resolved.user_label, resolved.cluster_label)
         server_name = resolved.cluster.tls_server_name
         client = RestClient(self.server, tls, server_name, self.proxy)
         upgrade_client = RestClient(self.server, tls, server_name, self.proxy, upgrade=True)

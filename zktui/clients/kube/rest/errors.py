@@ -70,7 +70,8 @@ def _excerpt_page(page: bytes) -> str:
 
 def describe_unauthorized(detail: str) -> str:
     """Return the message for a 401. `detail` is any further information, such as a plugin's error."""
-    return f"the API server does not accept the credentials (401): {'log in again' if detail in _GENERIC_401_MESSAGES else detail}"
+    hint = "log in again" if detail in _GENERIC_401_MESSAGES else detail
+    return f"the API server does not accept the credentials (401): {hint}"
 
 
 def is_status(body: bytes) -> bool:
@@ -111,10 +112,9 @@ def to_no_response(error: BaseException, sent_at: float, server: str) -> NoRespo
         urllib3_errors.NameResolutionError,
         ssl.SSLCertVerificationError,
     )
-    cut = any(isinstance(cause, urllib3_errors.ProtocolError) for cause in chain)
-    return NoResponse(
-        reason, sent_at, sent=not any(isinstance(cause, connect_errors) for cause in chain), disconnected=cut
-    )
+    disconnected = any(isinstance(cause, urllib3_errors.ProtocolError) for cause in chain)
+    sent = not any(isinstance(cause, connect_errors) for cause in chain)
+    return NoResponse(reason, sent_at, sent=sent, disconnected=disconnected)
 
 
 def describe_failure(chain: Sequence[BaseException], server: str) -> str:

@@ -64,8 +64,8 @@ class RestClient:
     ) -> urllib3.BaseHTTPResponse:
         """Return the response, whatever its status, with its body unread. `body` is sent as JSON.
 
-        A single number as `timeout` covers connecting and waiting for the response. Raises urllib3's HTTPError or
-        OSError.
+        A single number as `timeout` covers connecting and waiting for the response.
+        Raises urllib3's `HTTPError`, or `OSError`.
         """
         if headers.get("Content-Type") == JSON_PATCH:
             body = list(cast("Iterable[object]", body))  # the client relabels any other type as a strategic merge patch

@@ -110,9 +110,8 @@ class ResponseStream:
             if self._closed.is_set():
                 return b""
             timed_out = isinstance(error, urllib3_errors.ReadTimeoutError)
-            raise StreamBrokenError(
-                errors.describe_failure(errors.get_error_chain(error), self._server), timed_out=timed_out
-            ) from error
+            reason = errors.describe_failure(errors.get_error_chain(error), self._server)
+            raise StreamBrokenError(reason, timed_out=timed_out) from error
 
     def close(self) -> None:
         """Wake the reader. The flag is set first, because the shutdown looks like a broken connection to the reader."""

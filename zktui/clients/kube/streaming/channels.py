@@ -20,10 +20,7 @@ from zktui.clients.kube.streaming.websocket import (
 )
 
 PING_PAYLOAD = b"?"
-"""The payload that the peer echoes.
-
-It must not be empty: golang.org/x/net/websocket treats an empty ping as EOF.
-"""
+"""The payload that the peer echoes. It must not be empty: golang.org/x/net/websocket treats an empty ping as EOF."""
 
 
 class ChannelCodec(Protocol):

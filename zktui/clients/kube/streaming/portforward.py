@@ -42,10 +42,7 @@ PROTOCOLS = (
     UpgradeProtocol("SPDY", ("portforward.k8s.io",)),
 )
 CLOSE_DELAY = 0.2
-"""The most seconds until the pod's side notices that a connection has ended.
-
-Until then, it still counts as open.
-"""
+"""Seconds for which a closed connection still counts as open, because the pod's side may not have noticed yet."""
 ERROR_STREAM_TIMEOUT = 0.5
 """Seconds to wait for the error stream after an empty data stream was closed.
 
@@ -131,9 +128,8 @@ class PortForwardDialer:
         relay_end.setblocking(False)
         with self._lock:
             self._open_counts[pod.uid, port] += 1
-        relay = _ForwardRelay(
-            remote, relay_end, _create_codec(protocol, port), state, partial(self._record_close, pod, port)
-        )
+        codec = _create_codec(protocol, port)
+        relay = _ForwardRelay(remote, relay_end, codec, state, partial(self._record_close, pod, port))
         relay.feed(buffered)
         if not self._pump.add(relay):
             caller_end.close()

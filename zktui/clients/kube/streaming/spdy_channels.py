@@ -43,19 +43,17 @@ class SpdyChannels:
             frames = self._framer.feed(data)
         except spdy.MalformedFrameError as error:
             raise FrameError(str(error)) from error
-        for spdy_frame in frames:
-            if spdy_frame.kind == spdy.PING:
-                if spdy_frame.stream == _PING_ID:
+        for frame in frames:
+            if frame.kind == spdy.PING:
+                if frame.stream == _PING_ID:
                     self.pong_at = time.monotonic()
                 else:
-                    self.outgoing += spdy.encode_ping(spdy_frame.stream)
-            elif (
-                spdy_frame.kind in (spdy.DATA, spdy.SYN_REPLY, spdy.RST_STREAM) and spdy_frame.stream in self._channels
-            ):
-                if spdy_frame.data:
-                    chunks.append((self._channels[spdy_frame.stream], spdy_frame.data))
-                if spdy_frame.fin or spdy_frame.kind == spdy.RST_STREAM:
-                    self.closed_channels.add(self._channels[spdy_frame.stream])
+                    self.outgoing += spdy.encode_ping(frame.stream)
+            elif frame.kind in (spdy.DATA, spdy.SYN_REPLY, spdy.RST_STREAM) and frame.stream in self._channels:
+                if frame.data:
+                    chunks.append((self._channels[frame.stream], frame.data))
+                if frame.fin or frame.kind == spdy.RST_STREAM:
+                    self.closed_channels.add(self._channels[frame.stream])
                     self.ended = self._required <= self.closed_channels
         return chunks
 

@@ -101,9 +101,8 @@ class Upgrader:
                 break
         if negotiate and not rejections[-1].is_final:
             now = time.monotonic()
-            self._cooldowns = {key: until for key, until in self._cooldowns.items() if until > now} | {
-                path: now + NEGOTIATION_COOLDOWN
-            }
+            active = {key: until for key, until in self._cooldowns.items() if until > now}
+            self._cooldowns = active | {path: now + NEGOTIATION_COOLDOWN}
         self._next_protocol = self._last_working
         raise self._make_dial_error(rejections)
 
@@ -179,10 +178,7 @@ def _is_upgrade_accepted(protocol: UpgradeProtocol, headers: HTTPHeaderDict, key
 
 
 def _parse_rejection(protocol: UpgradeProtocol, status: int, headers: HTTPHeaderDict, body: bytes) -> _UpgradeRejection:
-    """Parse a rejection.
-
-    The API server responds with a Status, so any other body comes from a gateway or the kubelet.
-    """
+    """Parse a rejection. The API server sends a Status, so any other body comes from a gateway or the kubelet."""
     message = errors.extract_message(body)
     if (status, message) == (400, "Upgrade request required"):  # the request did ask for an upgrade
         return _UpgradeRejection(
