@@ -156,9 +156,8 @@ async def _run(args: argparse.Namespace) -> None:
             serving, elapsed = min(args.members, args.nodes), asyncio.get_running_loop().time() - started_at
             report_state(args, StartupState.READY, f"{serving} members serve after {elapsed:.1f} s{exit_hint}")
         except TimeoutError:
-            report_state(
-                args, StartupState.LATE, f"not all members are ready yet; look at their events and logs{exit_hint}"
-            )
+            message = f"not all members are ready yet; look at their events and logs{exit_hint}"
+            report_state(args, StartupState.LATE, message)
         await asyncio.Event().wait()
 
 
@@ -168,18 +167,14 @@ def _join_names(names: str | list[str]) -> str:
 
 def run_break_command(args: argparse.Namespace) -> int:
     """Handle `--break` by sending one request to a running demo cluster. Raise `FaultApiError` if that fails."""
-    targets = os.environ.get("KUBECONFIG", "").partition(os.pathsep)[0]
-    kubeconfig = next(iter(args.write_kubeconfig), None) or Path(targets or Path.home() / ".kube" / "config")
+    env_path = os.environ.get("KUBECONFIG", "").partition(os.pathsep)[0]
+    kubeconfig = next(iter(args.write_kubeconfig), None) or Path(env_path or Path.home() / ".kube" / "config")
     name, _, target = args.breaking.partition("=")
     if name == "list":
         reply = call_fault_api(kubeconfig)
         for fault in reply["faults"]:
             echo(f"{fault['name'] + '=' + fault['target'].upper():<24}  {fault['words']}")
-        broken = [
-            f"{fault_kind} {targets}"
-            for fault_kind, names in reply["broken"].items()
-            if (targets := _join_names(names))
-        ]
+        broken = [f"{kind} {targets}" for kind, names in reply["broken"].items() if (targets := _join_names(names))]
         echo(f"now: {'; '.join(broken) or 'all is whole'}")
         return 0
     body = {"mend": True} if name == "nothing" else {"break": name, "target": target}

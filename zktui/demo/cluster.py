@@ -29,14 +29,13 @@ from zktui.demo.controllers.scheduler import Scheduler
 from zktui.demo.controllers.statefulset import StatefulSetController
 from zktui.demo.fault_client import CONTEXT_NAME
 from zktui.demo.faults import FaultManager
-from zktui.demo.kubelet import sandbox as namespaces
 from zktui.demo.kubelet import zk_distribution
 from zktui.demo.kubelet.container_runner import KubeletDeps
 from zktui.demo.kubelet.fake_pods import create_fake_pods
 from zktui.demo.kubelet.kubelet import Kubelet
 from zktui.demo.kubelet.network import ClusterNetwork
 from zktui.demo.kubelet.process import ProcessSupervisor
-from zktui.demo.kubelet.sandbox import NamespaceSandbox
+from zktui.demo.kubelet.sandbox import NamespaceSandbox, detect_sandbox
 from zktui.demo.state_dir import NotWritableError, StateDir
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.field_manager import LAST_APPLIED_ANNOTATION, FieldManager
@@ -111,12 +110,8 @@ class DemoCluster:
         on_progress: Callable[[str], None] | None = None,
     ) -> None:
         self.store = ObjectStore()
-        self._node_count, self._member_count, self._keep_dir, self._on_progress = (
-            nodes,
-            members,
-            keep_dir,
-            on_progress or _ignore_progress,
-        )
+        self._node_count, self._member_count, self._keep_dir = nodes, members, keep_dir
+        self._on_progress = on_progress or _ignore_progress
         self._fake_pod_count, self._isolation = fake_pods, isolation
         self._controller_tasks: list[asyncio.Task[None]] = []
         self._state_dir: StateDir | None = None
@@ -173,8 +168,8 @@ class DemoCluster:
         self._network = ClusterNetwork(root / "run")
         events = EventRecorder(self.store)
         sandbox = await self._select_isolation(root, distribution)
-        host = KubeletDeps(self.store, events, self._network, self._supervisor, distribution, root, sandbox)
-        self._kubelet = Kubelet(host)
+        deps = KubeletDeps(self.store, events, self._network, self._supervisor, distribution, root, sandbox)
+        self._kubelet = Kubelet(deps)
         self._server = ApiServer(self.store, self._kubelet)
         self._populate(self._network)
         self._kubelet.start()
@@ -207,7 +202,7 @@ class DemoCluster:
         sandbox_or_reason: NamespaceSandbox | str = "as asked for"
         if self._isolation != "emulation":
             required_paths = [distribution.java, Path(distribution.classpath.removesuffix("*"))]
-            sandbox_or_reason = await namespaces.detect_sandbox(self._supervisor, root, required_paths)
+            sandbox_or_reason = await detect_sandbox(self._supervisor, root, required_paths)
         if isinstance(sandbox_or_reason, NamespaceSandbox):
             self._on_progress("pods are contained by Linux namespaces")
             return sandbox_or_reason

@@ -67,9 +67,8 @@ class RestHandler:
 
     async def handle(self, info: RequestInfo, body: Any, content_type: str) -> RestResponse:
         """Handle a request that has passed `check_verb`."""
-        subresource_handler = {"scale": self._scale, "eviction": self._evict, "binding": self._bind}.get(
-            info.subresource
-        )
+        subresource_handlers = {"scale": self._scale, "eviction": self._evict, "binding": self._bind}
+        subresource_handler = subresource_handlers.get(info.subresource)
         if subresource_handler is not None:
             return subresource_handler(info, body, content_type)
         handlers: dict[str, Callable[[RequestInfo, Any, str], RestResponse]] = {

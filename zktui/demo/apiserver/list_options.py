@@ -16,9 +16,8 @@ def validate_list_options(info: RequestInfo) -> None:
     causes: list[FieldCause] = []
     if match:
         if not version:
-            causes.append(
-                _build_forbidden_cause("resourceVersionMatch is forbidden unless resourceVersion is provided")
-            )
+            message = "resourceVersionMatch is forbidden unless resourceVersion is provided"
+            causes.append(_build_forbidden_cause(message))
         if info.query.get("continue"):
             causes.append(_build_forbidden_cause("resourceVersionMatch is forbidden when continue is provided"))
         if match not in (MATCH_EXACT, MATCH_NOT_OLDER_THAN):
@@ -43,11 +42,8 @@ def validate_watch_options(info: RequestInfo) -> None:
         causes.append(_build_forbidden_cause("sendInitialEvents requires setting resourceVersionMatch to NotOlderThan"))
     if match:
         if not send_initial_events:
-            causes.append(
-                _build_forbidden_cause(
-                    "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided"
-                )
-            )
+            message = "resourceVersionMatch is forbidden for watch unless sendInitialEvents is provided"
+            causes.append(_build_forbidden_cause(message))
         if match != MATCH_NOT_OLDER_THAN:
             causes.append(_build_unsupported_cause(match, f'"{MATCH_NOT_OLDER_THAN}"'))
     _raise_if_invalid(causes)

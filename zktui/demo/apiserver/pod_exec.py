@@ -156,14 +156,12 @@ async def _open_channels(request: web.Request, info: RequestInfo) -> tuple[web.S
         await socket.prepare(request)
         await asyncio.sleep(FIRST_MESSAGE_DELAY)
         return socket, _WebSocketChannels(socket)
-    streams = _SpdyChannels(await spdy.upgrade_connection(request, *SPDY_PROTOCOLS))
-    stream_types = {
-        stream_type for stream_type in ("stdin", "stdout", "stderr") if info.get_bool_param(stream_type)
-    } | {"error"}
+    channels = _SpdyChannels(await spdy.upgrade_connection(request, *SPDY_PROTOCOLS))
+    stream_types = {name for name in ("stdin", "stdout", "stderr") if info.get_bool_param(name)} | {"error"}
     async with asyncio.timeout(STREAM_CREATION_TIMEOUT):
-        if not await streams.wait_for_streams(stream_types - ({"stderr"} if info.get_bool_param("tty") else set())):
+        if not await channels.wait_for_streams(stream_types - ({"stderr"} if info.get_bool_param("tty") else set())):
             raise ConnectionResetError("the client is gone")
-    return web.Response(), streams
+    return web.Response(), channels
 
 
 async def serve_exec(

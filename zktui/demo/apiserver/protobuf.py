@@ -150,9 +150,8 @@ def _decode_message(name: str, raw: bytes) -> JsonObject:
             message.setdefault(key, []).append(_decode_value(field_type[5:], value))
         elif field_type.startswith("map "):
             entry = dict(_iter_fields(value))
-            message.setdefault(key, {})[_decode_value("str", entry.get(1, b""))] = _decode_value(
-                field_type[4:], entry.get(2, b"")
-            )
+            entry_value = _decode_value(field_type[4:], entry.get(2, b""))
+            message.setdefault(key, {})[_decode_value("str", entry.get(1, b""))] = entry_value
         elif value != b"" or field_type != "str":  # an unset string is sent as an empty one
             message[key] = _decode_value(field_type, value)
     return message

@@ -1,4 +1,4 @@
-"""The demo API server, which serves the Kubernetes API over HTTPS on loopback for one `Store` and one kubelet."""
+"""The demo API server, which serves one `ObjectStore` and one kubelet over HTTPS on loopback."""
 
 from __future__ import annotations
 

@@ -44,13 +44,12 @@ def build_table(
     rows = [
         {"cells": [cell(obj) for _, _, cell in columns], **_build_row_object(obj, include_object)} for obj in objects
     ]
+    definitions = [_build_column_definition(resource, *column[:2]) for column in columns] if with_header else None
     return {
         "kind": "Table",
         "apiVersion": "meta.k8s.io/v1",
         "metadata": list_meta,
-        "columnDefinitions": [_build_column_definition(resource, *column[:2]) for column in columns]
-        if with_header
-        else None,
+        "columnDefinitions": definitions,
         "rows": rows,
     }
 
@@ -163,10 +162,8 @@ def _format_node_roles(obj: JsonObject) -> str:
 
 def _make_address_cell(address_type: str) -> CellFunc:
     def find_address(obj: JsonObject) -> str:
-        addresses = (
-            entry["address"] for entry in get_list(obj, "status", "addresses") if entry["type"] == address_type
-        )
-        return next(addresses, NONE)
+        entries = get_list(obj, "status", "addresses")
+        return next((entry["address"] for entry in entries if entry["type"] == address_type), NONE)
 
     return find_address
 
@@ -247,9 +244,7 @@ def _format_slice_addresses(obj: JsonObject) -> str:
 
 
 def _format_controller(obj: JsonObject) -> str:
-    owners: list[JsonObject] = [
-        entry for entry in get_list(obj, "metadata", "ownerReferences") if entry.get("controller")
-    ]
+    owners: list[JsonObject] = [ref for ref in get_list(obj, "metadata", "ownerReferences") if ref.get("controller")]
     if not owners:
         return NONE
     group, slash, _ = str(owners[0]["apiVersion"]).partition("/")

@@ -59,7 +59,7 @@ class WatchServer:
         await self._send(response, initial_events)
         try:
             start_version = self._version
-            bookmark_at = self._next_bookmark_time(loop.time(), deadline)
+            bookmark_at = self._compute_bookmark_time(loop.time(), deadline)
             while (remaining := deadline - loop.time()) > 0:
                 wait_seconds = max(min(remaining, bookmark_at - loop.time()), 0)
                 changes = await self._store.history.wait_for_changes(self._version, wait_seconds)
@@ -69,7 +69,7 @@ class WatchServer:
                 if loop.time() >= bookmark_at:
                     # Send no bookmark if the store has not changed since the watch began.
                     events += [self._build_bookmark()] if self._version > start_version else []
-                    bookmark_at = self._next_bookmark_time(loop.time(), deadline)
+                    bookmark_at = self._compute_bookmark_time(loop.time(), deadline)
                 await self._send(response, events)
         except ApiError as exc:
             await self._send(response, [("ERROR", exc.to_status())])
@@ -77,7 +77,7 @@ class WatchServer:
             pass  # the client disconnected between events, which is how most watches end
         return response
 
-    def _next_bookmark_time(self, now: float, deadline: float) -> float:
+    def _compute_bookmark_time(self, now: float, deadline: float) -> float:
         """Return when the next bookmark is due: after the interval or, as in Kubernetes, just before the deadline."""
         due = min(now + self._bookmark_seconds, deadline - FINAL_BOOKMARK_LEAD_SECONDS)
         return due if self._allow_bookmarks and due > now else math.inf

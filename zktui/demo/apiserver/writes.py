@@ -82,7 +82,7 @@ class ResourceWriter:
             message = "Forbidden: may not be specified for non-apply patch"
             raise errors.new_invalid(PATCH_OPTIONS_KIND, "", [("force", "FieldValueForbidden", message)])
         warnings: list[str] = []
-        changed = self._store.patch(
+        stored = self._store.patch(
             info.resource.key,
             info.namespace,
             info.name,
@@ -93,7 +93,7 @@ class ResourceWriter:
             manager=get_field_manager(info),
             decode=lambda patched: _decode_patched(info, patched, warnings),
         )
-        return WriteResult(200, changed, warnings)
+        return WriteResult(200, stored, warnings)
 
     def _apply(self, info: RequestInfo, body: Any) -> WriteResult:
         if not info.query.get("fieldManager"):

@@ -49,9 +49,8 @@ class CustomSetController(Controller):
             if namespace_obj is None or get_meta(namespace_obj).get("deletionTimestamp"):
                 del self._tracked_pods[namespace, name]
             else:
-                self._tracked_pods[namespace, name] = self.store.create(
-                    "pods", _build_replacement(self._tracked_pods[namespace, name])
-                )
+                replacement = _build_replacement(self._tracked_pods[namespace, name])
+                self._tracked_pods[namespace, name] = self.store.create("pods", replacement)
         return None
 
 

@@ -46,9 +46,8 @@ class DeploymentController(Controller):
         spec = get_map(deployment, "spec")
         adopt_orphans(self.store, REPLICA_SETS, deployment, build_controller_ref("Deployment", deployment))
         if spec.get("paused"):
-            active = [
-                rs for rs in self._list_replica_sets(deployment) if _get_desired_replicas(rs)
-            ] or self._list_replica_sets(deployment)[-1:]
+            replica_sets = self._list_replica_sets(deployment)
+            active = [rs for rs in replica_sets if _get_desired_replicas(rs)] or replica_sets[-1:]
             if len(active) == 1:
                 self._scale(deployment, active[0], int(spec["replicas"]))
         else:
@@ -72,14 +71,9 @@ class DeploymentController(Controller):
         """Return the ReplicaSet of the current template, creating it if needed and giving it the highest revision."""
         replica_sets, template = self._list_replica_sets(deployment), get_map(deployment, "spec", "template")
         revision = max(map(_get_revision, replica_sets), default=0)
-        new_rs = next(
-            (
-                rs
-                for rs in replica_sets
-                if _normalize_template(get_map(rs, "spec", "template")) == _normalize_template(template)
-            ),
-            None,
-        )
+        desired = _normalize_template(template)
+        matching = (rs for rs in replica_sets if _normalize_template(get_map(rs, "spec", "template")) == desired)
+        new_rs = next(matching, None)
         if new_rs is None:
             revision += 1
             new_rs = self.store.create(REPLICA_SETS, _build_replica_set(deployment, revision))
@@ -92,10 +86,8 @@ class DeploymentController(Controller):
 
     def _set_revision(self, resource: str, obj: JsonObject, revision: int) -> JsonObject:
         def annotate(latest: JsonObject) -> None:
-            get_meta(latest)["annotations"] = {
-                **get_map(get_meta(latest), "annotations"),
-                REVISION_ANNOTATION: str(revision),
-            }
+            metadata = get_meta(latest)
+            metadata["annotations"] = {**get_map(metadata, "annotations"), REVISION_ANNOTATION: str(revision)}
 
         return self.store.modify(resource, get_namespace(obj), get_name(obj), annotate)
 
@@ -134,9 +126,8 @@ class DeploymentController(Controller):
         spec = get_map(deployment, "spec")
         replicas, rolling = int(spec["replicas"]), get_map(spec, "strategy", "rollingUpdate")
         max_surge = resolve_percentage(rolling.get("maxSurge") or 0, replicas, math.ceil)
-        max_unavailable = resolve_percentage(rolling.get("maxUnavailable") or 0, replicas, math.floor) or (
-            0 if max_surge else 1
-        )
+        max_unavailable = resolve_percentage(rolling.get("maxUnavailable") or 0, replicas, math.floor)
+        max_unavailable = max_unavailable or (0 if max_surge else 1)
         scale_up_count = replicas + max_surge - sum(map(_get_desired_replicas, self._list_replica_sets(deployment)))
         if _get_desired_replicas(new_rs) > replicas:
             new_rs = self._scale(deployment, new_rs, replicas)
@@ -148,20 +139,16 @@ class DeploymentController(Controller):
             if get_name(rs) != get_name(new_rs) and _get_desired_replicas(rs)
         ]
         new_unavailable = _get_desired_replicas(new_rs) - _get_status_count(new_rs, "availableReplicas")
-        max_scale_down = (
-            sum(map(_get_desired_replicas, [*old_sets, new_rs])) - (replicas - max_unavailable) - new_unavailable
-        )
+        total_desired = sum(map(_get_desired_replicas, [*old_sets, new_rs]))
+        max_scale_down = total_desired - (replicas - max_unavailable) - new_unavailable
         # Scale down unavailable replicas first, because that does not reduce availability.
         for healthy in (False, True):
             for old_rs in old_sets:
                 rs = self.store.get(REPLICA_SETS, get_namespace(old_rs), get_name(old_rs))
-                removable = (
-                    _get_desired_replicas(rs)
-                    if healthy
-                    else max(_get_desired_replicas(rs) - _get_status_count(rs, "availableReplicas"), 0)
-                )
+                desired = _get_desired_replicas(rs)
+                removable = desired if healthy else max(desired - _get_status_count(rs, "availableReplicas"), 0)
                 scale_down_count = max(min(max_scale_down, removable), 0)
-                self._scale(deployment, rs, _get_desired_replicas(rs) - scale_down_count)
+                self._scale(deployment, rs, desired - scale_down_count)
                 max_scale_down -= scale_down_count
 
     def _scale(self, deployment: JsonObject, rs: JsonObject, replicas: int) -> JsonObject:
@@ -278,9 +265,6 @@ def _build_condition(
     desired: JsonObject = {"type": condition_type, "status": str(status), "reason": reason, "message": message}
     previous, timestamp = find_condition(deployment, condition_type) or {}, format_now()
     transition_time = previous["lastTransitionTime"] if previous.get("status") == desired["status"] else timestamp
-    update_time = (
-        previous["lastUpdateTime"]
-        if previous.get("reason") == reason and previous.get("status") == desired["status"]
-        else timestamp
-    )
+    unchanged = previous.get("reason") == reason and previous.get("status") == desired["status"]
+    update_time = previous["lastUpdateTime"] if unchanged else timestamp
     return {**desired, "lastTransitionTime": transition_time, "lastUpdateTime": update_time}

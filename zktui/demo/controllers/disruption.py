@@ -64,15 +64,14 @@ class DisruptionController(Controller):
         )
         allowed = max(healthy - desired, 0) if expected > 0 else 0
         generation = int(get_meta(budget).get("generation", 1))
+        reason = "SufficientPods" if allowed else "InsufficientPods"
         status: JsonObject = {
             "observedGeneration": generation,
             "currentHealthy": healthy,
             "desiredHealthy": desired,
             "expectedPods": expected,
             "disruptionsAllowed": allowed,
-            "conditions": [
-                _build_condition(budget, "SufficientPods" if allowed else "InsufficientPods", "", generation)
-            ],
+            "conditions": [_build_condition(budget, reason, "", generation)],
         }
         if disrupted_pods:
             status["disruptedPods"] = disrupted_pods

@@ -25,9 +25,8 @@ class GarbageCollector(Controller):
             for obj in self.store.list(resource)[0]:
                 non_empty.add(get_namespace(obj))
                 namespace_gone = resource_info.namespaced and get_namespace(obj) not in active
-                if (namespace_gone or self._has_only_deleted_owners(obj)) and not get_meta(obj).get(
-                    "deletionTimestamp"
-                ):
+                is_garbage = namespace_gone or self._has_only_deleted_owners(obj)
+                if is_garbage and not get_meta(obj).get("deletionTimestamp"):
                     self.store.delete(resource, get_namespace(obj), get_name(obj))
         self._delete_orphaned_pods()
         for namespace in namespaces.keys() - active - non_empty:

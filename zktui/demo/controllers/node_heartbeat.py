@@ -55,8 +55,8 @@ def register_node(store: ObjectStore, network: ClusterNetwork, number: int, vers
                 "reason": reason,
                 "message": message,
                 "lastHeartbeatTime": timestamp,
+                "lastTransitionTime": timestamp,
             }
-            | {"lastTransitionTime": timestamp}
             for condition_type, value, reason, message in INITIAL_CONDITIONS
         ],
         "nodeInfo": {

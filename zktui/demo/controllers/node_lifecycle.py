@@ -43,9 +43,8 @@ class NodeLifecycleController(Controller):
             elif heartbeat_age is not None and heartbeat_age < NODE_MONITOR_GRACE_PERIOD and unknown:
                 self._mark_reachable(node)
             if any(taint["effect"] == "NoExecute" for taint in get_list(node, "spec", "taints")):
-                requeue_after = min(
-                    requeue_after, self._evict_tainted_pods(self.store.get("nodes", "", get_name(node)))
-                )
+                latest = self.store.get("nodes", "", get_name(node))
+                requeue_after = min(requeue_after, self._evict_tainted_pods(latest))
         return requeue_after
 
     def _get_heartbeat_age(self, node: JsonObject) -> float | None:

@@ -47,16 +47,13 @@ class PersistentVolumeController(Controller):
             return
         if spec.get("volumeName") not in (None, "", f"pvc-{get_meta(claim)['uid']}"):
             return  # the PVC names a volume that was not provisioned here, and those are never bound
-        volume_name, volume_dir = (
-            f"pvc-{get_meta(claim)['uid']}",
-            get_claim_dir(self._root, get_namespace(claim), get_name(claim)),
-        )
+        volume_name = f"pvc-{get_meta(claim)['uid']}"
+        volume_dir = get_claim_dir(self._root, get_namespace(claim), get_name(claim))
         try:
             volume_dir.mkdir(parents=True, exist_ok=True)
         except OSError as exc:
-            raise new_internal_error(
-                f"failed to provision volume with StorageClass {STORAGE_CLASS}: {exc.strerror}"
-            ) from exc
+            message = f"failed to provision volume with StorageClass {STORAGE_CLASS}: {exc.strerror}"
+            raise new_internal_error(message) from exc
         claim_ref = {
             "apiVersion": "v1",
             "kind": "PersistentVolumeClaim",
@@ -112,11 +109,8 @@ class PersistentVolumeController(Controller):
                 shutil.rmtree(volume_dir, ignore_errors=True)
             terminating, deleted = self.store.delete(VOLUMES, "", get_name(volume))
             if not deleted:  # the volume is unused, so drop its finalizer
-                finalizers = [
-                    finalizer
-                    for finalizer in get_list(get_meta(terminating), "finalizers")
-                    if finalizer != PV_PROTECTION_FINALIZER
-                ]
+                current = get_list(get_meta(terminating), "finalizers")
+                finalizers = [finalizer for finalizer in current if finalizer != PV_PROTECTION_FINALIZER]
                 self.store.modify(
                     VOLUMES, "", get_name(volume), lambda latest: get_meta(latest).update(finalizers=finalizers)
                 )

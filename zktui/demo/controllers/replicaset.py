@@ -92,8 +92,8 @@ def _build_pod(replica_set: JsonObject, owner_ref: JsonObject) -> JsonObject:
 def _rank_for_deletion(pod: JsonObject) -> tuple[bool, bool, bool, float]:
     """Return a sort key for scale-down: unscheduled pods first, then not running, then not ready, then the newest."""
     running = get_map(pod, "status").get("phase") == "Running"
-    age = -parse_time(get_meta(pod)["creationTimestamp"]).timestamp()
-    return bool(get_map(pod, "spec").get("nodeName")), running, is_ready(pod), age
+    newest_first = -parse_time(get_meta(pod)["creationTimestamp"]).timestamp()
+    return bool(get_map(pod, "spec").get("nodeName")), running, is_ready(pod), newest_first
 
 
 def _get_availability_delay(pod: JsonObject, spec: JsonObject) -> float:

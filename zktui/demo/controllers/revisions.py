@@ -62,15 +62,9 @@ def sync_revisions(
 def truncate_history(store: ObjectStore, stateful_set: JsonObject, live: set[str]) -> None:
     """Delete the oldest revisions that are not in `live`, beyond the StatefulSet's revisionHistoryLimit."""
     uid = get_meta(stateful_set)["uid"]
-    revisions = [
-        revision
-        for revision in store.list(CONTROLLER_REVISIONS, get_namespace(stateful_set))[0]
-        if _is_owned_by(revision, uid)
-    ]
-    unused = sorted(
-        (revision for revision in revisions if get_name(revision) not in live),
-        key=lambda revision: revision["revision"],
-    )
+    revisions = store.list(CONTROLLER_REVISIONS, get_namespace(stateful_set))[0]
+    unused = [revision for revision in revisions if _is_owned_by(revision, uid) and get_name(revision) not in live]
+    unused.sort(key=lambda revision: revision["revision"])
     limit = int(get_map(stateful_set, "spec").get("revisionHistoryLimit", 10))
     for revision in unused[: max(len(unused) - limit, 0)]:
         store.delete(CONTROLLER_REVISIONS, get_namespace(revision), get_name(revision))

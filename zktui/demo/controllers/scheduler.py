@@ -120,9 +120,9 @@ class Scheduler(Controller):
         transition_time = (
             previous["lastTransitionTime"] if previous is not None and previous["status"] == "False" else format_now()
         )
-        entry = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}
+        condition = {"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": message}
         conditions = [entry for entry in get_list(pod, "status", "conditions") if entry["type"] != "PodScheduled"]
-        conditions.append({**entry, "lastProbeTime": None, "lastTransitionTime": transition_time})
+        conditions.append({**condition, "lastProbeTime": None, "lastTransitionTime": transition_time})
         self.set_status("pods", pod, {**get_map(pod, "status"), "conditions": conditions})
         self.events.record(pod, "Warning", "FailedScheduling", message, component=SCHEDULER_NAME)
 

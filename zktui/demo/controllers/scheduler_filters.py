@@ -63,9 +63,8 @@ def run_filters(
     if insufficient:
         return FilterFailure(tuple(insufficient), resolvable=True)
     if None in volumes:
-        return FilterFailure(
-            ("node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)",), resolvable=False
-        )
+        reason = "node(s) unavailable due to one or more pvc(s) bound to non-existent pv(s)"
+        return FilterFailure((reason,), resolvable=False)
     if not all(
         _matches_node_selector(get_map(volume or {}, "spec", "nodeAffinity").get("required"), node)
         for volume in volumes
@@ -167,9 +166,8 @@ def _check_pod_affinity(
         domain_pods = list_domain_pods(term["topologyKey"])
         all_pods = [other for entry in node_infos for other in entry.pods]
         # The first pod of a group with affinity to itself may be scheduled anywhere.
-        first_of_group = _matches_term(term, pod, pod) and not any(
-            _matches_term(term, pod, other) for other in all_pods
-        )
+        matches_itself = _matches_term(term, pod, pod)
+        first_of_group = matches_itself and not any(_matches_term(term, pod, other) for other in all_pods)
         if not first_of_group and not any(_matches_term(term, pod, other) for other in domain_pods):
             return FilterFailure(("node(s) didn't match pod affinity rules",), resolvable=False)
     for term in _get_required_terms(pod, "podAntiAffinity"):

@@ -44,6 +44,8 @@ from zktui.demo.storage.unstructured import (
 )
 
 CLAIMS = "persistentvolumeclaims"
+STATEFUL_SETS = "statefulsets.apps"
+COMPONENT = "statefulset-controller"
 
 
 def sync_claim_owners(
@@ -83,10 +85,6 @@ def _set_claim_owner(
         store.modify(CLAIMS, namespace, name, lambda obj: get_meta(obj).update(ownerReferences=new_refs))
 
 
-STATEFUL_SETS = "statefulsets.apps"
-COMPONENT = "statefulset-controller"
-
-
 class StatefulSetController(Controller):
     """Reconciles the pods, PVCs, revisions and status of every StatefulSet."""
 
@@ -122,10 +120,8 @@ class _StatefulSetSync:
 
     def _get_availability_delay(self, pod: JsonObject) -> float:
         """Return the seconds until a Ready pod has been Ready for minReadySeconds."""
-        ready_condition = find_condition(pod, "Ready") or {}
-        ready_since = (
-            parse_time(ready_condition["lastTransitionTime"]) if ready_condition.get("lastTransitionTime") else None
-        )
+        transition_time = (find_condition(pod, "Ready") or {}).get("lastTransitionTime")
+        ready_since = parse_time(transition_time) if transition_time else None
         elapsed = (datetime.now(UTC) - ready_since).total_seconds() if ready_since else 0.0
         return max(0.0, float(self._spec.get("minReadySeconds") or 0) - elapsed)
 
@@ -293,15 +289,13 @@ class _StatefulSetSync:
         pods = list(self._list_pods().values())
         alive = [pod for pod in pods if not is_terminating(pod)]
         ready = sum(1 for pod in pods if is_ready(pod))
-        updated = sum(1 for pod in alive if get_labels(pod).get(REVISION_HASH_LABEL) == get_name(self._update_revision))
-        current = sum(
-            1 for pod in alive if get_labels(pod).get(REVISION_HASH_LABEL) == get_name(self._current_revision)
-        )
-        revision = get_name(self._current_revision)
+        current_name, update_name = get_name(self._current_revision), get_name(self._update_revision)
+        updated = sum(1 for pod in alive if get_labels(pod).get(REVISION_HASH_LABEL) == update_name)
+        current = sum(1 for pod in alive if get_labels(pod).get(REVISION_HASH_LABEL) == current_name)
         replicas = int(self._spec.get("replicas", 1))
         complete = updated == len(pods) == ready == replicas
         if complete and get_map(self._spec, "updateStrategy").get("type") == "RollingUpdate":
-            revision, current = get_name(self._update_revision), updated
+            current_name, current = update_name, updated
         status: JsonObject = {
             "observedGeneration": get_meta(self._set)["generation"],
             "replicas": len(pods),
@@ -309,15 +303,12 @@ class _StatefulSetSync:
             "availableReplicas": sum(1 for pod in pods if is_ready(pod) and not self._get_availability_delay(pod)),
             "currentReplicas": current,
             "updatedReplicas": updated,
-            "currentRevision": revision,
-            "updateRevision": get_name(self._update_revision),
+            "currentRevision": current_name,
+            "updateRevision": update_name,
             "collisionCount": 0,
         }
         self._controller.set_status(STATEFUL_SETS, self._set, status)
-        live = {get_labels(pod).get(REVISION_HASH_LABEL, "") for pod in pods} | {
-            revision,
-            get_name(self._update_revision),
-        }
+        live = {get_labels(pod).get(REVISION_HASH_LABEL, "") for pod in pods} | {current_name, update_name}
         truncate_history(self._store, self._set, live)
 
 

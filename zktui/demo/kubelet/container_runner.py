@@ -339,10 +339,10 @@ class ContainerRunner:
             launcher = StartScriptLauncher(config, self._pod, self.spec, self._files, self._ip, self._hosts_file)
             launcher.write_files()
             return launcher.build_command(self._deps.distribution), config
-        if (program == "sleep" and len(argv) == 2) or (not argv and image.startswith("pause")):
-            return _build_idle_command(SLEEP_SCRIPT, argv[1]) if program == "sleep" else _build_idle_command(
-                PAUSE_SCRIPT
-            ), None
+        if program == "sleep" and len(argv) == 2:
+            return _build_idle_command(SLEEP_SCRIPT, argv[1]), None
+        if not argv and image.startswith("pause"):
+            return _build_idle_command(PAUSE_SCRIPT), None
         raise ImagePullError(
             "the rehearsal cluster runs start-zookeeper, sleep and pause, and has no other images; "
             f"the annotation {ZOO_CFG_ANNOTATION} says what a pod's ZooKeeper server runs, whatever its image"
@@ -362,9 +362,8 @@ class ContainerRunner:
         startup = self.spec.get("startupProbe")
         if startup:
             passed = asyncio.Event()
-            startup_task = asyncio.ensure_future(
-                run_probe_loop(startup, container, self._make_startup_callback(passed))
-            )
+            on_result = self._make_startup_callback(passed)
+            startup_task = asyncio.ensure_future(run_probe_loop(startup, container, on_result))
             try:
                 await passed.wait()
             finally:
@@ -398,9 +397,9 @@ class ContainerRunner:
         if not ok:
             self._on_probe_failure("Liveness", threshold_reached, output)
 
-    def _on_probe_failure(self, probe_type: str, threshold_reached: bool, message: str) -> None:
+    def _on_probe_failure(self, probe_type: str, threshold_reached: bool, output: str) -> None:
         """Record a failed startup or liveness probe. At the failure threshold, kill the container to restart it."""
-        self._record_event("Unhealthy", f"{probe_type} probe failed: {message}", "Warning")
+        self._record_event("Unhealthy", f"{probe_type} probe failed: {output}", "Warning")
         if threshold_reached and not self._killed_by_probe and self.container is not None:
             self._killed_by_probe = True
             message = f"Container {self.name} failed {probe_type.lower()} probe, will be restarted"

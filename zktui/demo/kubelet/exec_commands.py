@@ -47,24 +47,21 @@ async def start_command(
         unwrapped = unwrap_shell(argv)
     except InvalidCommandError as exc:
         return FinishedProcess(CommandResult(stderr=f"{exc}\n", exit_code=2))
-    name = PurePosixPath(unwrapped[0]).name if unwrapped else ""
+    program = unwrapped[0] if unwrapped else ""
+    name = PurePosixPath(program).name
     if name == "zkCli.sh":
         return await _start_zk_cli(container, unwrapped[1:], stdin)
     handler = EMULATED_COMMANDS.get(name) if _is_installed(container, unwrapped) else None
     if container.sandbox is not None and name in REAL_PROGRAMS and shutil.which(name):
-        return SpawnedProcess(
-            await container.spawn([name, *unwrapped[1:]], stdin=stdin is not None, env=CONTAINER_ENV), stdin
-        )
+        process = await container.spawn([name, *unwrapped[1:]], stdin=stdin is not None, env=CONTAINER_ENV)
+        return SpawnedProcess(process, stdin)
     if name in ("sh", "bash"):
-        return FinishedProcess(
-            CommandResult(stderr=f"{name}: the rehearsal cluster's shell only runs {name} -c COMMAND\n", exit_code=2)
-        )
+        message = f"{name}: the rehearsal cluster's shell only runs {name} -c COMMAND\n"
+        return FinishedProcess(CommandResult(stderr=message, exit_code=2))
     if handler is None and argv == unwrapped:
-        raise ExecStartError(_describe_missing_program(unwrapped[0] if unwrapped else ""))
+        raise ExecStartError(_describe_missing_program(program))
     if handler is None:
-        return FinishedProcess(
-            CommandResult(stderr=f"sh: 1: {unwrapped[0] if unwrapped else ''}: not found\n", exit_code=127)
-        )
+        return FinishedProcess(CommandResult(stderr=f"sh: 1: {program}: not found\n", exit_code=127))
     return FinishedProcess(await handler(container, unwrapped[1:]))
 
 
@@ -236,7 +233,8 @@ def _format_long_entry(path: Path, label: str) -> str:
     """Format a line of `ls -l`. Because of fsGroup, the files belong to the pod's user."""
     file_stat = path.stat()
     mtime = time.strftime("%b %e %H:%M", time.gmtime(file_stat.st_mtime))
-    return f"{stat.filemode(file_stat.st_mode)} {file_stat.st_nlink} {FILE_OWNER} {FILE_OWNER} {file_stat.st_size:>6} {mtime} {label}"
+    mode = stat.filemode(file_stat.st_mode)
+    return f"{mode} {file_stat.st_nlink} {FILE_OWNER} {FILE_OWNER} {file_stat.st_size:>6} {mtime} {label}"
 
 
 async def _run_touch(container: RunningContainer, args: list[str]) -> CommandResult:

@@ -33,16 +33,8 @@ async def run_df(container: RunningContainer, args: list[str]) -> CommandResult:
         total, used, free = (size // 1024 for size in shutil.disk_usage(path))
         used_percent = -(-100 * used // (used + free)) if used + free else 0  # rounded up, as df does
         mount_point = container.files.find_mount_point(container.spec, name)
-        rows.append(
-            (
-                "overlay" if mount_point == "/" else "/dev/rehearsal",
-                str(total),
-                str(used),
-                str(free),
-                f"{used_percent}%",
-                mount_point,
-            )
-        )
+        device = "overlay" if mount_point == "/" else "/dev/rehearsal"
+        rows.append((device, str(total), str(used), str(free), f"{used_percent}%", mount_point))
     return CommandResult(_format_df_table(rows) if len(rows) > 1 else "", err, 1 if err else 0)
 
 
@@ -140,7 +132,8 @@ async def run_ps(container: RunningContainer, args: list[str]) -> CommandResult:
     if any("l" in arg for arg in args):
         lines = [f"F S {'UID':<8} {'PID':>7} {'PPID':>7}  C PRI  NI ADDR SZ WCHAN  STIME TTY          TIME CMD"]
         lines += [
-            f"4 S {user:<8} {pid:>7} {parent:>7}  0  80   0 - {PROCESS_SIZE_PAGES:>5} -      {start_time} ?        00:00:00 {command}"
+            f"4 S {user:<8} {pid:>7} {parent:>7}  0  80   0 - {PROCESS_SIZE_PAGES:>5} -      "
+            f"{start_time} ?        00:00:00 {command}"
             for pid, parent, start_time, command in rows
         ]
         return CommandResult("\n".join(lines) + "\n")

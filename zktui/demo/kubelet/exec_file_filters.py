@@ -45,9 +45,8 @@ def run_pipeline(container: RunningContainer, argv: Sequence[str]) -> CommandRes
         except (getopt.GetoptError, re.error, ValueError) as error:
             result = CommandResult(stderr=f"{name}: {error}\n", exit_code=2)
         errors += result.stderr
-    return CommandResult(
-        result.stdout.encode(_BYTE_ENCODING, "replace").decode(errors="replace"), errors, result.exit_code
-    )
+    stdout = result.stdout.encode(_BYTE_ENCODING, "replace").decode(errors="replace")
+    return CommandResult(stdout, errors, result.exit_code)
 
 
 def _parse_pipeline(container: RunningContainer, argv: Sequence[str]) -> list[list[str]]:
@@ -64,11 +63,11 @@ def _parse_pipeline(container: RunningContainer, argv: Sequence[str]) -> list[li
         elif word.startswith('"'):
             commands[-1].append("".join(argv[3 + int(word[2]) :][:1]))
         else:
-            commands[-1] += fnmatch.filter(_list_command_lines(container), word) or [word]
+            commands[-1] += fnmatch.filter(_build_cmdline_files(container), word) or [word]
     return commands
 
 
-def _list_command_lines(container: RunningContainer) -> dict[str, str]:
+def _build_cmdline_files(container: RunningContainer) -> dict[str, str]:
     arguments = {"sleep": ["sleep"]}
     if (server := container.server) is not None:
         arguments = {
@@ -82,7 +81,7 @@ def _list_command_lines(container: RunningContainer) -> dict[str, str]:
 
 def _read_file(container: RunningContainer, name: str, code: int = 1) -> str:
     try:
-        command_line = _list_command_lines(container).get(name)
+        command_line = _build_cmdline_files(container).get(name)
         return command_line or container.files.to_host_path(container.spec, name).read_bytes().decode(_BYTE_ENCODING)
     except OSError as error:
         raise _ProgramError(f"{name}: {error.strerror}", code) from error
@@ -115,9 +114,8 @@ def _run_cat(container: RunningContainer, args: list[str], stdin: str) -> Comman
 def _run_tr(_container: RunningContainer, args: list[str], stdin: str) -> CommandResult:
     """Emulate `tr SET SET` and `tr -d SET`, without ranges."""
     first, second = (word.encode().decode("unicode_escape") for word in args)
-    return CommandResult(
-        stdin.translate(str.maketrans("", "", second) if first == "-d" else str.maketrans(first, second))
-    )
+    table = str.maketrans("", "", second) if first == "-d" else str.maketrans(first, second)
+    return CommandResult(stdin.translate(table))
 
 
 def _run_grep(container: RunningContainer, args: list[str], stdin: str) -> CommandResult:
@@ -162,11 +160,8 @@ def _run_openssl(container: RunningContainer, args: list[str], stdin: str) -> Co
     passwords = [value] if kind == "pass" else _split_lines(_read_file(container, value) if kind == "file" else stdin)
     if not passwords:
         raise _ProgramError("Error reading password from BIO")
-    return CommandResult(
-        read_pkcs12_certificates(
-            _read_file(container, args[2]).encode(_BYTE_ENCODING), passwords[0].encode(_BYTE_ENCODING)
-        )
-    )
+    key_store = _read_file(container, args[2]).encode(_BYTE_ENCODING)
+    return CommandResult(read_pkcs12_certificates(key_store, passwords[0].encode(_BYTE_ENCODING)))
 
 
 _PROGRAMS: dict[str, Callable[[RunningContainer, list[str], str], CommandResult]] = {

@@ -58,9 +58,8 @@ async def run_pipeline(container: RunningContainer, commands: Sequence[Sequence[
             timeout = int(value) or None
     if len(args) != 2 or not args[1].isdigit():
         return CommandResult(stderr="nc: missing port number\n", exit_code=1)
-    result = await _run_nc(
-        container, args[0], int(args[1]), " ".join(word for word in echo_argv[1:] if word != "-n"), timeout
-    )
+    text = " ".join(word for word in echo_argv[1:] if word != "-n")
+    result = await _run_nc(container, args[0], int(args[1]), text, timeout)
     for grep_argv in filters:
         result = _run_grep(result.stdout, grep_argv[1:])
     return result
@@ -71,9 +70,8 @@ async def _run_nc(container: RunningContainer, host: str, port: int, text: str, 
         return CommandResult(exit_code=1)
     try:
         async with asyncio.timeout(timeout):
-            return CommandResult(
-                await four_letter.send_command(container.ip if host in LOCAL_HOSTS else host, port, text)
-            )
+            address = container.ip if host in LOCAL_HOSTS else host
+            return CommandResult(await four_letter.send_command(address, port, text))
     except TimeoutError:
         return CommandResult()
     except OSError:

@@ -7,6 +7,7 @@ import logging
 from collections.abc import AsyncIterator, Callable
 
 from zktui.demo.kubelet import container_paths, exec_commands
+from zktui.demo.kubelet.container import RunningContainer
 from zktui.demo.kubelet.container_runner import ContainerRunner, KubeletDeps
 from zktui.demo.kubelet.fake_pods import is_fake_pod
 from zktui.demo.kubelet.network import get_pod_fqdn
@@ -173,8 +174,8 @@ class Kubelet:
         if not log.exists():
             # The kubelet has sent status 200 by now, so its error becomes the body, without a timestamp or a newline.
             status = runner.build_status()
-            container = get_map(status, "lastState", "terminated") if options.previous else status
-            yield f"unable to retrieve container logs for {container.get('containerID', '')}".encode()
+            container_status = get_map(status, "lastState", "terminated") if options.previous else status
+            yield f"unable to retrieve container logs for {container_status.get('containerID', '')}".encode()
             return
         async for chunk in log.read(options):
             yield chunk
@@ -190,15 +191,14 @@ class Kubelet:
         running = self._get_running_container(namespace, pod, container)
         return await exec_commands.start_command(running, command, stdin)
 
-    def _get_running_container(self, namespace: str, pod: str, container: str) -> exec_commands.RunningContainer:
+    def _get_running_container(self, namespace: str, pod: str, container: str) -> RunningContainer:
         try:
             runner = self._get_runner(namespace, pod, container)
         except ApiError as exc:
             if exc.code == 404:
                 raise
-            raise errors.new_internal_error(
-                f'unable to upgrade connection: container not found ("{container}")'
-            ) from exc
+            message = f'unable to upgrade connection: container not found ("{container}")'
+            raise errors.new_internal_error(message) from exc
         if runner.container is None:
             raise errors.new_internal_error(f'unable to upgrade connection: container not found ("{runner.name}")')
         return runner.container
@@ -210,11 +210,10 @@ class Kubelet:
             raise ConnectionRefusedError(exc.message) from exc
         return await container_paths.open_connection(running, port)
 
-    def get_main_container(self, namespace: str, pod: str) -> exec_commands.RunningContainer:
+    def get_main_container(self, namespace: str, pod: str) -> RunningContainer:
         """Return the pod's ZooKeeper container, or else its first one. Raise an `ApiError` if it is not running."""
-        return self._get_running_container(
-            namespace, pod, get_server_container_name(self._deps.store.get("pods", namespace, pod))
-        )
+        container = get_server_container_name(self._deps.store.get("pods", namespace, pod))
+        return self._get_running_container(namespace, pod, container)
 
     def set_dns_isolated(self, pod: JsonObject, *, isolated: bool) -> None:
         """Isolate a pod in DNS, so that no name resolves to it or from it, or undo that isolation."""

@@ -20,7 +20,7 @@ async def run_probe_loop(spec: JsonObject, container: RunningContainer, on_resul
     await asyncio.sleep(float(spec.get("initialDelaySeconds") or 0))
     thresholds = {True: int(spec.get("successThreshold") or 1), False: int(spec.get("failureThreshold") or 3)}
     clock = asyncio.get_running_loop().time
-    last_result, result_run = None, 0
+    last_result, streak = None, 0
     while True:
         started_at = clock()
         try:
@@ -30,9 +30,9 @@ async def run_probe_loop(spec: JsonObject, container: RunningContainer, on_resul
             on_result(False, False, f"rpc error: code = Unknown desc = {exc}")
             await asyncio.sleep(max(0.0, started_at + float(spec.get("periodSeconds") or 10) - clock()))
             continue
-        result_run = result_run + 1 if ok == last_result else 1
+        streak = streak + 1 if ok == last_result else 1
         last_result = ok
-        on_result(ok, result_run >= thresholds[ok], output)
+        on_result(ok, streak >= thresholds[ok], output)
         await asyncio.sleep(max(0.0, started_at + float(spec.get("periodSeconds") or 10) - clock()))
 
 
@@ -54,9 +54,8 @@ async def _run_handler(spec: JsonObject, container: RunningContainer) -> tuple[b
     if spec.get("exec"):
         return await _probe_exec(get_list(spec, "exec", "command"), container)
     if spec.get("tcpSocket"):
-        _, writer = await asyncio.open_connection(
-            container.ip, _resolve_port(get_map(spec, "tcpSocket").get("port"), container)
-        )
+        port = _resolve_port(get_map(spec, "tcpSocket").get("port"), container)
+        _, writer = await asyncio.open_connection(container.ip, port)
         writer.close()
         return True, ""
     if spec.get("httpGet"):

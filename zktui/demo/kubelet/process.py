@@ -176,9 +176,8 @@ class ChildProcess:
         if signum != signal.SIGKILL:
             self._send_if_running(os.kill, self.pid, signum)
         elif self._sandboxed and (init_pid := self.init_pid) is not None:
-            self._send_if_running(
-                os.kill, init_pid, signum
-            )  # the kernel kills the namespace; the waiting shell reaps it
+            # The kernel kills the rest of the namespace, and the waiting shell reaps PID 1.
+            self._send_if_running(os.kill, init_pid, signum)
         else:
             self._send_if_running(os.killpg, self.session_id, signum)  # include its children, which nothing else kills
 

@@ -58,16 +58,8 @@ class NamespaceSandbox:
 
     def wrap_command(self, command: Sequence[str], uid: int, gid: int, title: str = "") -> list[str]:
         """Return a command that runs `command` as PID 1 of new namespaces, and exits with its code."""
-        unshare_argv = [
-            self.unshare,
-            f"--map-user={uid}",
-            f"--map-group={gid}",
-            *UNSHARE_FLAGS,
-            "sh",
-            "-c",
-            WAIT_SCRIPT,
-            "sh",
-        ]
+        id_flags = [f"--map-user={uid}", f"--map-group={gid}"]
+        unshare_argv = [self.unshare, *id_flags, *UNSHARE_FLAGS, "sh", "-c", WAIT_SCRIPT, "sh"]
         return [*unshare_argv, sys.executable, container_init.__file__, str(self.passwd), title or command[0], *command]
 
     def wrap_exec(self, init_pid: int, command: Sequence[str]) -> list[str]:

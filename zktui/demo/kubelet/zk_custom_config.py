@@ -184,9 +184,8 @@ class CustomLauncher:
         logback = private_dir / "logback.xml"
         logback.write_text(LOGBACK_TEMPLATE.format(level="INFO"))
         extra_flags = [*shlex.split(_get_annotation(self.pod, "jvm") or ""), *self._write_jaas_config(private_dir)]
-        patched = replace(
-            distribution, classpath=f"{distribution.classpath}{os.pathsep}{zk_tls.write_epoll_stub(private_dir)}"
-        )
+        stub_dir = zk_tls.write_epoll_stub(private_dir)
+        patched = replace(distribution, classpath=f"{distribution.classpath}{os.pathsep}{stub_dir}")
         return build_jvm_command(patched, self.container, self.files, self.hosts_file, logback, extra_flags), config
 
     def _write_jaas_config(self, private_dir: Path) -> list[str]:
@@ -212,7 +211,7 @@ class CustomLauncher:
         by_key = dict(settings)
         return [
             *settings,
-            *((name, self.ip) for port, name in ADDRESS_KEY_BY_PORT_KEY.items() if port in by_key),
+            *((key, self.ip) for port_key, key in ADDRESS_KEY_BY_PORT_KEY.items() if port_key in by_key),
             (ADMIN_ADDRESS_KEY, self.ip),
         ]
 

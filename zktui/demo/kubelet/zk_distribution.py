@@ -69,12 +69,9 @@ def find_distribution(on_progress: ProgressCallback, environ: Mapping[str, str] 
     This blocks, so call it in a thread. Raise `MissingSoftwareError` on failure.
     """
     distribution = _locate_or_download(on_progress, environ)
-    return replace(
-        distribution,
-        cds_flags=jvm_class_archive.get_cds_flags(
-            distribution.java, distribution.classpath, get_cache_dir(environ).parent
-        ),
-    )
+    cache_root = get_cache_dir(environ).parent
+    cds_flags = jvm_class_archive.get_cds_flags(distribution.java, distribution.classpath, cache_root)
+    return replace(distribution, cds_flags=cds_flags)
 
 
 def _locate_or_download(on_progress: ProgressCallback, environ: Mapping[str, str]) -> ZooKeeperDistribution:
@@ -83,9 +80,8 @@ def _locate_or_download(on_progress: ProgressCallback, environ: Mapping[str, str
     if home:
         install = _find_installation(Path(home))
         if install is None:
-            raise MissingSoftwareError(
-                f"ZOOKEEPER_HOME={home} holds no ZooKeeper of version {_format_version(MIN_ZOOKEEPER_VERSION)} or later."
-            )
+            minimum = _format_version(MIN_ZOOKEEPER_VERSION)
+            raise MissingSoftwareError(f"ZOOKEEPER_HOME={home} holds no ZooKeeper of version {minimum} or later.")
         return ZooKeeperDistribution(java, *install)
     for install_dir in SYSTEM_INSTALL_DIRS:
         install = _find_installation(install_dir)
@@ -189,8 +185,9 @@ def fill_cache(cache: Path, on_progress: ProgressCallback, environ: Mapping[str,
     """
     maven = shutil.which("mvn", path=environ.get("PATH"))
     if maven is None:
+        minimum = _format_version(MIN_ZOOKEEPER_VERSION)
         raise MissingSoftwareError(
-            f"There is no ZooKeeper {_format_version(MIN_ZOOKEEPER_VERSION)} on this machine, and no mvn on PATH to get it with. Install "
+            f"There is no ZooKeeper {minimum} on this machine, and no mvn on PATH to get it with. Install "
             "Maven (on Debian: apt-get install maven), or unpack a ZooKeeper release and set ZOOKEEPER_HOME."
         )
     on_progress(f"getting ZooKeeper {ZOOKEEPER_VERSION} through Maven, once, into {cache}")
@@ -199,10 +196,9 @@ def fill_cache(cache: Path, on_progress: ProgressCallback, environ: Mapping[str,
         work_dir = Path(temp_dir)
         (work_dir / "pom.xml").write_text(render_pom())
         (work_dir / "home").mkdir()
-        _run_maven(
-            [maven, "-B", "-f", str(work_dir / "pom.xml"), COPY_GOAL], work_dir / "home" / "lib", on_progress, environ
-        )
-        if not any((work_dir / "home" / "lib").glob(f"zookeeper-{ZOOKEEPER_VERSION}.jar")):
+        lib_dir = work_dir / "home" / "lib"
+        _run_maven([maven, "-B", "-f", str(work_dir / "pom.xml"), COPY_GOAL], lib_dir, on_progress, environ)
+        if not any(lib_dir.glob(f"zookeeper-{ZOOKEEPER_VERSION}.jar")):
             raise MissingSoftwareError(
                 "Maven ended well but did not copy ZooKeeper; see `mvn -version` and its settings."
             )

@@ -235,10 +235,10 @@ def parse_start_command(pod: JsonObject, argv: Sequence[str]) -> StartScriptConf
         if not flags[name].isdigit():
             raise InvalidCommandError(f"start-zookeeper: --{name} takes a number, not {flags[name]}")
     host, _, domain = get_pod_fqdn(pod).partition(".")
-    name, _, ordinal = host.rpartition("-")
-    if not name or not ordinal.isdigit():
+    set_name, _, ordinal = host.rpartition("-")
+    if not set_name or not ordinal.isdigit():
         raise InvalidCommandError(f"Failed to parse name and ordinal of Pod {host}")
-    return StartScriptConfig(flags, int(ordinal), name, domain)
+    return StartScriptConfig(flags, int(ordinal), set_name, domain)
 
 
 @dataclass(frozen=True)

@@ -71,12 +71,8 @@ def _assemble_epoll_class() -> bytes:
         return b"".join(value.to_bytes(2, "big") for value in values)
 
     constant_pool = [
-        *(
-            encode_utf8(EPOLL_CLASS_NAME),
-            b"\x07" + encode_u2(1),
-            encode_utf8("java/lang/Object"),
-            b"\x07" + encode_u2(3),
-        ),
+        *(encode_utf8(EPOLL_CLASS_NAME), b"\x07" + encode_u2(1)),
+        *(encode_utf8("java/lang/Object"), b"\x07" + encode_u2(3)),
         *(encode_utf8("isAvailable"), encode_utf8("()Z"), encode_utf8("Code")),
     ]
     code = encode_u2(1, 0) + b"\x00\x00\x00\x02" + b"\x03\xac" + encode_u2(0, 0)  # iconst_0, ireturn

@@ -46,11 +46,9 @@ def compute_grace_period(resource: Resource, current: JsonObject, requested: int
     spec, phase = get_map(current, "spec"), get_map(current, "status").get("phase")
     if current["metadata"].get("deletionTimestamp"):
         current_grace = int(current["metadata"].get("deletionGracePeriodSeconds") or 0)
-        return (
-            current_grace
-            if requested is None
-            else min(current_grace, max(requested, 1) if requested < 0 else requested)
-        )
+        if requested is None:
+            return current_grace
+        return min(current_grace, max(requested, 1) if requested < 0 else requested)
     if not spec.get("nodeName") or phase in ("Succeeded", "Failed"):
         return 0
     if requested is None:

@@ -119,20 +119,16 @@ def apply_config(
     type_def, before = schema.get_resource_type(resource), live or {}
     managed = decode_managed_fields(before)
     if live is not None and not managed:
-        managed[BEFORE_FIRST_APPLY_MANAGER] = _filter_writable(
-            flatten_fields(live, type_def), BEFORE_FIRST_APPLY_MANAGER
-        )
+        live_fields = flatten_fields(live, type_def)
+        managed[BEFORE_FIRST_APPLY_MANAGER] = _filter_writable(live_fields, BEFORE_FIRST_APPLY_MANAGER)
     try:
         merged = merge(before, config, type_def)
     except DuplicateKeyError as exc:
         raise _build_typed_patch_error(resource, config, str(exc)) from exc
     previously_owned = managed.get(manager, set[FieldPath]())
     managed[manager] = _filter_writable(flatten_fields(config, type_def), manager)
-    merged = remove_paths(
-        merged,
-        with_parents(previously_owned) - with_parents(path for owned in managed.values() for path in owned),
-        type_def,
-    )
+    unowned = with_parents(previously_owned) - with_parents(path for owned in managed.values() for path in owned)
+    merged = remove_paths(merged, unowned, type_def)
     changed, removed = _diff_fields(type_def, before, merged, manager)
     allowed = _find_client_side_fields(resource, before) if manager.name == KUBECTL_MANAGER else set[FieldPath]()
     conflicts = {other: owned & changed for other, owned in managed.items() if other != manager and owned & changed}
@@ -159,10 +155,8 @@ def _find_client_side_fields(resource: Resource, live: JsonObject) -> set[FieldP
         config = json.loads(get_map(live, "metadata", "annotations").get(LAST_APPLIED_ANNOTATION) or "{}")
         if config.get("apiVersion") != resource.api_version:
             return set()
-        applied, current = (
-            flatten_fields(config, schema.get_resource_type(resource)),
-            flatten_fields(live, schema.get_resource_type(resource)),
-        )
+        type_def = schema.get_resource_type(resource)
+        applied, current = flatten_fields(config, type_def), flatten_fields(live, type_def)
     except (ValueError, AttributeError, TypeError):
         return set()  # the annotation may hold anything
     return {path for path, value in applied.items() if path in current and current[path] == value}
@@ -240,14 +234,9 @@ def _build_conflict_error(resource: Resource, conflicts: ManagedFields) -> ApiEr
         manager_label = _format_manager(manager, resource)
         lines.append(f"conflicts with {manager_label}:")
         for path in sorted(conflicts[manager]):
-            lines.append(f"- {format_field_path(path)}")
-            causes.append(
-                {
-                    "reason": "FieldManagerConflict",
-                    "message": f"conflict with {manager_label}",
-                    "field": format_field_path(path),
-                }
-            )
+            field, message = format_field_path(path), f"conflict with {manager_label}"
+            lines.append(f"- {field}")
+            causes.append({"reason": "FieldManagerConflict", "message": message, "field": field})
     summary = f"{len(causes)} conflicts: " + "\n".join(lines)
     if len(causes) == 1:
         summary = f"1 conflict: {causes[0]['message']}: {causes[0]['field']}"

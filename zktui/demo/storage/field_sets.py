@@ -36,11 +36,8 @@ def _walk(value: Any, type_def: SchemaType | None, path: FieldPath) -> Iterator[
             item_path = (*path, to_path_element(item, type_def))
             yield item_path, ITEM_PRESENT
             if not type_def.is_set:
-                yield from (
-                    (child_path, part)
-                    for child_path, part in _walk(item, type_def.item, item_path)
-                    if child_path != item_path
-                )
+                children = _walk(item, type_def.item, item_path)
+                yield from ((child_path, part) for child_path, part in children if child_path != item_path)
     else:
         for key, part in cast("JsonObject", value).items():
             yield from _walk(part, get_field_type(type_def, key), (*path, f"f:{key}"))
@@ -177,9 +174,7 @@ def _remove_path(value: Any, path: FieldPath, type_def: SchemaType | None) -> No
         if not value or type_def is None:
             return
         if type_def.kind == "list":
-            index = next(
-                (index for index, item in enumerate(value) if to_path_element(item, type_def) == element), None
-            )
+            index = next((i for i, item in enumerate(value) if to_path_element(item, type_def) == element), None)
             if index is None:
                 return
             if is_last:

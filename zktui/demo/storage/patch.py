@@ -75,9 +75,8 @@ def _apply_strategic_patch(target: JsonObject, patch: JsonObject, type_def: Sche
                 current = target.get(key)
                 nested = cast("JsonObject", current) if isinstance(current, dict) else {}
                 field_type = get_field_type(type_def, key)
-                target[key] = _apply_strategic_patch(
-                    {} if field_type and field_type.patch_replaced else nested, part, field_type
-                )
+                base: JsonObject = {} if field_type and field_type.patch_replaced else nested
+                target[key] = _apply_strategic_patch(base, part, field_type)
         elif isinstance(value, list):
             target[key] = _merge_list(get_list(target, key), cast("list[Any]", value), get_field_type(type_def, key))
         else:

@@ -72,10 +72,8 @@ def parse_quantity(value: str | float) -> Decimal:
     Raise `InvalidOperation` for invalid text.
     """
     text = str(value)
-    suffix = next(
-        (candidate for candidate in (*_BINARY_SUFFIXES, *_DECIMAL_SUFFIXES) if candidate and text.endswith(candidate)),
-        "",
-    )
+    candidates = (*_BINARY_SUFFIXES, *_DECIMAL_SUFFIXES)
+    suffix = next((candidate for candidate in candidates if candidate and text.endswith(candidate)), "")
     unit = (
         1024 ** (_BINARY_SUFFIXES.index(suffix) + 1)
         if suffix in _BINARY_SUFFIXES

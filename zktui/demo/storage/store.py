@@ -15,7 +15,7 @@ from __future__ import annotations
 import copy
 import uuid
 from collections.abc import AsyncGenerator, Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from zktui.demo.storage import errors, selectors
 from zktui.demo.storage.defaults import apply_defaults
@@ -45,6 +45,8 @@ RESOURCES_WITH_GENERATION = frozenset(
 
 INTERNAL_MANAGER = "kube-controller-manager"
 """The field manager of writes from inside the cluster. It is recorded only on objects that have managedFields."""
+
+FOREGROUND_FINALIZER = "foregroundDeletion"
 
 
 def deep_copy(obj: JsonObject) -> JsonObject:
@@ -345,9 +347,8 @@ class ObjectStore:
         resource_info, metadata = RESOURCES_BY_KEY[resource], config["metadata"]
         current = self.find(resource, metadata.get("namespace", ""), metadata["name"])
         if current is None:
-            return self.create(
-                resource, apply_config(resource_info, None, config, manager, force=force), dry_run=dry_run
-            ), True
+            applied = apply_config(resource_info, None, config, manager, force=force)
+            return self.create(resource, applied, dry_run=dry_run), True
         check_identity(resource_info, {"uid": get_meta(current)["uid"], **metadata}, current)
         new_obj = deep_copy(apply_config(resource_info, current, config, manager, force=force))
         if manager.subresource == "status":
@@ -438,12 +439,6 @@ class ObjectStore:
         return deleted
 
 
-if TYPE_CHECKING:
-    pass
-
-FOREGROUND_FINALIZER = "foregroundDeletion"
-
-
 def list_dependents(store: ObjectStore, uid: str) -> list[tuple[str, JsonObject]]:
     """Return every object that has `uid` among its owners, together with its resource key."""
     return [
@@ -478,10 +473,9 @@ def finish_foreground_deletions(store: ObjectStore, owner_refs: list[JsonObject]
     """Release those of these owners that are in foreground deletion and have no dependents left."""
     for owner_ref in owner_refs:
         for resource, obj in store.list_all():
-            waiting = get_meta(obj)["uid"] == owner_ref["uid"] and FOREGROUND_FINALIZER in get_list(
-                get_meta(obj), "finalizers"
-            )
-            if waiting and not list_dependents(store, get_meta(obj)["uid"]):
+            metadata = get_meta(obj)
+            waiting = metadata["uid"] == owner_ref["uid"] and FOREGROUND_FINALIZER in get_list(metadata, "finalizers")
+            if waiting and not list_dependents(store, metadata["uid"]):
                 store.modify(resource, get_namespace(obj), get_name(obj), _remove_foreground_finalizer)
 
 

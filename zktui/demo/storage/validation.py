@@ -104,9 +104,8 @@ def _validate_schema(resource: Resource, obj: JsonObject, reported: list[FieldCa
     claims = {get_map(claim, "metadata").get("name", "") for claim in get_list(spec, "volumeClaimTemplates")}
     if resource.plural in _WORKLOAD_RESOURCES:
         spec, path = get_map(spec, "template", "spec"), "spec.template.spec"
-    return causes + (
-        _validate_pod_spec(spec, path, claims) if resource.plural in _WORKLOAD_RESOURCES | {"pods"} else []
-    )
+    has_pod_spec = resource.plural in _WORKLOAD_RESOURCES | {"pods"}
+    return causes + (_validate_pod_spec(spec, path, claims) if has_pod_spec else [])
 
 
 def _validate_pod_spec(spec: JsonObject, path: str, claims: set[str]) -> list[FieldCause]:
@@ -184,10 +183,10 @@ def validate_update(resource: Resource, obj: JsonObject, old: JsonObject) -> Non
             (f"spec.{field}", "FieldValueInvalid", f"Invalid value: {_to_json(spec.get(field))}: field is immutable")
             for field in changed
         ]
-    if resource.key == "pods" and _strip_mutable_fields(spec) != _strip_mutable_fields(
-        {**old_spec, **_get_binding_change(spec, old_spec)}
-    ):
-        causes.append(forbid_field("spec", _POD_UPDATE_MESSAGE))
+    if resource.key == "pods":
+        bound_spec = {**old_spec, **_get_binding_change(spec, old_spec)}
+        if _strip_mutable_fields(spec) != _strip_mutable_fields(bound_spec):
+            causes.append(forbid_field("spec", _POD_UPDATE_MESSAGE))
     if resource.key == "poddisruptionbudgets.policy":
         causes += _validate_pdb_spec(spec)
     _raise_if_invalid(resource, obj, causes + _validate_schema(resource, obj, causes))
