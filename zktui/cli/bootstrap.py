@@ -112,11 +112,8 @@ def run_interactive(settings: Settings, fault_injector: FaultInjector | None = N
         terminal.write_stdout("Connecting ...\n")
         next_settings = replace(next_settings, read_only=settings.read_only, read_only_reason=settings.read_only_reason)
         try:
-            connection, settings, ui_config = (
-                _connect(next_settings, config),
-                next_settings,
-                replace(config, warnings=()),
-            )
+            connection = _connect(next_settings, config)
+            settings, ui_config = next_settings, replace(config, warnings=())
         except ZktuiError as error:
             if connection.context.contexts:  # the kubeconfig's current context may have changed
                 settings = replace(settings, context=connection.context.context)
@@ -161,9 +158,8 @@ def _run_app(
             crashes.print_pending()
             next_settings = None if signals else app.next_settings
             # A user who terminates the program or closes its terminal is not waiting for the run to finish.
-            code = await _finish_active_run(
-                session, unattended=app.leave_unattended or bool(signals) or settings.served
-            )
+            unattended = app.leave_unattended or bool(signals) or settings.served
+            code = await _finish_active_run(session, unattended=unattended)
             return code or (EXIT_INTERRUPTED if signals else app.return_code or 0)
 
     return _run_event_loop(settings, run_ui), next_settings
@@ -306,7 +302,7 @@ async def open_session(
         from zktui.operations.checks.service import CheckService
 
         write_checker = SessionWriteChecker(member_client.session_dialer, clock, member_client.limits)
-        ports = InventoryClients(
+        clients = InventoryClients(
             connection.cluster,
             members,
             members,
@@ -316,7 +312,7 @@ async def open_session(
             clock,
             connection.logs,
         )
-        return CheckService(ports, session.maintenance, read_only=settings.read_only)
+        return CheckService(clients, session.maintenance, read_only=settings.read_only)
 
     def build_drills() -> DrillService:
         from zktui.clients.zookeeper.write_check import SessionWriteChecker

@@ -43,12 +43,9 @@ def main(argv: Sequence[str] | None = None) -> int:
 def _main(argv: Sequence[str]) -> int:
     try:
         arguments = normalize_bool_flags(argv)
-        bare = not {*arguments}.intersection(registry.list_commands())  # for help, --version, and an unknown one
-        return _dispatch(
-            _decode_arguments(
-                build_parser(_get_program_name(), find_candidate_commands(arguments), bare=bare).parse_args(arguments)
-            )
-        )
+        bare = not {*arguments}.intersection(registry.list_commands())  # help, --version or an unknown command
+        parser = build_parser(_get_program_name(), find_candidate_commands(arguments), bare=bare)
+        return _dispatch(_decode_arguments(parser.parse_args(arguments)))
     except ZktuiError as error:
         terminal.write_stderr(f"zktui: {_sanitize(str(error))}\n")
         return error.exit_code

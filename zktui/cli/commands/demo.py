@@ -31,7 +31,7 @@ def add_flags(parser: Parser) -> None:
     parser.add_argument("--sleeping", type=parse_non_negative_int, default=0, metavar="N", help="add N simulated pods")
     parser.add_argument(
         "--break",
-        dest="breaking",
+        dest="fault",
         metavar="WHAT[=TARGET]",
         help="break something in the demo that $KUBECONFIG or --write-kubeconfig leads to, such as kill-member=leader; "
         "`list` shows what can be broken, `nothing` repairs all of it",
@@ -65,8 +65,8 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
     options = ["--nodes", str(args.nodes), "--members", str(args.members)]
     options += ["--sleeping", str(args.sleeping)]
     kubeconfig_flags = ["--write-kubeconfig", args.write_kubeconfig] if args.write_kubeconfig else []
-    if args.breaking:
-        return bootstrap.serve_demo(["--break", args.breaking, *kubeconfig_flags])
+    if args.fault:
+        return bootstrap.serve_demo(["--break", args.fault, *kubeconfig_flags])
     options += ["--contain", args.contain, *kubeconfig_flags]
     if args.keep:
         options += ["--keep", args.keep]

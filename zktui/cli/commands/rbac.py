@@ -42,9 +42,9 @@ def run(args: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  #
 
 def read_manifest(role: str | None = None) -> str:
     """Return the YAML of one role with its comments, or the whole file if `role` is None."""
-    from zktui.operations.rollout.manifest import read_manifest
+    from zktui.operations.rollout import manifest
 
-    text = read_manifest("rbac.yaml")
+    text = manifest.read_manifest("rbac.yaml")
     if role is None:
         return text
     name_line = f"\n  name: {ROLES[role]}\n"

@@ -72,7 +72,7 @@ async def find_ensembles(
 async def _join_namespaces(
     cluster: KubeClient, members: MemberClient, ensembles: tuple[Ensemble, ...]
 ) -> tuple[Ensemble, ...]:
-    """Merge the ensembles that are parts of one ensemble in several namespaces. It takes the key of the first part."""
+    """Merge the parts of each ensemble that spans several namespaces. The result takes the key of its first part."""
     if len({ensemble.namespace for ensemble in ensembles}) < 2:
         return ensembles
 
@@ -102,9 +102,9 @@ def _has_duplicate_ids(parts: Iterable[MergedEnsemble]) -> bool:
 
 
 def _merge(parts: Sequence[Ensemble]) -> Ensemble:
-    return (
-        combine_ensembles([group for part in parts for group in part.parts], parts[0].name) if parts[1:] else parts[0]
-    )
+    if len(parts) < 2:
+        return parts[0]
+    return combine_ensembles([group for part in parts for group in part.parts], parts[0].name)
 
 
 def _is_owned(pod: Pod, groups: Iterable[Ensemble]) -> bool:
@@ -142,11 +142,8 @@ async def _is_ensemble(members: MemberClient, merged: MergedEnsemble) -> bool:
     of one standalone server.
     """
     has_override = any(group.ensemble.statefulset.override.ensemble is not None for group in merged.owner_groups)
-    if (
-        merged.config is not None
-        or has_override
-        or any(group.ensemble.controller is None for group in merged.owner_groups)
-    ):
+    has_statefulset = any(group.ensemble.controller is None for group in merged.owner_groups)
+    if merged.config is not None or has_override or has_statefulset:
         return True
     if len(merged.pods) != 1:
         return False

@@ -50,9 +50,8 @@ async def read_capacity(search: CapacitySearch, snapshot: ClusterSnapshot) -> Cl
         if batches > 1 and search.exhaustive:
             return await _read_all_pods(search, snapshot)
         observations = await asyncio.gather(*(_read_node_pods(search, name) for name in batch))
-        snapshot = replace(
-            snapshot, pods_by_node={**snapshot.pods_by_node, **dict(zip(batch, observations, strict=True))}
-        )
+        pods_by_node = dict(zip(batch, observations, strict=True))
+        snapshot = replace(snapshot, pods_by_node={**snapshot.pods_by_node, **pods_by_node})
         if batches == MAX_BATCHES or _has_enough_capacity(search, snapshot):
             break
     return snapshot
@@ -74,9 +73,8 @@ async def _read_constraints(search: CapacitySearch, snapshot: ClusterSnapshot) -
         }
     if limits is not None:
         snapshot = replace(snapshot, attach_limits=to_observation(limits.result(), "CSINodes"))
-    return replace(
-        snapshot, pods_by_query={**snapshot.pods_by_query, **{query: task.result() for query, task in tasks.items()}}
-    )
+    pods_by_query = {query: task.result() for query, task in tasks.items()}
+    return replace(snapshot, pods_by_query={**snapshot.pods_by_query, **pods_by_query})
 
 
 async def _read_matching_pods(cluster: KubeClient, query: PodQuery) -> Observation[Pods]:

@@ -61,9 +61,8 @@ async def check_certificates(
     if not (any(tls_flags) if tls_flags else await _has_sign_of_tls(logs, members)):
         return ()
     name = f"{ensemble.namespace}/{ensemble.name}"
-    return tuple(
-        _evaluate(name, [member for member in members if member.uses_tls is not False], timestamp, acknowledged)
-    )
+    tls_members = [member for member in members if member.uses_tls is not False]
+    return tuple(_evaluate(name, tls_members, timestamp, acknowledged))
 
 
 class _MemberTls:
@@ -187,9 +186,8 @@ def _evaluate(
     if reasons:
         uses = "uses" if any(member.uses_tls for member in members) else "appears to use"
         text = f"{name} {uses} quorum TLS, and the certificate's expiry date is unknown: {_format_by_pod(reasons)}"
-        yield Finding(
-            FindingLevel.WARN, text, "check that it has not expired, or a restarted member cannot rejoin", UNKNOWN_CODE
-        )
+        remedy = "check that it has not expired, or a restarted member cannot rejoin"
+        yield Finding(FindingLevel.WARN, text, remedy, UNKNOWN_CODE)
 
 
 def _format_dates(expiries: Mapping[str, CertificateExpiry]) -> str:

@@ -143,11 +143,9 @@ class ClusterSnapshot(Struct, frozen=True):
     def get_member_pods(self, ensemble: Ensemble) -> Pods:
         """Return the ensemble's known pods, including terminating ones."""
         observation = self.pods.get(ensemble.key)
-        return (
-            tuple(p for p in observation.value if ensemble.owns(p))
-            if observation is not None and observation.value
-            else ()
-        )
+        if observation is None or not observation.value:
+            return ()
+        return tuple(pod for pod in observation.value if ensemble.owns(pod))
 
     def get_statefulset(self, ensemble: Ensemble) -> Observation[StatefulSet]:
         """Return the StatefulSet of an ensemble that is a single owner group."""

@@ -125,9 +125,8 @@ async def _read_all(
         pods = snapshot.get_member_pods(ensemble)
         if ensemble.key not in known_configs and has_hidden_leader(pods, reports):  # The membership reveals who leads.
             known_configs[ensemble.key] = await read_config(members, scope, snapshot, ensemble, unresponsive)
-        reports = infer_leader(
-            pods, reports, known_configs[ensemble.key].value if ensemble.key in known_configs else None
-        )
+        config = known_configs[ensemble.key].value if ensemble.key in known_configs else None
+        reports = infer_leader(pods, reports, config)
     return replace(
         objects.result(),
         reports=reports,
@@ -340,10 +339,9 @@ async def _read_other_capacity(cluster: KubeClient, scope: SnapshotScope, snapsh
                 leaving.setdefault(node, []).extend(others)
     if not leaving:
         return snapshot
-    namespaces = {
-        pod.namespace for pods in leaving.values() for pod in pods if pod.spec.claims
-    } - snapshot.claims.keys()
-    claims = await gather_by_key({n: observe(cluster.list_claims(n), f"claims of {n}") for n in sorted(namespaces)})
+    claim_namespaces = {pod.namespace for pods in leaving.values() for pod in pods if pod.spec.claims}
+    unread = claim_namespaces - snapshot.claims.keys()
+    claims = await gather_by_key({n: observe(cluster.list_claims(n), f"claims of {n}") for n in sorted(unread)})
     snapshot = replace(snapshot, claims={**snapshot.claims, **claims})
     return await read_capacity(CapacitySearch(cluster, leaving, {}, exhaustive=True), snapshot)
 

@@ -47,9 +47,8 @@ def classify_pods(
         verdict = evaluate_pod(pod, snapshot, selector, options)
         ensemble = next((e for e in known_ensembles if e.owns(pod)), None)
         if ensemble is None:
-            others.append(
-                (pod, _add_budget_finding(pod, _guard_unknown_server(pod, verdict, options), snapshot, options))
-            )
+            verdict = _guard_unknown_server(pod, verdict, options)
+            others.append((pod, _add_budget_finding(pod, verdict, snapshot, options)))
         else:
             members.append((ensemble, pod, refuse_zero_grace(verdict, options)))
     return DrainSelection(tuple(members), tuple(others))
@@ -67,16 +66,13 @@ def evaluate_pod(pod: Pod, snapshot: ClusterSnapshot, selector: Selector, option
         and daemonset_finding.level is FindingLevel.INFO
     ):
         return PodDrainVerdict(pod.key, DrainAction.SKIP, (daemonset_finding,))
-    findings = [
-        f
-        for f in (
-            daemonset_finding,
-            _check_empty_dir(pod, options),
-            _check_unmanaged(pod, options),
-            _check_multiple_budgets(pod, snapshot),
-        )
-        if f
-    ]
+    results = (
+        daemonset_finding,
+        _check_empty_dir(pod, options),
+        _check_unmanaged(pod, options),
+        _check_multiple_budgets(pod, snapshot),
+    )
+    findings = [finding for finding in results if finding]
     if pod.is_finished:
         findings.append(Finding(FindingLevel.INFO, f"finished ({pod.phase}): it is removed", code="finished"))
     if pod.is_terminating:
@@ -126,13 +122,8 @@ def _check_daemonset(pod: Pod, snapshot: ClusterSnapshot, options: Options) -> F
     if exists is not None and (exists.absent or exists.value is False):
         if options.force:
             return Finding(FindingLevel.WARN, f"its DaemonSet {name} does not exist: evicted by --force", code="orphan")
-        return Finding(
-            FindingLevel.STOP,
-            f"its DaemonSet {name} does not exist",
-            "--force",
-            "orphan",
-            remedy_kind=RemedyKind.OPTION,
-        )
+        text = f"its DaemonSet {name} does not exist"
+        return Finding(FindingLevel.STOP, text, "--force", "orphan", remedy_kind=RemedyKind.OPTION)
     if exists is None or exists.value is None:
         reason = exists.reason if exists is not None else "not asked"
         return Finding(
@@ -150,13 +141,8 @@ def _check_empty_dir(pod: Pod, options: Options) -> Finding | None:
     names = ", ".join(pod.spec.empty_dirs)
     if options.delete_emptydir_data:
         return Finding(FindingLevel.WARN, f"the data in its emptyDir {names} is deleted", code="emptydir")
-    return Finding(
-        FindingLevel.STOP,
-        f"its emptyDir {names} would be deleted",
-        "--delete-emptydir-data",
-        "emptydir",
-        remedy_kind=RemedyKind.OPTION,
-    )
+    text = f"its emptyDir {names} would be deleted"
+    return Finding(FindingLevel.STOP, text, "--delete-emptydir-data", "emptydir", remedy_kind=RemedyKind.OPTION)
 
 
 def _check_unmanaged(pod: Pod, options: Options) -> Finding | None:
@@ -164,13 +150,8 @@ def _check_unmanaged(pod: Pod, options: Options) -> Finding | None:
         return None
     if options.force:
         return Finding(FindingLevel.WARN, "no controller: it will not be recreated (--force)", code="unmanaged")
-    return Finding(
-        FindingLevel.STOP,
-        "no controller: it would not be recreated",
-        "--force",
-        "unmanaged",
-        remedy_kind=RemedyKind.OPTION,
-    )
+    text = "no controller: it would not be recreated"
+    return Finding(FindingLevel.STOP, text, "--force", "unmanaged", remedy_kind=RemedyKind.OPTION)
 
 
 def _check_multiple_budgets(pod: Pod, snapshot: ClusterSnapshot) -> Finding | None:
@@ -237,10 +218,8 @@ def _add_budget_finding(
     first, unless a timeout ends the run.
     """
     budget_verdict = predict_eviction(pod, snapshot.get_budgets(pod.namespace).value or ())
-    if verdict.action is not DrainAction.EVICT or budget_verdict.allowance not in (
-        EvictionAllowance.NO,
-        EvictionAllowance.STALE,
-    ):
+    is_blocked = budget_verdict.allowance in (EvictionAllowance.NO, EvictionAllowance.STALE)
+    if verdict.action is not DrainAction.EVICT or not is_blocked:
         return verdict
     text = f"{budget_verdict.reason}: the members of its node wait until it can be evicted"
     finding = Finding(FindingLevel.WARN, text, "its budget allows a disruption", BUDGET_WAITS_CODE)

@@ -34,8 +34,9 @@ _PEM_BEGIN, _PEM_END = "-----BEGINCERTIFICATE-----", "-----ENDCERTIFICATE-----"
 _GREP_ARGUMENTS_SCRIPT = r"""cat /proc/[0-9]*/cmdline | tr '\0' ' ' | grep -a -o -E -e "$1" """
 _CERTIFICATE_FILTER = rf"""tr -d ' \t\r\n' | grep -a -o -E -e '{_PEM_BEGIN}[A-Za-z0-9+/=]+{_PEM_END}'"""
 _READ_PEM_SCRIPT = f"""cat "$1" | {_CERTIFICATE_FILTER}"""
-# The last value wins, and zoo.cfg overrides a system property.
-_PASSWORD_PIPE = (
+# Pipes the key store's password to `openssl -passin stdin`. The last value wins, and zoo.cfg overrides a
+# system property.
+_PASSIN_PIPELINE = (
     r"""cat /proc/[0-9]*/cmdline "$3" | tr '\0' '\n' | sed -n -E """
     r"""-e 's/^(-Dzookeeper\.|[[:space:]]*)ssl\.quorum\.keyStore\.password[[:space:]]*[[:space:]=:][[:space:]]*//p' """
     r"""| tail -n 1 | sed -E -e 's/[[:space:]]+$//' -e 's/\\(.)/\1/g' | """
@@ -109,16 +110,14 @@ class KeyStoreReader:
         return CertificateExpiry(tls.key_store, not_after, await self._read_modified(tls.key_store))
 
     async def _read_key_store(self, tls: QuorumTlsSettings) -> list[Certificate]:
-        """Read the key store as PEM or PKCS12. The content decides, because charts give PKCS12 files the extension
-        .jks.
-        """
+        """Read the key store as PEM or PKCS12. Its content decides, because charts name PKCS12 files `*.jks`."""
         if not tls.key_store:
             raise KeyStoreReadError("ssl.quorum.keyStore.location is not set")
         if certificates := _parse_certificates(await self._run_script(_READ_PEM_SCRIPT, tls.key_store)):
             return certificates
         source = f"file:{tls.password_file}" if tls.password_file else "stdin"
         result = await self._run_openssl(tls, source)
-        if source == "stdin" and "Error reading password" in result.stderr:  # None is configured.
+        if source == "stdin" and "Error reading password" in result.stderr:  # No password is configured.
             source = "pass:"
             result = await self._run_openssl(tls, source)
         if "unsupported" in result.stderr:  # Older keytools encrypt with RC2, which OpenSSL 3 reads only on request.
@@ -129,9 +128,8 @@ class KeyStoreReader:
 
     async def _run_openssl(self, tls: QuorumTlsSettings, source: str, option: str = "") -> ExecResult:
         script = f"""openssl pkcs12 -in "$1" -passin "$2" -nokeys {option} | {_CERTIFICATE_FILTER}"""
-        return await self._run_script(
-            (_PASSWORD_PIPE if source == "stdin" else "") + script, tls.key_store, source, tls.config_file
-        )
+        prefix = _PASSIN_PIPELINE if source == "stdin" else ""
+        return await self._run_script(prefix + script, tls.key_store, source, tls.config_file)
 
     async def _find_mounted(self, tls: QuorumTlsSettings) -> list[str]:
         """Return the mounted certificates that are most likely the quorum's: a pod can also have one for clients."""
@@ -189,7 +187,7 @@ def _missing_tool_reason(result: ExecResult) -> str:
 
 
 def _parse_certificates(result: ExecResult) -> list[Certificate]:
-    """Parse the certificates in the output. Return none if any is malformed, because that one may be the leaf."""
+    """Parse the certificates in the output. Return an empty list if any is malformed, since it may be the leaf."""
     try:
         return [parse_certificate(body) for body in re.findall(f"{_PEM_BEGIN}([^-]+){_PEM_END}", result.stdout)]
     except ValueError:

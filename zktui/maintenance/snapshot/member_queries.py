@@ -47,9 +47,8 @@ async def poll_members(
         for pod in snapshot.get_member_pods(ensemble):
             if pod.phase != "Running":
                 # There is no process to query, so this report is current.
-                reports[pod.uid] = MemberReport(
-                    pod.key, snapshot.at, ServerMode.UNREACHABLE, error=f"the pod is {pod.status}"
-                )
+                error = f"the pod is {pod.status}"
+                reports[pod.uid] = MemberReport(pod.key, snapshot.at, ServerMode.UNREACHABLE, error=error)
             elif pod.uid in unresponsive:
                 reports[pod.uid] = unresponsive[pod.uid]
             else:

@@ -123,7 +123,7 @@ def _resources_reason(pod: Pod, node: Node, node_pods: Sequence[Pod]) -> str:
         return f"CPU: {pod.spec.cpu}m asked, {max(0, node.cpu - cpu)}m free"
     memory = sum(p.spec.memory for p in node_pods)
     if node.memory and pod.spec.memory and memory + pod.spec.memory > node.memory:
-        return f"memory: {_format_amount(BYTE_RESOURCE_PREFIXES[0], pod.spec.memory)} asked, {_format_free(BYTE_RESOURCE_PREFIXES[0], node.memory - memory)}"
+        return f"memory: {pod.spec.memory // MIB} Mi asked, {max(0, node.memory - memory) // MIB} Mi free"
     for name, requested in pod.spec.other_requests:
         free = node.other_allocatable.get(name, 0) - sum(dict(p.spec.other_requests).get(name, 0) for p in node_pods)
         if requested > free:

@@ -30,10 +30,11 @@ def find_placement(pod: Pod, state: SchedulingState) -> Placement:
     rejections: list[tuple[str, str]] = []
     affinity, pods_by_node = build_affinity_state(pod, state), state.group_pods_by_node()
     for node in state.nodes.values():
-        reason = _unfit_reason(affinity, node, state) or capacity_reason(
-            pod, node, pods_by_node.get(node.name, ()), state
+        reason = (
+            _unfit_reason(affinity, node, state)
+            or capacity_reason(pod, node, pods_by_node.get(node.name, ()), state)
+            or affinity.unknown_reason(node)
         )
-        reason = reason or affinity.unknown_reason(node)
         if reason:
             rejections.append((node.name, reason))
         else:
@@ -50,7 +51,7 @@ def _uncertainty_reason(pod: Pod, state: SchedulingState) -> str:
 
 
 def iter_candidate_nodes(pods: Iterable[Pod], state: SchedulingState) -> Iterator[str]:
-    """Yield the nodes that pass all filters except capacity for any of the pods. Their own pods are worth reading."""
+    """Yield the nodes that pass all filters except capacity for any of the pods. Only these are worth reading."""
     affinities = [build_affinity_state(pod, state) for pod in pods]
     return (
         n.name for n in state.nodes.values() if any(not _unfit_reason(affinity, n, state) for affinity in affinities)

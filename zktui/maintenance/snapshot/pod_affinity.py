@@ -86,9 +86,8 @@ class AffinityState(Struct, frozen=True):
         """Return why too few pods were read to accept this node, or "" if enough were."""
         if self.unread_reason and (self.spreads or self.is_first_in_group):
             return self.unread_reason
-        return next(
-            (self.unread_domains[domain] for domain in node.labels.items() if domain in self.unread_domains), ""
-        )
+        reasons = (self.unread_domains[domain] for domain in node.labels.items() if domain in self.unread_domains)
+        return next(reasons, "")
 
 
 def build_affinity_state(pod: Pod, state: SchedulingState) -> AffinityState:
@@ -155,7 +154,7 @@ def _count_spreads(pod: Pod, others: Iterable[tuple[Pod, Node]], state: Scheduli
     return tuple(spreads)
 
 
-# -- pod queries --
+# --- pod queries ---
 
 
 def list_required_queries(pod: Pod, state: SchedulingState) -> frozenset[PodQuery]:

@@ -67,13 +67,8 @@ def list_recreation_findings(ensemble: Ensemble) -> list[Finding]:
     for group in ensemble.owner_groups or (ensemble,):
         if group.controller is not None and group.controller.kind == STRIMZI_KIND:
             text = f"{group.owner_names[0]}: its pods are evicted, and Strimzi's operator makes them again"
-            findings.append(
-                Finding(
-                    FindingLevel.INFO,
-                    f"{text}; it would also replace one that has {STRIMZI_ROLL_ANNOTATION}",
-                    code="strimzi",
-                )
-            )
+            text += f"; it would also replace one that has {STRIMZI_ROLL_ANNOTATION}"
+            findings.append(Finding(FindingLevel.INFO, text, code="strimzi"))
     return findings
 
 
@@ -95,9 +90,8 @@ def record_siblings(tracker: ReplacementTracker, pod: PodKey, pods: Sequence[Pod
 
     Call this while the pod still exists.
     """
-    return replace(
-        tracker, siblings=frozenset(other.uid for other in pods if is_related(pod, tracker, other)) | {pod.uid}
-    )
+    siblings = frozenset(other.uid for other in pods if is_related(pod, tracker, other))
+    return replace(tracker, siblings=siblings | {pod.uid})
 
 
 def find_successors(deleted: PodKey, tracker: ReplacementTracker | None, pods: Sequence[Pod]) -> list[Pod]:

@@ -63,20 +63,10 @@ def build_scheduling_state(
     return SchedulingState(
         nodes={node.name: node for node in snapshot.nodes.value or ()},
         pods=tuple(p for p in snapshot.list_bound_pods() if not p.is_finished and p.node != drained),
-        read_nodes=frozenset(
-            name for name, observation in snapshot.pods_by_node.items() if observation.value is not None
-        ),
-        node_errors={
-            name: observation.reason for name, observation in snapshot.pods_by_node.items() if observation.value is None
-        },
-        completed_queries=tuple(
-            query for query, observation in snapshot.pods_by_query.items() if observation.value is not None
-        ),
-        query_errors={
-            query: observation.reason
-            for query, observation in snapshot.pods_by_query.items()
-            if observation.value is None
-        },
+        read_nodes=frozenset(name for name, pods in snapshot.pods_by_node.items() if pods.value is not None),
+        node_errors={name: pods.reason for name, pods in snapshot.pods_by_node.items() if pods.value is None},
+        completed_queries=tuple(query for query, pods in snapshot.pods_by_query.items() if pods.value is not None),
+        query_errors={query: pods.reason for query, pods in snapshot.pods_by_query.items() if pods.value is None},
         volumes=volumes,
         volumes_by_claim_ref={volume.claim: volume for volume in by_name.values() if volume.claim[1]},
         # An API server without the CSINode resource imposes no attach limits.

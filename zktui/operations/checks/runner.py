@@ -70,11 +70,9 @@ def run_checks(inventory: Inventory, chapters: Collection[Chapter] = ()) -> Chec
 def _adapt_commands(check: Check, inventory: Inventory) -> Check:
     """Return the check with its fix and manual commands adapted to this ensemble and its controllers."""
     commands = filter_needed_commands(inventory, check)
-    caution = (
-        " Each line replaces members: give the next when those serve again."
-        if take_next_commands(commands) != commands
-        else ""
-    )
+    caution = ""
+    if take_next_commands(commands) != commands:
+        caution = " Each line replaces members: give the next when those serve again."
     return replace(
         check,
         fix_commands=commands,

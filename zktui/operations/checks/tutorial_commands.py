@@ -32,9 +32,8 @@ def adapt_command(command: str, inventory: Inventory) -> str:
     if paths.config_file:
         adapted = adapted.replace(TUTORIAL_CONFIG_FILE, paths.config_file)
     if paths.data_dir and not paths.data_dir.startswith(TUTORIAL_VOLUME_PATH):
-        adapted = adapted.replace(f"{TUTORIAL_VOLUME_PATH}/data", paths.data_dir).replace(
-            TUTORIAL_VOLUME_PATH, paths.data_dir
-        )
+        adapted = adapted.replace(f"{TUTORIAL_VOLUME_PATH}/data", paths.data_dir)
+        adapted = adapted.replace(TUTORIAL_VOLUME_PATH, paths.data_dir)
     for kind, documents in (("pdb", inventory.budgets.value), ("svc", inventory.services.value)):
         existing = {get_text(document, "metadata", "name") for document in documents or ()}
         match = re.search(rf"\bget {kind}((?: [\w.-]+)+)$", adapted)
@@ -52,9 +51,8 @@ def _adapt_for_other_owners(command: str, inventory: Inventory) -> str:
     for number, pod in enumerate(inventory.pods):
         host = next(iter(list_server_hosts(inventory, pod)), pod.name)
         adapted = adapted.replace(f"{TUTORIAL_NAME}-{number}.{TUTORIAL_SERVICE}", host)
-    adapted = adapted.replace(f"for i in {TUTORIAL_ORDINALS};", f"for i in {' '.join(pods)};").replace(
-        f"{TUTORIAL_NAME}-$i", "$i"
-    )
+    adapted = adapted.replace(f"for i in {TUTORIAL_ORDINALS};", f"for i in {' '.join(pods)};")
+    adapted = adapted.replace(f"{TUTORIAL_NAME}-$i", "$i")
     adapted = re.sub(r"\bzk-(\d+)\b", lambda m: pods[min(int(m[1]), len(pods) - 1)], adapted)
     adapted = _STATEFULSET_PATTERN.sub(ensemble.owner_names[0], adapted)
     services = [name for pod in inventory.pods for name in list_peer_services(inventory, pod)]

@@ -176,7 +176,7 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
 
 
 def _build_connection_flags(args: argparse.Namespace) -> tuple[str, ...]:
-    """Return the flags that select this ensemble, except those that `command_hints` adds. None holds a password."""
+    """Return the flags that select this ensemble, except those that `command_hints` adds. They hold no password."""
     flags: list[str] = []
     for name in ("namespace", "ensemble", "connect", "port", "auth", "password_file", "tls_ca", "tls_cert", "tls_key"):
         if value := getattr(args, name, None):

@@ -115,9 +115,8 @@ def build_handler(args: argparse.Namespace) -> ZnodeHandler:
             return lambda ctx: edit.run_set(ctx, args.path, data, args.if_version, confirmation)
         case "create":
             ttl = int((args.ttl or 0) * 1000)
-            znode = CreateZnode(
-                args.path, _read_value(args), _parse_acl(args.acl) or OPEN_ACL, _parse_create_mode(args), ttl
-            )
+            data, acl = _read_value(args), _parse_acl(args.acl) or OPEN_ACL
+            znode = CreateZnode(args.path, data, acl, _parse_create_mode(args), ttl)
             return lambda ctx: edit.run_create(ctx, znode, confirmation, parents=args.parents)
         case "rm":
             version = args.if_version

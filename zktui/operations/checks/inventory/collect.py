@@ -25,8 +25,7 @@ from zktui.core.interfaces import (
     WriteChecker,
 )
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_int, get_strings, get_text
-from zktui.core.kube.unstructured import get_objects as objects_in
+from zktui.core.kube.unstructured import Document, get_int, get_objects, get_strings, get_text
 from zktui.core.zookeeper.processes import PROC_LISTING_COMMAND, PS_COMMAND
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, Server, ServerMode, parse_ordinal
@@ -122,13 +121,13 @@ async def collect_inventory(ensemble: Ensemble, clients: InventoryClients, *, wr
     members = add_notes(members, await CauseFinder(clients.logs).explain_all(down))
     resources = objects.result()
     documents = {get_text(document, "metadata", "name"): document for document in resources["pods"].value or ()}
-    scripts = {
+    probe_commands = {
         pod.name: _build_probe_commands(documents[pod.name], ensemble.get_owner_group(pod).container)
         for pod in pods
         if pod.name in documents
     }
     inspections = await _inspect_containers(
-        ensemble, runner, running, initial.result(), word_replies.result(), hosts, scripts
+        ensemble, runner, running, initial.result(), word_replies.result(), hosts, probe_commands
     )
     inspections = await _inspect_logging(ensemble, runner, running, inspections, clients.logs)
     write_check = (
@@ -195,7 +194,7 @@ async def _inspect_containers(
     initial: Mapping[str, CommandResults],
     word_replies: Mapping[tuple[str, str], Lookup[str]],
     hosts: Sequence[str],
-    scripts: Mapping[str, Mapping[str, tuple[str, ...]]],
+    probe_commands: Mapping[str, Mapping[str, tuple[str, ...]]],
 ) -> dict[str, ContainerInspection]:
     """Inspect each container using the paths that its server process reveals.
 
@@ -215,23 +214,14 @@ async def _inspect_containers(
         conf = word_replies.get((pod.name, "conf"), Lookup[str]()).value or ""
         processes = ContainerInspection(initial[pod.name]).get_output("processes").value or ""
         paths[pod.name] = find_member_paths(ensemble.get_owner_group(pod), conf, processes, config_text)
-    other_results = await runner.run_all(
-        [
-            (
-                pod,
-                {
-                    **_build_file_commands(paths[pod.name]),
-                    **_build_resolve_commands(hosts),
-                    **scripts.get(pod.name, {}),
-                },
-            )
-            for pod in pods
-        ]
-    )
+    resolve_commands = _build_resolve_commands(hosts)
+    requests = [
+        (pod, {**_build_file_commands(paths[pod.name]), **resolve_commands, **probe_commands.get(pod.name, {})})
+        for pod in pods
+    ]
+    results = await runner.run_all(requests)
     return {
-        pod.name: ContainerInspection(
-            {**initial[pod.name], **files[pod.name], **other_results[pod.name]}, paths[pod.name]
-        )
+        pod.name: ContainerInspection({**initial[pod.name], **files[pod.name], **results[pod.name]}, paths[pod.name])
         for pod in pods
     }
 
@@ -298,7 +288,7 @@ def _build_probe_commands(pod: Document, container: str) -> dict[str, tuple[str,
 
     Those two are safe to run, because the kubelet already runs them repeatedly.
     """
-    containers = [c for c in objects_in(pod, "spec", "containers") if get_text(c, "name") == container]
+    containers = [c for c in get_objects(pod, "spec", "containers") if get_text(c, "name") == container]
     paths = {
         find_script_path(c, probe_field)
         for c in containers
@@ -345,10 +335,8 @@ class _CommandRunner:
 async def _read_pods(ensemble: Ensemble, cluster: KubeClient) -> Lookup[tuple[Pod, ...]]:
     """Read the pods that match the selector of any of the ensemble's owner groups."""
     selectors = dict.fromkeys(str(group.statefulset.selector or "") for group in ensemble.parts)
-    lookups = [
-        to_lookup(r, "pods")
-        for r in await asyncio.gather(*(cluster.list_pods(ensemble.namespace, s) for s in selectors))
-    ]
+    replies = await asyncio.gather(*(cluster.list_pods(ensemble.namespace, selector) for selector in selectors))
+    lookups = [to_lookup(reply, "pods") for reply in replies]
     failed = next((lookup for lookup in lookups if lookup.value is None), None)
     if failed is not None:
         return failed
@@ -359,10 +347,8 @@ async def _read_controllers(ensemble: Ensemble, objects: DynamicClient) -> dict[
     """Read the pods' controllers, keyed by their kubectl names. Custom resources are not read."""
 
     async def read(group: Ensemble) -> Lookup[Document]:
-        kind, name = (
-            group.controller.kind if group.controller is not None else "StatefulSet",
-            group.owner_names[0].partition("/")[2],
-        )
+        kind = group.controller.kind if group.controller is not None else "StatefulSet"
+        name = group.owner_names[0].partition("/")[2]
         if kind not in CONTROLLER_RESOURCES:
             return Lookup(None, f"{kind} {name} is not one of Kubernetes' own kinds")
         return to_lookup(await objects.read(CONTROLLER_RESOURCES[kind], group.namespace, name), f"{kind} {name}")
@@ -436,8 +422,8 @@ def _filter_owned_revisions(revisions: Lookup[Documents], ensemble: Ensemble) ->
         return revisions
     owners = {group.key.uid for group in ensemble.parts}
     owned = [
-        d
-        for d in revisions.value
-        if any(get_text(o, "uid") in owners for o in objects_in(d, "metadata", "ownerReferences"))
+        revision
+        for revision in revisions.value
+        if any(get_text(owner, "uid") in owners for owner in get_objects(revision, "metadata", "ownerReferences"))
     ]
     return Lookup(tuple(sorted(owned, key=lambda d: get_int(d, "revision") or 0)), "")

@@ -16,8 +16,6 @@ DRAIN_OPTIONS = Options(ignore_daemonsets=True)
 """The tutorial's drain options, without the two that can lose pods or data."""
 MAX_CONCURRENT_REVIEWS = 2
 """Concurrency is limited because each review queries every member."""
-
-
 MAX_ATTEMPTS = 3
 
 

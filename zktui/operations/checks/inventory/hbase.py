@@ -35,10 +35,8 @@ def to_zoo_cfg(site_xml: str) -> str:
         for key in properties
         if key.startswith(_PROPERTY_PREFIX)
     }
-    peer_port, leader_port = (
-        properties.get("hbase.zookeeper.peerport", "2888"),
-        properties.get("hbase.zookeeper.leaderport", "3888"),
-    )
+    peer_port = properties.get("hbase.zookeeper.peerport", "2888")
+    leader_port = properties.get("hbase.zookeeper.leaderport", "3888")
     hosts = [host.strip() for host in expand(properties.get("hbase.zookeeper.quorum", "")).split(",") if host.strip()]
     for number, host in enumerate(hosts):
         settings.setdefault(f"server.{number}", f"{host.partition(':')[0]}:{peer_port}:{leader_port}")

@@ -15,6 +15,9 @@ from msgspec import Struct
 
 from zktui.operations.checks.inventory.safe_xml import parse_xml
 
+if TYPE_CHECKING:
+    from xml.etree.ElementTree import Element
+
 LEVELS = ("ALL", "TRACE", "DEBUG", "INFO", "WARN", "ERROR", "FATAL", "OFF")
 """The log levels, from the most verbose to the least."""
 
@@ -75,9 +78,6 @@ def strip_package(name: str) -> str:
     return name.rpartition(".")[2]
 
 
-if TYPE_CHECKING:
-    from xml.etree.ElementTree import Element
-
 _LOG4J2_PATTERN = re.compile(r"<Loggers\b|^\s*(?:rootLogger|appenders?|loggers?)\b", re.MULTILINE | re.IGNORECASE)
 _PROPERTY_PATTERN = re.compile(r"^\s*(?P<key>[\w.]+)\s*[=:]\s*(?P<value>.*?)\s*$", re.MULTILINE)
 _LIMIT_KEYS = ("size", "max")
@@ -96,14 +96,10 @@ def parse_log4j2(text: str, system: Mapping[str, str]) -> LogConfig:
 def _parse_log4j2_xml(text: str, system: Mapping[str, str]) -> LogConfig:
     root = parse_xml(text)
     elements = [*root.iter()] if root is not None else []
-    variables = {
-        **{
-            _get_attribute(e, "name"): e.text or _get_attribute(e, "value")
-            for e in elements
-            if _get_tag(e) == "property"
-        },
-        **system,
+    properties = {
+        _get_attribute(e, "name"): e.text or _get_attribute(e, "value") for e in elements if _get_tag(e) == "property"
     }
+    variables = {**properties, **system}
     appenders = {_get_attribute(e, "name"): e for group in elements if _get_tag(group) == "appenders" for e in group}
     root_logger = next((e for e in elements if _get_tag(e) == "root"), None)
     references = [(_get_attribute(e, "ref"), _get_attribute(e, "level")) for e in _list_appender_refs(root_logger)]
@@ -163,9 +159,8 @@ def _describe_xml_appender(appender: Element, variables: Mapping[str, str]) -> s
         for key in _LIMIT_KEYS
         if _get_attribute(e, key)
     }
-    return describe_file_output(
-        {"file": expand_variables(_get_attribute(appender, "fileName"), variables), **limits}, _LIMIT_KEYS
-    )
+    file = expand_variables(_get_attribute(appender, "fileName"), variables)
+    return describe_file_output({"file": file, **limits}, _LIMIT_KEYS)
 
 
 def _parse_log4j2_properties(text: str, system: Mapping[str, str]) -> LogConfig:
@@ -194,14 +189,8 @@ def _parse_log4j2_properties(text: str, system: Mapping[str, str]) -> LogConfig:
         for i in root_appender_ids
     ]
     thresholds = [properties.get(f"appender.{i}.filter.threshold.level", "") for i in root_appender_ids]
-    return _build_log4j2_config(
-        level,
-        thresholds,
-        [properties.get(f"appender.{i}.type", "") for i in root_appender_ids],
-        loggers,
-        file_outputs,
-        variables,
-    )
+    kinds = [properties.get(f"appender.{i}.type", "") for i in root_appender_ids]
+    return _build_log4j2_config(level, thresholds, kinds, loggers, file_outputs, variables)
 
 
 def _list_ids(properties: Mapping[str, str], prefix: str) -> list[str]:

@@ -29,13 +29,8 @@ def build_log_config_commands(paths: MemberPaths) -> dict[str, tuple[str, ...]]:
     files: dict[str, str] = {name: f"{paths.config_dir}/{name}" for name in LOG_CONFIG_FILES if paths.config_dir}
     if paths.config_file.endswith(HBASE_SITE_FILE):
         files.update({name: f"{paths.config_dir}/{name}" for name in LOG4J2_CONFIG_FILES})
-    files.update(
-        {
-            name: paths.log_config_file
-            for name in LOG_CONFIG_FILES
-            if paths.log_config_file.endswith(name.rpartition(".")[2])
-        }
-    )
+    explicit_path = paths.log_config_file
+    files.update({name: explicit_path for name in LOG_CONFIG_FILES if explicit_path.endswith(name.rpartition(".")[2])})
     return {name: ("cat", path) for name, path in files.items()}
 
 
@@ -46,9 +41,7 @@ def build_class_path_commands(inspection: ContainerInspection) -> dict[str, tupl
     """
     if has_log_config(inspection):
         return {}
-    directories = [
-        directory for directory in inspection.paths.class_path_dirs if directory != inspection.paths.config_dir
-    ]
+    directories = [path for path in inspection.paths.class_path_dirs if path != inspection.paths.config_dir]
     return {
         f"{name} {n}": ("cat", f"{directory}/{name}")
         for n, directory in enumerate(directories)
@@ -64,11 +57,9 @@ def with_class_path_config(inspection: ContainerInspection, results: CommandResu
     """Return the inspection with the first file found on the class path in place of the missing one beside zoo.cfg."""
     class_path = ContainerInspection(results)
     name = next((name for name in results if class_path.get_output(name).value is not None), "")
-    return (
-        replace(inspection, commands={**inspection.commands, name.partition(" ")[0]: results[name]})
-        if name
-        else inspection
-    )
+    if not name:
+        return inspection
+    return replace(inspection, commands={**inspection.commands, name.partition(" ")[0]: results[name]})
 
 
 async def read_log_tails(

@@ -17,7 +17,7 @@ _LOG_CONFIG_PATTERN = re.compile(
     r"(?:-D(?:logback\.configurationFile|log4j2?\.configuration(?:File)?)|LOG4J_CONFIGURATION_FILE)"
     r"=(?:file:(?://)?)?(?P<path>/[^\s,]+)"
 )
-_HBASE_DIR_PATTERN = re.compile(r"--config[ =](?P<folder>/\S+)|-Dhbase\.home\.dir=(?P<home>/\S+)")
+_HBASE_DIR_PATTERN = re.compile(r"--config[ =](?P<config_dir>/\S+)|-Dhbase\.home\.dir=(?P<home>/\S+)")
 _SECURITY_FILE_PATTERN = re.compile(r"-Djava\.security\.properties=+(?P<path>/\S+)")
 _CLASS_PATH_PATTERN = re.compile(r"\s(?:-cp|-classpath|--class-path)[ =](?P<paths>\S+)")
 _DYNAMIC_CONFIG_PATTERN = re.compile(r"^\s*dynamicConfigFile\s*=\s*(?P<path>/\S+)", re.MULTILINE)
@@ -55,9 +55,8 @@ def find_member_paths(
     Since ZooKeeper 3.5, `conf` reports the `version-2` subdirectories. myid is one level above.
     """
     container = next((c for c in ensemble.statefulset.template.containers if c.name == ensemble.container), None)
-    flags = {
-        m["name"]: m["value"] for m in _DIR_FLAG_PATTERN.finditer(" ".join(container.command) if container else "")
-    }
+    declared_command = " ".join(container.command) if container else ""
+    flags = {m["name"]: m["value"] for m in _DIR_FLAG_PATTERN.finditer(declared_command)}
     env = dict(container.env) if container else {}
     config_dir = next((env[name] for name in _CONFIG_DIR_ENV if env.get(name)), "") or flags.get("conf_dir", "")
     server = next(iter(filter_server_processes(parse_processes(processes))), None)
@@ -65,7 +64,7 @@ def find_member_paths(
     operand_path = server.resolve_path(server.config_file) if server is not None and server.config_file else ""
     path = operand_path or (f"{config_dir}/zoo.cfg" if config_dir else "")
     if "HQuorumPeer" in command:
-        path = _find_hbase_site(env, f"{' '.join(container.command) if container else ''} {command}")
+        path = _find_hbase_site(env, f"{declared_command} {command}")
     in_file, reported = parse_data_dirs(config_text), parse_data_dirs(conf_reply)
     data_dir = in_file.data or flags.get("data_dir", "") or reported.data
     data_log_dir = in_file.log or flags.get("data_log_dir", "") or reported.log or data_dir
@@ -73,6 +72,7 @@ def find_member_paths(
     log_config = _LOG_CONFIG_PATTERN.search(" ".join((command, *(f"{name}={value}" for name, value in env.items()))))
     entries = class_path["paths"].split(":") if class_path else ()
     dynamic = _DYNAMIC_CONFIG_PATTERN.search(config_text)
+    default_dynamic_file = f"{path}.dynamic" if path and not path.endswith(HBASE_SITE_FILE) else ""
     return MemberPaths(
         config_file=path,
         data_dir=data_dir,
@@ -82,11 +82,7 @@ def find_member_paths(
             entry.rstrip("/") for entry in entries if entry.startswith("/") and not entry.endswith(("*", ".jar"))
         ),
         security_file=security["path"] if security else "",
-        dynamic_config_file=dynamic["path"]
-        if dynamic
-        else f"{path}.dynamic"
-        if path and not path.endswith(HBASE_SITE_FILE)
-        else "",
+        dynamic_config_file=dynamic["path"] if dynamic else default_dynamic_file,
     )
 
 
@@ -96,5 +92,5 @@ def _find_hbase_site(env: Mapping[str, str], command: str) -> str:
         key: value for m in _HBASE_DIR_PATTERN.finditer(command) for key, value in m.groupdict().items() if value
     }
     home = f"{options['home']}/conf" if "home" in options else ""
-    config_dir = env.get("HBASE_CONF_DIR", "") or options.get("folder", "") or home
+    config_dir = env.get("HBASE_CONF_DIR", "") or options.get("config_dir", "") or home
     return f"{config_dir.rstrip('/')}/{HBASE_SITE_FILE}" if config_dir else ""

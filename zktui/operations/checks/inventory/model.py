@@ -59,17 +59,14 @@ class ContainerInspection(Struct, frozen=True):
     """The last lines of the container's log. Read only if no logging configuration was found."""
 
     def get_output(self, name: str) -> Lookup[str]:
-        """Return the named command's stdout without trailing newlines if it succeeded, or else the reason it did
-        not.
-        """
+        """Return the named command's stdout without trailing newlines, or the reason why it did not succeed."""
         result = self.commands.get(name, Lookup[ExecResult]())
         if result.value is None:
             return Lookup(None, result.reason, result.absent)
         if result.value.exit_code != 0:
             error_lines = (result.value.stderr or result.value.stdout).strip().splitlines()
-            return Lookup(
-                None, error_lines[-1] if error_lines else f"{name} ended with exit code {result.value.exit_code}"
-            )
+            reason = error_lines[-1] if error_lines else f"{name} ended with exit code {result.value.exit_code}"
+            return Lookup(None, reason)
         return Lookup(result.value.stdout.rstrip("\n"), "")
 
 
@@ -111,17 +108,14 @@ class Inventory(Struct, frozen=True):
     """Whether a `sync` and a read through each member succeeded, by pod name."""
     write_check: Lookup[WriteCheckResult] = Lookup()
     """The result of the write check, if it was requested. It is the only part of the collection that writes."""
-
     drain_preview: Lookup[DrainPreview] = Lookup()
     """The maintenance service's review of the members' nodes."""
 
     def get_controller(self, group: Ensemble) -> Lookup[Document]:
         """Return the controller of this owner group's pods."""
-        return (
-            self.statefulset
-            if self.ensemble.is_statefulset
-            else self.controllers.get(group.owner_names[0], Lookup[Document]())
-        )
+        if self.ensemble.is_statefulset:
+            return self.statefulset
+        return self.controllers.get(group.owner_names[0], Lookup[Document]())
 
     def get_inspection(self, pod_name: str) -> ContainerInspection:
         """Return the inspection of the pod's container, which is empty if the pod is not running."""

@@ -68,7 +68,7 @@ def get_subdomain(inventory: Inventory, pod: Pod) -> str:
 
 
 def list_server_hosts(inventory: Inventory, pod: Pod) -> tuple[str, ...]:
-    """Return the hosts in the pod's server line, without wildcard addresses. Return none if the line is unknown."""
+    """Return the hosts in the pod's server line, without wildcard addresses, or () if the line is unknown."""
     config = inventory.config.value
     server = config.match_servers(inventory.pods).get(pod.uid) if config is not None else None
     if server is None:

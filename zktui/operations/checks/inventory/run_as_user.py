@@ -64,10 +64,8 @@ def find_server_user(inspection: ContainerInspection) -> Lookup[RunAsUser]:
         return exec_user
     # `stat` prints UNKNOWN for a user without a name.
     name = "" if server.user.isdecimal() or server.user.endswith("+") or server.user == "UNKNOWN" else server.user
-    status = {
-        m["key"]: m["values"].split()
-        for m in _PROC_STATUS_PATTERN.finditer(inspection.get_output("server").value or "")
-    }
+    proc_status = inspection.get_output("server").value or ""
+    status = {m["key"]: m["values"].split() for m in _PROC_STATUS_PATTERN.finditer(proc_status)}
     uids, gids = status.get("Uid", ()), status.get("Gid", ())
     if len(uids) < 2 or len(gids) < 2:
         uid = server.user if server.user.isdecimal() else "0" if name == "root" else ""

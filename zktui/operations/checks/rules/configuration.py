@@ -124,7 +124,6 @@ def _compare_members(
     """Yield evidence of drift. It is only a warning during a rolling update, which changes one member at a time."""
     by_member = {member: lookup.value for member, lookup in lookups.items() if lookup.value is not None}
     differing = find_drift(by_member)
-    # A single readable member has nothing to differ from, and proves nothing about the unreadable ones.
     drift_result = CheckResult.WARN if inventory.ensemble.statefulset.is_updating else CheckResult.FAIL
     for member, lookup in lookups.items():
         if lookup.value is None:
@@ -134,13 +133,12 @@ def _compare_members(
         elif differing[member]:
             yield CheckEvidence(member, drift_result, "; ".join(differing[member].values()))
         elif len(by_member) == 1 < len(lookups):
-            yield CheckEvidence(
-                member, CheckResult.UNKNOWN, f"{len(lookup.value)} {noun}; no other member's could be read"
-            )
+            # A single readable member has nothing to differ from, and proves nothing about the unreadable ones.
+            message = f"{len(lookup.value)} {noun}; no other member's could be read"
+            yield CheckEvidence(member, CheckResult.UNKNOWN, message)
         elif len(by_member) < len(lookups):
-            yield CheckEvidence(
-                member, CheckResult.PASS, f"{len(lookup.value)} {noun}, the same as those that could be read"
-            )
+            message = f"{len(lookup.value)} {noun}, the same as those that could be read"
+            yield CheckEvidence(member, CheckResult.PASS, message)
         else:
             yield CheckEvidence(member, CheckResult.PASS, f"{len(lookup.value)} {noun}, the same as the others'")
 
@@ -166,23 +164,20 @@ def _check_command(inventory: Inventory) -> Check:
     for pod in inventory.pods:
         container_name = inventory.ensemble.get_owner_group(pod).container
         container = next((c for c in pod.spec.containers if c.name == container_name), None)
-        lookups[pod.name] = (
-            Lookup(
-                {**parse_flags(container.command), **_parse_env(container.env), "image": container.image},
-                "",
-            )
-            if container is not None
-            else Lookup(None, f"it has no container {container_name}")
-        )
+        if container is None:
+            lookups[pod.name] = Lookup(None, f"it has no container {container_name}")
+        else:
+            settings = {**parse_flags(container.command), **_parse_env(container.env), "image": container.image}
+            lookups[pod.name] = Lookup(settings, "")
+    groups = inventory.ensemble.parts
+    owners_note = f" Or {format_owners(groups)} are set differently." if len(groups) > 1 else ""
     return Check(
         "configuration.command",
         Chapter.CONFIGURATION,
         "Every member is started alike",
         tuple(_compare_members(inventory, lookups, "flags and variables")),
         "Members of two revisions: a rolling update that was paused, or that stopped at a member that is not ready. "
-        "Its end makes them alike."
-        + f" Or {format_owners(inventory.ensemble.parts)} are set differently."
-        * (len(inventory.ensemble.parts) > 1),
+        f"Its end makes them alike.{owners_note}",
         manual_command="kubectl get sts zk -o yaml",
     )
 
@@ -225,12 +220,10 @@ def _check_dynamic_file(inventory: Inventory) -> Check:
         yield from _compare_members(inventory, present, "keys")
         others_have_file = any(lookup.value is not None for lookup in present.values())
         for member in absent:
-            yield CheckEvidence(
-                member,
-                CheckResult.FAIL if others_have_file else CheckResult.PASS,
-                f"it has none{', and others do' * others_have_file}",
-            )
+            result = CheckResult.FAIL if others_have_file else CheckResult.PASS
+            yield CheckEvidence(member, result, f"it has none{', and others do' * others_have_file}")
 
+    is_hbase = bool(lookups) and _is_managed_by_hbase(inventory)
     return Check(
         "configuration.dynamic",
         Chapter.CONFIGURATION,
@@ -238,8 +231,7 @@ def _check_dynamic_file(inventory: Inventory) -> Check:
         tuple(iter_evidence()),
         "A member that starts with an older list of servers asks those for votes until it learns of the newer one.",
         manual_command="kubectl exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg.dynamic",
-        inapplicable_reason="HBase's servers have their lines from hbase-site.xml"
-        * bool(lookups and _is_managed_by_hbase(inventory)),
+        inapplicable_reason="HBase's servers have their lines from hbase-site.xml" if is_hbase else "",
     )
 
 
@@ -354,15 +346,15 @@ def _check_running_servers(inventory: Inventory) -> Check:
         )
     else:
         evidence = tuple(_compare_members(inventory, replies, "settings"))
+    advice = (
+        "The members that differ read their configuration at another time: restart those, one by one, the leader last."
+    )
     return Check(
         "configuration.running",
         Chapter.CONFIGURATION,
         "The running servers agree",
         evidence,
-        _get_blocker_advice(replies)
-        if blocked
-        else "The members that differ read their configuration at another time: restart those, one by "
-        "one, the leader last.",
+        _get_blocker_advice(replies) if blocked else advice,
         manual_command="kubectl exec zk-0 -- sh -c 'printf conf | nc 127.0.0.1 2181'",
     )
 
@@ -375,7 +367,8 @@ def _check_in_effect(inventory: Inventory) -> Check:
         for member, written in _get_file_settings(inventory, "config").items():
             running = replies[member]
             if written.value is not None and running.blocker is not None:
-                message = f"{_describe_file_fallback(running)}, {len(written.value)} keys; a change since then would not be seen"
+                fallback = _describe_file_fallback(running)
+                message = f"{fallback}, {len(written.value)} keys; a change since then would not be seen"
                 yield CheckEvidence(member, CheckResult.WARN, message)
                 continue
             if written.value is None or running.value is None:
@@ -390,13 +383,11 @@ def _check_in_effect(inventory: Inventory) -> Check:
             if mismatches:
                 yield CheckEvidence(member, CheckResult.WARN, "; ".join(mismatches))
             elif not shared_keys:
-                yield CheckEvidence(
-                    member, CheckResult.UNKNOWN, "no setting is in both its zoo.cfg and its reply to conf"
-                )
+                message = "no setting is in both its zoo.cfg and its reply to conf"
+                yield CheckEvidence(member, CheckResult.UNKNOWN, message)
             else:
-                yield CheckEvidence(
-                    member, CheckResult.PASS, f"{len(shared_keys)} settings are in effect as they are written"
-                )
+                message = f"{len(shared_keys)} settings are in effect as they are written"
+                yield CheckEvidence(member, CheckResult.PASS, message)
 
     evidence = tuple(iter_evidence())
     return Check(

@@ -52,9 +52,8 @@ def _check_members(inventory: Inventory) -> Check:
     def iter_evidence() -> Iterator[CheckEvidence]:
         desired = inventory.ensemble.statefulset.replicas
         existing = len(inventory.pods)
-        yield CheckEvidence(
-            "", CheckResult.PASS if existing == desired else CheckResult.FAIL, f"{existing} of {desired} pods exist"
-        )
+        result = CheckResult.PASS if existing == desired else CheckResult.FAIL
+        yield CheckEvidence("", result, f"{existing} of {desired} pods exist")
         config = inventory.config.value
         voters = len(config.voters) if config is not None else 0
         if config is not None and config.is_hierarchical:
@@ -65,17 +64,14 @@ def _check_members(inventory: Inventory) -> Check:
             yield CheckEvidence("", CheckResult.PASS if tolerance > 0 else CheckResult.WARN, message)
         elif not voters:
             separate = describe_separate_servers(assemble_members(inventory.pods, inventory.reports, config))
-            yield CheckEvidence(
-                "", CheckResult.UNKNOWN, separate or inventory.config.reason or "the configuration names no voter"
-            )
+            reason = separate or inventory.config.reason or "the configuration names no voter"
+            yield CheckEvidence("", CheckResult.UNKNOWN, reason)
         else:
             even = voters % 2 == 0
-            message = (
-                f"{format_count(voters, 'voter')}, {majority_size(voters)} {'is' if voters < 2 else 'are'} a quorum"
-            )
-            yield CheckEvidence(
-                "", CheckResult.WARN if even else CheckResult.PASS, message + (", as with one fewer" if even else "")
-            )
+            verb = "is" if voters < 2 else "are"
+            message = f"{format_count(voters, 'voter')}, {majority_size(voters)} {verb} a quorum"
+            message += ", as with one fewer" if even else ""
+            yield CheckEvidence("", CheckResult.WARN if even else CheckResult.PASS, message)
         yield from _report_missing_voters(inventory)
         for member in inventory.members:
             yield _evaluate_member(member)
@@ -204,10 +200,8 @@ def _list_service_ports(service: Document) -> set[int]:
 
 def _check_budget(inventory: Inventory) -> Check:
     """Check that exactly one PDB covers the members, and allows no more disruptions than the quorum tolerates."""
-
-    labels_by_pod = {pod.name: pod.labels for pod in inventory.pods} or {
-        "": inventory.ensemble.statefulset.template_labels
-    }
+    template_labels = inventory.ensemble.statefulset.template_labels
+    labels_by_pod = {pod.name: pod.labels for pod in inventory.pods} or {"": template_labels}
     all_budgets = inventory.budgets.value
     budgets_by_pod = {
         name: [b for b in all_budgets or () if _covers(b, dict(labels))] for name, labels in labels_by_pod.items()
@@ -278,13 +272,10 @@ def _evaluate_budget_limit(budget: Document, inventory: Inventory) -> tuple[Chec
         present = voter_view.voters - {server.myid for server in find_missing_voters(inventory).scaled_away}
         voter_count, tolerance = len(present), compute_margin(voter_view, present)
     name, version = get_text(budget, "metadata", "name"), get_text(budget, "apiVersion")
-    max_unavailable, min_available = (
-        get_text(budget, "spec", "maxUnavailable"),
-        get_text(budget, "spec", "minAvailable"),
-    )
-    summary = f"{name} ({version or 'policy/v1'}): " + (
-        f"maxUnavailable {max_unavailable}" if max_unavailable else f"minAvailable {min_available}"
-    )
+    max_unavailable = get_text(budget, "spec", "maxUnavailable")
+    min_available = get_text(budget, "spec", "minAvailable")
+    limit = f"maxUnavailable {max_unavailable}" if max_unavailable else f"minAvailable {min_available}"
+    summary = f"{name} ({version or 'policy/v1'}): {limit}"
     allowed = (
         _resolve_pod_count(max_unavailable, replicas)
         if max_unavailable
@@ -325,6 +316,7 @@ def _check_pod_management(inventory: Inventory) -> Check:
             result = CheckResult.PASS if policy == "Parallel" else CheckResult.WARN
             yield CheckEvidence("", result, f"{prefix}{policy}: {message}")
 
+    inapplicable_reason = f"no pod of {format_owners(inventory.ensemble.parts)} waits for another to start"
     return Check(
         "deploy.management",
         Chapter.DEPLOY,
@@ -339,9 +331,7 @@ def _check_pod_management(inventory: Inventory) -> Check:
             "podManagementPolicy Parallel."
         ),
         manual_command="kubectl get sts zk -o yaml",
-        inapplicable_reason=""
-        if groups
-        else f"no pod of {format_owners(inventory.ensemble.parts)} waits for another to start",
+        inapplicable_reason="" if groups else inapplicable_reason,
     )
 
 

@@ -161,20 +161,15 @@ def _check_endpoints(inventory: Inventory) -> Check:
 
     services = _list_all_peer_services(inventory)
     if not services or inventory.endpoint_slices.value is None:
-        return build_check(
-            CheckEvidence(
-                "",
-                CheckResult.UNKNOWN,
-                inventory.endpoint_slices.reason if services else _describe_missing_service(inventory),
-            )
-        )
+        reason = inventory.endpoint_slices.reason if services else _describe_missing_service(inventory)
+        return build_check(CheckEvidence("", CheckResult.UNKNOWN, reason))
     label = "kubernetes.io/service-name"
     endpoints = {
         name: [
-            e
-            for s in inventory.endpoint_slices.value
-            if get_text(s, "metadata", "labels", label) == name
-            for e in _get_endpoints(s)
+            endpoint
+            for endpoint_slice in inventory.endpoint_slices.value
+            if get_text(endpoint_slice, "metadata", "labels", label) == name
+            for endpoint in _get_endpoints(endpoint_slice)
         ]
         for name in services
     }
@@ -261,13 +256,10 @@ def _check_resolution(inventory: Inventory) -> Check:
                 elif output.value is None:
                     unknown.append(output.reason)
                 elif expected.get(host):
-                    # The expected address is unknown for an external route, such as a load balancer.
                     resolved = [line.split()[0] for line in output.value.splitlines() if line]
-                    problems += (
-                        _describe_wrong_addresses(expected[host], host, resolved)
-                        if parse_route(inventory, host) is not None
-                        else []
-                    )
+                    # The expected address is unknown for an external route, such as a load balancer.
+                    if parse_route(inventory, host) is not None:
+                        problems += _describe_wrong_addresses(expected[host], host, resolved)
             if problems:
                 yield CheckEvidence(pod.name, CheckResult.FAIL, "; ".join(problems))
             elif unknown:
@@ -365,11 +357,8 @@ def _check_dns_cache(inventory: Inventory) -> Check:
             failed = f"failures for {negative['seconds']} s" if negative else "failures for 10 s (java.security)"
             is_ttl_short = ttl is not None and 0 <= int(ttl["seconds"]) <= MAX_DNS_TTL
             is_negative_ttl_short = negative is not None and 0 <= int(negative["seconds"]) <= 1
-            yield CheckEvidence(
-                pod.name,
-                CheckResult.PASS if is_ttl_short and is_negative_ttl_short else CheckResult.WARN,
-                f"keeps {positive}, {failed}",
-            )
+            result = CheckResult.PASS if is_ttl_short and is_negative_ttl_short else CheckResult.WARN
+            yield CheckEvidence(pod.name, result, f"keeps {positive}, {failed}")
 
     advice = (
         "A moved member has a new address: its peers use the old one until their DNS cache expires. "
@@ -378,7 +367,8 @@ def _check_dns_cache(inventory: Inventory) -> Check:
     )
     evidence = tuple(iter_evidence())
     fix_commands = _build_dns_cache_commands(inventory) if any(e.result is CheckResult.WARN for e in evidence) else ()
-    fix_note = f" The lines below do both by {_get_jvm_flags_variable(inventory)}, which its start script reads; they roll the members."
+    variable = _get_jvm_flags_variable(inventory)
+    fix_note = f" The lines below do both by {variable}, which its start script reads; they roll the members."
     return Check(
         "discovery.dns-cache",
         Chapter.DISCOVERY,
@@ -415,13 +405,8 @@ def _build_dns_cache_commands(inventory: Inventory) -> tuple[str, ...]:
     def build_patch(group: Ensemble) -> Document:
         env = dict(next((c.env for c in group.statefulset.template.containers if c.name == group.container), ()))
         other_flags = [w for w in env.get(variable, "").split() if not w.startswith(_REPLACED_FLAG_PREFIXES)]
-        flags = " ".join(
-            [
-                *other_flags,
-                "-Dsun.net.inetaddr.ttl=1",
-                f"-Djava.security.properties={_SECURITY_MOUNT_PATH}/dns.security",
-            ]
-        )
+        security_flag = f"-Djava.security.properties={_SECURITY_MOUNT_PATH}/dns.security"
+        flags = " ".join([*other_flags, "-Dsun.net.inetaddr.ttl=1", security_flag])
         container = {
             "name": group.container,
             "env": [{"name": variable, "value": flags}],

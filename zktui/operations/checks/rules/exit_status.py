@@ -42,4 +42,5 @@ def describe_termination(terminated: Document) -> str:
     code = get_int(terminated, "exitCode")
     signal_suffix = f" ({_SIGNAL_BY_EXIT_CODE[code]})" if code in _SIGNAL_BY_EXIT_CODE else ""
     message_lines = get_text(terminated, "message").strip().splitlines()
-    return f"{get_text(terminated, 'reason') or 'ended'}, exit code {code}{signal_suffix}{': ' + message_lines[-1] if message_lines else ''}"
+    message_suffix = f": {message_lines[-1]}" if message_lines else ""
+    return f"{get_text(terminated, 'reason') or 'ended'}, exit code {code}{signal_suffix}{message_suffix}"

@@ -52,7 +52,7 @@ OPERATOR_FIELDS = {
         "config": "spec.zookeeper.config",
         "jvm": "spec.zookeeper.jvmOptions",
         "logging": "spec.zookeeper.logging",
-        "placing": "spec.zookeeper.template.pod.affinity",
+        "placement": "spec.zookeeper.template.pod.affinity",
         "resources": "spec.zookeeper.resources",
         "storage": "spec.zookeeper.storage",
         "user": "spec.zookeeper.template.pod.securityContext",
@@ -62,7 +62,7 @@ OPERATOR_FIELDS = {
         "config": "spec.servers.configOverrides",
         "jvm": "spec.servers.configOverrides, security.properties",
         "logging": "spec.servers.config.logging",
-        "placing": "spec.servers.config.affinity",
+        "placement": "spec.servers.config.affinity",
         "probes": "spec.servers.podOverrides",
         "resources": "spec.servers.config.resources",
         "storage": "spec.servers.config.resources.storage",
@@ -182,7 +182,7 @@ def format_owners(groups: Iterable[Ensemble]) -> str:
 
 def list_groups_by_kind(inventory: Inventory, *kinds: str) -> tuple[Ensemble, ...]:
     """Return the owner groups whose controller is of one of these kinds."""
-    return tuple(c for c in inventory.ensemble.parts if (c.controller.kind if c.controller else "StatefulSet") in kinds)
+    return tuple(g for g in inventory.ensemble.parts if (g.controller.kind if g.controller else "StatefulSet") in kinds)
 
 
 def list_group_pods(inventory: Inventory, group: Ensemble) -> tuple[Pod, ...]:
@@ -194,12 +194,9 @@ def find_common_selector(inventory: Inventory) -> Selector | None:
     selector = inventory.ensemble.statefulset.selector
     if inventory.ensemble.is_statefulset or (selector is not None and selector.requirements):
         return selector
-    keys = sorted(
-        set[str].intersection(*(set(group.statefulset.template_labels) for group in inventory.ensemble.parts))
-    )
-    values = {
-        key: sorted({group.statefulset.template_labels[key] for group in inventory.ensemble.parts}) for key in keys
-    }
+    group_labels = [group.statefulset.template_labels for group in inventory.ensemble.parts]
+    keys = sorted(set[str].intersection(*(set(labels) for labels in group_labels)))
+    values = {key: sorted({labels[key] for labels in group_labels}) for key in keys}
     # Prefer the label for which each Deployment has its own value.
     key = max(values, key=lambda key: len(values[key]), default="")
     return Selector((Requirement(key, "In", tuple(values[key])),)) if key else None

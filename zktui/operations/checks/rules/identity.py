@@ -44,6 +44,7 @@ def _check_hostnames(inventory: Inventory) -> Check:
 
     advice = "The start script makes myid of the host name: another name makes it another server."
     names_change = not any(has_stable_pod_names(group) for group in inventory.ensemble.parts)
+    inapplicable_reason = "the pods of a Deployment have other names each time, and their ids from elsewhere"
     return Check(
         "identity.hostname",
         Chapter.IDENTITY,
@@ -51,8 +52,7 @@ def _check_hostnames(inventory: Inventory) -> Check:
         tuple(iter_evidence()),
         advice,
         manual_command="for i in 0 1 2; do kubectl exec zk-$i -- hostname; done",
-        inapplicable_reason="the pods of a Deployment have other names each time, and their ids from elsewhere"
-        * names_change,
+        inapplicable_reason=inapplicable_reason if names_change else "",
     )
 
 
@@ -72,11 +72,8 @@ def _check_fqdns(inventory: Inventory) -> Check:
                 yield CheckEvidence(pod.name, CheckResult.FAIL, f"{output.value}: the StatefulSet names no service")
             else:
                 result = CheckResult.PASS if output.value.startswith(expected_prefix) else CheckResult.FAIL
-                yield CheckEvidence(
-                    pod.name,
-                    result,
-                    output.value if result is CheckResult.PASS else f"{output.value}, not {expected_prefix}…",
-                )
+                message = output.value if result is CheckResult.PASS else f"{output.value}, not {expected_prefix}…"
+                yield CheckEvidence(pod.name, result, message)
 
     advice = (
         "A pod has a name of its own in DNS only through the headless service that its StatefulSet names in "
@@ -148,7 +145,9 @@ def _check_myids(inventory: Inventory) -> Check:
         "myid is what the ensemble expects",
         tuple(iter_evidence()),
         advice,
-        manual_command='for i in 0 1 2; do echo "myid zk-$i"; kubectl exec zk-$i -- cat /var/lib/zookeeper/data/myid; done',
+        manual_command=(
+            'for i in 0 1 2; do echo "myid zk-$i"; kubectl exec zk-$i -- cat /var/lib/zookeeper/data/myid; done'
+        ),
     )
 
 

@@ -166,11 +166,9 @@ def find_log_config(inventory: Inventory, pod: Pod) -> Lookup[LogConfig]:
     if config_file.value is None:
         config_file = next((other for other in log4j2_files if other.value is not None), config_file)
     if config_file.value is None:
-        return (
-            _infer_config_from_log(inspection.log_tail)
-            if inspection.log_tail.value is not None
-            else Lookup(None, config_file.reason)
-        )
+        if inspection.log_tail.value is not None:
+            return _infer_config_from_log(inspection.log_tail)
+        return Lookup(None, config_file.reason)
     if is_log4j2(config_file.value):
         return Lookup(parse_log4j2(config_file.value, {**dict(_get_logging_env(inventory, pod)), **system}), "")
     if reads_logback:
@@ -196,7 +194,7 @@ def _infer_config_from_log(lines: Lookup[tuple[str, ...]]) -> Lookup[LogConfig]:
 
 
 def _detect_log4j_flavor(command: str, version: str) -> str:
-    """Return whether log4j 1 or reload4j reads log4j.properties, by the class path or else by the version."""
+    """Return the name of the library that reads log4j.properties, by the class path or else by the version."""
     if "/reload4j-" in command:
         return "reload4j"
     if re.search(r"/log4j-1\.", command):

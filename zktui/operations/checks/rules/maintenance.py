@@ -83,7 +83,8 @@ def _check_start(preview: DrainPreview) -> Check:
         budget = (
             f"its budget allows {format_count(allowed, 'disruption')}" if allowed is not None else "no budget covers it"
         )
-        cost = f"{format_count(plan.evictions, 'eviction')} and {format_count(plan.elections, 'election')} for all of its nodes"
+        evictions, elections = format_count(plan.evictions, "eviction"), format_count(plan.elections, "election")
+        cost = f"{evictions} and {elections} for all of its nodes"
         evidence.append(
             CheckEvidence("", CheckResult.PASS, f"go: nothing in the review of {name} says stop; {budget}; {cost}")
         )

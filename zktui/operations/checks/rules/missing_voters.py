@@ -27,9 +27,9 @@ def find_missing_voters(inventory: Inventory) -> MissingVoters:
         return MissingVoters()
     missing = find_voters_without_pod(assemble_members(inventory.pods, {}, config), config)
     scaled_away = tuple(
-        s
-        for s in missing
-        if is_member_host(inventory.ensemble, s.host) or is_service_without_endpoints(inventory, s.host)
+        server
+        for server in missing
+        if is_member_host(inventory.ensemble, server.host) or is_service_without_endpoints(inventory, server.host)
     )
     return MissingVoters(scaled_away, tuple(server for server in missing if server not in scaled_away))
 

@@ -56,10 +56,9 @@ def list_voter_pods(inventory: Inventory) -> tuple[Pod, ...] | None:
 def _list_not_serving(inventory: Inventory) -> tuple[frozenset[str], frozenset[str]]:
     """Return the pod names of the members that report that they are not serving, and of those that do not respond."""
     modes = {member.pod.name: member.report.mode for member in inventory.members}
-    stopped = (name for name, mode in modes.items() if mode in (ServerMode.LOOKING, ServerMode.READ_ONLY))
-    return frozenset(stopped), frozenset(
-        n for n, mode in modes.items() if mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN)
-    )
+    not_serving = (name for name, mode in modes.items() if mode in (ServerMode.LOOKING, ServerMode.READ_ONLY))
+    unreachable = (name for name, mode in modes.items() if mode in (ServerMode.UNREACHABLE, ServerMode.UNKNOWN))
+    return frozenset(not_serving), frozenset(unreachable)
 
 
 def _check_placement(inventory: Inventory) -> Check:
@@ -108,7 +107,7 @@ def _check_domain_loss(inventory: Inventory, domain_kind: str, domain_by_pod: Ma
             yield CheckEvidence(
                 "", CheckResult.UNKNOWN, f"no {'pods' if len(absent.external) > 1 else 'pod'} of this ensemble: {names}"
             )
-        stopped, unreachable = _list_not_serving(inventory)
+        not_serving, unreachable = _list_not_serving(inventory)
         scaled_away = [get_pod_name(server.host) for server in absent.scaled_away]
         external = [server.host for server in absent.external]
         scaled_away_ids, external_ids = (
@@ -116,20 +115,19 @@ def _check_domain_loss(inventory: Inventory, domain_kind: str, domain_by_pod: Ma
         )
         for name in sorted({domain_by_pod[pod.name] for pod in voting if pod.name in domain_by_pod}):
             in_domain = [pod.name for pod in voting if domain_by_pod.get(pod.name) == name]
-            down = [pod.name for pod in voting if pod.name in stopped | unreachable and pod.name not in in_domain]
+            down = [pod.name for pod in voting if pod.name in not_serving | unreachable and pod.name not in in_domain]
             possibly_up = (
-                voter_view.voters - scaled_away_ids - {ids[pod] for pod in ids.keys() & {*in_domain, *stopped}}
+                voter_view.voters - scaled_away_ids - {ids[pod] for pod in ids.keys() & {*in_domain, *not_serving}}
             )
             certainly_up = possibly_up - external_ids - {ids[pod] for pod in ids.keys() & unreachable}
             down += [*scaled_away, *external]
             remaining = total - len(in_domain) - len(down)
             down_note = f", since {', '.join(down)} {'does' if len(down) == 1 else 'do'} not serve now" if down else ""
-            message = f"without {domain_kind} {name} ({', '.join(in_domain)}) {remaining} of {total} voters are left{down_note}"
+            scenario = f"without {domain_kind} {name} ({', '.join(in_domain)})"
+            message = f"{scenario} {remaining} of {total} voters are left{down_note}"
             if not remaining and possibly_up:
                 # Even if none of the others responds, some of them may be up.
-                message = (
-                    f"without {domain_kind} {name} ({', '.join(in_domain)}) 0 to {len(possibly_up)} voters are left"
-                )
+                message = f"{scenario} 0 to {len(possibly_up)} voters are left"
             if compute_margin(voter_view, possibly_up) < 0:
                 yield CheckEvidence("", loss_result, f"{message}; {needed} needed")
             elif compute_margin(voter_view, certainly_up) < 0:
@@ -140,15 +138,15 @@ def _check_domain_loss(inventory: Inventory, domain_kind: str, domain_by_pod: Ma
             else:
                 yield CheckEvidence("", CheckResult.PASS, f"{message}, {needed} enough")
 
+    command = "kubectl get pods -l app=zk -o wide" if domain_kind == "node" else f"kubectl get nodes -L {ZONE_LABEL}"
     return Check(
         f"nodes.single-{domain_kind}",
         Chapter.NODE_FAILURE,
         f"No single {domain_kind} takes quorum with it",
         tuple(iter_evidence()),
-        f"When that {domain_kind} fails, the ensemble is down until it is back. Spread the voters over three {domain_kind}s.",
-        manual_command="kubectl get pods -l app=zk -o wide"
-        if domain_kind == "node"
-        else f"kubectl get nodes -L {ZONE_LABEL}",
+        f"When that {domain_kind} fails, the ensemble is down until it is back. "
+        f"Spread the voters over three {domain_kind}s.",
+        manual_command=command,
     )
 
 
@@ -182,16 +180,15 @@ def _check_anti_affinity(inventory: Inventory) -> Check:
     evidence = (
         _evaluate_group_pairs(inventory) if len(groups) > 1 else _evaluate_single_group(inventory, inventory.ensemble)
     )
+    needs_fix = evidence.result in (CheckResult.WARN, CheckResult.FAIL)
     return Check(
         "nodes.anti-affinity",
         Chapter.NODE_FAILURE,
         "The scheduler has to keep members apart",
         (evidence,),
         "Only a required rule whose selector matches the pods' own labels guarantees it. A change of the template "
-        "begins a rolling update, which asks no budget." + describe_how_to_change(inventory, "placing"),
-        fix_commands=_build_anti_affinity_commands(inventory)
-        if evidence.result in (CheckResult.WARN, CheckResult.FAIL)
-        else (),
+        "begins a rolling update, which asks no budget." + describe_how_to_change(inventory, "placement"),
+        fix_commands=_build_anti_affinity_commands(inventory) if needs_fix else (),
         manual_command="kubectl get sts zk -o jsonpath='{.spec.template.spec.affinity}'",
     )
 

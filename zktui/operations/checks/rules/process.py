@@ -52,11 +52,9 @@ def check_process(inventory: Inventory) -> Iterable[Check]:
 def _get_security_setting(inventory: Inventory, pod: Pod, field: str) -> object | None:
     """Return a field of the container's securityContext, or else of the pod's."""
     container_value = get_nested(find_server_container(inventory, pod), "securityContext", field)
-    return (
-        container_value
-        if container_value is not None
-        else get_nested(inventory.pod_documents.get(pod.name), "spec", "securityContext", field)
-    )
+    if container_value is not None:
+        return container_value
+    return get_nested(inventory.pod_documents.get(pod.name), "spec", "securityContext", field)
 
 
 def _check_user(inventory: Inventory) -> Check:
@@ -71,9 +69,8 @@ def _check_user(inventory: Inventory) -> Check:
             if find_server_process(inspection) is not None and exec_user.value is not None:
                 same = server_user.value == exec_user.value
                 message += ", the server too" if same else f"; a command in its container is {exec_user.value}"
-            is_enforced = _get_security_setting(inventory, pod, "runAsNonRoot") is True or isinstance(
-                _get_security_setting(inventory, pod, "runAsUser"), int
-            )
+            requires_non_root = _get_security_setting(inventory, pod, "runAsNonRoot") is True
+            is_enforced = requires_non_root or isinstance(_get_security_setting(inventory, pod, "runAsUser"), int)
             if server_user.value.is_root:
                 yield CheckEvidence(pod.name, CheckResult.FAIL, message)
             else:
@@ -82,7 +79,7 @@ def _check_user(inventory: Inventory) -> Check:
                     pod.name, CheckResult.PASS if is_enforced else CheckResult.WARN, f"{message}{suffix}"
                 )
 
-    security_context = {"runAsNonRoot": True, "runAsUser": 1000, "fsGroup": 1000}
+    patch = {"securityContext": {"runAsNonRoot": True, "runAsUser": 1000, "fsGroup": 1000}}
     evidence = tuple(iter_evidence())
     needs_fix = any(e.result in (CheckResult.FAIL, CheckResult.WARN) for e in evidence)
     return Check(
@@ -93,9 +90,7 @@ def _check_user(inventory: Inventory) -> Check:
         "Who breaks out of a server that runs as root is root on its node. Set runAsUser, runAsNonRoot and fsGroup in "
         "the pod's securityContext; the files on its volume must then be that user's."
         + describe_how_to_change(inventory, "user"),
-        fix_commands=build_template_patches(inventory, lambda _: {"securityContext": security_context})
-        if needs_fix
-        else (),
+        fix_commands=build_template_patches(inventory, lambda _: patch) if needs_fix else (),
         manual_command="kubectl exec zk-0 -- ps -elf",
     )
 
@@ -141,10 +136,8 @@ def _evaluate_write_access(
     if listing["mode"][8] == "w":
         return CheckResult.WARN, f"{message}: anybody's"
     if not run_as.gid:
-        return (
-            CheckResult.UNKNOWN,
-            f"{message}: which groups the server's user {run_as.user or run_as.uid} is in is not known",
-        )
+        user = run_as.user or run_as.uid
+        return CheckResult.UNKNOWN, f"{message}: which groups the server's user {user} is in is not known"
     return CheckResult.FAIL, f"{message}: {run_as} may not write there"
 
 
@@ -157,9 +150,8 @@ def _check_resources(inventory: Inventory) -> Check:
                 continue
             requests, limits = (get_mapping(container, "resources", kind) for kind in ("requests", "limits"))
             qos = get_text(inventory.pod_documents[pod.name], "status", "qosClass")
-            message = f"requests {_format_resources(requests)}, limits {_format_resources(limits)}" + (
-                f", {qos}" if qos else ""
-            )
+            message = f"requests {_format_resources(requests)}, limits {_format_resources(limits)}"
+            message += f", {qos}" if qos else ""
             missing = [name for name in ("cpu", "memory") if not get_text(requests, name)]
             yield CheckEvidence(pod.name, CheckResult.WARN if missing else CheckResult.PASS, message)
 
@@ -174,7 +166,9 @@ def _check_resources(inventory: Inventory) -> Check:
     fix_note = ""
     if inventory.ensemble.is_statefulset and not is_operator_managed(inventory):
         argv = ("set-resources", inventory.ensemble.name, "--requests", suggested)
-        fix_note = f" To change it with quorum beside it: {command_hints.format_zktui(*argv, namespace=inventory.ensemble.namespace)}"
+        command = command_hints.format_zktui(*argv, namespace=inventory.ensemble.namespace)
+        fix_note = f" To change it with quorum beside it: {command}"
+    needs_fix = any(e.result is CheckResult.WARN for e in evidence)
     return Check(
         "process.resources",
         Chapter.PROCESS,
@@ -182,9 +176,7 @@ def _check_resources(inventory: Inventory) -> Check:
         evidence,
         "Without a request nothing is set aside for a member: it is among the first to be killed when its node has no "
         f"memory left, and a slow member loses its leader.{fix_note}{describe_how_to_change(inventory, 'resources')}",
-        fix_commands=tuple(map(build_command, list_patchable_groups(inventory)))
-        if any(e.result is CheckResult.WARN for e in evidence)
-        else (),
+        fix_commands=tuple(map(build_command, list_patchable_groups(inventory))) if needs_fix else (),
         manual_command="kubectl get sts zk -o yaml",
     )
 
@@ -208,11 +200,10 @@ def _check_heap(inventory: Inventory) -> Check:
             env = {get_text(e, "name"): get_text(e, "value") for e in get_objects(container, "env")}
             argv, variables = running or declared, {} if running else env
             resources = get_mapping(container, "resources")
-            yield CheckEvidence(
-                pod.name,
-                *_evaluate_heap(find_max_heap(argv, variables), find_max_ram_percentage(argv, variables), resources),
-            )
+            heap, percent = find_max_heap(argv, variables), find_max_ram_percentage(argv, variables)
+            yield CheckEvidence(pod.name, *_evaluate_heap(heap, percent, resources))
 
+    operator_note = describe_how_to_change(inventory, "resources") if is_operator_managed(inventory) else ""
     return Check(
         "process.heap",
         Chapter.PROCESS,
@@ -220,8 +211,7 @@ def _check_heap(inventory: Inventory) -> Check:
         tuple(iter_evidence()),
         "A JVM takes more than its heap: over the limit the kernel kills it, and over the request it is first in line "
         "when the node runs out. Keep -Xmx at three quarters of the limit, or of the request where there is none."
-        + describe_how_to_change(inventory, "resources")
-        * is_operator_managed(inventory),
+        + operator_note,
         manual_command="kubectl exec zk-0 -- ps -elf",
     )
 

@@ -137,6 +137,7 @@ def _check_liveness(inventory: Inventory) -> Check:
         result = CheckResult.FAIL if is_broken else results.get(probe.target, CheckResult.PASS)
         return CheckEvidence(pod.name, result, _describe_probe(probe) + trial_note)
 
+    operator_note = describe_how_to_change(inventory, "probes") if is_operator_managed(inventory) else ""
     return Check(
         "process-failure.liveness",
         Chapter.PROCESS_FAILURE,
@@ -145,8 +146,7 @@ def _check_liveness(inventory: Inventory) -> Check:
         "Without a liveness probe a server that hangs stays as it is. One that tests for serving restarts every member "
         "that waits for a quorum, and so keeps it from coming back: let it ask ruok, or for any answer to srvr. One "
         "whose program is missing restarts a server that is well: delete the pod, and it has its image's files again."
-        + describe_how_to_change(inventory, "probes")
-        * is_operator_managed(inventory),
+        + operator_note,
         manual_command=_build_liveness_manual_command(inventory),
     )
 
@@ -170,14 +170,9 @@ def _build_liveness_manual_command(inventory: Inventory) -> str:
 
 
 def _check_readiness(inventory: Inventory) -> Check:
-    ordered = [
-        group
-        for group in list_groups_by_kind(inventory, "StatefulSet")
-        if _is_ordered(inventory.get_controller(group).value)
-    ]
-    is_policy_unknown = any(
-        inventory.get_controller(group).value is None for group in list_groups_by_kind(inventory, "StatefulSet")
-    )
+    groups = list_groups_by_kind(inventory, "StatefulSet")
+    ordered = [group for group in groups if _is_ordered(inventory.get_controller(group).value)]
+    is_policy_unknown = any(inventory.get_controller(group).value is None for group in groups)
     ready_only_services = list_ready_only_services(inventory)
 
     def evaluate(pod: Pod, _: Document) -> CheckEvidence:
@@ -210,6 +205,11 @@ def _check_readiness(inventory: Inventory) -> Check:
         parallel_note += (
             ", and" if is_operator_managed(inventory) else " (delete it with --cascade=orphan and apply it again), and"
         )
+    if has_weak_probe and can_patch_probe:
+        fix_commands = _build_readiness_commands(inventory)
+    else:
+        fix_commands = build_publish_commands(inventory) if needs_publish else ()
+    probe_command = _format_probe_command(inventory, "readinessProbe")
     return Check(
         "process-failure.readiness",
         Chapter.PROCESS_FAILURE,
@@ -218,12 +218,8 @@ def _check_readiness(inventory: Inventory) -> Check:
         "A pod that is Ready before it serves (up to 40 s, where others hold its old address) is counted as healthy by "
         "the budget, which then lets the next one go. Ask srvr for a Mode; that takes"
         f"{parallel_note} publishNotReadyAddresses.{describe_how_to_change(inventory, 'probes')}",
-        fix_commands=_build_readiness_commands(inventory)
-        if has_weak_probe and can_patch_probe
-        else build_publish_commands(inventory)
-        if needs_publish
-        else (),
-        manual_command=f"kubectl get sts zk -o yaml; kubectl exec zk-0 -- {_format_probe_command(inventory, 'readinessProbe')}",
+        fix_commands=fix_commands,
+        manual_command=f"kubectl get sts zk -o yaml; kubectl exec zk-0 -- {probe_command}",
     )
 
 
@@ -255,10 +251,8 @@ def _build_serving_probe(inventory: Inventory, group: Ensemble) -> list[str]:
     for pod in list_group_pods(inventory, group):
         container = find_server_container(inventory, pod) or {}
         for probe_field in ("livenessProbe", "startupProbe", "readinessProbe"):
-            path, command = (
-                find_script_path(container, probe_field),
-                get_strings(container, probe_field, "exec", "command"),
-            )
+            path = find_script_path(container, probe_field)
+            command = get_strings(container, probe_field, "exec", "command")
             script = inventory.get_inspection(pod.name).get_output(f"probe {path}").value or ""
             if command[:1] == (path,) and accepts_serving_argument(script):
                 return [*(word for word in command if word != SERVING_ARGUMENT), SERVING_ARGUMENT]
@@ -271,9 +265,7 @@ def _build_nc_serving_probe(port: int) -> list[str]:
 
 def _check_startup(inventory: Inventory) -> Check:
     def evaluate(pod: Pod, _: Document) -> CheckEvidence:
-        startup, liveness = (
-            _get_probe(inventory, pod, probe_field) for probe_field in ("startupProbe", "livenessProbe")
-        )
+        startup, liveness = _get_probe(inventory, pod, "startupProbe"), _get_probe(inventory, pod, "livenessProbe")
         if startup.target is not ProbeTarget.NOTHING:
             return CheckEvidence(
                 pod.name, CheckResult.PASS, f"{startup.command}: {startup.seconds_until_failure} s to start in"
@@ -304,11 +296,7 @@ def _check_echo_probes(inventory: Inventory) -> Check:
             return CheckEvidence(
                 pod.name, CheckResult.WARN, f"{', '.join(with_echo)}: by echo and nc, which can lose the answer"
             )
-        unrecognized = [
-            probe_field
-            for probe_field, probe in probes.items()
-            if probe.target is ProbeTarget.UNKNOWN and probe.command
-        ]
+        unrecognized = [name for name, probe in probes.items() if probe.target is ProbeTarget.UNKNOWN and probe.command]
         if unrecognized:
             return CheckEvidence(pod.name, CheckResult.UNKNOWN, f"{', '.join(unrecognized)}: {ProbeTarget.UNKNOWN}")
         return CheckEvidence(pod.name, CheckResult.PASS, "no probe asks by echo and nc")
@@ -337,14 +325,8 @@ def _check_echo_probes(inventory: Inventory) -> Check:
 def _build_show_probe_command(inventory: Inventory) -> str:
     """Return a command that prints the liveness probe's script, or the probe's own command if it uses no script."""
     command = _format_probe_command(inventory, PROBE_FIELDS[0])
-    path = next(
-        (
-            p
-            for pod in inventory.pods
-            if (p := find_script_path(find_server_container(inventory, pod) or {}, PROBE_FIELDS[0]))
-        ),
-        "",
-    )
+    paths = (find_script_path(find_server_container(inventory, pod) or {}, PROBE_FIELDS[0]) for pod in inventory.pods)
+    path = next(filter(None, paths), "")
     return f"cat {path or '/usr/bin/zookeeper-ready'}" if path or "zookeeper-ready" in command else command
 
 

@@ -102,15 +102,12 @@ def _check_reads(inventory: Inventory, write_check: WriteCheckResult) -> Check:
     def iter_evidence() -> Iterator[CheckEvidence]:
         for pod in inventory.pods:
             reads = [read for read in write_check.reads if read.member == pod.name]
-            if not reads:
-                reason = (
-                    "nothing was written through another member"
-                    if _is_running(pod)
-                    else f"it does not run ({pod.status})"
-                )
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN if _is_running(pod) else CheckResult.FAIL, reason)
-            else:
+            if reads:
                 yield _evaluate_reads(pod.name, reads)
+            elif _is_running(pod):
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "nothing was written through another member")
+            else:
+                yield CheckEvidence(pod.name, CheckResult.FAIL, f"it does not run ({pod.status})")
 
     return Check(
         "sanity.read",

@@ -31,7 +31,7 @@ DEFAULT_SNAP_RETAIN_COUNT = 3
 """The default of autopurge.snapRetainCount, which is also its minimum."""
 
 _DF_LINE_PATTERN = re.compile(
-    r"^\S.*?\s(?P<total>\d+)\s+(?P<used>\d+)\s+(?P<free>\d+)\s+(?P<share>\d+)%\s+(?P<place>/\S*)$"
+    r"^\S.*?\s(?P<total>\d+)\s+(?P<used>\d+)\s+(?P<free>\d+)\s+(?P<percent>\d+)%\s+(?P<mount>/\S*)$"
 )
 _DATA_FILE_PATTERN = re.compile(
     r"^-\S+\s+\d+\s+\S+\s+\S+\s+(?P<size>\d+)\s.*\s(?P<name>(?:snapshot|log)\.[0-9a-f]+(?:\.\w+)?)$", re.MULTILINE
@@ -122,15 +122,11 @@ def _evaluate_other_volume(inventory: Inventory, pod: Pod, path: str, storage: D
     sources = (key for volume in volumes if get_text(volume, "name") == storage.name for key in volume if key != "name")
     source = next(sources, "")
     if source == "hostPath":
-        return (
-            CheckResult.WARN,
-            f"{path} is a folder of {pod.node or 'its node'} (hostPath): elsewhere it starts without it",
-        )
+        node = pod.node or "its node"
+        return CheckResult.WARN, f"{path} is a folder of {node} (hostPath): elsewhere it starts without it"
     if not source:
-        return (
-            CheckResult.UNKNOWN,
-            f"{path} is on the volume {storage.name}: whether that outlives the pod is not known",
-        )
+        message = f"{path} is on the volume {storage.name}: whether that outlives the pod is not known"
+        return CheckResult.UNKNOWN, message
     return CheckResult.PASS, f"{path} is on the volume {storage.name} ({source})"
 
 
@@ -180,14 +176,16 @@ def _check_retention(inventory: Inventory) -> Check:
         for group in groups
         if _deletes_claims(inventory.get_controller(group).value) and group in list_patchable_groups(inventory)
     ]
+    if any(e.result is CheckResult.FAIL for e in evidence):
+        advice = _NO_CLAIM_ADVICE
+    else:
+        advice = _RETENTION_ADVICE + describe_how_to_change(inventory, "storage") * is_operator_managed(inventory)
     return Check(
         "storage.kept",
         Chapter.STORAGE,
         "The data outlives the StatefulSet" if groups else "The data outlives what makes the pods",
         evidence,
-        _NO_CLAIM_ADVICE
-        if any(e.result is CheckResult.FAIL for e in evidence)
-        else _RETENTION_ADVICE + describe_how_to_change(inventory, "storage") * is_operator_managed(inventory),
+        advice,
         fix_commands=tuple(
             build_patch_command(group.namespace, "statefulset", group.name, retain) for group in deleting
         ),
@@ -223,11 +221,8 @@ def _evaluate_retention_policy(group: Ensemble, statefulset: Lookup[Document], *
     }
     message = ", ".join(f"{when} {value}" for when, value in policy.items())
     owner = group.owner_names[0] if with_name else "the StatefulSet"
-    return CheckEvidence(
-        "",
-        CheckResult.WARN if _deletes_claims(statefulset.value) else CheckResult.PASS,
-        f"claims of {owner}: {message}",
-    )
+    result = CheckResult.WARN if _deletes_claims(statefulset.value) else CheckResult.PASS
+    return CheckEvidence("", result, f"claims of {owner}: {message}")
 
 
 def _evaluate_without_claims(inventory: Inventory, pod: Pod) -> CheckEvidence:
@@ -281,13 +276,12 @@ def _check_volume_mobility(inventory: Inventory) -> Check:
 def _describe_node_affinity(volume: Document) -> str:
     """Describe the volume's required node affinity like `kubectl describe pv`. Its terms are alternatives."""
     terms = get_objects(volume, "spec", "nodeAffinity", "required", "nodeSelectorTerms")
-    return " or ".join(
-        " and ".join(
-            f"{get_text(expression, 'key')} {get_text(expression, 'operator').lower()} {', '.join(get_strings(expression, 'values'))}".rstrip()
-            for expression in get_objects(term, "matchExpressions")
-        )
-        for term in terms
-    )
+    return " or ".join(" and ".join(map(_format_expression, get_objects(term, "matchExpressions"))) for term in terms)
+
+
+def _format_expression(expression: Document) -> str:
+    key, operator = get_text(expression, "key"), get_text(expression, "operator").lower()
+    return f"{key} {operator} {', '.join(get_strings(expression, 'values'))}".rstrip()
 
 
 def _list_pinned_hosts(volume: Document) -> tuple[str, ...]:
@@ -307,24 +301,21 @@ def _check_disk_space(inventory: Inventory) -> Check:
         for pod in inventory.pods:
             inspection = inventory.get_inspection(pod.name)
             outputs = [inspection.get_output(name) for name in ("data-room", "log-room") if name in inspection.commands]
-            matches = [_DF_LINE_PATTERN.match(t.value.splitlines()[-1]) for t in outputs if t.value]
-            usage_by_mount = {m["place"]: m for m in matches if m is not None}
+            matches = [_DF_LINE_PATTERN.match(output.value.splitlines()[-1]) for output in outputs if output.value]
+            usage_by_mount = {m["mount"]: m for m in matches if m is not None}
             if not usage_by_mount or len([m for m in matches if m is not None]) < len(outputs):
-                reason = next((t.reason for t in outputs if t.value is None), "df was not asked, or not understood")
+                reason = next((o.reason for o in outputs if o.value is None), "df was not asked, or not understood")
                 yield CheckEvidence(pod.name, CheckResult.UNKNOWN, reason)
                 continue
-            worst = max(int(m["share"]) for m in usage_by_mount.values())
+            worst = max(int(m["percent"]) for m in usage_by_mount.values())
             summaries = (
                 f"{mount}: {_format_usage(m)}, {_format_size(int(m['free']))} left"
                 for mount, m in usage_by_mount.items()
             )
-            result = (
-                CheckResult.FAIL
-                if worst >= FAIL_USAGE_PERCENT
-                else CheckResult.WARN
-                if worst >= WARN_USAGE_PERCENT
-                else CheckResult.PASS
-            )
+            if worst >= FAIL_USAGE_PERCENT:
+                result = CheckResult.FAIL
+            else:
+                result = CheckResult.WARN if worst >= WARN_USAGE_PERCENT else CheckResult.PASS
             yield CheckEvidence(pod.name, result, "; ".join(summaries))
 
     return Check(
@@ -339,7 +330,7 @@ def _check_disk_space(inventory: Inventory) -> Check:
 
 
 def _format_usage(df_line: re.Match[str]) -> str:
-    return f"{_format_size(int(df_line['used']))} of {_format_size(int(df_line['total']))} used ({df_line['share']}%)"
+    return f"{_format_size(int(df_line['used']))} of {_format_size(int(df_line['total']))} used ({df_line['percent']}%)"
 
 
 def _format_size(kibibytes: float) -> str:
@@ -386,11 +377,8 @@ def _evaluate_autopurge(member: str, settings: Mapping[str, str]) -> CheckEviden
         retain_count = settings.get("autopurge.snapRetainCount", str(DEFAULT_SNAP_RETAIN_COUNT))
         return CheckEvidence(member, CheckResult.PASS, f"every {hours} h, all but {retain_count} snapshots")
     if misspelled:
-        return CheckEvidence(
-            member,
-            CheckResult.FAIL,
-            f"{misspelled[0]}={settings[misspelled[0]]} is misspelt for {_PURGE_INTERVAL_KEY}: nothing purges",
-        )
+        message = f"{misspelled[0]}={settings[misspelled[0]]} is misspelt for {_PURGE_INTERVAL_KEY}: nothing purges"
+        return CheckEvidence(member, CheckResult.FAIL, message)
     return CheckEvidence(member, CheckResult.WARN, f"{_PURGE_INTERVAL_KEY} is {hours or 'not set'}: nothing purges")
 
 

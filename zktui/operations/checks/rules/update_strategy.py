@@ -56,6 +56,7 @@ def check_revisions(inventory: Inventory) -> Check:
             command_hints.format_zktui("rollout", verb, name, namespace=namespace) for verb in ("resume", "undo")
         )
         fix_note = f" Go on with: {resume}; or back with: {undo}"
+    owners = format_owners(inventory.ensemble.parts)
     return Check(
         "process.update",
         Chapter.PROCESS,
@@ -64,9 +65,7 @@ def check_revisions(inventory: Inventory) -> Check:
         "A member that is recreated, by a drain for instance, comes back with the newest template: a maintenance "
         f"upgrades it.{fix_note}",
         manual_command="kubectl rollout status sts/zk; kubectl rollout history sts/zk",
-        inapplicable_reason=""
-        if groups
-        else f"Kubernetes keeps no revisions of {format_owners(inventory.ensemble.parts)}",
+        inapplicable_reason="" if groups else f"Kubernetes keeps no revisions of {owners}",
     )
 
 
@@ -96,11 +95,8 @@ def _evaluate_deployment_status(group: Ensemble, deployment: Document) -> CheckE
         return CheckEvidence("", CheckResult.WARN, f"{owner} is paused: a change of it waits")
     if observed_generation < (get_int(deployment, "metadata", "generation") or 0):
         return CheckEvidence("", CheckResult.WARN, f"{owner} was changed just now")
-    return CheckEvidence(
-        "",
-        CheckResult.PASS if updated >= desired else CheckResult.WARN,
-        f"{owner}: {updated} of {desired} of its newest",
-    )
+    result = CheckResult.PASS if updated >= desired else CheckResult.WARN
+    return CheckEvidence("", result, f"{owner}: {updated} of {desired} of its newest")
 
 
 def check_update_strategy(inventory: Inventory) -> Check:
@@ -125,6 +121,7 @@ def check_update_strategy(inventory: Inventory) -> Check:
     zktui_note = (
         " Leave maxUnavailable at 1; an update by zktui lets each member go only while the others are a quorum."
     )
+    owners = format_owners(inventory.ensemble.parts)
     return Check(
         "process.strategy",
         Chapter.PROCESS,
@@ -140,9 +137,7 @@ def check_update_strategy(inventory: Inventory) -> Check:
             if group in list_patchable_groups(inventory)
         ),
         manual_command="kubectl get sts zk -o yaml",
-        inapplicable_reason=""
-        if groups
-        else f"whatever made {format_owners(inventory.ensemble.parts)} decides who is replaced when",
+        inapplicable_reason="" if groups else f"whatever made {owners} decides who is replaced when",
     )
 
 
