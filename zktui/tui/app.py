@@ -16,7 +16,7 @@ from textual.dom import DOMNode
 from textual.screen import Screen
 from textual.theme import Theme
 from textual.widgets import Input
-from textual.worker import Worker, WorkerFailed, get_current_worker  # pyright: ignore[reportUnknownVariableType]  # open
+from textual.worker import Worker, WorkerFailed, get_current_worker  # pyright: ignore[reportUnknownVariableType]
 
 from zktui.config.settings import Settings
 from zktui.core.cache.view import ClusterView
@@ -55,7 +55,7 @@ class ZktuiApp(OrderedKeysApp):
     TITLE = "zktui"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("colon", "command_palette", "Command"),
-        Binding("b", "break", "Break something"),
+        Binding("b", "inject_fault", "Break something"),
         Binding("question_mark", "help", "Help"),
         Binding("ctrl+l", "redraw", "Redraw", show=False),
         Binding("q", "quit", "Quit"),
@@ -70,9 +70,9 @@ class ZktuiApp(OrderedKeysApp):
         super().__init__()
         self._fault_injector = fault_injector
         self.session = session
-        self._on_fault = report_crash
-        self.painter = Painter(session.store, lambda: self._catch_errors("judge the newest facts"))
-        self.task_manager = OperationRunner(self._notify_task_ended, self.report_error)
+        self._report_crash = report_crash
+        self.painter = Painter(session.store, lambda: self._catch_errors("evaluate the newest view"))
+        self.task_manager = OperationRunner(self._notify_operation_ended, self.report_error)
         self.leave_unattended = False
         """Whether the current run is to be left as it is when the program exits."""
         self.next_settings: Settings | None = None
@@ -109,7 +109,7 @@ class ZktuiApp(OrderedKeysApp):
 
     def get_default_screen(self) -> Screen[object]:
         self._main = MainScreen(self.session, self.painter, self.task_manager, self._fault_injector)
-        self.painter.subscribe(self._watch_alarm)
+        self.painter.subscribe(self._update_alarm)
         return cast("Screen[object]", self._main)
 
     def on_ready(self) -> None:
@@ -139,27 +139,27 @@ class ZktuiApp(OrderedKeysApp):
 
     def report_error(self, error: Exception) -> str:
         """Write a crash report and return a sentence with its location. See `CrashReportingApp`."""
-        if self._on_fault is None:
+        if self._report_crash is None:
             raise error
-        return self._on_fault(error)
+        return self._report_crash(error)
 
     def _catch_errors(self, operation: str) -> AbstractContextManager[None]:
         """Return an error boundary for work that belongs to no pane. The main screen shows its errors."""
         return self._main.catch_errors(operation) if self._main is not None else nullcontext()
 
-    def _watch_alarm(self, view: ClusterView) -> None:
+    def _update_alarm(self, view: ClusterView) -> None:
         engine = self.session.engine
-        with self._catch_errors("watch for an alarm"):
+        with self._catch_errors("update the alarm"):
             self._alarm.update(engine.run if engine is not None else None, view)
 
     def intercept_error(self, error: Exception) -> bool:
-        if isinstance(error, WorkerFailed) and self._on_fault is not None:
+        if isinstance(error, WorkerFailed) and self._report_crash is not None:
             worker = cast("Worker[object]", get_current_worker())
             if isinstance(worker.node, ErrorBoundaryMixin) and isinstance(error.error, Exception):
                 worker.node.record_failure(worker.name, error.error)
                 return True
-        if self._on_fault is not None:
-            self._on_fault(error.error if isinstance(error, WorkerFailed) else error)
+        if self._report_crash is not None:
+            self._report_crash(error.error if isinstance(error, WorkerFailed) else error)
         return False
 
     async def run_action(
@@ -196,11 +196,11 @@ class ZktuiApp(OrderedKeysApp):
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
         if action == "contexts":
             return not self.session.settings.served
-        if action == "break":
+        if action == "inject_fault":
             return self._fault_injector is not None and isinstance(self.screen, MainScreen)
         return True
 
-    def action_break(self) -> None:
+    def action_inject_fault(self) -> None:
         """Open the fault injection menu of a demo cluster."""
         from zktui.tui.screens.fault_injection import FaultMenuScreen  # noqa: PLC0415  # see action_help
 
@@ -238,9 +238,9 @@ class ZktuiApp(OrderedKeysApp):
         self.push_screen(HelpScreen([*build_key_hints(self.screen.active_bindings.values()), *alias_hints]))
 
     async def action_quit(self) -> None:
-        """Exit the app. If a run or a task is in progress, first ask what to do with it."""
+        """Exit the app. If a run or an operation is in progress, first ask what to do with it."""
         if self.task_manager.active_run is not None:
-            self._confirm_quit_during_task(self.task_manager.active_run)
+            self._confirm_quit_during_operation(self.task_manager.active_run)
             return
         engine = self.session.engine
         if engine is None or engine.run.status.has_ended:
@@ -257,35 +257,35 @@ class ZktuiApp(OrderedKeysApp):
         if not isinstance(self.screen, LeaveScreen):
             self.push_screen(LeaveScreen(engine.run), on_chosen)
 
-    def _confirm_quit_during_task(self, running: OperationRun) -> None:
+    def _confirm_quit_during_operation(self, run: OperationRun) -> None:
         from zktui.tui.widgets.confirm import ConfirmScreen  # noqa: PLC0415  # see action_help
 
-        async def finish() -> None:
+        async def stop_and_quit() -> None:
             await self.task_manager.stop()
             await self.action_quit()
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
-                self.run_worker(finish, name="leave")
+                self.run_worker(stop_and_quit, name="quit")
 
-        lines = [build_row("", [Span(f"{running.operation.title} is under way.", Tone.WAITING)])]
+        lines = [build_row("", [Span(f"{run.operation.title} is under way.", Tone.WAITING)])]
         lines.append(build_row("", [Span("What is in flight is awaited; nothing else is begun. Then zktui ends.")]))
         if not isinstance(self.screen, ConfirmScreen):
             self.push_screen(
                 ConfirmScreen("Stop it and leave?", lines, "stop it and leave", "stay", unguarded=True), on_answered
             )
 
-    def _notify_task_ended(self, running: OperationRun) -> None:
-        if running.result is not None and self.is_running:
-            severity = "information" if running.result.succeeded else "warning"
-            self.notify(f"{running.operation.title}: {running.result.text}", severity=severity, markup=False)
+    def _notify_operation_ended(self, run: OperationRun) -> None:
+        if run.result is not None and self.is_running:
+            severity = "information" if run.result.succeeded else "warning"
+            self.notify(f"{run.operation.title}: {run.result.text}", severity=severity, markup=False)
 
     def get_system_commands(self, screen: Screen[object]) -> Iterable[SystemCommand]:
         """Yield the palette's commands: the screen's key bindings, and the commands that have no key."""
         for hint in build_key_hints(screen.active_bindings.values()):
             if hint.enabled and (hint.show or hint.owner == MainScreen.__name__) and hint.description != "Command":
                 yield SystemCommand(
-                    hint.description, f"key {hint.keys}", lambda press=hint.click_key: self.simulate_key(press)
+                    hint.description, f"key {hint.keys}", lambda key=hint.click_key: self.simulate_key(key)
                 )
         if isinstance(screen, MainScreen):
             yield from screen.get_palette_commands()

@@ -331,12 +331,12 @@ async def test_api_server_outage_marks_logs_and_znodes_stale(world: FakeWorld, s
         assert "⚠ old: nothing new since 14:13:20" in text
         assert "⚠ old: as read before 14:13:20" in text
         assert "· follow ·" not in text
-        assert all(view.has_class("-old") for view in get_main_screen(pilot).query("LogView, ZnodeTree, DataView"))
+        assert all(view.has_class("-stale") for view in get_main_screen(pilot).query("LogView, ZnodeTree, DataView"))
         world.set_ensemble()
         await wait_for_paint(pilot)
         assert "· follow ·" in read_screen(pilot)
         assert "old:" not in read_screen(pilot)
-        assert not get_main_screen(pilot).query(".-old")
+        assert not get_main_screen(pilot).query(".-stale")
 
 
 async def test_quorum_loss_marks_znodes_stale_and_log_members_unreachable(world: FakeWorld, session: Session) -> None:

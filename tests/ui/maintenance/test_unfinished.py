@@ -63,7 +63,7 @@ def join_rows(rows: Sequence[PageRow]) -> str:
 async def test_unfinished_run_is_shown_at_startup_with_holder_and_state(tmp_path: Path) -> None:
     async with start_app(tmp_path, run_states.make_unfinished_run()) as wizard:
         assert wizard.banner_label == "UNATTENDED"
-        text = wizard.read_page("one")
+        text = wizard.read_page("progress")
         for expected in ("ann@desk/4242", "from this machine", "swapping the disk", "zk-2 waits", "2 h 00 min ago"):
             assert expected in text
         assert "kubectl uncordon node-3" in text
@@ -203,7 +203,7 @@ async def test_run_that_cannot_be_resumed_can_be_aborted(tmp_path: Path) -> None
         assert wizard.banner_label == "BY HAND"
         assert "Resume" not in wizard.enabled_hints
         assert "Abort" in wizard.enabled_hints
-        assert "written by a newer zktui" in wizard.read_page("one")
+        assert "written by a newer zktui" in wizard.read_page("progress")
 
 
 async def test_rejected_resume_shows_error_and_can_be_retried(tmp_path: Path) -> None:
@@ -229,7 +229,7 @@ async def test_abort_applies_to_run_under_cursor(tmp_path: Path) -> None:
     async with start_app(tmp_path, run_states.make_unfinished_run(), other) as wizard:
         assert "2 unfinished runs" in read_screen(wizard.pilot)
         await wizard.press("down")
-        assert "20260921-120001-b2" in wizard.read_page("one")
+        assert "20260921-120001-b2" in wizard.read_page("progress")
         await wizard.press("a")
         await wizard.wait_for_screen(ConfirmScreen)
         assert "node-9 stays cordoned" in read_screen(wizard.pilot)

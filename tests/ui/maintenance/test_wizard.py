@@ -172,8 +172,8 @@ async def test_marked_nodes_are_reviewed(tmp_path: Path) -> None:
         await wizard.wait_until(lambda: len(grid.rows) == 4)
         assert "zk-1 ★ leader" in grid.rows[1].cells[3].text
         await wizard.press("space", "down", "space")
-        assert "node-1 and node-2" in wizard.read_page("told")
-        assert "zk-1 leads" in wizard.read_page("told")
+        assert "node-1 and node-2" in wizard.read_page("selection")
+        assert "zk-1 leads" in wizard.read_page("selection")
         await wizard.press("enter")
         await wizard.wait_for_screen(ReviewScreen)
         await wizard.wait_until(lambda: wizard.banner_label == "READY")
@@ -265,7 +265,7 @@ async def test_e_marks_every_node_with_member(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:
         await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
         await wizard.press("e")
-        assert "node-1, node-2 and node-3" in wizard.read_page("told")
+        assert "node-1, node-2 and node-3" in wizard.read_page("selection")
         await wizard.press("enter")
         await wizard.wait_for_screen(ReviewScreen)
         assert wizard.service.reviews[0][0] == ("node-1", "node-2", "node-3")
@@ -279,16 +279,16 @@ async def test_e_also_marks_empty_node_needed_for_placement(tmp_path: Path) -> N
     async with start_wizard(tmp_path, service) as wizard:
         await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
         await wizard.press("e")
-        assert "Reading whether an empty node has to take a member." in wizard.read_page("told")
+        assert "Reading whether an empty node has to take a member." in wizard.read_page("selection")
         await wizard.press("enter")
-        assert "Then the review." in wizard.read_page("told")
+        assert "Then the review." in wizard.read_page("selection")
         assert not service.reviews
         service.gate.set()
         await wizard.wait_for_screen(ReviewScreen)
         assert service.reviews[0][0] == ("node-1", "node-2", "node-3", "node-4")
         await wizard.press("escape")
         await wizard.wait_for_screen(SelectNodesScreen)
-        assert "node-4 is empty and has to take a member: no other node can." in wizard.read_page("told").replace(
+        assert "node-4 is empty and has to take a member: no other node can." in wizard.read_page("selection").replace(
             "\n", " "
         )
 
@@ -301,7 +301,7 @@ async def test_e_shows_read_error_before_review(tmp_path: Path) -> None:
         await wizard.wait_until(lambda: len(wizard.app.screen.query_one(Grid).rows) == 4)
         await wizard.press("e", "enter")
         service.gate.set()
-        await wizard.wait_until(lambda: "can't be read: forbidden." in wizard.read_page("told"))
+        await wizard.wait_until(lambda: "can't be read: forbidden." in wizard.read_page("selection"))
         assert isinstance(wizard.app.screen, SelectNodesScreen)
         await wizard.press("enter")
         await wizard.wait_for_screen(ReviewScreen)
@@ -319,14 +319,14 @@ async def test_x_cancels_pending_node_selection(tmp_path: Path) -> None:
         service.gate.set()
         await wizard.pilot.pause()
         assert not grid.marks
-        assert "Reading" not in wizard.read_page("told")
+        assert "Reading" not in wizard.read_page("selection")
 
 
 async def test_e_reports_when_no_node_has_member(tmp_path: Path) -> None:
     async with start_wizard(tmp_path) as wizard:
         wizard.world.unschedule_pods()
         await wizard.press("e")
-        assert "No node carries a member now." in wizard.read_page("told")
+        assert "No node carries a member now." in wizard.read_page("selection")
         assert not wizard.app.screen.query_one(Grid).marks
 
 
@@ -340,7 +340,7 @@ async def test_label_selector_marks_nodes_while_typing(tmp_path: Path) -> None:
         assert len(grid.marks) == 4
         await wizard.press("equals_sign", "z")
         assert grid.marks == {"uid-node-1"}
-        assert "No node has the labels pool=z." in wizard.read_page("told")
+        assert "No node has the labels pool=z." in wizard.read_page("selection")
         await wizard.press("k")
         assert grid.marks == {"uid-node-1", "uid-node-3", "uid-node-4"}
         await wizard.press("enter")
@@ -355,7 +355,7 @@ async def test_cancelled_or_invalid_selector_marks_nothing(tmp_path: Path) -> No
         grid = wizard.app.screen.query_one(Grid)
         await wizard.wait_until(lambda: len(grid.rows) == 4)
         await wizard.press("down", "space", "l", *"pool", "equals_sign", "left_parenthesis")
-        assert "Not a label selector: 'pool=('." in wizard.read_page("told")
+        assert "Not a label selector: 'pool=('." in wizard.read_page("selection")
         assert grid.marks == {"uid-node-2"}
         await wizard.press("escape")
         await wizard.press("l", "exclamation_mark", *"pool")
@@ -509,7 +509,7 @@ async def test_read_only_mode_reviews_but_does_not_start(tmp_path: Path) -> None
         await wizard.press("enter")
         await wizard.wait_for_screen(ReviewScreen)
         await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        assert "READ-ONLY" in str(wizard.app.screen.query_one("#where").render())
+        assert "READ-ONLY" in str(wizard.app.screen.query_one("#context").render())
         await wizard.press("s")
         assert isinstance(wizard.app.screen, ReviewScreen)
         assert wizard.service.engine is None

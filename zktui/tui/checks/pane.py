@@ -17,7 +17,7 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.operations.checks.model import Chapter, Check, SkippedCheck
 from zktui.session import Session
-from zktui.tui.checks import rows as check_text
+from zktui.tui.checks import rows
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
@@ -49,9 +49,9 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("r", "run", "Run all"),
         Binding("c", "run_chapter", "Chapter"),
-        Binding("p", "passed", "Passed"),
+        Binding("p", "toggle_passed", "Passed"),
         Binding("y", "copy", "Copy"),
-        Binding("enter", "whole", "Zoom"),
+        Binding("enter", "toggle_zoom", "Zoom"),
         Binding("escape", "back", "Back"),
     ]
     DEFAULT_CSS = """
@@ -65,8 +65,8 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
             & > #check-list { width: 1fr; height: 1fr; }
             & > #check-detail { width: 1fr; height: 1fr; border-left: none; }
         }
-        &.-whole > #check-list { display: none; }
-        &.-whole > #check-detail { border-left: none; }
+        &.-zoomed > #check-list { display: none; }
+        &.-zoomed > #check-detail { border-left: none; }
     }
     """
 
@@ -79,12 +79,10 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         self._clock = session.clock
         self._read_only = session.settings.read_only
         self._view: EnsembleView | None = None
-        self._results: dict[EnsembleKey, check_text.ChapterResults] = {}
+        self._results: dict[EnsembleKey, rows.ChapterResults] = {}
         self._active_run: ActiveCheckRun | None = None
         self._show_passed = True
-        self._grid = ChecksGrid(
-            check_text.TABLE.columns, empty_message="Everything that was checked passes: p shows it."
-        )
+        self._grid = ChecksGrid(rows.TABLE.columns, empty_message="Everything that was checked passes: p shows it.")
         self._page = Page()
         self._status_bar = StatusBar(id="check-state")
         self._list_pane = CheckListPane(self._grid, self._status_bar)
@@ -98,7 +96,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         self._paint()
 
     def focus(self, scroll_visible: bool = True) -> Self:
-        (self._page if self.has_class("-whole") else self._grid).focus(scroll_visible)
+        (self._page if self.has_class("-zoomed") else self._grid).focus(scroll_visible)
         self._paint()
         return self
 
@@ -113,7 +111,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         return self._active_run is not None
 
     @property
-    def results(self) -> check_text.ChapterResults:
+    def results(self) -> rows.ChapterResults:
         """The results for the displayed ensemble."""
         return self._results.get(self._view.key, {}) if self._view is not None else {}
 
@@ -127,10 +125,10 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         if not self.is_mounted:
             return
         now, results = self._clock.now(), self.results
-        self._grid.set_rows(check_text.build_list_rows(results, now, show_passed=self._show_passed or not results))
+        self._grid.set_rows(rows.build_list_rows(results, now, show_passed=self._show_passed or not results))
         wide = not self.has_class("-narrow")
-        checks = check_text.list_all_checks(results)
-        counts = check_text.format_result_counts(checks, with_labels=wide)
+        checks = rows.list_all_checks(results)
+        counts = rows.format_result_counts(checks, with_labels=wide)
         self._list_pane.set_title_spans("Checks", *([Span("  "), *counts] if counts else []))
         self._status_bar.show(self._build_status_line(now))
         self._paint_detail(now)
@@ -144,14 +142,14 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
             return _to_status_line(
                 f"… looking, {scope}{ensemble_suffix}: {format_age(now - active_run.started_at)}", Tone.WAITING
             )
-        reason = check_text.all_unknown_reason(results)
+        reason = rows.all_unknown_reason(results)
         if reason:
             return _to_status_line(f"✗ No check could be made: {reason}", Tone.BLOCKED)
         if not results:
             return _to_status_line("Not run yet. r runs all of them: they only read.", Tone.DIM)
-        oldest = now - min(outcome.at for outcome in results.values())
+        oldest_age = now - min(outcome.at for outcome in results.values())
         hidden = "" if self._show_passed else "; what passes is hidden"
-        return _to_status_line(f"looked at {check_text.format_ago(oldest)}{hidden}", Tone.DIM)
+        return _to_status_line(f"looked at {rows.format_ago(oldest_age)}{hidden}", Tone.DIM)
 
     def _paint_detail(self, now: float) -> None:
         uid = self._grid.cursor_uid
@@ -161,21 +159,21 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         if chapter is None:
             self._page.show([])
         elif check is not None and outcome is not None:
-            self._page.show(check_text.build_check_details(check, outcome, now))
+            self._page.show(rows.build_check_details(check, outcome, now))
         elif self._selected_skipped is not None:
-            self._page.show(check_text.build_skipped_details(self._selected_skipped))
+            self._page.show(rows.build_skipped_details(self._selected_skipped))
         else:
-            self._page.show(check_text.build_chapter_details(chapter, outcome, now))
-        is_check = check is not None or self._selected_skipped is not None
-        self._detail_pane.set_title_spans(
-            "Check ", Span(uid, Tone.DIM)
-        ) if is_check else self._detail_pane.set_title_spans("Chapter")
+            self._page.show(rows.build_chapter_details(chapter, outcome, now))
+        if check is not None or self._selected_skipped is not None:
+            self._detail_pane.set_title_spans("Check ", Span(uid, Tone.DIM))
+        else:
+            self._detail_pane.set_title_spans("Chapter")
 
     @property
     def selected_check(self) -> Check | None:
         """The check under the cursor, or None on a chapter's heading."""
         uid = self._grid.cursor_uid
-        return next((check for check in check_text.list_all_checks(self.results) if check.code == uid), None)
+        return next((check for check in rows.list_all_checks(self.results) if check.code == uid), None)
 
     @property
     def _selected_skipped(self) -> SkippedCheck | None:
@@ -188,7 +186,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         selected = self.selected_check or self._selected_skipped
         if selected is not None:
             return selected.chapter
-        return next((c for c in Chapter if check_text.get_heading_uid(c) == self._grid.cursor_uid), None)
+        return next((c for c in Chapter if rows.get_heading_uid(c) == self._grid.cursor_uid), None)
 
     @on(Grid.CursorMoved)
     def _show_selected_row(self, event: Grid.CursorMoved) -> None:
@@ -226,9 +224,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         try:
             report = await self._session.inspector.inspect(view.ensemble, active_run.chapters)
             previous = self._results.get(active_run.key, {})
-            self._results[active_run.key] = check_text.merge_report(
-                previous, report, active_run.chapters, self._clock.now()
-            )
+            self._results[active_run.key] = rows.merge_report(previous, report, active_run.chapters, self._clock.now())
         finally:
             self._active_run = None
         self._paint()
@@ -239,8 +235,8 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
     # `run` stays enabled, as a no-op, during a run. Otherwise Textual would pass its key on to the screen.
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
         if action == "copy":
-            return self.selected_check is not None and bool(check_text.format_for_clipboard(self.selected_check))
-        if action == "passed":
+            return self.selected_check is not None and bool(rows.format_for_clipboard(self.selected_check))
+        if action == "toggle_passed":
             return bool(self.results)
         return True
 
@@ -252,26 +248,26 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         if chapter is not None:
             self.run_checks((chapter,))
 
-    def action_passed(self) -> None:
+    def action_toggle_passed(self) -> None:
         """Hide or show the checks that pass."""
         self._show_passed = not self._show_passed
         self._paint()
 
     def action_copy(self) -> None:
         check = self.selected_check
-        text = check_text.format_for_clipboard(check) if check is not None else ""
+        text = rows.format_for_clipboard(check) if check is not None else ""
         if check is not None and text:
             get_app(self).copy_to_clipboard(text)
             self.notify(f"Copied the {'fix' if check.fix_commands else 'manual command'}", markup=False, timeout=2)
 
-    def action_whole(self) -> None:
+    def action_toggle_zoom(self) -> None:
         """Toggle whether the details fill the whole pane."""
-        self.toggle_class("-whole")
-        (self._page if self.has_class("-whole") else self._grid).focus()
+        self.toggle_class("-zoomed")
+        (self._page if self.has_class("-zoomed") else self._grid).focus()
 
     def action_back(self) -> None:
-        if self.has_class("-whole"):
-            self.action_whole()
+        if self.has_class("-zoomed"):
+            self.action_toggle_zoom()
         else:
             self.post_message(self.CloseRequested())
 
@@ -302,4 +298,4 @@ class ChecksGrid(Grid):
         pass
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        return action not in ("sort", "turn") and super().check_action(action, parameters)
+        return action not in ("sort", "reverse_sort") and super().check_action(action, parameters)

@@ -19,10 +19,9 @@ from zktui.operations.checks.model import (
 )
 from zktui.tui.support.text import Span, fit_to_width, measure_width, sanitize
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets import table
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.page import PageRow, build_row
-from zktui.tui.widgets.table import TableCell, TableLayout, build_cell
+from zktui.tui.widgets.table import TableCell, TableLayout, TableRow, build_cell
 from zktui.util.text import format_age, format_count
 
 
@@ -121,9 +120,9 @@ def get_heading_uid(chapter: Chapter) -> str:
     return f"chapter {int(chapter)}"
 
 
-def build_list_rows(results: ChapterResults, now: float, *, show_passed: bool = True) -> list[table.TableRow]:
+def build_list_rows(results: ChapterResults, now: float, *, show_passed: bool = True) -> list[TableRow]:
     """Return a heading for each chapter, followed by its checks. Passing checks need `show_passed`."""
-    rows: list[table.TableRow] = []
+    rows: list[TableRow] = []
     for chapter in Chapter:
         outcome = results.get(chapter)
         visible = [c for c in outcome.checks if show_passed or c.result is not CheckResult.PASS] if outcome else []
@@ -135,7 +134,7 @@ def build_list_rows(results: ChapterResults, now: float, *, show_passed: bool = 
     return rows
 
 
-def _build_heading_row(chapter: Chapter, outcome: ChapterOutcome | None, now: float) -> table.TableRow:
+def _build_heading_row(chapter: Chapter, outcome: ChapterOutcome | None, now: float) -> TableRow:
     if outcome is None:
         result, age = Span("· not run", Tone.DIM), None
     elif outcome.result is None:
@@ -146,12 +145,12 @@ def _build_heading_row(chapter: Chapter, outcome: ChapterOutcome | None, now: fl
     return TABLE.build_row(get_heading_uid(chapter), _Entry(result, title, _get_cli_name(chapter), age))
 
 
-def _build_check_row(check: Check) -> table.TableRow:
+def _build_check_row(check: Check) -> TableRow:
     title = TableCell((Span("  "), Span(check.title)))
     return TABLE.build_row(check.code, _Entry(format_result(check.result), title, check.code))
 
 
-def _build_skipped_row(skipped: SkippedCheck) -> table.TableRow:
+def _build_skipped_row(skipped: SkippedCheck) -> TableRow:
     title = TableCell((Span("  "), Span(skipped.title, Tone.DIM)))
     return TABLE.build_row(skipped.code, _Entry(Span(_format_skipped_label(skipped), Tone.DIM), title, skipped.code))
 
@@ -170,12 +169,11 @@ def format_result_counts(checks: Iterable[Check], *, with_labels: bool) -> list[
     results = [check.result for check in checks]
     spans: list[Span] = []
     for result in WORST_FIRST:
-        number = results.count(result)
-        if number:
+        count = results.count(result)
+        if count:
             mark, tone = RESULT_MARKS[result]
-            spans.append(
-                Span(f"{'  ' if spans else ''}{mark} {number}{f' {result.value}' if with_labels else ''}", tone)
-            )
+            separator, label = "  " if spans else "", f" {result.value}" if with_labels else ""
+            spans.append(Span(f"{separator}{mark} {count}{label}", tone))
     return spans
 
 
@@ -196,10 +194,10 @@ def build_check_details(check: Check, outcome: ChapterOutcome, now: float) -> li
     if check.advice and check.result is not CheckResult.PASS:
         rows += [BLANK_ROW, _build_title_row("What to know"), build_row("   ", check.advice)]
     if check.fix_commands:
-        key = "y copies" if take_next_commands(check.fix_commands) == check.fix_commands else "y copies the first step"
+        copies_all = take_next_commands(check.fix_commands) == check.fix_commands
         rows += [
             BLANK_ROW,
-            _build_title_row("Fix", key),
+            _build_title_row("Fix", "y copies" if copies_all else "y copies the first step"),
             *(_build_command_row(line, Tone.STRONG) for line in check.fix_commands),
         ]
     if check.manual_command:
@@ -289,7 +287,5 @@ def format_for_clipboard(check: Check) -> str:
 
     Each command is on one line, with no hidden characters.
     """
-    return "\n".join(
-        sanitize(line)
-        for line in take_next_commands(check.fix_commands) or ([check.manual_command] if check.manual_command else [])
-    )
+    commands = take_next_commands(check.fix_commands) or ([check.manual_command] if check.manual_command else [])
+    return "\n".join(sanitize(command) for command in commands)

@@ -66,8 +66,5 @@ class QuorumAlarm:
 def _choose_alarm_delay(taken_down: Sequence[PodRun], now: float) -> float:
     """Return the seconds to wait before ringing. An election that the run caused is no reason for alarm."""
     last_evicted_at = max((pod.evicted_at for pod in taken_down if pod.evicted_at is not None), default=None)
-    return (
-        ELECTION_GRACE_PERIOD
-        if last_evicted_at is not None and now - last_evicted_at < ELECTION_GRACE_PERIOD
-        else ALARM_DELAY
-    )
+    recently_evicted = last_evicted_at is not None and now - last_evicted_at < ELECTION_GRACE_PERIOD
+    return ELECTION_GRACE_PERIOD if recently_evicted else ALARM_DELAY

@@ -108,12 +108,9 @@ def iter_alerts(view: ClusterView, displayed: EnsembleView, activity: RunActivit
     yield from _iter_source_alerts(view)
     for ensemble in (displayed, *others):
         if warning := describe_separate_data(ensemble.members):
-            subject = "" if ensemble is displayed else f"{format_ensemble_name(ensemble, view)}: "
-            yield Alert(
-                subject + warning,
-                ((ensemble.key, SEPARATE_DATA),),
-                suggestion=KeySuggestion.LOGS if ensemble is displayed else KeySuggestion.ENSEMBLES,
-            )
+            prefix = "" if ensemble is displayed else f"{format_ensemble_name(ensemble, view)}: "
+            suggestion = KeySuggestion.LOGS if ensemble is displayed else KeySuggestion.ENSEMBLES
+            yield Alert(prefix + warning, ((ensemble.key, SEPARATE_DATA),), suggestion=suggestion)
     unknown = [ensemble for ensemble in (displayed, *others) if ensemble.quorum.health is QuorumHealth.UNKNOWN]
     unknown = [ensemble for ensemble in unknown if not describe_separate_servers(ensemble.members)]
     for ensemble in unknown:
@@ -124,16 +121,14 @@ def iter_alerts(view: ClusterView, displayed: EnsembleView, activity: RunActivit
     for ensemble in (displayed, *others):
         if ensemble.quorum.health is QuorumHealth.QUORUM and (problems := _find_problems(ensemble, view, activity)):
             subjects = tuple((ensemble.key, problem.name) for problem in problems)
-            message = f"{describe_problems(problems, len(ensemble.members))}: {format_ensemble_name(ensemble, view)} {ensemble.quorum.describe()}"
-            yield Alert(
-                message,
-                subjects,
-                critical=False,
-                suggestion=_choose_suggestion(problems) if ensemble is displayed else KeySuggestion.ENSEMBLES,
-            )
+            summary = describe_problems(problems, len(ensemble.members))
+            message = f"{summary}: {format_ensemble_name(ensemble, view)} {ensemble.quorum.describe()}"
+            suggestion = _choose_suggestion(problems) if ensemble is displayed else KeySuggestion.ENSEMBLES
+            yield Alert(message, subjects, critical=False, suggestion=suggestion)
     for ensemble in (displayed, *others):
         if ensemble.voter_conflicts:
-            message = f"Members of {format_ensemble_name(ensemble, view)} count different voters: {'; '.join(ensemble.voter_conflicts)}"
+            name = format_ensemble_name(ensemble, view)
+            message = f"Members of {name} count different voters: {'; '.join(ensemble.voter_conflicts)}"
             suggestion = KeySuggestion.MAINTENANCE if ensemble is displayed else KeySuggestion.ENSEMBLES
             yield Alert(message, ((ensemble.key, VOTER_MISMATCH),), critical=False, suggestion=suggestion)
 
@@ -207,11 +202,5 @@ def _find_problems(ensemble: EnsembleView, view: ClusterView, activity: RunActiv
 def _choose_suggestion(problems: Sequence[MemberProblem]) -> KeySuggestion:
     """Suggest the run that has taken members down, or else the nodes if pods cannot run, or else the logs."""
     suggestions = {problem.suggestion for problem in problems}
-    return next(
-        (
-            key
-            for key in (KeySuggestion.MAINTENANCE, KeySuggestion.UNFINISHED, KeySuggestion.NODES)
-            if key in suggestions
-        ),
-        KeySuggestion.LOGS,
-    )
+    preferred = (KeySuggestion.MAINTENANCE, KeySuggestion.UNFINISHED, KeySuggestion.NODES)
+    return next((key for key in preferred if key in suggestions), KeySuggestion.LOGS)

@@ -94,18 +94,18 @@ def sanitize_document(document: Document) -> Document:
     }
     if "annotations" in metadata:
         metadata["annotations"] = annotations
-    return {key: _redact_secrets(metadata if key == "metadata" else value) for key, value in document.items()}
+    return {key: _redact_value(metadata if key == "metadata" else value) for key, value in document.items()}
 
 
-def _redact_secrets(value: object) -> object:
+def _redact_value(value: object) -> object:
     """Redact the values of variables with secret-like names, and passwords inside other values."""
     if isinstance(value, str):
         return _SECRET_ASSIGNMENT_PATTERN.sub(rf"\g<1>{REDACTED}", redact_secrets(value))
     if isinstance(value, list):
-        return [_redact_secrets(item) for item in cast("list[object]", value)]
+        return [_redact_value(item) for item in cast("list[object]", value)]
     if not isinstance(value, dict):
         return value
-    redacted = {key: _redact_secrets(item) for key, item in cast("dict[str, object]", value).items()}
+    redacted = {key: _redact_value(item) for key, item in cast("dict[str, object]", value).items()}
     if redacted.get("value") and SECRET_NAME_PATTERN.search(get_text(redacted, "name")):
         redacted["value"] = REDACTED
     return redacted
@@ -115,10 +115,8 @@ def _redact_secrets(value: object) -> object:
 
 
 def _iter_pod_rows(pod: Document, node: Document | None, owners: Sequence[str], now: float) -> Iterator[PageRow]:
-    status, deleted_at = (
-        get_text(pod, "status", "phase"),
-        parse_timestamp(get_text(pod, "metadata", "deletionTimestamp")),
-    )
+    status = get_text(pod, "status", "phase")
+    deleted_at = parse_timestamp(get_text(pod, "metadata", "deletionTimestamp"))
     yield _build_heading("Pod")
     status_span = Span(status or "unknown", Tone.PLAIN if status == "Running" else Tone.WAITING)
     yield _build_field(
@@ -227,7 +225,8 @@ def _format_container_state(state: Document, now: float) -> Iterator[Span]:
 
 def _describe_exit(terminated: Document, now: float) -> str:
     code = get_int(terminated, "exitCode")
-    summary = f"{get_text(terminated, 'reason') or 'ended'}, exit code {code}, {_format_ago(get_text(terminated, 'finishedAt'), now)}"
+    ago = _format_ago(get_text(terminated, "finishedAt"), now)
+    summary = f"{get_text(terminated, 'reason') or 'ended'}, exit code {code}, {ago}"
     return f"{summary}: {get_text(terminated, 'message')}" if get_text(terminated, "message") else summary
 
 

@@ -47,9 +47,9 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("c", "cordon(True)", "Cordon"),
         Binding("c", "cordon(False)", "Uncordon"),
-        Binding("x", "raw", "YAML"),
+        Binding("x", "toggle_yaml", "YAML"),
         Binding("y", "copy", "Copy"),
-        Binding("r", "again", "Read again"),
+        Binding("r", "reload", "Read again"),
         Binding("escape", "dismiss", "Back"),
     ]
 
@@ -77,7 +77,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         self._pane.set_title_spans(self._subject.name, Span("  reading …", Tone.DIM))
         self._page.focus()
         self.add_cleanup(self._painter.subscribe(self._reload_if_changed))
-        self.action_again()
+        self.action_reload()
 
     def _reload_if_changed(self, view: ClusterView) -> None:
         """Read the object again if the view has a new version of it."""
@@ -86,9 +86,9 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
         if version != self._resource_version:
             previous, self._resource_version = self._resource_version, version
             if previous:
-                self.action_again()
+                self.action_reload()
 
-    def action_again(self) -> None:
+    def action_reload(self) -> None:
         self.run_worker(self._load, name="details", exclusive=True)
 
     async def _load(self) -> None:
@@ -183,9 +183,9 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
             self.notify(str(error), severity="error", timeout=20, markup=False)
         else:
             self.notify(message, markup=False)
-        self.action_again()
+        self.action_reload()
 
-    async def action_raw(self) -> None:
+    async def action_toggle_yaml(self) -> None:
         """Toggle between the YAML and the description."""
         self._show_yaml = not self._show_yaml
         await self._update_page()
@@ -197,7 +197,7 @@ class DetailsScreen(CancelOnRemoveMixin, Screen[None]):
 
 
 async def _read_owner_chain(api: DynamicClient, namespace: str, owned: Document) -> list[str]:
-    """Return the object's controller, its controller, and so on, up to the first one that cannot be read."""
+    """Return the object's controller, the controller of that, and so on, up to the first one that cannot be read."""
     chain: list[str] = []
     for _ in range(MAX_OWNER_DEPTH):
         owner = next(
@@ -230,6 +230,6 @@ def _describe_failure(reply: Reply[object]) -> str:
 
 
 def _dump_yaml(document: Document) -> str:
-    import yaml  # noqa: PLC0415  # takes 50 ms, and only this key needs it
+    import yaml  # noqa: PLC0415  # takes 50 ms, and only the YAML view needs it
 
     return yaml.safe_dump(document, sort_keys=False, allow_unicode=True, width=1_000_000)

@@ -81,9 +81,8 @@ def _build_unreachable_state(view: ClusterView, stale: list[SourceKind], context
 
 
 def _build_connecting_state(view: ClusterView, context: ClusterContext) -> EmptyState:
-    waiting = [kind.value for kind in REQUIRED_SOURCES if _get_source_state(view, kind) is SourceState.STARTING] or [
-        SourceKind.OTHER_PODS.value
-    ]
+    starting = [kind.value for kind in REQUIRED_SOURCES if _get_source_state(view, kind) is SourceState.STARTING]
+    waiting = starting or [SourceKind.OTHER_PODS.value]
     return EmptyState(
         f"Connecting to {context.context} …",
         (f"Waiting for {', '.join(waiting)} from {context.server}.",),

@@ -98,7 +98,7 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
     ERROR_SUBJECT = "The history"
     ERROR_HINT = "r reads it again."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("r", "again", "Read again"),
+        Binding("r", "reload", "Read again"),
         Binding("escape,H", "dismiss", "Back", key_display="esc"),
     ]
 
@@ -116,9 +116,9 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
     def on_mount(self) -> None:
         self._page.focus()
         self.add_cleanup(self._painter.subscribe(self.guard_callback(self._paint)))
-        self.action_again()
+        self.action_reload()
 
-    def action_again(self) -> None:
+    def action_reload(self) -> None:
         self.run_worker(self._load, name="history", exclusive=True)
 
     async def _load(self) -> None:
@@ -137,12 +137,9 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
     def _paint(self, view: ClusterView) -> None:
         previous, self._ensemble = self._ensemble, view.get_ensemble(self._ensemble.key) or self._ensemble
         if self._ensemble.quorum.leader not in ("", previous.quorum.leader):
-            self.action_again()
-        heading = build_row(
-            Span(
-                f"Elections and starts of the last hour ({timezone.get_zone_abbreviation(view.timestamp)})", Tone.STRONG
-            )
-        )
+            self.action_reload()
+        zone = timezone.get_zone_abbreviation(view.timestamp)
+        heading = build_row(Span(f"Elections and starts of the last hour ({zone})", Tone.STRONG))
         self._page.show([*self._iter_member_rows(view), build_row(), heading, *self._event_rows])
 
     def _iter_member_rows(self, view: ClusterView) -> Iterator[PageRow]:
@@ -170,13 +167,8 @@ class HistoryScreen(CancelOnRemoveMixin, Screen[None]):
                 last = "–" if line[-1] is None else f"{round(line[-1], 1):g}"
                 summary = f" {last:>5}, max {round(max(values), 1):g}" if values else ""
                 bars = render_sparkline(line, maximum).lstrip(GAP_CHAR)
-                yield build_row(
-                    [
-                        Span(f"  {title:<12}{GAP_CHAR * (cell_count - len(bars))}", Tone.DIM),
-                        Span(bars, Tone.KEY),
-                        summary,
-                    ]
-                )
+                label = Span(f"  {title:<12}{GAP_CHAR * (cell_count - len(bars))}", Tone.DIM)
+                yield build_row([label, Span(bars, Tone.KEY), summary])
         legend = (
             f"{format_age(step)} a cell; {GAP_CHAR} not seen serving. Latency is the server's average since its start."
         )

@@ -140,9 +140,8 @@ def build_detail_line(member: Member | None, view: ClusterView, *, config_known:
     if pod.message and not pod.ready:
         parts.append(StatusPart((Span(pod.message, Tone.WAITING),)))
     elif pod.is_terminating and pod.deleting_since is not None:
-        parts.append(
-            StatusPart((Span(f"terminating for {format_age(view.timestamp - pod.deleting_since)}", Tone.WAITING),))
-        )
+        elapsed = format_age(view.timestamp - pod.deleting_since)
+        parts.append(StatusPart((Span(f"terminating for {elapsed}", Tone.WAITING),)))
     if config_known and member.server is None and report.mode is not ServerMode.UNKNOWN:
         parts.append(StatusPart((Span("not in the running configuration", Tone.WAITING),)))
     if member.server is not None:
@@ -151,9 +150,8 @@ def build_detail_line(member: Member | None, view: ClusterView, *, config_known:
         age = report.age(view.at)
         recent_text = f"at most {format_age(report.metrics_age)} ago" if report.metrics_age else "just now"
         age_text = recent_text if age < 1.5 else f"{format_age(age + report.metrics_age)} ago"
-        parts.append(
-            StatusPart((Span(f"{report.source}, {age_text}", Tone.DIM if report.is_fresh(view.at) else Tone.STALE),), 1)
-        )
+        tone = Tone.DIM if report.is_fresh(view.at) else Tone.STALE
+        parts.append(StatusPart((Span(f"{report.source}, {age_text}", tone),), 1))
     if report.version:
         parts.append(StatusPart((Span(f"ZooKeeper {report.version}", Tone.DIM),), 2))
     if report.znodes is not None:
@@ -220,7 +218,7 @@ class EnsemblePane(GridPane):
         spans = [Span("Ensemble "), Span(self._ensemble.ensemble.name)]
         if self._ensemble.ensemble.statefulset.is_updating:
             spans.append(Span(" · … rolling update", Tone.WAITING))
-        # If no member is serving, that is why the configuration is unread, and the banner reports it.
+        # If no member is serving, that is why the configuration was not read, and the banner reports it.
         any_serving = any(member.role.is_serving for member in self._ensemble.members)
         if any_serving and self._ensemble.config is None and self._ensemble.config_error:
             spans.append(Span(f" · configuration not read: {self._ensemble.config_error}", Tone.WAITING))

@@ -101,12 +101,9 @@ class NodesPane(GridPane):
         self.set_title_spans("Nodes", Span(f" · {cordoned} cordoned" if cordoned else "", Tone.WAITING))
 
     def _build_rows(self, view: ClusterView, ensemble: EnsembleView | None) -> list[TableRow]:
-        members_by_node, stale, old_cache = (
-            group_members_by_node(ensemble),
-            is_stale(view, SourceKind.NODES),
-            self._row_cache,
-        )
-        self._row_cache = {}
+        members_by_node = group_members_by_node(ensemble)
+        stale = is_stale(view, SourceKind.NODES)
+        old_cache, self._row_cache = self._row_cache, {}
         for node in view.nodes:
             age = NO_VALUE if node.created_at is None else format_age(view.timestamp - node.created_at)
             inputs = (node, members_by_node.get(node.name, ()), age, stale)

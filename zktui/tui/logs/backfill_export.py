@@ -68,7 +68,7 @@ class BackfillExportMixin(Pane):
 
     def reset_backfill(self) -> None:
         """Cancel and forget the backfill. Called when another ensemble is shown."""
-        self.workers.cancel_group(self, "past")  # pyright: ignore[reportUnknownMemberType]  # Worker[Unknown]
+        self.workers.cancel_group(self, "backfill")  # pyright: ignore[reportUnknownMemberType]  # Worker[Unknown]
         self.backfill_status = ""
         self._backfilled_since = "~"
 
@@ -81,7 +81,7 @@ class BackfillExportMixin(Pane):
         else:
             self._log_view.show_time(target)
 
-    def action_previous(self) -> None:
+    def action_load_previous(self) -> None:
         """Fetch the logs of the members' previous containers."""
         pods = [pod for pod in self._list_visible_pods() if pod.restarts]
         if not pods:
@@ -101,18 +101,18 @@ class BackfillExportMixin(Pane):
             since = format_log_stamp(started_at - RUN_LEAD_SECONDS)
             self._start_backfill(LogRange(since=since), f"reading the logs of {run_id}", since, markers=markers)
 
-        self.run_worker(fetch, name="steps of a run", group="run", exclusive=True)
+        self.run_worker(fetch, name="load run markers", group="run", exclusive=True)
 
-    def action_run(self) -> None:
+    def action_open_run(self) -> None:
         """Open the maintenance run of the marker under the cursor."""
         if run_id := self._run_id_at_cursor:
             self.post_message(RunRequested(run_id))
 
     @property
     def _run_id_at_cursor(self) -> str:
-        lines = self._log_view
-        in_buffer = lines.cursor is not None and lines.ring.first <= lines.cursor < lines.ring.total
-        return get_marker_run_id(lines.ring[lines.cursor]) if in_buffer and lines.cursor is not None else ""
+        view = self._log_view
+        in_buffer = view.cursor is not None and view.ring.first <= view.cursor < view.ring.total
+        return get_marker_run_id(view.ring[view.cursor]) if in_buffer and view.cursor is not None else ""
 
     def _list_visible_pods(self) -> list[Pod]:
         members = self._ensemble.members if self._ensemble is not None else ()
@@ -138,14 +138,14 @@ class BackfillExportMixin(Pane):
         async def fetch() -> None:
             history = LogHistoryReader(self._session.logs)
             try:
-                shown, older_count = await backfill_history(
+                buffer, older_count = await backfill_history(
                     self._log_view.buffer, history.read(containers, log_range, markers)
                 )
             finally:
                 self.backfill_status = ""
                 self._log_view.post_message(self._log_view.Changed())
             if older_count:
-                self._log_view.replace_buffer(shown)
+                self._log_view.replace_buffer(buffer)
             for name, error in history.errors.items():
                 self.notify(f"The log of {name} is not whole: {error}.", severity="warning", markup=False)
             if target:
@@ -156,7 +156,7 @@ class BackfillExportMixin(Pane):
             if not (older_count or target or history.errors):
                 self.notify("There are no older lines.", markup=False)
 
-        self.run_worker(fetch, name="older lines", group="past", exclusive=True)
+        self.run_worker(fetch, name="backfill", group="backfill", exclusive=True)
 
     # -- export
 
@@ -180,18 +180,18 @@ class BackfillExportMixin(Pane):
         shown, buffered = len(self._log_view), len(self._log_view.ring)
         return f"save all {buffered:,} lines to" if self._save_all else f"save the {shown:,} lines shown to"
 
-    def action_save_whole(self) -> None:
+    def action_toggle_save_all(self) -> None:
         """Toggle between saving all buffered lines and only those that are shown."""
         self._save_all = not self._save_all
         self._prompt.set_label(self._save_label)
 
     def save_to(self, name: str) -> None:
-        """Write the chosen lines to a new file. An existing file is never overwritten."""
+        """Write all lines, or only those shown, to a new file. An existing file is never overwritten."""
         if not name.strip():
             return
-        lines = self._log_view
-        numbered = lines.ring.iter_from(0) if self._save_all else lines.buffer.iter_lines(0, lines.ring.total)
-        chosen = (line for _, line in numbered)  # decompressed by the thread that writes them
+        view = self._log_view
+        numbered = view.ring.iter_from(0) if self._save_all else view.buffer.iter_lines(0, view.ring.total)
+        lines = (line for _, line in numbered)  # decompressed by the thread that writes them
         try:
             path = expand_path(name)
         except RuntimeError as error:
@@ -200,7 +200,7 @@ class BackfillExportMixin(Pane):
 
         async def write() -> None:
             try:
-                line_count = await asyncio.to_thread(save_lines, path, chosen)
+                line_count = await asyncio.to_thread(save_lines, path, lines)
             except FileExistsError:
                 self.notify(
                     f"{format_path(path)} is there already and was left as it is. Choose another name.", markup=False

@@ -240,9 +240,8 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
     async def _filter_older_lines(self) -> None:
         while self.buffer.is_scanning:
             await asyncio.sleep(0)
-            self._update_viewport(
-                0, RowChange(-self.buffer.scan_older(self._get_batch_size(self.line_filter.query)), 0)
-            )
+            prepended = self.buffer.scan_older(self._get_batch_size(self.line_filter.query))
+            self._update_viewport(0, RowChange(-prepended, 0))
         self._filter_task = None
         self.record_success("filter")
         self.post_message(self.Changed())
@@ -309,7 +308,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
     def paint_row(self, row: int) -> Iterable[Segment]:
         tones = self.get_tone_styles(self.is_cursor_row(row))
         if row >= len(self):
-            return [Segment("  " + (self._describe_empty_view()), tones[Tone.DIM])]
+            return [Segment("  " + self._describe_empty_view(), tones[Tone.DIM])]
         line = self.get_line(row)
         pod_style = self.get_pod_style(line.pod)
         if self.is_cursor_row(row):

@@ -9,6 +9,7 @@ from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from zktui.core.cache.view import EnsembleView
+from zktui.core.log_buffer import LogLine
 from zktui.logs.incident.collect import IncidentSources, collect_evidence
 from zktui.logs.incident.model import IncidentEvent
 from zktui.logs.parser import parse_log_line
@@ -21,7 +22,7 @@ from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.page import Page, build_row
+from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.prompt import Prompt
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
@@ -37,13 +38,13 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
     ERROR_HINT = "r reads it again."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "logs", "Logs of that time"),
-        Binding("g", "go", "Since"),
-        Binding("r", "again", "Read again"),
+        Binding("g", "set_since", "Since"),
+        Binding("r", "reload", "Read again"),
         Binding("escape", "back", "Back"),
     ]
     DEFAULT_CSS = """
-    IncidentScreen #all { height: 2fr; min-height: 7; }
-    IncidentScreen #one { height: 1fr; }
+    IncidentScreen #timeline { height: 2fr; min-height: 7; }
+    IncidentScreen #evidence { height: 1fr; }
     """
 
     def __init__(self, session: Session, ensemble: EnsembleView) -> None:
@@ -57,8 +58,8 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         self._events: dict[str, IncidentEvent] = {}
         self._grid = Grid(TIMELINE_TABLE.columns, empty_message="Reading …")
         self._page = Page()
-        self._timeline_pane = GridPane(self._grid, id="all")
-        self._evidence_pane = Pane(self._page, id="one")
+        self._timeline_pane = GridPane(self._grid, id="timeline")
+        self._evidence_pane = Pane(self._page, id="evidence")
         self._prompt = Prompt()
 
     def compose(self) -> ComposeResult:
@@ -71,12 +72,12 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         self._timeline_pane.set_title_spans("What happened")
         self._evidence_pane.set_title_spans("Behind it")
         self._grid.focus()
-        self.action_again()
+        self.action_reload()
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  overrides
-        return not (self._prompt.is_open and action in ("logs", "go", "again", "back"))
+        return not (self._prompt.is_open and action in ("logs", "set_since", "reload", "back"))
 
-    def action_again(self) -> None:
+    def action_reload(self) -> None:
         self.run_worker(self._load, name="incident", exclusive=True)
 
     async def _load(self) -> None:
@@ -99,14 +100,7 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
     def _show_evidence(self) -> None:
         event = self._events.get(self._grid.cursor_uid)
         lines = event.lines if event is not None else ()
-        self._page.show(
-            [
-                build_row(
-                    [Span(f" {TimestampFormat.TIME.format(line.stamp)} ", Tone.DIM)], parse_log_line(line.text).message
-                )
-                for line in lines
-            ]
-        )
+        self._page.show([_build_log_row(line) for line in lines])
         self._page.scroll_home(animate=False)
         if event is None:
             self._evidence_pane.set_title_spans("Behind it")
@@ -120,10 +114,9 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         if event is not None:
             self.dismiss(format_log_stamp(event.timestamp))
 
-    def action_go(self) -> None:
-        self._prompt.ask(
-            "since", "since", f"{TIME_EXAMPLES} ({timezone.get_zone_abbreviation(self._session.clock.timestamp())})"
-        )
+    def action_set_since(self) -> None:
+        zone = timezone.get_zone_abbreviation(self._session.clock.timestamp())
+        self._prompt.ask("since", "since", f"{TIME_EXAMPLES} ({zone})")
 
     def on_prompt_submitted(self, event: Prompt.Submitted) -> None:
         event.stop()
@@ -136,7 +129,7 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
             self.notify(f"{error}.", severity="warning", markup=False)
             return
         self._since = event.text
-        self.action_again()
+        self.action_reload()
 
     def on_prompt_cancelled(self, event: Prompt.Cancelled) -> None:
         event.stop()
@@ -144,6 +137,11 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
 
     def action_back(self) -> None:
         self.dismiss(None)
+
+
+def _build_log_row(line: LogLine) -> PageRow:
+    time = Span(f" {TimestampFormat.TIME.format(line.stamp)} ", Tone.DIM)
+    return build_row([time], parse_log_line(line.text).message)
 
 
 def _build_count_cell(event: IncidentEvent) -> TableCell:

@@ -32,7 +32,7 @@ class MarkerTracker:
     def reset(self) -> None:
         """Forget the previous state. Called when another ensemble is shown."""
         self._leader = ""
-        self._epoch: int | None = None
+        self._epoch = None
         self._quorum_lost = self._has_late_members = False
         self._run_id, self._last_seq = "", 0
 

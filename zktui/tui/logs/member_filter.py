@@ -24,8 +24,8 @@ class MemberBar(Widget, can_focus=True):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("left,h", "move(-1)", "Left", show=False),
         Binding("right,l", "move(1)", "Choose", key_display="← →"),
-        Binding("space", "tick", "Show or hide"),
-        Binding("a", "all", "All"),
+        Binding("space", "toggle_member", "Show or hide"),
+        Binding("a", "show_all", "All"),
         Binding("escape,enter,s", "close", "Done", key_display="esc"),
     ]
     DEFAULT_CSS = """
@@ -84,11 +84,11 @@ class MemberBar(Widget, can_focus=True):
             self._cursor = (self._cursor + step) % len(self._names)
             self.refresh()
 
-    def action_tick(self) -> None:
+    def action_toggle_member(self) -> None:
         if self._names:
             self._set_hidden(self._hidden ^ {self._names[self._cursor]})
 
-    def action_all(self) -> None:
+    def action_show_all(self) -> None:
         self._set_hidden(frozenset())
 
     def action_close(self) -> None:

@@ -49,26 +49,26 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         Binding("space,f", "follow", "Follow", key_display="space"),
         Binding("slash", "filter", "Filter", key_display="/"),
         Binding("ctrl+f", "find", "Search"),
-        Binding("n", "match(1)", "Next match"),
-        Binding("N", "match(-1)", "Match before"),
+        Binding("n", "go_to_match(1)", "Next match"),
+        Binding("N", "go_to_match(-1)", "Match before"),
         Binding("escape", "end_search", "End search"),
-        Binding("escape", "unselect", "No selection"),
-        Binding("escape", "unfilter", "No filter"),
-        Binding("l", "level", "Level"),
+        Binding("escape", "clear_selection", "No selection"),
+        Binding("escape", "clear_filter", "No filter"),
+        Binding("l", "cycle_level", "Level"),
         Binding("s", "members", "Members"),
-        Binding("left_square_bracket", "solo(-1)", "One member", key_display="[ ]"),
-        Binding("right_square_bracket", "solo(1)", "Next member", show=False),
-        Binding("p", "polls", "Polls"),
-        Binding("t", "stamps", "Time"),
-        Binding("x", "raw", "Raw"),
-        Binding("W", "wrap", "Wrap", show=False),
-        Binding("g", "go", "Go to time", show=False),
-        Binding("P", "previous", "Previous containers", show=False),
+        Binding("left_square_bracket", "cycle_member(-1)", "One member", key_display="[ ]"),
+        Binding("right_square_bracket", "cycle_member(1)", "Next member", show=False),
+        Binding("p", "toggle_polls", "Polls"),
+        Binding("t", "cycle_timestamps", "Time"),
+        Binding("x", "toggle_raw", "Raw"),
+        Binding("W", "toggle_wrap", "Wrap", show=False),
+        Binding("g", "go_to_time", "Go to time", show=False),
+        Binding("P", "load_previous", "Previous containers", show=False),
         Binding("i", "incident", "What happened", show=False),
         Binding("y", "copy", "Copy", show=False),
         Binding("w", "save", "Save", show=False),
-        Binding("enter", "run", "Its maintenance"),
-        Binding("tab", "save_whole", "Shown or all"),
+        Binding("enter", "open_run", "Its maintenance"),
+        Binding("tab", "toggle_save_all", "Shown or all"),
     ]
     ERROR_SUBJECT = "The log"
     DEFAULT_CSS = """
@@ -149,7 +149,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             self._update_title()
         if (stale_since, unresponsive_since) != (self._stale_since, self._unresponsive_since):
             self._stale_since, self._unresponsive_since = stale_since, unresponsive_since
-            self._log_view.set_class(bool(stale_since), "-old")
+            self._log_view.set_class(bool(stale_since), "-stale")
             self._update_title()
         self._ensemble = ensemble
         if ensemble is not None:
@@ -224,7 +224,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
     # -- keys
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  # overrides
-        if action == "save_whole":
+        if action == "toggle_save_all":
             return self._prompt.is_open and self._prompt.purpose == "save"
         if self._prompt.is_open or self._member_bar.is_open:
             return False
@@ -235,13 +235,13 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
                 return self._log_view.follow
             case "follow":
                 return not self._log_view.follow
-            case "run":
+            case "open_run":
                 return bool(self._run_id_at_cursor) and isinstance(self.screen, RunOpener)
-            case "match" | "end_search":
+            case "go_to_match" | "end_search":
                 return self._log_view.search_query is not None
-            case "unselect":
+            case "clear_selection":
                 return self._log_view.selected_range is not None and self._log_view.search_query is None
-            case "unfilter":
+            case "clear_filter":
                 return (
                     self._log_view.line_filter.is_restrictive
                     and self._log_view.search_query is None
@@ -259,7 +259,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
     def action_filter(self) -> None:
         self._prompt.ask("filter", "/", QUERY_PLACEHOLDER, self._log_view.line_filter.query.text)
 
-    def action_unfilter(self) -> None:
+    def action_clear_filter(self) -> None:
         self._log_view.update_filter(SearchQuery(), level=LogLevel.NONE)
         self._set_hidden_members(frozenset())
 
@@ -267,20 +267,20 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         self._followed_before_search = self._log_view.follow
         self._prompt.ask("find", "search", QUERY_PLACEHOLDER)
 
-    def action_match(self, step: int) -> None:
+    def action_go_to_match(self, step: int) -> None:
         self._log_view.go_to_match(step)
 
     def action_end_search(self) -> None:
         self._log_view.find(None)
 
-    def action_unselect(self) -> None:
+    def action_clear_selection(self) -> None:
         self._log_view.set_cursor(None)
 
-    def action_level(self) -> None:
+    def action_cycle_level(self) -> None:
         """Cycle through all levels, warnings and worse, and errors and worse."""
         self._log_view.update_filter(level=_NEXT_LEVEL.get(self._log_view.line_filter.level, LogLevel.NONE))
 
-    def action_wrap(self) -> None:
+    def action_toggle_wrap(self) -> None:
         self._log_view.toggle_wrap()
 
     def action_incident(self) -> None:
@@ -294,15 +294,14 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         if self._ensemble is not None:
             get_app(self).push_screen(IncidentScreen(self._session, self._ensemble), on_chosen)
 
-    def action_go(self) -> None:
-        self._prompt.ask(
-            "go", "go to", f"{TIME_EXAMPLES} ({timezone.get_zone_abbreviation(self._session.clock.timestamp())})"
-        )
+    def action_go_to_time(self) -> None:
+        zone = timezone.get_zone_abbreviation(self._session.clock.timestamp())
+        self._prompt.ask("go", "go to", f"{TIME_EXAMPLES} ({zone})")
 
     def action_members(self) -> None:
         self._member_bar.open()
 
-    def action_solo(self, step: int) -> None:
+    def action_cycle_member(self, step: int) -> None:
         """Cycle through all members, and then each member alone."""
         visible = [name for name in self._member_names if name not in self._log_view.line_filter.hidden_pods]
         index = self._member_names.index(visible[0]) + 1 if len(visible) == 1 and len(self._member_names) > 1 else 0
@@ -311,14 +310,14 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             frozenset() if index == 0 else frozenset(self._member_names) - {self._member_names[index - 1]}
         )
 
-    def action_polls(self) -> None:
+    def action_toggle_polls(self) -> None:
         """Show or hide the lines about four-letter words, including those that zktui sends."""
         self._log_view.update_filter(show_polls=not self._log_view.line_filter.show_polls)
 
-    def action_stamps(self) -> None:
+    def action_cycle_timestamps(self) -> None:
         self._log_view.cycle_timestamp_format()
 
-    def action_raw(self) -> None:
+    def action_toggle_raw(self) -> None:
         self._log_view.toggle_raw()
 
     def _set_hidden_members(self, names: frozenset[str]) -> None:

@@ -30,16 +30,16 @@ class LogView(BaseLogView):
     """Adds the cursor, selection, search, wrapping and key bindings to `BaseLogView`."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("up,k", "rows(-1)", "Up", show=False),
-        Binding("down,j", "rows(1)", "Down", show=False),
+        Binding("up,k", "move(-1)", "Up", show=False),
+        Binding("down,j", "move(1)", "Down", show=False),
         Binding("shift+up", "select(-1)", "Select up", show=False),
         Binding("shift+down", "select(1)", "Select down", show=False),
-        Binding("pageup", "pages(-1)", "Page up", show=False),
-        Binding("pagedown", "pages(1)", "Page down", show=False),
+        Binding("pageup", "page(-1)", "Page up", show=False),
+        Binding("pagedown", "page(1)", "Page down", show=False),
         Binding("home", "oldest", "Oldest", show=False),
         Binding("end,G", "newest", "Newest", show=False),
-        Binding("left", "sideways(-8)", "Left", show=False),
-        Binding("right", "sideways(8)", "Right", show=False),
+        Binding("left", "pan(-8)", "Left", show=False),
+        Binding("right", "pan(8)", "Right", show=False),
     ]
 
     cursor: int | None = None
@@ -317,7 +317,7 @@ class LogView(BaseLogView):
 
     # -- keys
 
-    def action_rows(self, step: int) -> None:
+    def action_move(self, step: int) -> None:
         if self.cursor is not None:
             self._move_cursor(step)
         else:
@@ -326,7 +326,7 @@ class LogView(BaseLogView):
     def action_select(self, step: int) -> None:
         self._move_cursor(step, extend=True)
 
-    def action_pages(self, step: int) -> None:
+    def action_page(self, step: int) -> None:
         rows = step * max(1, self.scrollable_content_region.height - 1)
         if self.cursor is not None:
             self._move_cursor(rows)
@@ -342,6 +342,6 @@ class LogView(BaseLogView):
     def action_newest(self) -> None:
         self.set_follow(True)
 
-    def action_sideways(self, step: int) -> None:
+    def action_pan(self, step: int) -> None:
         if not self.wrap:
             self.scroll_to(x=self.scroll_offset.x + step, animate=False)

@@ -33,8 +33,8 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
     DEFAULT_CSS = """
     WizardScreen { background: $background; }
     WizardScreen #title { height: 1; background: $panel; }
-    WizardScreen #what { width: 1fr; text-wrap: nowrap; text-overflow: ellipsis; }
-    WizardScreen #where { width: auto; max-width: 50%; text-wrap: nowrap; text-overflow: ellipsis; }
+    WizardScreen #heading { width: 1fr; text-wrap: nowrap; text-overflow: ellipsis; }
+    WizardScreen #context { width: auto; max-width: 50%; text-wrap: nowrap; text-overflow: ellipsis; }
     WizardScreen #body { height: 1fr; }
     WizardScreen Page, WizardScreen Grid {
         border-top: solid $border;
@@ -53,8 +53,8 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
     def compose(self) -> ComposeResult:
         with Horizontal(id="title") as title:
             apply_context_color(title, self.session.config.resolve_context(self.session.context.context).banner)
-            yield Static(id="what")
-            yield Static(self._render_context(), id="where")
+            yield Static(id="heading")
+            yield Static(self._render_context(), id="context")
         yield from self.compose_body()
         yield KeyBar()
 
@@ -90,7 +90,7 @@ class WizardScreen(CancelOnRemoveMixin, Screen[T]):
                 stages.append(Span("› " if index < len(STAGES) - 1 and not self.is_narrow else "", Tone.DIM))
         if (title := (*stages, *spans)) != self._title_spans:
             self._title_spans = title
-            self.query_one("#what", Static).update(to_content(*title))
+            self.query_one("#heading", Static).update(to_content(*title))
 
     def _render_context(self) -> Content:
         context = self.session.context

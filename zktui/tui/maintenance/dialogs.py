@@ -56,7 +56,8 @@ def build_abort_dialog(run: Run) -> ConfirmScreen:
     lines = [_build_line("No other change is sent. The request already sent will finish and be reported.")]
     if run.cordoned:
         verb, pronoun = ("stay", "them") if run.cordoned[1:] else ("stays", "it")
-        warning = f"{join_names(run.cordoned)} {verb} cordoned until you uncordon {pronoun}: nothing is uncordoned automatically."
+        names = join_names(run.cordoned)
+        warning = f"{names} {verb} cordoned until you uncordon {pronoun}: nothing is uncordoned automatically."
         lines.append(_build_line(f"! {warning}", Tone.WAITING))
     return ConfirmScreen("Stop this run?", lines, "stop the run", "keep it running", danger=True, unguarded=True)
 
@@ -126,7 +127,7 @@ class NoteScreen(ErrorBoundaryMixin, ModalScreen[str | None]):
 
     ERROR_SUBJECT = "This question"
     ERROR_HINT = "esc leaves it."
-    BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "leave", "leave it", show=False)]
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("escape", "cancel", "leave it", show=False)]
     DEFAULT_CSS = """
     NoteScreen { align: center middle; background: $background 60%; }
     NoteScreen > Vertical {
@@ -149,12 +150,11 @@ class NoteScreen(ErrorBoundaryMixin, ModalScreen[str | None]):
                 self._note, placeholder=placeholder, max_length=MAX_NOTE_LENGTH, select_on_focus=False, compact=True
             )
             keys = (("enter ", "keep it   "), ("esc ", "leave it as it was"))
-            yield Static(
-                to_content(*(span for name, description in keys for span in (Span(name, Tone.KEY), Span(description))))
-            )
+            hints = [span for key, description in keys for span in (Span(key, Tone.KEY), Span(description))]
+            yield Static(to_content(*hints))
 
     def on_input_submitted(self, event: Input.Submitted) -> None:
         self.dismiss(event.value.strip())
 
-    def action_leave(self) -> None:
+    def action_cancel(self) -> None:
         self.dismiss(None)

@@ -180,8 +180,8 @@ class OptionGrid(Grid):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "screen.done", "review with these", show=False),
-        Binding("space,right", "screen.turn(1)", "next value", show=False),
-        Binding("left", "screen.turn(-1)", "value before", show=False),
+        Binding("space,right", "screen.cycle_value(1)", "next value", show=False),
+        Binding("left", "screen.cycle_value(-1)", "value before", show=False),
         Binding("backspace", "screen.erase", "erase a digit", show=False),
         *(Binding(digit, f"screen.digit('{digit}')", "type seconds", show=False) for digit in "0123456789"),
     ]
@@ -193,7 +193,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
     ERROR_SUBJECT = "The list of options"
     ERROR_HINT = "esc leaves it."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape", "leave", "leave as it was", show=False),
+        Binding("escape", "cancel", "leave as it was", show=False),
     ]
     DEFAULT_CSS = """
     OptionsScreen { align: center middle; background: $background 60%; }
@@ -202,7 +202,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
         background: $background; border: round $primary; border-title-style: bold; padding: 1 1 0 1;
     }
     OptionsScreen Grid { height: 16; }
-    OptionsScreen #why { height: 1; margin: 1 0 0 0; padding: 0 2; color: $text-muted; }
+    OptionsScreen #summary { height: 1; margin: 1 0 0 0; padding: 0 2; color: $text-muted; }
     OptionsScreen #keys { padding: 0 2; height: auto; }
     """
 
@@ -217,7 +217,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
         with Vertical() as box:
             box.border_title = "Options"
             yield OptionGrid(OPTIONS_TABLE.columns, id="options")
-            yield Static(id="why")
+            yield Static(id="summary")
             yield self._prompt
             keys = (("space", "change"), ("0-9", "type seconds"), ("enter", "review with these"), ("esc", "back"))
             hints = [
@@ -233,7 +233,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
         self.query_one(Grid).set_rows(
             [OPTIONS_TABLE.build_row(editor.name, editor, self.options) for editor in OPTION_EDITORS]
         )
-        self.query_one("#why", Static).update(to_content(self._current_editor.summary))
+        self.query_one("#summary", Static).update(to_content(self._current_editor.summary))
 
     def on_grid_cursor_moved(self) -> None:
         self._typing = False
@@ -243,7 +243,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
     def _current_editor(self) -> OptionEditor:
         return OPTION_EDITORS[self.query_one(Grid).cursor_line]
 
-    def action_turn(self, step: int) -> None:
+    def action_cycle_value(self, step: int) -> None:
         self._typing = False
         editor = self._current_editor
         if editor.with_text is not None:
@@ -291,7 +291,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
         """Return the options with this text applied. If it is invalid, show the error and return None."""
         editor = next(editor for editor in OPTION_EDITORS if editor.name == self._prompt.purpose)
         assert editor.with_text is not None, "only what takes words is asked for"
-        help_line = self.query_one("#why", Static)
+        help_line = self.query_one("#summary", Static)
         try:
             options = editor.with_text(self.options, text)
         except ValueError as error:
@@ -300,7 +300,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
         help_line.update(to_content(editor.summary))
         return options
 
-    def action_leave(self) -> None:
+    def action_cancel(self) -> None:
         self.dismiss(None)
 
     def action_done(self) -> None:

@@ -60,7 +60,8 @@ def build_plan_headline(plan: Plan) -> Headline:
         more = f" And {format_count(len(pending) - 1, 'more')}." if len(pending) > 1 else ""
         return Headline(Severity.WAITING, "!", "READ THIS", f"{first}.{more} Press k to continue anyway.")
     warnings = sum(finding.level is FindingLevel.WARN for _, finding in list_findings(plan))
-    cost = f"{format_count(plan.evictions, 'member eviction')} and {format_count(plan.elections, 'election')}.".capitalize()
+    evictions, elections = format_count(plan.evictions, "member eviction"), format_count(plan.elections, "election")
+    cost = f"{evictions} and {elections}.".capitalize()
     # A gate that only asks for a typed name is no obstacle here, because the wizard can ask.
     if (closed := plan.closed_gate) is not None and not closed.remedy_kind.is_user_choice:
         return Headline(Severity.WAITING, "…", "NOT NOW", f"{format_finding('', closed).rstrip('.')}.")
@@ -81,16 +82,9 @@ def build_rows(plan: Plan, narrow: bool) -> list[PageRow]:
     if plan.order_reasons or plan.savings:
         rows.append(build_row([Span(" Why this order", Tone.STRONG)]))
         rows += [build_row(" · ", [Span(reason)]) for reason in plan.order_reasons]
-        rows += (
-            [
-                build_row(
-                    [Span(f" {OK_MARK} ", Tone.SAFE)],
-                    [Span(f"{plan.savings[:1].upper()}{plan.savings[1:]}", Tone.SAFE)],
-                )
-            ]
-            if plan.savings
-            else []
-        )
+        if plan.savings:
+            savings = f"{plan.savings[:1].upper()}{plan.savings[1:]}"
+            rows.append(build_row([Span(f" {OK_MARK} ", Tone.SAFE)], [Span(savings, Tone.SAFE)]))
         rows.append(BLANK_ROW)
     finding_rows = build_finding_rows(plan)
     if finding_rows:
@@ -103,8 +97,8 @@ def build_rows(plan: Plan, narrow: bool) -> list[PageRow]:
         ]
     if unplaceable:
         rows.append(BLANK_ROW)
-    if verdict_rows := build_other_pod_rows(plan.nodes):
-        rows += [build_row([Span(" Other pods", Tone.STRONG)]), *verdict_rows, BLANK_ROW]
+    if other_pod_rows := build_other_pod_rows(plan.nodes):
+        rows += [build_row([Span(" Other pods", Tone.STRONG)]), *other_pod_rows, BLANK_ROW]
     if impact_rows := build_client_impact_rows(plan):
         rows += [build_row([Span(" Client impact", Tone.STRONG)]), *impact_rows, BLANK_ROW]
     if plan.steps:
@@ -224,26 +218,19 @@ def build_client_impact_rows(plan: Plan) -> list[PageRow]:
             sign, tone, caveat = "·", Tone.DIM, ": one with that timeout may expire, and its ephemeral znodes go too"
         else:
             sign, tone, caveat = "!", Tone.WAITING, ": some may expire, and their ephemeral znodes go too"
-        text = f"A client is without its member for about {format_duration(plan.expected_gap)}; a session may time out after "
-        rows.append(
-            build_row([Span(f" {sign} ", tone)], [Span(f"{text}{format_duration(plan.session_timeout)}{caveat}.")])
-        )
+        gap, timeout = format_duration(plan.expected_gap), format_duration(plan.session_timeout)
+        text = f"A client is without its member for about {gap}; a session may time out after {timeout}{caveat}."
+        rows.append(build_row([Span(f" {sign} ", tone)], [Span(text)]))
     return rows
 
 
 def build_simulation_rows(steps: Sequence[PlanStep]) -> list[PageRow]:
     """List the simulated steps. Other pods are counted, and their PDBs are shown only if they cause a wait."""
     cells: list[list[CellContent]] = [[Span(name, Tone.DIM) for name in ("   ", "", "BUDGET", "SERVING")]]
-    for number, node_steps in enumerate(_group_steps(steps), 1):
-        step = node_steps[-1]
-        cells.append(
-            [
-                Span(f"{number:>4}", Tone.DIM),
-                _describe_step_group(node_steps),
-                _format_step_budget(step),
-                _format_step_quorum(step),
-            ]
-        )
+    for number, group in enumerate(_group_steps(steps), 1):
+        step = group[-1]
+        position = Span(f"{number:>4}", Tone.DIM)
+        cells.append([position, _describe_step_group(group), _format_step_budget(step), _format_step_quorum(step)])
     return [build_row(line) for line in format_table(cells, ("right",))]
 
 
@@ -346,11 +333,8 @@ def build_finding_rows(plan: Plan) -> list[PageRow]:
             acknowledged_spans = [Span(f"{OK_MARK} acknowledged by you", Tone.SAFE)]
             confirmation = get_confirmation(finding.code)
             description = f"and type {confirmation} to evict it" if confirmation else "to continue anyway"
-            rows.append(
-                build_row(
-                    "   → ", acknowledged_spans if acknowledged else [Span("press"), *format_key_hint("k", description)]
-                )
-            )
+            status = acknowledged_spans if acknowledged else [Span("press"), *format_key_hint("k", description)]
+            rows.append(build_row("   → ", status))
             if confirmation:
                 continue
         if finding.action is not None and finding.action is find_remediation(plan):
@@ -385,9 +369,5 @@ def build_option_rows(options: Options) -> list[PageRow]:
     timeout = format_duration(options.timeout) if options.timeout else "none"
     grace = "each pod's own" if options.grace_period is None else format_duration(options.grace_period)
     summary = f"hold {hold} · timeout {timeout} · grace period {grace}"
-    return [
-        build_row(
-            "   ",
-            [Span(summary), Span("".join(f" · {flag}" for flag in format_option_flags(flag_values)), Tone.WAITING)],
-        )
-    ]
+    flags = "".join(f" · {flag}" for flag in format_option_flags(flag_values))
+    return [build_row("   ", [Span(summary), Span(flags, Tone.WAITING)])]

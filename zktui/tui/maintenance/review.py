@@ -48,11 +48,11 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("s", "start", "Start"),
         Binding("k", "acknowledge", "Acknowledge"),
-        Binding("f", "act", "Do it"),
+        Binding("f", "remediate", "Do it"),
         Binding("c", "cordon_ahead", "Cordon ahead"),
         Binding("o", "options", "Options"),
         Binding("n", "note", "Note"),
-        Binding("r", "again", "Review again"),
+        Binding("r", "reload", "Review again"),
         Binding("escape", "back", "Back"),
     ]
 
@@ -77,13 +77,13 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
         super().on_mount()
         self.set_title(Span(f"  {join_names(self._node_names)}", Tone.STRONG))
         self.query_one(Page).focus()
-        self.action_again()
+        self.action_reload()
 
     def fit_to_size(self) -> None:
         super().fit_to_size()
         self._paint()
 
-    def action_again(self) -> None:
+    def action_reload(self) -> None:
         """Build the plan again, from fresh reads and with the current options."""
         self.run_worker(self._load_plan, name="wizard: review", exclusive=True)
 
@@ -121,7 +121,7 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
             return True if ready else None
         if action == "acknowledge":
             return self.plan is not None and plan_view.find_finding_to_acknowledge(self.plan) is not None
-        if action == "act":
+        if action == "remediate":
             return (
                 self.plan is not None
                 and plan_view.find_remediation(self.plan) is not None
@@ -138,18 +138,15 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
             return
         confirmation, blocking = get_confirmation(finding.code), finding.level is FindingLevel.STOP
         lines = [build_row("", [Span(f"{plan_view.format_finding(confirmation, finding)}.", Tone.STRONG)])]
-        lines += (
-            [build_row("", [Span(f"Instead: {finding.remedy}", Tone.DIM)])]
-            if finding.remedy and not confirmation
-            else []
-        )
+        if finding.remedy and not confirmation:
+            lines.append(build_row("", [Span(f"Instead: {finding.remedy}", Tone.DIM)]))
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed and self.plan is not None:
                 acknowledged = self._options.acknowledged | {finding.code}
                 self._options = replace(self._options, acknowledged=acknowledged)
                 if blocking:
-                    self.action_again()
+                    self.action_reload()
                     return
                 self.plan = replace(self.plan, options=self._options)
                 self._paint()
@@ -162,7 +159,7 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
             ConfirmScreen(title, lines, yes_label, confirmation=confirmation, danger=True), on_answered
         )
 
-    def action_act(self) -> None:
+    def action_remediate(self) -> None:
         """Confirm and take the action that a finding offers, and then build the plan again."""
         action = plan_view.find_remediation(self.plan) if self.plan is not None else None
         if action is None:
@@ -170,22 +167,21 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
-                self.run_worker(partial(self._run_remediation, action), name="wizard: act", group="act")
+                self.run_worker(partial(self._run_remediation, action), name="wizard: remediate", group="remediate")
 
         get_app(self).push_screen(dialogs.build_action_dialog(action), on_answered)
 
     async def _run_remediation(self, action: Action) -> None:
         try:
-            self._remediation_result = Span(
-                await self.session.maintenance.remediate(action, action.confirmation), Tone.SAFE
-            )
+            message = await self.session.maintenance.remediate(action, action.confirmation)
+            self._remediation_result = Span(message, Tone.SAFE)
         except RunStartError as error:
             self._remediation_result = Span(f"{error.message} {error.hint}".strip(), Tone.BLOCKED)
-        self.action_again()
+        self.action_reload()
 
     def action_cordon_ahead(self) -> None:
         self._options = replace(self._options, cordon_ahead=not self._options.cordon_ahead)
-        self.action_again()
+        self.action_reload()
 
     def action_options(self) -> None:
         get_app(self).push_screen(OptionsScreen(self._options), self._apply_options)
@@ -193,7 +189,7 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
     def _apply_options(self, options: Options | None) -> None:
         if options is not None and options != self._options:
             self._options = options
-            self.action_again()
+            self.action_reload()
 
     def action_note(self) -> None:
         def on_note(text: str | None) -> None:
@@ -246,16 +242,7 @@ def _build_start_dialog(plan: Plan, note: str) -> ConfirmScreen:
     ]
     lines += [build_row("", [Span(f"! {warning}", Tone.WAITING)]) for warning in losses]
     if options.timeout:
-        lines.append(
-            build_row(
-                "",
-                [
-                    Span(
-                        f"It fails when one pod or one gate takes longer than {format_duration(options.timeout)}.",
-                        Tone.DIM,
-                    )
-                ],
-            )
-        )
+        timeout_note = f"It fails when one pod or one gate takes longer than {format_duration(options.timeout)}."
+        lines.append(build_row("", [Span(timeout_note, Tone.DIM)]))
     confirmation = (plan.ensembles[0].name if plan.ensembles else plan.nodes[0].name) if losses else ""
     return ConfirmScreen(f"Drain {names}?", lines, "start", confirmation=confirmation, danger=bool(losses))

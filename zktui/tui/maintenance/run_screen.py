@@ -69,7 +69,7 @@ class RunScreen(WizardScreen[None]):
         Binding("space", "pause", "Pause"),
         Binding("space", "resume", "Resume"),
         Binding("u", "uncordon", "Uncordon"),
-        Binding("f", "act", "Do it"),
+        Binding("f", "remediate", "Do it"),
         Binding("o", "override", "Override"),
         Binding("s", "skip", "Skip"),
         Binding("n", "note", "Note"),
@@ -120,9 +120,8 @@ class RunScreen(WizardScreen[None]):
                 with Vertical(id="right"):
                     yield _build_page("chart", "Budget")
                     yield _build_page("ensemble", "Ensemble")
-            yield _build_page(
-                "journal", f"Journal ({timezone.get_zone_abbreviation(self.session.clock.timestamp())})", follow=True
-            )
+            zone = timezone.get_zone_abbreviation(self.session.clock.timestamp())
+            yield _build_page("journal", f"Journal ({zone})", follow=True)
 
     def on_mount(self) -> None:
         super().on_mount()
@@ -169,15 +168,15 @@ class RunScreen(WizardScreen[None]):
         quorum = pdb.evaluate_current_quorum(view, members, now)
         self._update_title(run, now)
         budget_status = pdb.get_budget_status(self._engine.timeline, view.budgets if view else ())
-        lines = build_stats(run, quorum, budget_status, self._engine.probe, now, short=self.is_narrow)
+        stats = build_stats(run, quorum, budget_status, self._engine.probe, now, short=self.is_narrow)
         self.query_one(StatusBanner).show(
-            build_run_headline(run, quorum, now), build_safety_indicator(run, self._ensemble_key, quorum), lines
+            build_run_headline(run, quorum, now), build_safety_indicator(run, self._ensemble_key, quorum), stats
         )
         self._update_page("steps", steps.build_rows(run, now))
-        title, lines = (
+        title, rows = (
             (summary.format_title(run), summary.build_rows(run)) if run.status.has_ended else gates.build_pane(run, now)
         )
-        self._update_page("now", lines, title)
+        self._update_page("now", rows, title)
         self._update_budget(run, view, now)
         ensemble_title = f"Ensemble {view.ensemble.name}" if view else "Ensemble"
         width = self.query_one("#ensemble", Page).scrollable_content_region.width
@@ -223,7 +222,7 @@ class RunScreen(WizardScreen[None]):
 
     def _update_bindings(self) -> None:
         """Refresh the footer if the available actions have changed."""
-        names = ("pause", "resume", "uncordon", "act", "override", "skip", "note", "abort", "back", "close")
+        names = ("pause", "resume", "uncordon", "remediate", "override", "skip", "note", "abort", "back", "close")
         states = tuple(self.check_action(name, ()) for name in names)
         if states != self._binding_state:
             self._binding_state = states
@@ -249,7 +248,7 @@ class RunScreen(WizardScreen[None]):
             case "override":
                 awaiting_node = bool(run.awaiting_node) and run.status is not RunStatus.PAUSED
                 return active and (awaiting_node or gates.find_overridable_gate(run) is not None)
-            case "act":
+            case "remediate":
                 return active and gates.find_remediation(run) is not None
             case "skip":
                 return active and run.node is not None and run.node.step not in UNSKIPPABLE_STEPS
@@ -277,7 +276,7 @@ class RunScreen(WizardScreen[None]):
             command = RunCommand(CommandKind.UNCORDON, confirmation=action.target, node=action.target)
             self._confirm_and_send(dialogs.build_uncordon_dialog(action, run), command)
 
-    def action_act(self) -> None:
+    def action_remediate(self) -> None:
         """Confirm and take the action that a blocked gate offers."""
         if action := gates.find_remediation(self._engine.run):
             self._confirm_and_send(

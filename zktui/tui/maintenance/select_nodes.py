@@ -67,10 +67,10 @@ class SelectNodesScreen(WizardScreen[None]):
     ]
     DEFAULT_CSS = """
     SelectNodesScreen #nodes { width: 2fr; }
-    SelectNodesScreen #told { width: 1fr; min-width: 36; margin-left: 1; }
+    SelectNodesScreen #selection { width: 1fr; min-width: 36; margin-left: 1; }
     SelectNodesScreen.-narrow #body { layout: vertical; }
     SelectNodesScreen.-narrow #nodes { width: 1fr; height: 2fr; }
-    SelectNodesScreen.-narrow #told { width: 1fr; height: 1fr; min-height: 6; margin-left: 0; }
+    SelectNodesScreen.-narrow #selection { width: 1fr; height: 1fr; min-height: 6; margin-left: 0; }
     """
 
     def __init__(self, session: Session, ensemble_key: EnsembleKey | None) -> None:
@@ -96,7 +96,7 @@ class SelectNodesScreen(WizardScreen[None]):
             grid = NodeGrid(NODE_SELECTION_TABLE.columns, empty_message=NO_NODES_MESSAGE, markable=True, id="nodes")
             grid.border_title = "Nodes"
             yield grid
-            summary = Page(id="told")
+            summary = Page(id="selection")
             summary.set_title("Chosen")
             yield summary
         yield self._prompt
@@ -141,7 +141,7 @@ class SelectNodesScreen(WizardScreen[None]):
                 "Reading whether an empty node has to take a member." + " Then the review." * self._review_requested
             )
             notice = [build_row([Span(f" {WAIT_MARK} ", Tone.WAITING)], [Span(message)]), build_row()]
-        self.query_one("#told", Page).show(
+        self.query_one("#selection", Page).show(
             [*notice, *_build_summary_rows(selected, view, self._ensemble_key, self._destination_nodes)]
         )
 

@@ -54,7 +54,7 @@ class UnfinishedScreen(WizardScreen[None]):
         Binding("escape", "back", "Leave it"),
     ]
     DEFAULT_CSS = """
-    UnfinishedScreen #all { height: auto; max-height: 6; }
+    UnfinishedScreen #runs { height: auto; max-height: 6; }
     """
 
     def __init__(self, session: Session, runs: Sequence[UnfinishedRun]) -> None:
@@ -69,24 +69,24 @@ class UnfinishedScreen(WizardScreen[None]):
         with Vertical(id="body"):
             yield StatusBanner()
             grid = Grid(
-                UNFINISHED_TABLE.columns, empty_message="Every run is over, and nothing is left cordoned.", id="all"
+                UNFINISHED_TABLE.columns, empty_message="Every run is over, and nothing is left cordoned.", id="runs"
             )
             grid.border_title = "Unfinished"
             yield grid
-            page = Page(id="one")
+            page = Page(id="progress")
             page.set_title("Progress")
             yield page
 
     def on_mount(self) -> None:
         super().on_mount()
-        self.query_one("#all" if len(self.runs) > 1 else "#one").focus()
+        self.query_one("#runs" if len(self.runs) > 1 else "#progress").focus()
         self._paint()
         self.run_worker(self._poll_runs, name="wizard: unfinished", exclusive=True)
 
     async def _poll_runs(self) -> None:
         while True:
             await asyncio.sleep(SCAN_INTERVAL)
-            with self.catch_errors("read what is unfinished"):
+            with self.catch_errors("list unfinished runs"):
                 self.runs = await self.session.maintenance.list_unfinished()
                 self._paint()
 
@@ -102,10 +102,10 @@ class UnfinishedScreen(WizardScreen[None]):
 
     def _paint(self) -> None:
         now = self.session.clock.timestamp()
-        self.query_one("#all", Grid).set_rows(
+        self.query_one("#runs", Grid).set_rows(
             [UNFINISHED_TABLE.build_row(_get_row_uid(run), run, now) for run in self.runs]
         )
-        self.query_one("#all").display = len(self.runs) > 1
+        self.query_one("#runs").display = len(self.runs) > 1
         run_count = len(self.runs)
         read_errors = "" if run_count else "; ".join(map(str, self.session.maintenance.read_failures))
         empty_title = " Not known" if read_errors else " Every run is over"
@@ -115,14 +115,11 @@ class UnfinishedScreen(WizardScreen[None]):
         if self._takeover_error:
             banner.show(Headline(Severity.BLOCKED, STOP_MARK, "NOT DONE", self._takeover_error))
         elif read_errors:
-            banner.show(
-                Headline(
-                    Severity.WAITING, "?", "NOT KNOWN", f"Whether a run is unfinished can't be seen: {read_errors}"
-                )
-            )
+            message = f"Whether a run is unfinished can't be seen: {read_errors}"
+            banner.show(Headline(Severity.WAITING, "?", "NOT KNOWN", message))
         else:
             banner.show(build_unfinished_headline(run, now))
-        self.query_one("#one", Page).show(build_rows(run, now) if run is not None else [])
+        self.query_one("#progress", Page).show(build_rows(run, now) if run is not None else [])
         self.refresh_bindings()
 
     # -- keys
@@ -159,7 +156,9 @@ class UnfinishedScreen(WizardScreen[None]):
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
-                self.run_worker(partial(self._take_over, run, resume=resume), name="wizard: take over", group="take")
+                self.run_worker(
+                    partial(self._take_over, run, resume=resume), name="wizard: take over", group="takeover"
+                )
 
         get_app(self).push_screen(
             ConfirmScreen(title, lines, yes_label, confirmation=run.confirmation, danger=bool(run.confirmation)),
@@ -229,19 +228,11 @@ def build_unfinished_headline(run: UnfinishedRun | None, now: float) -> Headline
             if run.wait is not None
             else "It is active."
         )
-        return Headline(
-            Severity.WAITING,
-            "…",
-            "HELD",
-            f"{run.holder or 'Somebody'} holds it, renewed {format_duration(now - run.renewed)} ago. {expiry}",
-        )
+        message = f"{run.holder or 'Somebody'} holds it, renewed {format_duration(now - run.renewed)} ago. {expiry}"
+        return Headline(Severity.WAITING, "…", "HELD", message)
     if run.status.has_ended:
-        return Headline(
-            Severity.WAITING,
-            "!",
-            "LEFT BEHIND",
-            f"It {run.status.value}, and {join_names(run.cordoned)} stays cordoned.",
-        )
+        message = f"It {run.status.value}, and {join_names(run.cordoned)} stays cordoned."
+        return Headline(Severity.WAITING, "!", "LEFT BEHIND", message)
     return Headline(Severity.WAITING, "!", "UNATTENDED", f"This run is not active. {run.next_step}")
 
 
@@ -256,11 +247,8 @@ def build_rows(run: UnfinishedRun, now: float) -> list[PageRow]:
     ]
     if run.note:
         rows.append(_build_field("note", [Span(run.note, Tone.STRONG)]))
-    rows.append(
-        _build_field(
-            "cordoned", [Span(join_names(run.cordoned, "nothing"), Tone.WAITING if run.cordoned else Tone.SAFE)]
-        )
-    )
+    cordoned = Span(join_names(run.cordoned, "nothing"), Tone.WAITING if run.cordoned else Tone.SAFE)
+    rows.append(_build_field("cordoned", [cordoned]))
     if run.members_down:
         rows.append(_build_field("not back", [Span(join_names(run.members_down), Tone.BLOCKED)]))
     rows += [BLANK_ROW, *_build_choice_rows(run)]

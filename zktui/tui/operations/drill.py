@@ -105,9 +105,9 @@ class StorageDrillOperation(_DrillOperation):
             ),
             build_indented_row("the data written before is read through every member."),
         ]
-        rows += [
-            build_indented_row("All members stop at once: clients have no ZooKeeper until they are back.", Tone.WAITING)
-        ] * outage
+        if outage:
+            warning = "All members stop at once: clients have no ZooKeeper until they are back."
+            rows.append(build_indented_row(warning, Tone.WAITING))
         rows += [build_indented_row(remark) for remark in review.remarks]
         obstacles = (*review.blockers, *self._list_read_only_obstacles())
         return OperationPreview(

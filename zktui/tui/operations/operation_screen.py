@@ -48,7 +48,7 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("s", "start", "Start"),
         Binding("x", "stop", "Stop"),
-        Binding("r", "again", "Read again"),
+        Binding("r", "reload", "Read again"),
         Binding("escape", "dismiss", "Back"),
     ]
 
@@ -92,14 +92,14 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
         self._page.focus()
         self.set_interval(REFRESH_INTERVAL, self.guard_callback(self._repaint_if_changed))
         if self._run is None:
-            self.action_again()
+            self.action_reload()
         self._paint()
 
-    def action_again(self) -> None:
+    def action_reload(self) -> None:
         """Reload the preview, and discard the result of a finished run."""
         if self._runner.active_run is None:
             self._run = None
-            self.run_worker(self._prepare, name="work: prepare", exclusive=True)
+            self.run_worker(self._prepare, name="operation: prepare", exclusive=True)
 
     async def _prepare(self) -> None:
         self._preview = None
@@ -151,7 +151,7 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
             return True if self._run is None and self._preview is not None and self._preview.can_start else None
         if action == "stop":
             return self._run is not None and self._run.result is None and self._operation.can_stop
-        if action == "again":
+        if action == "reload":
             return self._runner.active_run is None
         return True
 
@@ -167,21 +167,14 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
             self._confirm(preview)
             return
 
-        def on_answer(confirmed: bool | None) -> None:
+        def on_answered(confirmed: bool | None) -> None:
             if confirmed:
                 self._acknowledge(preview, stops[1:])
 
         rows = [build_row("", [Span(stops[0].text, Tone.BLOCKED)])]
-        get_app(self).push_screen(
-            ConfirmScreen(
-                "Accept this risk?",
-                rows,
-                "accept it",
-                confirmation=get_confirmation(stops[0].code) or stops[0].code,
-                danger=True,
-            ),
-            on_answer,
-        )
+        confirmation = get_confirmation(stops[0].code) or stops[0].code
+        dialog = ConfirmScreen("Accept this risk?", rows, "accept it", confirmation=confirmation, danger=True)
+        get_app(self).push_screen(dialog, on_answered)
 
     def _confirm(self, preview: OperationPreview) -> None:
         rows = [build_row("", [Span(f"! {obstacle}", Tone.WAITING)]) for obstacle in preview.obstacles]
@@ -191,23 +184,23 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
             title, rows, self._operation.verb, confirmation=confirmation, danger=bool(preview.obstacles or confirmation)
         )
 
-        def on_answer(confirmed: bool | None) -> None:
+        def on_answered(confirmed: bool | None) -> None:
             if confirmed:
                 self._run = self._runner.start(self._operation, confirmation)
                 self._page.focus()
                 self._paint()
 
-        get_app(self).push_screen(dialog, on_answer)
+        get_app(self).push_screen(dialog, on_answered)
 
     def action_stop(self) -> None:
         rows = [build_row("", [Span("The request already sent will finish; nothing else is started.")])]
 
-        def on_answer(confirmed: bool | None) -> None:
+        def on_answered(confirmed: bool | None) -> None:
             if confirmed:
                 self._operation.stop()
 
         get_app(self).push_screen(
-            ConfirmScreen("Stop it?", rows, "stop it", "keep it running", unguarded=True), on_answer
+            ConfirmScreen("Stop it?", rows, "stop it", "keep it running", unguarded=True), on_answered
         )
 
 

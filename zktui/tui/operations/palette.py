@@ -70,7 +70,7 @@ def _iter_rollout_commands(
     from zktui.operations.rollout.resources import ResourceRequirements  # noqa: PLC0415  # as above
     from zktui.operations.rollout.update_plan import UpdateAction  # noqa: PLC0415  # as above
     from zktui.tui.operations.resources_form import ResourcesFormScreen  # noqa: PLC0415  # as above
-    from zktui.tui.operations.rollout import ACTION_TITLES, HISTORY_TITLE, HistoryOperation, UpdateOperation  # noqa: PLC0415  # as above
+    from zktui.tui.operations.rollout import ACTION_TITLES, HISTORY_TITLE, HistoryOperation, UpdateOperation  # noqa: PLC0415
 
     ensemble = view.ensemble
 

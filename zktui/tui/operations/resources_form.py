@@ -39,7 +39,7 @@ class ResourcesFormScreen(ErrorBoundaryMixin, ModalScreen[ResourceRequirements |
             yield Input(placeholder="cpu=300m,memory=1Gi", compact=True, id="requests")
             yield Static(to_content(Span("limits", Tone.STRONG)))
             yield Input(placeholder="memory=1Gi", compact=True, id="limits")
-            yield Static(id="told")
+            yield Static(id="status")
 
     def on_mount(self) -> None:
         self._show_status("")
@@ -51,7 +51,7 @@ class ResourcesFormScreen(ErrorBoundaryMixin, ModalScreen[ResourceRequirements |
             Span("esc ", Tone.KEY),
             Span("back"),
         ]
-        self.query_one("#told", Static).update(
+        self.query_one("#status", Static).update(
             to_content(Span(f"✗ {error}", Tone.BLOCKED)) if error else to_content(*keys)
         )
 

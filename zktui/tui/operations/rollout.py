@@ -133,7 +133,8 @@ def _build_status_rows(snapshot: RolloutSnapshot) -> list[PageRow]:
     sts = snapshot.statefulset
     updated = sum(not snapshot.is_outdated(m) for m in snapshot.members)
     held = f", held below ordinal {sts.first_ordinal + sts.partition}" if sts.partition else ""
-    summary = f"{updated} of {sts.replicas} on {sts.update_revision}{held}; {sts.update_strategy}; {describe_quorum(snapshot)}"
+    progress = f"{updated} of {sts.replicas} on {sts.update_revision}{held}"
+    summary = f"{progress}; {sts.update_strategy}; {describe_quorum(snapshot)}"
     rows = [
         build_heading("Now"),
         build_indented_row(snapshot.error, Tone.BLOCKED) if snapshot.error else build_indented_row(summary),
@@ -156,11 +157,8 @@ def _build_history_rows(revisions: Reply[tuple[Revision, ...]], snapshot: Rollou
     for revision in reversed(revisions.value):
         members = ", ".join(m.pod.name for m in snapshot.members if m.pod.revision == revision.name)
         cause = f"  {revision.cause}" if revision.cause else ""
-        rows.append(
-            build_indented_row(
-                f"{revision.number}  {revision.name}  {revision.created}  {members or 'no member'}{cause}"
-            )
-        )
+        summary = f"{revision.number}  {revision.name}  {revision.created}  {members or 'no member'}{cause}"
+        rows.append(build_indented_row(summary))
         changes: Iterable[str] = (line for difference in revision.changes for line in difference.format_lines())
         rows += [build_row("      ", [Span(line, Tone.DIM)]) for line in changes]
     return rows

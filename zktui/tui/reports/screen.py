@@ -13,11 +13,10 @@ from textual.binding import Binding, BindingType
 from textual.screen import Screen
 
 from zktui.core.kube.unstructured import get_strings
-from zktui.maintenance.report import outline as outline
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, PastRun, list_runs
 from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport
 from zktui.maintenance.report.outages import BELOW_MAJORITY, QUORUM_UNKNOWN, SINGLE_POLL_SECONDS
-from zktui.maintenance.report.outline import ReportSection, TextStyle, build_outline
+from zktui.maintenance.report.outline import ReportCell, ReportSection, TextStyle, build_outline
 from zktui.maintenance.report.probe_gaps import list_open_gaps
 from zktui.maintenance.state.journal_metadata import parse_context, to_connection_flags
 from zktui.maintenance.state.lease import parse_holder
@@ -25,13 +24,12 @@ from zktui.session import Session
 from zktui.tui.support.format import LEADER_MARK, CellContent, format_duration, format_table
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets import table
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
-from zktui.tui.widgets.table import Grid
+from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
 from zktui.util.text import format_path, format_time
 
 BLANK_ROW = build_row()
@@ -48,73 +46,69 @@ STATUS_TONES = {"done": Tone.SAFE, "failed": Tone.BLOCKED, STATUS_BROKEN: Tone.B
 STATUS_MARKS = {"done": "✓ ", "failed": "✖ ", STATUS_BROKEN: "✖ ", STATUS_RUNNING: "▸ "}
 
 
-def build_run_row(run: PastRun) -> table.TableRow:
+def build_run_row(run: PastRun) -> TableRow:
     return RUNS_TABLE.build_row(run.id, run)
 
 
-def _build_begun_cell(run: PastRun) -> table.TableCell:
+def _build_begun_cell(run: PastRun) -> TableCell:
     return (
-        table.build_cell(run.id)
+        build_cell(run.id)
         if run.report is None
-        else table.build_cell(_format_date(run.report.started_at), sort_value=run.report.started_at)
+        else build_cell(_format_date(run.report.started_at), sort_value=run.report.started_at)
     )
 
 
-def _build_status_cell(run: PastRun) -> table.TableCell:
-    return table.build_cell(
-        f"{STATUS_MARKS.get(run.status, '! ')}{run.status}", STATUS_TONES.get(run.status, Tone.WAITING)
-    )
+def _build_status_cell(run: PastRun) -> TableCell:
+    return build_cell(f"{STATUS_MARKS.get(run.status, '! ')}{run.status}", STATUS_TONES.get(run.status, Tone.WAITING))
 
 
-def _build_nodes_cell(report: RunReport) -> table.TableCell:
-    return table.build_cell(", ".join(get_strings(report.plan, "nodes")) or "–")
+def _build_nodes_cell(report: RunReport) -> TableCell:
+    return build_cell(", ".join(get_strings(report.plan, "nodes")) or "–")
 
 
-def _build_moved_cell(report: RunReport) -> table.TableCell:
-    return table.build_cell(str(len(report.member_moves)), sort_value=len(report.member_moves))
+def _build_moved_cell(report: RunReport) -> TableCell:
+    return build_cell(str(len(report.member_moves)), sort_value=len(report.member_moves))
 
 
-def _build_duration_cell(report: RunReport) -> table.TableCell:
+def _build_duration_cell(report: RunReport) -> TableCell:
     seconds = report.ended_at - report.started_at
-    return table.build_cell(format_duration(seconds), sort_value=seconds)
+    return build_cell(format_duration(seconds), sort_value=seconds)
 
 
-def _build_holder_cell(report: RunReport) -> table.TableCell:
-    return table.build_cell(parse_holder(report.user).identity or "–", Tone.DIM)
+def _build_holder_cell(report: RunReport) -> TableCell:
+    return build_cell(parse_holder(report.user).identity or "–", Tone.DIM)
 
 
-def _build_below_majority_cell(report: RunReport) -> table.TableCell:
+def _build_below_majority_cell(report: RunReport) -> TableCell:
     min_seconds, max_seconds = report.sum_outage_seconds(BELOW_MAJORITY)
     outages = report.list_outages(BELOW_MAJORITY)
     if not outages:
         fully_observed = max_seconds == 0 and not report.list_outages(QUORUM_UNKNOWN)
         return (
-            table.build_cell("never seen", Tone.SAFE, 0)
-            if fully_observed
-            else table.build_cell("partly unknown", Tone.WAITING, 0)
+            build_cell("never seen", Tone.SAFE, 0) if fully_observed else build_cell("partly unknown", Tone.WAITING, 0)
         )
     if not all(outage.has_ended for outage in outages):
-        return table.build_cell(f"{min_seconds:.1f} s, open", Tone.BLOCKED, min_seconds)
-    return table.build_cell(
+        return build_cell(f"{min_seconds:.1f} s, open", Tone.BLOCKED, min_seconds)
+    return build_cell(
         "seen once" if min_seconds < SINGLE_POLL_SECONDS else f"{min_seconds:.1f} s at least", Tone.WAITING, min_seconds
     )
 
 
-def _build_gap_cell(report: RunReport) -> table.TableCell:
+def _build_gap_cell(report: RunReport) -> TableCell:
     probe = report.probe
     if probe is None or not probe.sessions:
-        return table.build_cell("–", Tone.DIM)
-    return table.build_cell(
+        return build_cell("–", Tone.DIM)
+    return build_cell(
         format_duration(probe.longest_gap) + (", open" if list_open_gaps(probe) else ""), sort_value=probe.longest_gap
     )
 
 
-def _require_report(cell_builder: Callable[[RunReport], table.TableCell]) -> Callable[[PastRun], table.TableCell]:
+def _require_report(cell_builder: Callable[[RunReport], TableCell]) -> Callable[[PastRun], TableCell]:
     """Wrap `cell_builder` so that a run whose report cannot be read shows a dash."""
-    return lambda run: table.build_cell("–", Tone.DIM) if run.report is None else cell_builder(run.report)
+    return lambda run: build_cell("–", Tone.DIM) if run.report is None else cell_builder(run.report)
 
 
-RUNS_TABLE = table.TableLayout[PastRun](
+RUNS_TABLE = TableLayout[PastRun](
     (Column("BEGUN", 16), _build_begun_cell),
     (Column("STATUS", 8, 12), _build_status_cell),
     (Column("NODES", 8, 30), _require_report(_build_nodes_cell)),
@@ -146,11 +140,8 @@ def _build_section_rows(section: ReportSection) -> list[PageRow]:
     if section.rows:
         lines += [build_row(line) for line in format_table([_indent_cells(cells) for cells in rows])]
     for line in section.lines:
-        head = [
-            Span("   "),
-            *([Span(f"{format_time(line.timestamp)}  ", Tone.DIM)] if line.timestamp is not None else []),
-        ]
-        lines.append(build_row(head, [Span(line.text, STYLE_TONES[line.style])]))
+        time_spans = [Span(f"{format_time(line.timestamp)}  ", Tone.DIM)] if line.timestamp is not None else []
+        lines.append(build_row([Span("   "), *time_spans], [Span(line.text, STYLE_TONES[line.style])]))
     return lines
 
 
@@ -158,19 +149,17 @@ def _indent_cells(cells: Sequence[Span]) -> list[CellContent]:
     return [[Span("   "), cells[0]], *cells[1:]]
 
 
-def _to_span(cell: outline.ReportCell) -> Span:
+def _to_span(cell: ReportCell) -> Span:
     sign = f"{LEADER_MARK} " if cell.style is TextStyle.LEADER else ""
     return Span(f"{sign}{cell.text}", STYLE_TONES[cell.style])
 
 
 def _build_header_rows(run: PastRun, report: RunReport) -> list[PageRow]:
     tone = STATUS_TONES.get(run.status, Tone.WAITING)
+    started, duration = _format_date(report.started_at), format_duration(report.ended_at - report.started_at)
     lines = [
         build_row(" ", [Span(report.message, tone)]),
-        build_row(
-            " ",
-            f"{_format_date(report.started_at)}, {format_duration(report.ended_at - report.started_at)}, by {report.user or 'an unknown user'}",
-        ),
+        build_row(" ", f"{started}, {duration}, by {report.user or 'an unknown user'}"),
     ]
     if report.parts > 1:
         lines.append(build_row(" ", [Span(f"resumed: {report.parts} programs worked at it", Tone.DIM)]))
@@ -207,17 +196,17 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
     ERROR_SUBJECT = "The list of runs"
     ERROR_HINT = "r reads them again."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("enter", "whole", "Whole report"),
+        Binding("enter", "toggle_zoom", "Whole report"),
         Binding("tab", "app.focus_next", "Next pane", show=False),
         Binding("shift+tab", "app.focus_previous", "Previous pane", show=False),
         Binding("l", "logs", "Logs"),
-        Binding("r", "again", "Read again"),
+        Binding("r", "reload", "Read again"),
         Binding("escape", "back", "Back"),
     ]
     DEFAULT_CSS = """
-    RunsScreen #all { height: 2fr; min-height: 7; }
-    RunsScreen #one { height: 3fr; }
-    RunsScreen.-whole #all { display: none; }
+    RunsScreen #runs { height: 2fr; min-height: 7; }
+    RunsScreen #report { height: 3fr; }
+    RunsScreen.-zoomed #runs { display: none; }
     """
 
     def __init__(self, session: Session, read_runs: RunLister = list_runs, initial_run_id: str = "") -> None:
@@ -231,8 +220,8 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
         self._runs: dict[str, PastRun] = {}
         self._grid = RunGrid(RUNS_TABLE.columns, empty_message="Reading …")
         self._page = Page()
-        self._list_pane = GridPane(self._grid, id="all")
-        self._report_pane = Pane(self._page, id="one")
+        self._list_pane = GridPane(self._grid, id="runs")
+        self._report_pane = Pane(self._page, id="report")
 
     def compose(self) -> ComposeResult:
         yield self._list_pane
@@ -243,9 +232,9 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
         self._list_pane.set_title_spans("Runs")
         self._report_pane.set_title_spans("Report")
         self._grid.focus()
-        self.action_again()
+        self.action_reload()
 
-    def action_again(self) -> None:
+    def action_reload(self) -> None:
         self.run_worker(self._load, name="runs", exclusive=True)
 
     async def _load(self) -> None:
@@ -273,12 +262,12 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
         tone = STATUS_TONES.get(run.status, Tone.WAITING)
         self._report_pane.set_title_spans(f"Report  {run.id} ", Span(run.status, tone))
 
-    def action_whole(self) -> None:
+    def action_toggle_zoom(self) -> None:
         """Toggle between the report in full screen and the report below the list."""
         if not self._runs:
             return
-        self.toggle_class("-whole")
-        (self._page if self.has_class("-whole") else self._grid).focus()
+        self.toggle_class("-zoomed")
+        (self._page if self.has_class("-zoomed") else self._grid).focus()
 
     def action_logs(self) -> None:
         """Close the screen and show what the members logged during the selected run."""
@@ -292,8 +281,8 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
         self.dismiss(run)
 
     def action_back(self) -> None:
-        if self.has_class("-whole"):
-            self.action_whole()
+        if self.has_class("-zoomed"):
+            self.action_toggle_zoom()
         else:
             self.dismiss()
 

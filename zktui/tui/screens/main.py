@@ -49,17 +49,16 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.table import Grid
 from zktui.tui.znodes.pane import ZnodePane
 
+if TYPE_CHECKING:
+    from zktui.maintenance.report.archive import PastRun
+    from zktui.tui.tour.panel import LessonPanel
+
 MIN_SPLIT_SIZE = (100, 30)
 """The columns and lines needed to show all panes at once. A smaller terminal shows them as tabs."""
 TALL_HEIGHT = 50
 """The height from which the log pane gets twice as many lines as the znode pane."""
 PANE_KEYS = Binding.Group("Panes")
 TABS = (("ensemble", "1 Ensemble"), ("logs", "2 Logs"), ("znodes", "3 Znodes"), ("checks", "4 Checks"))
-
-
-if TYPE_CHECKING:
-    from zktui.maintenance.report.archive import PastRun
-    from zktui.tui.tour.panel import LessonPanel
 
 
 class MainScreen(CancelOnRemoveMixin, Screen[None]):
@@ -71,7 +70,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("less_than_sign", "lesson('back')", "Back", key_display="<"),
         Binding("ctrl+t", "lesson('hide')", "Hide lesson"),
         Binding("ctrl+y", "lesson('copy')", "Copy kubectl's line", show=False),
-        Binding("exclamation_mark", "lesson('cause')", "Cause the incident", show=False),
+        Binding("exclamation_mark", "lesson('trigger')", "Cause the incident", show=False),
         Binding("m", "maintain", "Maintain"),
         Binding("u", "unfinished", "Unfinished run"),
         Binding("enter", "details", "Details", show=False),
@@ -87,7 +86,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         Binding("H", "history", "History", show=False),
         Binding("B", "budget", "Budget", show=False),
         Binding("K", "app.contexts", "Context, namespace", show=False),
-        Binding("Z", "zone", "Local time or UTC", show=False),
+        Binding("Z", "toggle_time_zone", "Local time or UTC", show=False),
         Binding("tab", "app.focus_next", "Next pane", show=False),
         Binding("shift+tab", "app.focus_previous", "Previous pane", show=False),
     ]
@@ -101,10 +100,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         #nodes { width: 19fr; }
         #panes { height: 1fr; }
         &.-tall #logs { height: 2fr; }
-        #situation { height: 1fr; padding: 2 4; display: none; }
+        #empty-state { height: 1fr; padding: 2 4; display: none; }
         #tabs, #checks { display: none; }
         &.-checking { #top, #logs, #znodes { display: none; } #checks { display: block; } }
-        &.-nothing { #situation { display: block; } #panes, #tabs { display: none; } }
+        &.-empty { #empty-state { display: block; } #panes, #tabs { display: none; } }
         &.-zoomed, &.-tabbed {
             #top, #logs, #znodes { display: none; }
             #top.-shown { display: block; height: 1fr; }
@@ -117,16 +116,16 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             #top { layout: vertical; }
             #ensemble, #nodes { width: 1fr; border-left: none; }
         }
-        &.-tabbed.-nothing #tabs { display: none; }
+        &.-tabbed.-empty #tabs { display: none; }
     }
     """
 
     def __init__(
-        self, session: Session, painter: Painter, task_manager: OperationRunner, injector: FaultInjector | None = None
+        self, session: Session, painter: Painter, runner: OperationRunner, injector: FaultInjector | None = None
     ) -> None:
         super().__init__()
         self._session = session
-        self._task_manager = task_manager
+        self._operation_runner = runner
         self._painter = painter
         self._selected_key: EnsembleKey | None = None
         self._empty_state: EmptyState | None = None
@@ -138,11 +137,11 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self._first_scan_done = False
         """Whether the first scan has finished. Only its result opens the screen of unfinished runs."""
         self._onsets = OnsetTracker()
-        self._trends = MetricHistory()
+        self._metrics = MetricHistory()
         self._banner = Banner(id="banner")
         apply_context_color(self._banner, session.config.resolve_context(session.context.context).banner)
         self._tabs = PaneTabs(TABS, id="tabs")
-        self._empty_state_text = Static(id="situation", markup=False)
+        self._empty_state_text = Static(id="empty-state", markup=False)
         self._top_row = Horizontal(id="top", classes="-shown")
         self._ensemble_pane = EnsemblePane(session.config.screen.columns)
         self._nodes_pane = NodesPane()
@@ -183,8 +182,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         self.call_after_refresh(self.guard_callback(self._finish_startup))
 
     def _finish_startup(self) -> None:
-        """Start logs, znodes and unfinished runs after the first frame. Their imports would have delayed the
-        members.
+        """Start the logs, the znodes and the scan for unfinished runs after the first frame.
+
+        Their imports would have delayed the first paint of the members.
         """
         self._first_frame_drawn = True
         self._paint(self._painter.view)
@@ -264,7 +264,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         session = self._session
         engine = session.engine
         self._onsets.update(view)
-        self._trends.update(view)
+        self._metrics.update(view)
         self._banner.paint(
             view,
             ensemble,
@@ -283,7 +283,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         if state == self._empty_state:
             return
         self._empty_state = state
-        self.set_class(state is not None, "-nothing")
+        self.set_class(state is not None, "-empty")
         if state is not None:
             self.set_focus(None)
             lines: list[Content] = [to_content(Span(state.headline, state.tone)), Content("")]
@@ -411,7 +411,9 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def get_palette_commands(self) -> Iterable[SystemCommand]:
         """Yield this screen's palette commands that have no key binding."""
         if self._empty_state is not None:  # without an ensemble, offer to deploy one
-            yield from iter_operation_commands(get_app(self), self._session, self._painter, self._task_manager, None)
+            yield from iter_operation_commands(
+                get_app(self), self._session, self._painter, self._operation_runner, None
+            )
             return
         yield SystemCommand("Run all checks", "the tutorial's chapters, member by member", self._make_check_command())
         for chapter in Chapter:
@@ -421,7 +423,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
             )
 
         yield from iter_operation_commands(
-            get_app(self), self._session, self._painter, self._task_manager, self.ensemble
+            get_app(self), self._session, self._painter, self._operation_runner, self.ensemble
         )
 
     def _make_check_command(self, *chapters: Chapter) -> Callable[[], None]:
@@ -449,10 +451,10 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
 
         get_app(self).push_screen(UnfinishedScreen(self._session, self._unfinished_runs))
 
-    def action_runs(self, run: str = "") -> None:
+    def action_runs(self, run_id: str = "") -> None:
         from zktui.tui.reports.screen import RunsScreen  # noqa: PLC0415  # lazy import
 
-        get_app(self).push_screen(RunsScreen(self._session, initial_run_id=run), self._show_run_logs)
+        get_app(self).push_screen(RunsScreen(self._session, initial_run_id=run_id), self._show_run_logs)
 
     def on_run_requested(self, event: RunRequested) -> None:
         event.stop()
@@ -503,21 +505,18 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         from zktui.tui.ensemble.history import HistoryScreen  # noqa: PLC0415  # lazy import
 
         if self.ensemble is not None:
-            get_app(self).push_screen(HistoryScreen(self._session, self._painter, self.ensemble, self._trends))
+            get_app(self).push_screen(HistoryScreen(self._session, self._painter, self.ensemble, self._metrics))
 
     def action_lesson(self, command: str) -> None:
         if self._lessons is not None:
             self._lessons.run_command(command)
 
-    def action_zone(self) -> None:
+    def action_toggle_time_zone(self) -> None:
         timestamp, configured = self._painter.view.timestamp, self._session.config.screen.time_zone
-        timezone.set_zone(
-            timezone.UTC
-            if timezone.get_zone_abbreviation(timestamp) != timezone.UTC
-            else ""
-            if configured == timezone.UTC
-            else configured
-        )
+        if timezone.get_zone_abbreviation(timestamp) != timezone.UTC:
+            timezone.set_zone(timezone.UTC)
+        else:
+            timezone.set_zone("" if configured == timezone.UTC else configured)
         self._log_pane.log_view.repaint()
         self._paint(self._painter.view)
         self.notify(f"Times are in {timezone.get_zone_abbreviation(timestamp)}.", timeout=2, markup=False)

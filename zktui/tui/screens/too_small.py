@@ -65,14 +65,10 @@ class TooSmallScreen(ErrorBoundaryMixin, ModalScreen[None]):
         self.query_one(Static).update(self._build_text())
 
     def _build_text(self) -> Content:
-        size = get_app(self).size
+        size, minimum = get_app(self).size, MIN_TERMINAL_SIZE
         lines = [
             to_content(Span(f"This terminal is too small: {size.width} x {size.height}.")),
-            to_content(
-                Span(
-                    f"zktui needs {MIN_TERMINAL_SIZE.width} x {MIN_TERMINAL_SIZE.height}. Make it larger, or press q to leave."
-                )
-            ),
+            to_content(Span(f"zktui needs {minimum.width} x {minimum.height}. Make it larger, or press q to leave.")),
             Content(""),
             *_build_status_lines(self._session),
         ]
@@ -92,12 +88,13 @@ def _build_status_lines(session: Session) -> list[Content]:
         quorum = ensemble.quorum
         sign, tone = get_health_mark(quorum)
         if run is not None and ensemble.key in run.plan.ensembles:
-            assessment = build_safety_indicator(run, ensemble.key, quorum)
-            sign, tone = f"{assessment.sign} {assessment.label}", SEVERITY_TONES[assessment.severity]
+            indicator = build_safety_indicator(run, ensemble.key, quorum)
+            sign, tone = f"{indicator.sign} {indicator.label}", SEVERITY_TONES[indicator.severity]
         lines.append(to_content(Span(sign, tone), Span(f"  {ensemble.ensemble.name} {quorum.describe()}")))
     if run is not None:
         first_quorum = next((e.quorum for e in view.ensembles if e.key in run.plan.ensembles), None)
-        status = build_run_headline(run, first_quorum, session.clock.now())
+        headline = build_run_headline(run, first_quorum, session.clock.now())
+        status = Span(f"{headline.sign} {headline.label}", SEVERITY_TONES[headline.severity])
         label = f"  maintenance, {run.node.name}" if run.node is not None else "  maintenance"
-        lines.append(to_content(Span(f"{status.sign} {status.label}", SEVERITY_TONES[status.severity]), Span(label)))
+        lines.append(to_content(status, Span(label)))
     return lines

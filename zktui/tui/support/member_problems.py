@@ -127,7 +127,7 @@ def describe_problems(problems: Sequence[MemberProblem], member_count: int) -> s
 
 SHOW_DATE_AFTER = 20 * 3600.0
 """The age in seconds after which a time without a date would be mistaken for today's."""
-VOTER_MISMATCH = ("counts",)
+VOTER_MISMATCH = ("voter mismatch",)
 """With an ensemble's key, the subject for members that have different voter lists."""
 SEPARATE_DATA = "separate data"
 """With an ensemble's key, the subject for standalone members that hold separate data."""

@@ -69,17 +69,17 @@ def filter_update(update: CompositorUpdate, output_filter: OutputFilter) -> Comp
     if isinstance(update, LayoutUpdate):
 
         def render_screen(console: Console) -> str:
-            output_filter.record_screen(_full_update_strips(update))
+            output_filter.record_screen(_iter_full_update_strips(update))
             return update.render_segments(console)
 
         return _DeferredUpdate(render_screen)
     if isinstance(update, ChopsUpdate):
-        changed = [placed for placed in _partial_update_strips(update) if not output_filter.is_displayed(placed)]
+        changed = [placed for placed in _iter_partial_update_strips(update) if not output_filter.is_displayed(placed)]
         return _DeferredUpdate(lambda console: output_filter.render_changes(changed, console)) if changed else None
     return update
 
 
-def _full_update_strips(update: LayoutUpdate) -> Iterator[PlacedStrip]:
+def _iter_full_update_strips(update: LayoutUpdate) -> Iterator[PlacedStrip]:
     for y, strips in enumerate(update.strips, update.region.y):
         x = update.region.x
         for strip in strips:
@@ -87,7 +87,7 @@ def _full_update_strips(update: LayoutUpdate) -> Iterator[PlacedStrip]:
             x += strip.cell_length
 
 
-def _partial_update_strips(update: ChopsUpdate) -> Iterator[PlacedStrip]:
+def _iter_partial_update_strips(update: ChopsUpdate) -> Iterator[PlacedStrip]:
     """Yield what ChopsUpdate.render_segments would write: whole strips, cropped at the end of a dirty span."""
     for y, left, right in update.spans:
         for end, (x, strip) in zip(update.chop_ends[y], update.chops[y].items(), strict=False):

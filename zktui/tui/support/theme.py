@@ -169,12 +169,8 @@ def ensure_contrast(variables: Mapping[str, str], *, dark: bool) -> dict[str, st
 
 
 def _raise_contrast(color: Color, backgrounds: Sequence[Color], target: Color) -> Color:
-    candidates = (color.blend(target, step / 20) for step in range(20))
-    return next(
-        (
-            color
-            for color in candidates
-            if all(compute_contrast_ratio(color, background) >= MIN_CONTRAST_RATIO for background in backgrounds)
-        ),
-        target,
-    )
+    for step in range(20):
+        candidate = color.blend(target, step / 20)
+        if all(compute_contrast_ratio(candidate, background) >= MIN_CONTRAST_RATIO for background in backgrounds):
+            return candidate
+    return target

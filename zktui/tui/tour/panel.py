@@ -81,9 +81,8 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         )
         checked_chapters = [chapter for chapter, at in checked.items() if at >= self._started_at]
         cordoned = any(node.unschedulable for node in view.nodes)
-        if step.is_done(
-            LessonState(ensemble, self._initial, screen_name, checked_chapters, znode, cordoned, maintained)
-        ):
+        state = LessonState(ensemble, self._initial, screen_name, checked_chapters, znode, cordoned, maintained)
+        if step.is_done(state):
             self._step_index, self._triggered = self._step_index + 1, False
             self._paint()
 
@@ -103,7 +102,7 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         self._lesson_index, self._step_index, self._triggered = (self._lesson_index + offset) % len(LESSONS), 0, False
         self._initial, self._started_at, self.display = self._current, self._session.clock.now(), True
         self._paint()
-        self.run_worker(partial(asyncio.to_thread, self._save_progress), name="remember the lesson")
+        self.run_worker(partial(asyncio.to_thread, self._save_progress), name="save progress")
 
     def _save_progress(self) -> None:
         with suppress(OSError):
@@ -123,7 +122,7 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
             self.notify("Wait until all members serve. b, then enter, repairs what is broken.", severity="warning")
             return
         self._triggered, self._initial = True, current
-        self.run_worker(partial(self._apply_action, step.action, current), name="cause it")
+        self.run_worker(partial(self._apply_action, step.action, current), name="apply action")
 
     async def _apply_action(self, action: LessonAction, current: EnsembleView) -> None:
         followers = [member.pod for member in current.members if member.role is ServerMode.FOLLOWER]
@@ -148,10 +147,10 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
             self.notify(f"{error} Press ! again.", severity="warning", markup=False)
 
     def _paint(self) -> None:
-        lesson, step, last = LESSONS[self._lesson_index], self.step, self._lesson_index == len(LESSONS) - 1
+        lesson, step, is_last = LESSONS[self._lesson_index], self.step, self._lesson_index == len(LESSONS) - 1
         self.set_title_spans(Span(f"Lesson {self._lesson_index + 1} of {len(LESSONS)}: {lesson.title}", Tone.KEY))
         next_hint = (
-            "That was the last lesson. `b` breaks more; `q` ends it all." if last else "Press `>` for the next one."
+            "That was the last lesson. `b` breaks more; `q` ends it all." if is_last else "Press `>` for the next one."
         )
         mark = (
             Span(f"▸ {self._step_index + 1}/{len(lesson.steps)} ", Tone.WAITING)
@@ -160,8 +159,5 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         )
         parts = enumerate((step.instruction if step else next_hint).split("`"))
         instruction = to_content(mark, *(Span(text, Tone.KEY if n % 2 else Tone.STRONG) for n, text in parts))
-        self._body.update(
-            Content("\n").join(
-                [to_content(lesson.explanation), instruction, to_content(Span(self._kubectl_command, Tone.DIM))]
-            )
-        )
+        command = to_content(Span(self._kubectl_command, Tone.DIM))
+        self._body.update(Content("\n").join([to_content(lesson.explanation), instruction, command]))

@@ -52,7 +52,7 @@ class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
     FormScreen Horizontal { height: 1; }
     FormScreen Horizontal > Static { width: auto; }
     FormScreen Input { width: 1fr; padding: 0 1; background: $panel; }
-    FormScreen #told { height: auto; margin-top: 1; }
+    FormScreen #status { height: auto; margin-top: 1; }
     """
 
     def __init__(
@@ -76,7 +76,7 @@ class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
                         select_on_focus=False,
                         id=field.name,
                     )
-            yield Static(id="told")
+            yield Static(id="status")
 
     def on_mount(self) -> None:
         self._update_status("")
@@ -84,7 +84,7 @@ class FormScreen(ErrorBoundaryMixin, ModalScreen[T | None], Generic[T]):
     def _update_status(self, error: str) -> None:
         hints = (Span("enter ", Tone.KEY), f"{self._submit_label}   ", Span("tab ", Tone.KEY), "next line   ")
         spans = (Span(f"✗ {error}", Tone.BLOCKED),) if error else (*hints, Span("esc ", Tone.KEY), "back")
-        self.query_one("#told", Static).update(to_content(*spans))
+        self.query_one("#status", Static).update(to_content(*spans))
 
     def on_input_changed(self) -> None:
         self._update_status("")

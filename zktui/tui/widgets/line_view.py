@@ -27,7 +27,7 @@ class LineView(ErrorBoundaryMixin, ScrollView, can_focus=True):
     """A ScrollView that uses the line API. Subclasses set `virtual_size` and override `paint_line`.
 
     `get_tone_styles` maps every Tone to a Rich style on the background of the widget or the cursor. The styles are
-    cached until the theme or the focus changes. The CSS class `-old` makes all content look stale.
+    cached until the theme or the focus changes. The CSS class `-stale` makes all content look stale.
     """
 
     COMPONENT_CLASSES: ClassVar[set[str]] = {"line--cursor", "line--cursor-blurred"}
@@ -37,7 +37,7 @@ class LineView(ErrorBoundaryMixin, ScrollView, can_focus=True):
         color: $foreground;
         scrollbar-size-vertical: 1;
         scrollbar-size-horizontal: 1;
-        &.-old { color: $foreground-muted; text-style: italic; }
+        &.-stale { color: $foreground-muted; text-style: italic; }
         & > .line--cursor { background: $primary 20%; text-style: bold; }
         & > .line--cursor-blurred { background: $primary 10%; }
         &:ansi > .line--cursor { background: $background; }

@@ -47,8 +47,8 @@ class Prompt(Horizontal):
         Binding("escape", "cancel", "Cancel"),
         Binding("tab", "complete(1)", "Complete"),
         Binding("shift+tab", "complete(-1)", "Complete", show=False),
-        Binding("up", "offer(1)", "Known places", key_display="↑↓"),
-        Binding("down", "offer(-1)", "Known places", show=False),
+        Binding("up", "suggest(1)", "Known places", key_display="↑↓"),
+        Binding("down", "suggest(-1)", "Known places", show=False),
     ]
     DEFAULT_CSS = """
     Prompt {
@@ -118,12 +118,8 @@ class Prompt(Horizontal):
         The arrow keys cycle through `suggestions`, and Tab completes the text with `completer`.
         """
         self.purpose = purpose
-        self._suggestions, self._suggestion_index, self._completer, self._completions = (
-            (text, *suggestions),
-            0,
-            completer,
-            (),
-        )
+        self._suggestions, self._suggestion_index = (text, *suggestions), 0
+        self._completer, self._completions = completer, ()
         self.query_one(Label).update(label)
         field = self.query_one(PromptInput)
         field.placeholder, field.is_path = placeholder, is_path
@@ -144,12 +140,12 @@ class Prompt(Horizontal):
         match action:
             case "complete":
                 return self._completer is not None
-            case "offer":
+            case "suggest":
                 return len(self._suggestions) > 1
             case _:
                 return True
 
-    def action_offer(self, step: int) -> None:
+    def action_suggest(self, step: int) -> None:
         self._suggestion_index = (self._suggestion_index + step) % len(self._suggestions)
         self._set_text(self._suggestions[self._suggestion_index])
 

@@ -89,10 +89,10 @@ class Grid(LineView, inherit_bindings=False):
         Binding("down,j", "move(1)", "Down", show=False),
         Binding("pageup", "page(-1)", "Page up", show=False),
         Binding("pagedown", "page(1)", "Page down", show=False),
-        Binding("home", "edge(False)", "First", show=False),
-        Binding("end,G", "edge(True)", "Last", show=False),
+        Binding("home", "jump(False)", "First", show=False),
+        Binding("end,G", "jump(True)", "Last", show=False),
         Binding("s", "sort(1)", "Sort"),
-        Binding("S", "turn", "Reverse sort", show=False),
+        Binding("S", "reverse_sort", "Reverse sort", show=False),
         Binding("space", "mark", "Mark", show=False),
     ]
     DEFAULT_CSS = """
@@ -225,16 +225,11 @@ class Grid(LineView, inherit_bindings=False):
     # -- layout
 
     def _shrink_columns(self) -> None:
-        """Shrink columns that are wider than their recent content. The delay keeps them from jumping with each
-        change.
-        """
+        """Shrink columns that are wider than their recent content. A delay keeps them from jumping on each change."""
         now = time.monotonic()
         if now - self._measured_at >= SHRINK_DELAY:
-            self._measured_at, self._content_widths, self._recent_widths = (
-                now,
-                self._recent_widths,
-                [measure_width(c.title) for c in self.columns],
-            )
+            self._measured_at, self._content_widths = now, self._recent_widths
+            self._recent_widths = [measure_width(c.title) for c in self.columns]
             self._measure_rows(self._all_rows, {})
             self._layout_columns()
 
@@ -391,8 +386,8 @@ class Grid(LineView, inherit_bindings=False):
     def action_page(self, step: int) -> None:
         self._move_cursor(self._cursor + step * max(1, self.size.height - 2))
 
-    def action_edge(self, last: bool) -> None:
-        self._move_cursor(len(self._rows) - 1 if last else 0)
+    def action_jump(self, to_end: bool) -> None:
+        self._move_cursor(len(self._rows) - 1 if to_end else 0)
 
     def action_choose(self) -> None:
         if self._rows:
@@ -404,7 +399,7 @@ class Grid(LineView, inherit_bindings=False):
         current = choices.index(self.sorted_by) if self.sorted_by in choices else 0
         self.sort(choices[(current + step) % len(choices)])
 
-    def action_turn(self) -> None:
+    def action_reverse_sort(self) -> None:
         if self.sorted_by is not None:
             self.sort(self.sorted_by, not self.reverse)
 

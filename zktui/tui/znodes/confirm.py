@@ -25,9 +25,9 @@ class EditQuestion(NamedTuple):
     path: str = ""
     """The znode that the change is about. Typing it in the dialog is the only way to lift its protection."""
     must_type_path: bool = False
-    """The path must always be typed."""
+    """Whether the path must be typed even if the znode is not protected."""
     optional: bool = False
-    """The user has already agreed on another screen. Ask again only about protection or a warning."""
+    """Whether the user has already agreed on another screen, so that only protection or a warning needs a dialog."""
 
 
 class PlanDialog:

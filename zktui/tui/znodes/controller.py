@@ -333,9 +333,8 @@ class BrowserController:
         prefix = "" if path == "/" else path
         # The cursor may be deeper in the tree, below one of these children.
         relative_cursor = self._tree.cursor[len(prefix) + 1 :] if self._tree.cursor.startswith(f"{prefix}/") else ""
-        return {get_basename(visible) for visible in visible_paths if get_parent_path(visible) == path} | {
-            relative_cursor.partition("/")[0]
-        }
+        names = {get_basename(visible) for visible in visible_paths if get_parent_path(visible) == path}
+        return names | {relative_cursor.partition("/")[0]}
 
     def _mark_deleted(self, path: str) -> None:
         """Mark a znode as deleted. Its row remains in the tree."""

@@ -60,7 +60,7 @@ class ZnodeEditor:
         outcome = execution and execution.outcome
         path = outcome.last_result.path if outcome is not None and outcome.last_result is not None else ""
         lifetime = ", until zktui exits or loses the session" if znode.mode.is_ephemeral else ""
-        self._report(execution, lambda _: f"Created {path}{lifetime}")
+        self._report_result(execution, lambda _: f"Created {path}{lifetime}")
         return path
 
     async def set_acl(self, path: str) -> bool:
@@ -72,7 +72,9 @@ class ZnodeEditor:
         execution = await self._execute(
             edit, EditQuestion(f"Change the ACL of {path}?", "change it", path, must_type_path=True)
         )
-        return self._report(execution, lambda outcome: f"Changed the ACL of {format_count(outcome.applied, 'znode')}")
+        return self._report_result(
+            execution, lambda outcome: f"Changed the ACL of {format_count(outcome.applied, 'znode')}"
+        )
 
     async def edit(self, path: str) -> bool:
         """Open the value in the user's editor, show the diff, and write it if the znode's version is unchanged."""
@@ -112,7 +114,7 @@ class ZnodeEditor:
             )
             outcome = execution and execution.outcome
             if outcome is not None and outcome.error is None:
-                return self._report(execution, lambda _: f"Wrote {path}")
+                return self._report_result(execution, lambda _: f"Wrote {path}")
             # Whatever the outcome was, the znode's current value determines the next step.
             current = await self._read("Reading", lambda client, _: fetch_znode(client, path))
             theirs = _to_editor_text(current.data, as_hex=as_hex) if current is not None else None
@@ -135,7 +137,7 @@ class ZnodeEditor:
             return False
         question = EditQuestion(f"Delete {path}?", "delete it", path, must_type_path=True)
         execution = await self._execute(build_delete_edit(path, recursive=True), question)
-        return self._report(execution, lambda outcome: f"Deleted {format_count(outcome.applied, 'znode')}")
+        return self._report_result(execution, lambda outcome: f"Deleted {format_count(outcome.applied, 'znode')}")
 
     async def undo(self) -> bool:
         """Undo the last change of this ensemble that is not undone."""
@@ -150,7 +152,7 @@ class ZnodeEditor:
             self._notify("There is no change of this ensemble to undo.", "information")
             return False
         question = EditQuestion(f"Undo the last change? ({format_time(backup.created_at)})", "undo it")
-        return self._report(
+        return self._report_result(
             await self._execute(build_undo_edit(backup), question), lambda _: f"Undone: {backup.description}"
         )
 
@@ -189,7 +191,7 @@ class ZnodeEditor:
             return None
         return result[0]
 
-    def _report(self, execution: EditResult | None, summarize: Callable[[EditOutcome], str]) -> bool:
+    def _report_result(self, execution: EditResult | None, summarize: Callable[[EditOutcome], str]) -> bool:
         """Show the outcome, and return whether anything may have changed."""
         if execution is None or execution.outcome is None:
             return False

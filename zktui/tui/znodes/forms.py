@@ -26,7 +26,7 @@ def build_route_form(route: SessionRoute, members: Sequence[str]) -> FormScreen[
         FormField("tls", "TLS", "no; yes, or the CA's file", (tls.ca or "yes") if route.credentials.tls else ""),
         FormField("cert", "certificate", "none; a PEM file", tls.cert),
         FormField("key", "its key", "in the same file", tls.key),
-        FormField("phrase", "key password", "none", tls.password, secret=True),
+        FormField("key-password", "key password", "none", tls.password, secret=True),
     )
     return FormScreen("Connect", fields, "connect", _parse_route)
 
@@ -43,7 +43,7 @@ def _parse_route(values: FormValues) -> SessionRoute | str:
     if values["tls"] not in ("", "no") or values["cert"]:
         ca = "" if values["tls"] in ("yes", "no") else values["tls"]
         ca, cert, key = map(os.path.expanduser, (ca, values["cert"], values["key"]))
-        tls = TlsFiles(ca, cert, key, values["phrase"])
+        tls = TlsFiles(ca, cert, key, values["key-password"])
     return SessionRoute(values["member"], values["address"], ClientCredentials(login, tls, int(port) if port else None))
 
 
@@ -77,13 +77,13 @@ def build_acl_form(path: str, current: Sequence[AclEntry]) -> FormScreen[tuple[t
 
     def parse(values: FormValues) -> tuple[tuple[AclEntry, ...], bool] | str:
         acl = _parse_acl(values["acl"]) or "an ACL needs at least one entry"
-        if values["below"] not in ("", "no", "yes"):
+        if values["recursive"] not in ("", "no", "yes"):
             return "recursive is yes or no"
-        return acl if isinstance(acl, str) else (acl, values["below"] == "yes")
+        return acl if isinstance(acl, str) else (acl, values["recursive"] == "yes")
 
     fields = (
         FormField("acl", "ACL", "SCHEME:ID:PERMS; …", "; ".join(map(format_entry, current))),
-        FormField("below", "recursive", "no; or yes"),
+        FormField("recursive", "recursive", "no; or yes"),
     )
     return FormScreen(f"ACL of {path}", fields, "review it", parse)
 

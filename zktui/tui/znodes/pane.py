@@ -56,11 +56,11 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
     ERROR_HINT = "r reads again."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("slash", "filter", "Filter siblings", key_display="/"),
-        Binding("escape", "unfilter", "No filter"),
+        Binding("escape", "clear_filter", "No filter"),
         Binding("g", "go", "Go to"),
-        Binding("v", "form", "View as"),
-        Binding("s", "stat", "Stat"),
-        Binding("s", "data", "Data"),
+        Binding("v", "cycle_format", "View as"),
+        Binding("s", "show_stat", "Stat"),
+        Binding("s", "show_data", "Data"),
         Binding("r", "refresh", "Refresh"),
         Binding("y", "copy", "Copy path"),
         Binding("Y", "copy_value", "Copy value"),
@@ -72,7 +72,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
         Binding("backspace", "back", "Back", key_display="⌫"),
         Binding("asterisk", "bookmark", "Bookmark", key_display="*"),
         Binding("w", "tool('save')", "Save value"),
-        Binding("T", "tool('weigh')", "Totals below"),
+        Binding("T", "tool('usage')", "Totals below"),
         Binding("L", "tool('connect')", "Log in, member"),
         Binding("vertical_line", "tool('pipe')", "Pipe value", key_display="|"),
         Binding("equals_sign", "tool('compare')", "Compare", key_display="="),
@@ -176,8 +176,8 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
             self._update_loading_notice()
         if switched or stale_since != self._stale_since:
             self._stale_since = stale_since
-            self._tree.set_class(bool(stale_since), "-old")
-            self._value_pane.data_view.set_class(bool(stale_since), "-old")
+            self._tree.set_class(bool(stale_since), "-stale")
+            self._value_pane.data_view.set_class(bool(stale_since), "-stale")
             self._update_title()
 
     def recheck(self) -> None:
@@ -272,13 +272,13 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
                 return available and not (self._session.settings.read_only and parameters[0] in WRITE_TOOLS)
             case "back":
                 return self._history.can_go_back
-            case "unfilter":
+            case "clear_filter":
                 return any(branch.filter for branch in self._tree.model.iter_branches())
-            case "stat":
+            case "show_stat":
                 return not self._value_pane.showing_stat
-            case "data":
+            case "show_data":
                 return self._value_pane.showing_stat
-            case "form":
+            case "cycle_format":
                 return not self._value_pane.showing_stat
             case _:
                 return True
@@ -291,7 +291,7 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
             self._cursor_before_filter = self._tree.cursor
             self._prompt.ask("filter", "/", f"part of a name below {path}", self._filtered_branch.filter)
 
-    def action_unfilter(self) -> None:
+    def action_clear_filter(self) -> None:
         for branch in list(self._tree.model.iter_branches()):
             branch.set_filter("")
         self._tree.sync_with_model()
@@ -327,15 +327,15 @@ class ZnodePane(CancelOnRemoveMixin, Horizontal):
             f"{'Bookmarked' if bookmarked else 'No longer bookmarked:'} {path!a}. g and ↑ go there.", markup=False
         )
 
-    def action_form(self) -> None:
+    def action_cycle_format(self) -> None:
         self._value_pane.cycle_format()
 
-    def action_stat(self) -> None:
+    def action_show_stat(self) -> None:
         self._value_pane.toggle_stat()
         self._update_title()
 
-    def action_data(self) -> None:
-        self.action_stat()
+    def action_show_data(self) -> None:
+        self.action_show_stat()
 
     def action_refresh(self) -> None:
         self.record_success(READ_ERROR_KEY)  # until it fails again

@@ -1,4 +1,4 @@
-"""The screens that show a change's progress and its diff."""
+"""The screens that show a change's progress and its diff, and the merge of conflicting edits."""
 
 from __future__ import annotations
 
@@ -64,7 +64,7 @@ class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
     ProgressScreen > Vertical {
         width: 74; max-width: 95%; height: auto; background: $surface; border: round $primary; padding: 0 2;
     }
-    ProgressScreen > Vertical.-early { display: none; }
+    ProgressScreen > Vertical.-hidden { display: none; }
     """
 
     def __init__(self, label: str, work: Callable[[ProgressTask], T]) -> None:
@@ -75,8 +75,8 @@ class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
         self._threads = DaemonThreadPool("znode-change", 1)
 
     def compose(self) -> ComposeResult:
-        with Vertical(classes="-early"):
-            yield Static(id="far")
+        with Vertical(classes="-hidden"):
+            yield Static(id="progress")
         yield KeyBar()
 
     def on_mount(self) -> None:
@@ -99,7 +99,7 @@ class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
 
     def on_dialog_requested(self, request: DialogRequested) -> None:
         request.stop()
-        self.query_one(Vertical).add_class("-early")
+        self.query_one(Vertical).add_class("-hidden")
         self.query_one(KeyBar).display = False
 
         def resume(answer: bool | None) -> None:
@@ -127,10 +127,10 @@ class ProgressScreen(CancelOnRemoveMixin, ModalScreen[T | str], Generic[T]):
             self._threads.close()
 
     def _update_progress(self) -> None:
-        self.query_one(Vertical).set_class(not self.is_active, "-early")
+        self.query_one(Vertical).set_class(not self.is_active, "-hidden")
         of_total = f" of {self._total:,}" if self._total else ""
         stopping = " · stopping" if self._progress.stop.is_set() else ""
-        self.query_one("#far", Static).update(
+        self.query_one("#progress", Static).update(
             to_content(f"{self._label}: {self._progress.znode_count:,}{of_total} znodes{stopping}")
         )
 

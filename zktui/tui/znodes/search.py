@@ -83,9 +83,8 @@ def make_match_builder(text: str) -> RowBuilder:
             name_matches = text in (name if case_sensitive else name.lower())
             offset = (data if case_sensitive else data.lower()).find(needle)
             if name_matches or offset >= 0:
-                excerpt = data[max(0, offset - CONTEXT_BYTES) : offset + len(needle) + CONTEXT_BYTES].decode(
-                    "utf-8", "replace"
-                )
+                start, end = max(0, offset - CONTEXT_BYTES), offset + len(needle) + CONTEXT_BYTES
+                excerpt = data[start:end].decode("utf-8", "replace")
                 match_cell = build_cell(f"…{excerpt}…") if offset >= 0 else build_cell("its name", Tone.DIM)
                 yield MATCH_TABLE.build_row(znode.path, znode, match_cell)
 
@@ -110,7 +109,7 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("enter", "go", "Go to"),
         Binding("x", "stop", "Stop"),
-        Binding("escape", "leave", "Back"),
+        Binding("escape", "back", "Back"),
     ]
 
     def __init__(
@@ -127,7 +126,7 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
         self._build_rows = build_rows
         self._open_client = open_client
         self._grid = Grid(columns, empty_message="Reading …")
-        self._pane = GridPane(self._grid, id="found")
+        self._pane = GridPane(self._grid, id="results")
         self._rows: list[TableRow] = []
         self._progress = Progress()
         self._threads = DaemonThreadPool("znode-walk", 1)
@@ -190,11 +189,8 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
         state = self._end_message or f"{self._progress.znode_count / elapsed:,.0f} a second"
         if self._end_message and not self._progress.stop.is_set():
             self._progress.stop.set()
-        denied = (
-            f" · {format_count(self._progress.denied_count, 'znode')} not readable"
-            if self._progress.denied_count
-            else ""
-        )
+        denied_count = self._progress.denied_count
+        denied = f" · {format_count(denied_count, 'znode')} not readable" if denied_count else ""
         tone = Tone.BLOCKED if state.startswith("⚠") else Tone.DIM if self._end_message else Tone.WAITING
         self._pane.set_title_spans(
             Span(self._heading, Tone.STRONG),
@@ -208,7 +204,7 @@ class WalkScreen(CancelOnRemoveMixin, Screen[str]):
     def action_stop(self) -> None:
         self._progress.stop.set()
 
-    def action_leave(self) -> None:
+    def action_back(self) -> None:
         self.dismiss()
 
     def action_go(self) -> None:

@@ -30,7 +30,7 @@ from zktui.znodes.paths import get_basename, normalize_path
 from zktui.znodes.reader import rank_pods
 from zktui.znodes.routing import SessionRoute, SessionRouter
 
-WORKER_GROUP = "work on znodes"
+WORKER_GROUP = "znode tools"
 ToolResult = Awaitable[bool | str | None]
 """A tool's result: the path to show afterwards, or True for the path where the tool started."""
 
@@ -47,13 +47,11 @@ class ZnodeTools:
         on_done: Callable[[str, bool], None],
     ) -> None:
         """`on_done` receives the path to show afterwards, and whether the route has changed."""
-        self._session, self._router, self._prompt, self._value_pane, self._on_done = (
-            session,
-            router,
-            prompt,
-            value_pane,
-            on_done,
-        )
+        self._session = session
+        self._router = router
+        self._prompt = prompt
+        self._value_pane = value_pane
+        self._on_done = on_done
         self._app = get_app(value_pane)
         self._held_clients: list[ZnodeClient] = []
         """The sessions that own the ephemeral znodes created here."""
@@ -88,12 +86,8 @@ class ZnodeTools:
             case "save" if self._value_pane.require_value("save"):
                 ask("save to", "a new file", file, self._value_pane.save)
             case "pipe" if data := self._value_pane.require_value("pipe"):
-                ask(
-                    "|",
-                    "a command, such as jq .",
-                    self._last_pipe_command,
-                    partial(self._pipe, self._value_pane.path, data),
-                )
+                pipe = partial(self._pipe, self._value_pane.path, data)
+                ask("|", "a command, such as jq .", self._last_pipe_command, pipe)
             case "export":
                 ask("export to", "a new file; .gz packs it", f"{file}.jsonl", partial(editor.export, path))
             case "import":
@@ -106,7 +100,7 @@ class ZnodeTools:
                 ask("compare with", "/path, MEMBER:/path, a file; ↑", "", compare, suggestions)
             case "copy" | "move":
                 ask(f"{name} to", "/path/of/the/new/znode", path, copy)
-            case "weigh":
+            case "usage":
                 run(partial(self._walk, view, path, "Sizes", USAGE_TABLE.columns, make_usage_builder(path)))
             case "connect":
                 run(partial(self._change_route, view, path))

@@ -56,23 +56,23 @@ class SubtreeEditor(ZnodeEditor):
         question = EditQuestion(f"{verb.capitalize()} {source}?", f"{verb} it", source, must_type_path=move)
         execution = await self._execute(build_copy_edit(source, target, move=move), question)
         copied = format_count(execution.plan.counts[ChangeKind.CREATE] if execution is not None else 0, "znode")
-        return self._report(execution, lambda _: f"{'Moved' if move else 'Copied'} {copied} to {target}")
+        return self._report_result(execution, lambda _: f"{'Moved' if move else 'Copied'} {copied} to {target}")
 
     async def export(self, path: str, name: str) -> bool:
         def write(client: ZnodeClient, progress: Progress) -> ExportStream:
             if (file := _expand_path(name)).exists():
                 raise ChangeRefusedError(f"{name} already exists.", "Choose another name.")
-            lines = ExportStream(client, path, progress)
-            save_export(file, lines)
-            return lines
+            stream = ExportStream(client, path, progress)
+            save_export(file, stream)
+            return stream
 
-        if (lines := await self._read("Exporting", write)) is None:
+        if (stream := await self._read("Exporting", write)) is None:
             return False
-        message = f"Exported {format_count(lines.count, 'znode')} to {name}."
-        if lines.is_complete:
+        message = f"Exported {format_count(stream.count, 'znode')} to {name}."
+        if stream.is_complete:
             self._notify(message, "information")
         else:
-            gaps = f"{lines.unreadable:,} unreadable, {lines.masked:,} with a masked ACL"
+            gaps = f"{stream.unreadable:,} unreadable, {stream.masked:,} with a masked ACL"
             self._notify(f"{message} It is incomplete: {gaps}. Press L to log in.")
         return False
 
@@ -106,7 +106,7 @@ class SubtreeEditor(ZnodeEditor):
         execution = await self._execute(
             build_diff_edit(path, selected), EditQuestion(f"Change {path}?", "apply it", path, replaces)
         )
-        return self._report(execution, lambda outcome: f"Made {format_count(outcome.applied, 'change')}")
+        return self._report_result(execution, lambda outcome: f"Made {format_count(outcome.applied, 'change')}")
 
 
 class ComparisonScreen(ErrorBoundaryMixin, Screen[list[Difference] | None]):
@@ -115,7 +115,7 @@ class ComparisonScreen(ErrorBoundaryMixin, Screen[list[Difference] | None]):
     ERROR_SUBJECT = "This comparison"
     ERROR_HINT = "esc leaves it; nothing has been written."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("a", "all", "Choose all but deletions"),
+        Binding("a", "mark_all", "Choose all but deletions"),
         Binding("enter", "apply", "Apply the chosen"),
         Binding("escape", "dismiss(None)", "Back"),
     ]
@@ -138,13 +138,9 @@ class ComparisonScreen(ErrorBoundaryMixin, Screen[list[Difference] | None]):
         yield from (list_pane, diff_pane, KeyBar())
 
     def on_mount(self) -> None:
+        root, differences = self._comparison.root, self._comparison.differences
         self._grid.set_rows(
-            [
-                COMPARISON_TABLE.build_row(
-                    difference.path, difference, self._comparison.root, self._obstacles.get(difference.path)
-                )
-                for difference in self._comparison.differences
-            ]
+            [COMPARISON_TABLE.build_row(diff.path, diff, root, self._obstacles.get(diff.path)) for diff in differences]
         )
         self._grid.focus()
 
@@ -158,9 +154,9 @@ class ComparisonScreen(ErrorBoundaryMixin, Screen[list[Difference] | None]):
         self._page.show(build_row("", Span(line, tone)) for line, tone in lines)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:  # noqa: ARG002  # overrides
-        return self._grid.markable or action not in ("all", "apply")
+        return self._grid.markable or action not in ("mark_all", "apply")
 
-    def action_all(self) -> None:
+    def action_mark_all(self) -> None:
         shown = (grid_row.uid for grid_row in self._grid.rows if self._by_path[grid_row.uid].right is not None)
         self._grid.set_marks(frozenset(shown).difference(self._obstacles))
 
@@ -180,7 +176,8 @@ def _format_record(record: ZnodeRecord | None) -> str:
     if record is None:
         return "(no such znode)"
     data = record.data or b""
-    header = f"({'null' if record.data is None else format_size(len(data))}; {' '.join(map(format_entry, record.acl or ()))})"
+    size = "null" if record.data is None else format_size(len(data))
+    header = f"({size}; {' '.join(map(format_entry, record.acl or ()))})"
     truncation_note = f"\n(the first {format_size(MAX_DIFF_BYTES)} are shown)" if len(data) > MAX_DIFF_BYTES else ""
     return (
         record.read_error or f"{header}\n{data[:MAX_DIFF_BYTES].decode('utf-8', 'backslashreplace')}{truncation_note}"

@@ -38,11 +38,11 @@ class ZnodeTree(VirtualLineView):
         Binding("down,j", "move(1)", "Down", show=False),
         Binding("pageup", "page(-1)", "Page up", show=False),
         Binding("pagedown", "page(1)", "Page down", show=False),
-        Binding("home", "edge(False)", "First", show=False),
-        Binding("end,G", "edge(True)", "Last", show=False),
+        Binding("home", "jump(False)", "First", show=False),
+        Binding("end,G", "jump(True)", "Last", show=False),
         Binding("enter", "toggle_branch", "Open", key_display="⏎"),
-        Binding("right,l", "inward", "Open", show=False),
-        Binding("left,h", "outward", "Close", show=False),
+        Binding("right,l", "expand_or_descend", "Open", show=False),
+        Binding("left,h", "collapse_or_ascend", "Close", show=False),
     ]
 
     class Moved(Message):
@@ -216,9 +216,9 @@ class ZnodeTree(VirtualLineView):
         prefix = f"{indent[1:]}{' ' if tree_row.deleted else mark} "
         name = sanitize(get_basename(tree_row.path))
         space = self.scrollable_content_region.width - 1 - measure_width(prefix)
-        while len(details) > 1 and space - _measure_width(details) < min(MIN_NAME_WIDTH, measure_width(name)):
+        while len(details) > 1 and space - _measure_details(details) < min(MIN_NAME_WIDTH, measure_width(name)):
             details.pop()
-        name = elide_middle(name, max(MIN_NAME_WIDTH // 2, space - _measure_width(details)))
+        name = elide_middle(name, max(MIN_NAME_WIDTH // 2, space - _measure_details(details)))
         style = tones[Tone.DIM] + DELETED_STYLE if tree_row.deleted else tones[Tone.PLAIN]
         return [
             Segment(CHANGE_MARK if changed else " ", tones[Tone.WAITING]),
@@ -272,8 +272,8 @@ class ZnodeTree(VirtualLineView):
     def action_page(self, delta: int) -> None:
         self._move_cursor(self._row + delta * max(1, self.scrollable_content_region.height - 1))
 
-    def action_edge(self, last: bool) -> None:
-        self._move_cursor(len(self.model) - 1 if last else 0)
+    def action_jump(self, to_end: bool) -> None:
+        self._move_cursor(len(self.model) - 1 if to_end else 0)
 
     def action_toggle_branch(self) -> None:
         """Expand or collapse the znode. On a status row, retry the listing or list all children."""
@@ -286,14 +286,14 @@ class ZnodeTree(VirtualLineView):
         else:
             self._expand(tree_row.path)
 
-    def action_inward(self) -> None:
+    def action_expand_or_descend(self) -> None:
         tree_row = self.model.get_row(self._row)
         if tree_row.branch is not None and not tree_row.is_note:
             self._move_cursor(self._row + 1)
         elif not tree_row.is_note:
             self._expand(tree_row.path)
 
-    def action_outward(self) -> None:
+    def action_collapse_or_ascend(self) -> None:
         tree_row = self.model.get_row(self._row)
         if tree_row.branch is not None and not tree_row.is_note and tree_row.path != "/":
             self._collapse(tree_row.path)
@@ -328,5 +328,5 @@ class ZnodeTree(VirtualLineView):
             self.action_toggle_branch()
 
 
-def _measure_width(details: Sequence[tuple[str, Tone]]) -> int:
+def _measure_details(details: Sequence[tuple[str, Tone]]) -> int:
     return sum(measure_width(text) for text, _ in details)

@@ -52,14 +52,14 @@ class DataView(VirtualLineView):
     """Shows one document at a time, starting at its top."""
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("up,k", "rows(-1)", "Up", show=False),
-        Binding("down,j", "rows(1)", "Down", show=False),
-        Binding("pageup", "pages(-1)", "Page up", show=False),
-        Binding("pagedown", "pages(1)", "Page down", show=False),
-        Binding("home", "edge(False)", "Top", show=False),
-        Binding("end,G", "edge(True)", "End", show=False),
-        Binding("left", "sideways(-8)", "Left", show=False),
-        Binding("right", "sideways(8)", "Right", show=False),
+        Binding("up,k", "move(-1)", "Up", show=False),
+        Binding("down,j", "move(1)", "Down", show=False),
+        Binding("pageup", "page(-1)", "Page up", show=False),
+        Binding("pagedown", "page(1)", "Page down", show=False),
+        Binding("home", "jump(False)", "Top", show=False),
+        Binding("end,G", "jump(True)", "End", show=False),
+        Binding("left", "pan(-8)", "Left", show=False),
+        Binding("right", "pan(8)", "Right", show=False),
     ]
 
     def __init__(self, *, id: str | None = None) -> None:  # noqa: A002  # Textual's own name
@@ -141,16 +141,16 @@ class DataView(VirtualLineView):
             return [gutter, Segment(offset, tones[Tone.DIM]), Segment(rest, tones[Tone.PLAIN])]
         return [gutter, Segment(sanitize(line, 8), tones[Tone.PLAIN])]
 
-    def action_rows(self, delta: int) -> None:
+    def action_move(self, delta: int) -> None:
         self.jump_to_row(self.scroll_offset.y + delta)
 
-    def action_pages(self, delta: int) -> None:
-        self.action_rows(delta * max(1, self.scrollable_content_region.height - 1))
+    def action_page(self, delta: int) -> None:
+        self.action_move(delta * max(1, self.scrollable_content_region.height - 1))
 
-    def action_edge(self, last: bool) -> None:
-        self.jump_to_row(len(self._rows) if last else 0)
+    def action_jump(self, to_end: bool) -> None:
+        self.jump_to_row(len(self._rows) if to_end else 0)
 
-    def action_sideways(self, delta: int) -> None:
+    def action_pan(self, delta: int) -> None:
         self.scroll_to(x=self.scroll_offset.x + delta, animate=False)
 
 
@@ -171,15 +171,15 @@ class ValuePane(Pane):
     BINDINGS: ClassVar[list[BindingType]] = [Binding("y", "copy_value", "Copy value")]
     DEFAULT_CSS = """
     ValuePane > DataView { height: 1fr; }
-    ValuePane > #known { height: auto; max-height: 4; padding: 0 1; background: $surface; display: none; }
-    ValuePane > #known.-told { display: block; }
+    ValuePane > #details { height: auto; max-height: 4; padding: 0 1; background: $surface; display: none; }
+    ValuePane > #details.-visible { display: block; }
     """
 
     def __init__(self, get_timestamp: Callable[[], float], *, id: str | None = None) -> None:  # noqa: A002
         super().__init__(id=id)
         self._get_timestamp = get_timestamp
         self.data_view = DataView()
-        self._details = Static(id="known", markup=False)
+        self._details = Static(id="details", markup=False)
         self.path = ""
         """The path of the znode that is shown or being read."""
         self._znode: Znode | None = None
@@ -252,7 +252,7 @@ class ValuePane(Pane):
     def show_details(self, path: str, lines: Sequence[str]) -> None:
         """Show additional information about the znode, if it is still the one that is shown."""
         if path == self.path:
-            self._details.set_class(bool(lines), "-told")
+            self._details.set_class(bool(lines), "-visible")
             self._details.update(Content("\n").join(to_content(Span(line, Tone.KEY)) for line in lines))
 
     @property
@@ -335,8 +335,9 @@ class ValuePane(Pane):
             self.notify(f"There is no value to {verb}.", severity="warning", markup=False)
             return None
         if znode.truncated:
-            message = f"It has {format_size(znode.stat.data_length)}, of which {format_size(len(znode.data))} were read: too much to"
-            self.notify(f"{message} {verb}.", severity="warning", markup=False)
+            total, read = format_size(znode.stat.data_length), format_size(len(znode.data))
+            message = f"It has {total}, of which {read} were read: too much to {verb}."
+            self.notify(message, severity="warning", markup=False)
             return None
         return znode.data
 

@@ -166,12 +166,8 @@ def build_move_rows(pod: PodRun, now: float) -> list[PageRow]:
             sign, tone, text = " ", Tone.DIM, description
         if name == "placed" and index < current and pod.successor_node:
             text = f"on {pod.successor_node}"
-        rows.append(
-            build_row(
-                [Span(f" {sign} ", tone), Span(f"{name:<10}")],
-                [Span(text, Tone.DIM if index > current else Tone.PLAIN)],
-            )
-        )
+        head = [Span(f" {sign} ", tone), Span(f"{name:<10}")]
+        rows.append(build_row(head, [Span(text, Tone.DIM if index > current else Tone.PLAIN)]))
     if pod.last_reply and pod.step is PodStep.EVICT:
         rows += [BLANK_ROW, build_row(" the server said  ", [Span(pod.last_reply, Tone.STRONG)])]
     if pod.attempts > 1:
@@ -207,17 +203,9 @@ def build_hold_rows(run: Run, now: float) -> list[PageRow]:
     if hold.seconds and node.since is not None:
         elapsed = now - node.since
         remaining = max(0.0, hold.seconds - elapsed)
-        rows.append(
-            build_row(
-                " ",
-                [
-                    Span(
-                        f"or wait: uncordoned automatically in {format_duration(remaining)}  {format_progress_bar(elapsed, hold.seconds)}",
-                        Tone.DIM,
-                    )
-                ],
-            )
-        )
+        bar = format_progress_bar(elapsed, hold.seconds)
+        countdown = f"or wait: uncordoned automatically in {format_duration(remaining)}  {bar}"
+        rows.append(build_row(" ", [Span(countdown, Tone.DIM)]))
     unschedulable = [pod for pod in node.pods if pod.member and pod.step is PodStep.UNSCHEDULABLE]
     rows.append(BLANK_ROW)
     for pod in unschedulable:

@@ -152,9 +152,8 @@ def evaluate_current_quorum(view: EnsembleView | None, members: Sequence[Member]
     """Evaluate the ensemble's quorum at this moment, or return None if there is no ensemble."""
     if view is None:
         return None
-    return (
-        view.quorum if view.remote_voters else evaluate_quorum(members, view.config, now)
-    )  # `members` lacks other namespaces' voters.
+    # `members` lacks the voters in other namespaces, so only the view can count those.
+    return view.quorum if view.remote_voters else evaluate_quorum(members, view.config, now)
 
 
 def build_member_rows(members: Sequence[Member], run: Run | None, now: float, width: int) -> list[PageRow]:
@@ -170,20 +169,18 @@ def build_member_rows(members: Sequence[Member], run: Run | None, now: float, wi
     for member in members:
         is_leader = member.role is ServerMode.LEADER and member.report.is_fresh(now)
         node_name = sanitize(member.pod.node or "–")
+        node_label = fit_to_width(node_name, node_width) if measure_cell(node_name) > node_width else node_name
         lines.append(
             [
                 Span(f" {member.pod.name}"),
                 Span(LEADER_MARK if is_leader else " ", Tone.LEADER),
                 _format_member_role(member, now),
-                Span(
-                    fit_to_width(node_name, node_width) if measure_cell(node_name) > node_width else node_name, Tone.DIM
-                ),
+                Span(node_label, Tone.DIM),
                 _format_member_state(member, moving.get(member.pod.name), now),
             ]
         )
-    return [build_row(line) for line in format_table(lines, gap=1)] or [
-        build_row(" ", [Span("No member is known.", Tone.DIM)])
-    ]
+    rows = [build_row(line) for line in format_table(lines, gap=1)]
+    return rows or [build_row(" ", [Span("No member is known.", Tone.DIM)])]
 
 
 def _format_member_role(member: Member, now: float) -> Span:
@@ -234,7 +231,7 @@ def get_budget_name(timeline: Sequence[BudgetSample], budgets: Sequence[Disrupti
 
 
 def get_budget_status(timeline: Sequence[BudgetSample], budgets: Sequence[DisruptionBudget]) -> BudgetSample | None:
-    """Return the PDB's status as watched, or else as the run last read it. None if no PDB covers the members."""
+    """Return the PDB's watched status, or else the last that the run read, or None if no PDB covers the members."""
     last = timeline[-1] if timeline else None
     for budget in budgets:
         name = f"{budget.namespace}/{budget.name}"

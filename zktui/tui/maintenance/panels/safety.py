@@ -66,21 +66,15 @@ def build_safety_indicator(run: Run, key: EnsembleKey | None, quorum: QuorumStat
     if has_unplanned_loss(run, key, quorum):
         return SafetyIndicator(Severity.BLOCKED, "✖", "DANGER", tolerance)
     removable = quorum.weighted.removable_ids if quorum.weighted is not None else ()
-    return SafetyIndicator(
-        Severity.WAITING,
-        "▲",
-        "EXPOSED",
-        tolerance,
-        _build_weighted_caption(removable) if removable else TOLERANCE_CAPTION,
-    )
+    caption = _build_weighted_caption(removable) if removable else TOLERANCE_CAPTION
+    return SafetyIndicator(Severity.WAITING, "▲", "EXPOSED", tolerance, caption)
 
 
 def _build_weighted_caption(servers: Sequence[int]) -> tuple[str, str]:
     """Name the servers that can be removed, for a weighted quorum in which not all can."""
     names = join_names(str(myid) for myid in servers)
-    return names if len(names) <= MAX_CAPTION_WIDTH else f"{len(servers)} servers", "may each go" if servers[
-        1:
-    ] else "may go"
+    subject = names if len(names) <= MAX_CAPTION_WIDTH else f"{len(servers)} servers"
+    return subject, "may each go" if servers[1:] else "may go"
 
 
 def list_members_down(run: Run) -> tuple[PodRun, ...]:
@@ -131,12 +125,8 @@ def _build_active_headline(run: Run, quorum: QuorumStatus | None, now: float) ->
         return Headline(Severity.WAITING, "■", "STOPPING", run.in_flight or "The run ends after the change under way.")
     if run.status is RunStatus.PAUSED:
         reason = f"{run.reason[:1].upper()}{run.reason[1:]}. " if run.reason else ""
-        return Headline(
-            Severity.WAITING,
-            "‖",
-            "PAUSED",
-            f"{reason}{_describe_members_down(run, now)}" or "Nothing is sent until you resume.",
-        )
+        message = f"{reason}{_describe_members_down(run, now)}" or "Nothing is sent until you resume."
+        return Headline(Severity.WAITING, "‖", "PAUSED", message)
     if run.pausing:
         return Headline(Severity.WAITING, "‖", "PAUSING", run.in_flight or "The run pauses after the change under way.")
     if run.blocked_gates:

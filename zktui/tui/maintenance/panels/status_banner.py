@@ -61,14 +61,16 @@ class StatusBanner(Vertical):
 
     DEFAULT_CSS = """
     StatusBanner { height: auto; background: $panel; }
-    StatusBanner #glance { height: 3; }
+    StatusBanner #overview { height: 3; }
     StatusBanner Static { height: 100%; content-align: center middle; text-align: center; }
-    StatusBanner.judged Static { content-align: left top; text-align: left; }
+    StatusBanner.with-safety Static { content-align: left top; text-align: left; }
     StatusBanner #safety { width: auto; min-width: 19; padding: 0 1; text-style: bold; }
-    StatusBanner #said { width: 1fr; padding: 0 1; content-align: left middle; text-align: left; text-overflow: ellipsis; }
-    StatusBanner.judged #figures { width: auto; padding: 0 1; content-align: right top; text-align: right; }
-    StatusBanner #figures { width: auto; }
-    StatusBanner #line { height: 1; padding: 0 1; display: none; text-wrap: nowrap; text-overflow: ellipsis; }
+    StatusBanner #message {
+        width: 1fr; padding: 0 1; content-align: left middle; text-align: left; text-overflow: ellipsis;
+    }
+    StatusBanner.with-safety #stats { width: auto; padding: 0 1; content-align: right top; text-align: right; }
+    StatusBanner #stats { width: auto; }
+    StatusBanner #stats-line { height: 1; padding: 0 1; display: none; text-wrap: nowrap; text-overflow: ellipsis; }
     StatusBanner #safety.safe { background: $success; color: $background; }
     StatusBanner #safety.waiting { background: $warning; color: $background; }
     StatusBanner #safety.blocked { background: $error; color: $background; }
@@ -78,23 +80,23 @@ class StatusBanner(Vertical):
     StatusBanner.blocked { background: $error 18%; }
     StatusBanner:ansi { background: $background !important; }
     StatusBanner:ansi #safety { color: ansi_black !important; }
-    StatusBanner.narrow #figures { display: none; }
-    StatusBanner.narrow.judged #line { display: block; }
+    StatusBanner.narrow #stats { display: none; }
+    StatusBanner.narrow.with-safety #stats-line { display: block; }
     """
 
     def __init__(self) -> None:
-        super().__init__(id="band")
+        super().__init__(id="status-banner")
         self.headline = Headline(Severity.IDLE, "…", "", "")
         self.safety: SafetyIndicator | None = None
         """The ensemble's safety, or None if only the headline is shown, as in a review."""
         self._stats: tuple[tuple[Span, ...], ...] = ()
 
     def compose(self) -> ComposeResult:
-        with Horizontal(id="glance"):
+        with Horizontal(id="overview"):
             yield Static(id="safety")
-            yield Static(id="said")
-            yield Static(id="figures")
-        yield Static(id="line")
+            yield Static(id="message")
+            yield Static(id="stats")
+        yield Static(id="stats-line")
 
     def on_resize(self) -> None:
         self.set_class(self.size.width < MIN_WIDE_WIDTH, "narrow")
@@ -110,8 +112,8 @@ class StatusBanner(Vertical):
         _set_severity_class(self, headline.severity)
         label = to_content(Span(f"{headline.sign} {headline.label}", SEVERITY_TONES[headline.severity]))
         message = to_content(Span(headline.message, Tone.STRONG))
-        self.set_class(safety is not None, "judged")
-        safety_widget, message_widget = self.query_one("#safety", Static), self.query_one("#said", Static)
+        self.set_class(safety is not None, "with-safety")
+        safety_widget, message_widget = self.query_one("#safety", Static), self.query_one("#message", Static)
         if safety is None:
             _set_severity_class(safety_widget, headline.severity)
             safety_widget.update(to_content(f"{headline.sign} {headline.label}"))
@@ -129,11 +131,11 @@ class StatusBanner(Vertical):
         if lines == self._stats:
             return
         self._stats = lines
-        self.query_one("#figures", Static).update(Content("\n").join([to_content(*line) for line in stats]))
+        self.query_one("#stats", Static).update(Content("\n").join([to_content(*line) for line in stats]))
         joined: list[Span] = []
         for line in stats:
             joined += [Span(" · ", Tone.DIM)] * bool(joined) + list(line)
-        self.query_one("#line", Static).update(to_content(*joined))
+        self.query_one("#stats-line", Static).update(to_content(*joined))
 
 
 def _set_severity_class(widget: Widget, severity: Severity) -> None:

@@ -148,16 +148,8 @@ def _build_pod_rows(node: NodeRun) -> list[PageRow]:
         settled = sum(
             pod.step in (PodStep.DELETED, PodStep.REJOINED, PodStep.IGNORED, PodStep.SKIPPED) for pod in others
         )
-        rows.append(
-            build_row(
-                [
-                    Span(
-                        f"      {settled} of {format_count(len(others), 'other pod')} settled, {hidden} not shown",
-                        Tone.DIM,
-                    )
-                ]
-            )
-        )
+        summary = f"      {settled} of {format_count(len(others), 'other pod')} settled, {hidden} not shown"
+        rows.append(build_row([Span(summary, Tone.DIM)]))
     return rows + [_build_pod_row(pod) for pod in members]
 
 

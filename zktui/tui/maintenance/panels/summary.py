@@ -76,7 +76,7 @@ def _build_member_rows(run: Run) -> list[PageRow]:
 
 
 def _was_evicted(pod: PodRun) -> bool:
-    """Return whether this run evicted the pod. A process of the run on another machine has left no eviction time."""
+    """Return whether this run evicted the pod. An eviction made on another machine has no recorded time."""
     return pod.evicted_at is not None or (pod.attempts > 0 and pod.step.is_deleted)
 
 
