@@ -113,7 +113,7 @@ class SessionProbe:
                 group.disabled_reasons[name] = self._limits.limiter.get_slots(pod).limit.reason
             if name not in group.workers and self.has_room(pod, group.port):
                 worker = _SessionWorker(name, self, group, ensemble.namespace)
-                # Without a thread (none to be had) the member has no session, and the summary shows none.
+                # If no thread can be started, the member has no session, and the summary shows none.
                 with contextlib.suppress(RuntimeError):
                     worker.thread.start()
                     group.workers[name] = worker
@@ -122,7 +122,7 @@ class SessionProbe:
         """Return the measurements so far. After `stop` they are frozen, so that the time without reads is not a gap."""
         if self._final_summary is not None:
             return self._final_summary
-        workers = [reader for group in self._groups.values() for _, reader in sorted(group.workers.items())]
+        workers = [worker for group in self._groups.values() for _, worker in sorted(group.workers.items())]
         workers = [worker for worker in workers if not worker.rejected]
         sessions = sorted((worker.summarize() for worker in workers), key=lambda s: (s.namespace, s.home))
         by_member: dict[str, float] = {}
@@ -248,9 +248,9 @@ class _SessionWorker:
             if self._writer is not None and self._clock.now() >= self._writer.due:
                 self._writer.write(session, self._stats.timeout)
                 self._writer.due = self._clock.now() + WRITE_INTERVAL
-        except SessionLostError as lost:
-            self.rejected = isinstance(lost, SessionDeniedError)
-            return str(lost)
+        except SessionLostError as error:
+            self.rejected = isinstance(error, SessionDeniedError)
+            return str(error)
         except Exception as error:  # noqa: BLE001 - a thread that died unnoticed would stop measuring
             return report_handled_error(error, "a session of the probe")
         return ""

@@ -60,7 +60,7 @@ class UserSession:
     """
 
     def __init__(self, open_session: Callable[[], ZooKeeperSession], dialer: UserDialer | None = None) -> None:
-        """Open the session, and raise what `open_session` raises. Without `dialer` no limit applies."""
+        """Open the session, passing on any error of `open_session`. Without `dialer`, no limit applies."""
         self._open_session = open_session
         self._dialer = dialer
         self._changed = threading.Condition()
@@ -103,9 +103,8 @@ class UserSession:
         self._dialer.wait_for_limit()
         with self.use():
             if not self._dialer.make_lasting():
-                raise PinRefusedError(
-                    self._dialer.slots.limit.reason or "maxClientCnxns has no room for another session"
-                )
+                reason = self._dialer.slots.limit.reason or "maxClientCnxns has no room for another session"
+                raise PinRefusedError(reason)
             with self._changed:
                 self._pinned, self._yielding = True, False
                 self._changed.notify_all()
@@ -125,13 +124,13 @@ class UserSession:
         self.current.close(timeout)
 
     def _open_with_retry(self) -> ZooKeeperSession:
-        """Try once more if the server was at a low limit, which a probe fills for a moment."""
-        started = time.monotonic()
+        """Open a session, and retry once if the server was at a low limit, which an exec probe fills for a moment."""
+        started_at = time.monotonic()
         try:
             return self._open_session()
         except SessionLostError:
             slots = self._dialer.slots if self._dialer is not None else None
-            if slots is None or not slots.limit.reason or slots.rejected_at < started:
+            if slots is None or not slots.limit.reason or slots.rejected_at < started_at:
                 raise
         time.sleep(RETRY_DELAY)
         return self._open_session()

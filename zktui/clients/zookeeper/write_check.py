@@ -47,25 +47,23 @@ class SessionWriteChecker:
             await limits.look_up(ensemble, pods, LIMITED_TIMEOUT)
             if any(limits.track(ensemble, pod).limit.reason for pod in pods):
                 timeout = min(timeout, LIMITED_TIMEOUT)
-        threads = DaemonThreadPool("zk-round", len(pods))
+        threads = DaemonThreadPool("zk-write-check", len(pods))
         name = f"{ZNODE_PREFIX}{secrets.token_hex(4)}"
         members = [_MemberSession(self._dialer, pod.key, ensemble.client_port, f"{name}-{pod.name}") for pod in pods]
         deleted: dict[str, bool] = {}
         try:
             writes = await _run_all(threads, [partial(member.write, timeout) for member in members])
             written = {w.member: w for w in writes if w.failure is None}
-            reads_by_member = await _run_all(
-                threads, [partial(member.read_others, written, timeout) for member in members]
-            )
+            read_jobs = [partial(member.read_others, written, timeout) for member in members]
+            reads_by_member = await _run_all(threads, read_jobs)
         finally:
             # Cleanup has its own threads, because those of a cancelled check may still be waiting for a reply.
             cleanup = asyncio.ensure_future(_clean_up_all(members))
             deleted = await await_despite_cancellation(cleanup)
             threads.close()
         leftover = tuple(member.path for member in members if not deleted[member.path])
-        return WriteCheckResult(
-            tuple(writes), tuple(read for reads in reads_by_member for read in reads), leftover, SESSION_TIMEOUT
-        )
+        all_reads = tuple(read for reads in reads_by_member for read in reads)
+        return WriteCheckResult(tuple(writes), all_reads, leftover, SESSION_TIMEOUT)
 
     async def create(
         self, ensemble: Ensemble, pod: Pod, path: str, data: bytes, timeout: float = 10.0
@@ -106,7 +104,7 @@ class SessionWriteChecker:
     ) -> Reply[T]:
         """Run `work` in a worker thread, in a new session through this pod."""
         sent_at = self._clock.now()
-        threads = DaemonThreadPool("zk-round", 1)
+        threads = DaemonThreadPool("zk-write-check", 1)
         try:
             return await threads.run(partial(self._run_blocking, ensemble, pod.key, timeout, work, sent_at))
         finally:
@@ -198,9 +196,8 @@ class _MemberSession:
             self._failure = StepFailure(str(error))
             return WriteResult(self._name, self.path, failure=self._failure)
         except RequestRejectedError as rejection:
-            return WriteResult(
-                self._name, self.path, failure=StepFailure(str(rejection), member_at_fault=not rejection.no_auth)
-            )
+            failure = StepFailure(str(rejection), member_at_fault=not rejection.no_auth)
+            return WriteResult(self._name, self.path, failure=failure)
         return WriteResult(self._name, self.path, elapsed, Zxid(stat.czxid) if stat is not None else None)
 
     def read_others(self, written: Mapping[str, WriteResult], timeout: float) -> list[ReadResult]:
@@ -220,9 +217,8 @@ class _MemberSession:
             return ReadResult(self._name, write.member, failure=self._failure)
         except RequestRejectedError as rejection:
             reason = "it is not there after a sync" if rejection.no_node else str(rejection)
-            return ReadResult(
-                self._name, write.member, failure=StepFailure(reason, member_at_fault=not rejection.no_auth)
-            )
+            failure = StepFailure(reason, member_at_fault=not rejection.no_auth)
+            return ReadResult(self._name, write.member, failure=failure)
         matches = data == ZNODE_DATA and stat.czxid == write.zxid
         durations = (synced_at - started_at, time.monotonic() - synced_at)
         return ReadResult(self._name, write.member, *durations, Zxid(stat.czxid), matches)
@@ -250,7 +246,7 @@ async def _run_all(threads: DaemonThreadPool, jobs: Sequence[Callable[[], T]]) -
 
 
 async def _clean_up_all(members: Sequence[_MemberSession]) -> dict[str, bool]:
-    threads = DaemonThreadPool("zk-round-end", len(members))
+    threads = DaemonThreadPool("zk-write-check-cleanup", len(members))
     try:
         results = await _run_all(threads, [partial(member.clean_up, CLOSE_TIMEOUT) for member in members])
     finally:

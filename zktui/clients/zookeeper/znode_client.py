@@ -105,7 +105,7 @@ class SessionClient:
         ids: list[tuple[str, str]] | None = self._try_request(requests.WhoAmIRequest())
         if ids is None:
             ids = [("ip", ""), *([("x509", "")] if tls is not None and tls.cert else [])]
-        ids = [(scheme, name) for scheme, name in ids if scheme != "digest"]  # whoAmI leaves out the password hash
+        ids = [(scheme, name) for scheme, name in ids if scheme != "digest"]  # whoAmI omits the password hash.
         if login is not None and login.scheme == "digest":
             digest = hashlib.sha1(f"{login.user}:{login.password}".encode()).digest()  # noqa: S324  # ZooKeeper's format
             ids.append(("digest", f"{login.user}:{base64.b64encode(digest).decode()}"))
@@ -130,11 +130,8 @@ class SessionClient:
                 replies += self._request(request, timeout=timeout)
             replies = _with_errors(replies, paths)
         else:
-            replies = self._pipeline(
-                [*map(requests.GetDataRequest, value_paths), *map(requests.GetChildrenRequest, list_paths)],
-                paths,
-                timeout,
-            )
+            records = [*map(requests.GetDataRequest, value_paths), *map(requests.GetChildrenRequest, list_paths)]
+            replies = self._pipeline(records, paths, timeout)
         return replies[: len(data_paths)], replies[len(data_paths) :]
 
     def get_stats(self, paths: Sequence[str], *, timeout: float | None = None) -> list[Stat | ZnodeError]:
@@ -162,12 +159,9 @@ class SessionClient:
             with self._translate_errors():
                 self._session.pin()
         except PinRefusedError as error:
-            cause = (
-                f"{feature} would take a connection that probes or safety reads need; on {self.member_name}, {error}"
-            )
-            raise ZnodeError(
-                path, ZnodeErrorReason.CONNECTION_LIMIT, f"{cause}; raise maxClientCnxns or use --connect"
-            ) from None
+            cause = f"{feature} would take a connection that probes or safety reads need"
+            message = f"{cause}; on {self.member_name}, {error}; raise maxClientCnxns or use --connect"
+            raise ZnodeError(path, ZnodeErrorReason.CONNECTION_LIMIT, message) from None
 
     def _to_server_path(self, path: str) -> str:
         chroot = self._setup.chroot
@@ -179,9 +173,8 @@ class SessionClient:
     def _has_multi_read(self) -> bool:
         """Return whether the server is ZooKeeper 3.6 or later."""
         if self._supports_multi_read is None:
-            self._supports_multi_read = (
-                self._try_request(requests.MultiReadRequest([self._to_server_path("/")], ())) is not None
-            )
+            request = requests.MultiReadRequest([self._to_server_path("/")], ())
+            self._supports_multi_read = self._try_request(request) is not None
         return self._supports_multi_read
 
     def _try_request(self, request: object) -> Any:
@@ -288,11 +281,8 @@ def _build_change_error(change: ZnodeOp, code: int) -> ZnodeError:
         and change.mode.has_ttl
         and _REASONS_BY_CODE.get(code) is ZnodeErrorReason.UNIMPLEMENTED
     ):
-        return ZnodeError(
-            change.path,
-            ZnodeErrorReason.UNIMPLEMENTED,
-            "a TTL needs zookeeper.extendedTypesEnabled=true on the servers",
-        )
+        message = "a TTL needs zookeeper.extendedTypesEnabled=true on the servers"
+        return ZnodeError(change.path, ZnodeErrorReason.UNIMPLEMENTED, message)
     return _build_error(change.path, code)
 
 

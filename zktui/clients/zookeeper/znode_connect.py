@@ -27,6 +27,7 @@ from zktui.core.zookeeper.types import DEFAULT_CLIENT_PORT, Ensemble
 
 CONNECT_TIMEOUT = 4.0
 """Seconds that each member has to accept a session."""
+_DEFAULT_CREDENTIALS = ClientCredentials()
 _ADDRESS_PATTERN = re.compile(r"(?P<host>\[[0-9a-fA-F:.%]+\]|[^\s:/,\[\]]+)(:(?P<port>\d{1,5}))?")
 
 
@@ -48,7 +49,7 @@ class PodConnector:
         self._dialer = dialer
 
     def open(
-        self, ensemble: Ensemble, pods: Sequence[Pod], credentials: ClientCredentials = ClientCredentials()
+        self, ensemble: Ensemble, pods: Sequence[Pod], credentials: ClientCredentials = _DEFAULT_CREDENTIALS
     ) -> ZnodeClient:
         """Connect through the first pod that is serving, or else through one without quorum."""
         dialer = self._plain_dialer if credentials.tls is None else TlsDialer(self._dialer, credentials.tls)
@@ -60,9 +61,9 @@ class PodConnector:
 
         def get_session_dialer(pod: PodKey) -> tuple[Dialer, UserDialer]:
             user_dialer = user_dialers[pod]
-            return SessionDialer(user_dialer, limits.endpoints) if credentials.tls is None else TlsDialer(
-                user_dialer, credentials.tls
-            ), user_dialer
+            if credentials.tls is None:
+                return SessionDialer(user_dialer, limits.endpoints), user_dialer
+            return TlsDialer(user_dialer, credentials.tls), user_dialer
 
         return _connect_first(dialer, members, credentials, location, get_session_dialer=get_session_dialer)
 
@@ -81,9 +82,7 @@ def connect(text: str, credentials: ClientCredentials, member: str = "") -> Znod
     hosts, chroot = parse_connect_string(text)
     members = [(PodKey("", f"{host}:{port}", ""), port) for host, port in hosts]
     if member:
-        members = [
-            candidate for candidate in members if member in (candidate[0].name, candidate[0].name.rpartition(":")[0])
-        ]
+        members = [(pod, port) for pod, port in members if member in (pod.name, pod.name.rpartition(":")[0])]
         if not members:
             raise InvalidAddressError(f"{member} is none of {', '.join(f'{host}:{port}' for host, port in hosts)}.")
     dialer: Dialer = _DirectDialer()
@@ -151,9 +150,8 @@ class TlsDialer:
             if tls.cert:
                 self._context.load_cert_chain(tls.cert, tls.key or None, lambda: tls.password)
         except (OSError, ValueError) as error:  # The file is not PEM, or the password is wrong.
-            raise ConnectionLostError(
-                f"the certificates can't be used: {getattr(error, 'reason', None) or error}"
-            ) from None
+            reason = getattr(error, "reason", None) or error
+            raise ConnectionLostError(f"the certificates can't be used: {reason}") from None
         self._context.sslsocket_class = _TlsSocket
         if get_hostname is None:
             self._context.check_hostname = False
@@ -164,9 +162,8 @@ class TlsDialer:
         plain = self._dialer.dial(pod, port, timeout)
         try:
             plain.settimeout(timeout)
-            tls = self._context.wrap_socket(
-                plain, server_hostname=self._get_hostname(pod) if self._get_hostname else None
-            )
+            hostname = self._get_hostname(pod) if self._get_hostname else None
+            tls = self._context.wrap_socket(plain, server_hostname=hostname)
         except ssl.SSLCertVerificationError as error:
             plain.close()
             raise DialError(0, f"its certificate is not trusted: {error.verify_message}") from error
@@ -193,12 +190,9 @@ def _connect_first(
     for pod, port in members:
         session_dialer, user_dialer = get_session_dialer(pod) if get_session_dialer is not None else (dialer, None)
         open_session = partial(_open_session, session_dialer, pod, port, credentials)
+        list_clients = partial(_list_clients, dialer, members)
         try:
-            client = _open_client(
-                ClientSetup(
-                    open_session, credentials, location, chroot, partial(_list_clients, dialer, members), user_dialer
-                )
-            )
+            client = _open_client(ClientSetup(open_session, credentials, location, chroot, list_clients, user_dialer))
         except (SessionLostError, RequestRejectedError, SaslError) as error:
             errors.append(f"{pod.name}: {error}")
             continue

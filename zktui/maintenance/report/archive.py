@@ -87,12 +87,8 @@ def save_report(journal: Path) -> str:
 
 def _write_atomically(path: Path, text: str) -> None:
     temp_path = path.with_name(f".{path.name}.new")
-    with os.fdopen(
-        os.open(temp_path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600),
-        "w",
-        encoding="utf-8",
-        errors="surrogateescape",
-    ) as file:
+    fd = os.open(temp_path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+    with os.fdopen(fd, "w", encoding="utf-8", errors="surrogateescape") as file:
         file.write(text)
     temp_path.replace(path)
 

@@ -21,12 +21,12 @@ def to_document(report: RunReport) -> Document:
         "apiVersion": "zktui/v1",
         **_encode_summary(report),
         "nodes": [_encode_node(node) for node in report.nodes],
-        "moves": [_encode_move(move) for move in report.moves],
+        "moves": [_encode_eviction(move) for move in report.moves],
         "unwatched": [_encode_blind_spot(spot) for spot in report.unwatched],
         "unprobed": [_encode_blind_spot(spot) for spot in report.unprobed],
         "elections": [_encode_election(election) for election in report.elections],
         "outages": [_encode_outage(outage) for outage in report.outages],
-        "quorums": [_encode_quorum(sample) for sample in report.quorums],
+        "quorums": [_encode_quorum(period) for period in report.quorums],
         "budget": [_encode_budget(point) for point in report.budget_points],
         "probe": _encode_probe(report.probe),
         "replies": [_encode_message(message) for message in report.replies],
@@ -43,12 +43,12 @@ def _iter_lines(report: RunReport) -> Iterator[Document]:
     yield _encode_summary(report)
     for kind, items in (
         ("node", [_encode_node(node) for node in report.nodes]),
-        ("move", [_encode_move(move) for move in report.moves]),
+        ("move", [_encode_eviction(move) for move in report.moves]),
         ("unwatched", [_encode_blind_spot(spot) for spot in report.unwatched]),
         ("unprobed", [_encode_blind_spot(spot) for spot in report.unprobed]),
         ("election", [_encode_election(election) for election in report.elections]),
         ("outage", [_encode_outage(outage) for outage in report.outages]),
-        ("quorum", [_encode_quorum(sample) for sample in report.quorums]),
+        ("quorum", [_encode_quorum(period) for period in report.quorums]),
         ("budget", [_encode_budget(point) for point in report.budget_points]),
         ("session", [_encode_session(session) for session in report.probe.sessions] if report.probe else []),
         ("gap", [_encode_gap(gap) for gap in report.probe.gaps] if report.probe else []),
@@ -61,6 +61,7 @@ def _iter_lines(report: RunReport) -> Iterator[Document]:
 
 def _encode_summary(report: RunReport) -> Document:
     fully_probed = not report.unprobed and not report.remote_parts
+    fully_polled = report.poll_count and report.all_polls_counted and not report.unwatched
     return {
         "kind": "Report",
         "run": report.run_id,
@@ -83,9 +84,7 @@ def _encode_summary(report: RunReport) -> Document:
         # This is unknown if part of the run was not probed. `probe` has the figures for the rest.
         "longestGap": round(report.probe.longest_gap, 3) if report.probe and fully_probed else None,
         "readings": report.poll_count or None if report.all_polls_counted else None,
-        "widestStep": report.max_poll_interval
-        if report.poll_count and report.all_polls_counted and not report.unwatched
-        else None,
+        "widestStep": report.max_poll_interval if fully_polled else None,
         "cordoned": [*report.cordoned],
     }
 
@@ -110,7 +109,7 @@ def _encode_node(node: NodeTimeline) -> Document:
     }
 
 
-def _encode_move(move: EvictionRecord) -> Document:
+def _encode_eviction(move: EvictionRecord) -> Document:
     return {
         "namespace": move.namespace,
         "pod": move.pod,
@@ -146,15 +145,15 @@ def _encode_outage(outage: Outage) -> Document:
     }
 
 
-def _encode_quorum(sample: QuorumPeriod) -> Document:
+def _encode_quorum(period: QuorumPeriod) -> Document:
     return {
-        "time": sample.timestamp,
-        "ensemble": sample.ensemble,
-        "health": sample.health,
-        "serving": sample.serving,
-        "voters": sample.voters,
-        "leader": sample.leader or None,
-        "epoch": sample.epoch,
+        "time": period.timestamp,
+        "ensemble": period.ensemble,
+        "health": period.health,
+        "serving": period.serving,
+        "voters": period.voters,
+        "leader": period.leader or None,
+        "epoch": period.epoch,
     }
 
 

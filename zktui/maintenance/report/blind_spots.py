@@ -57,8 +57,8 @@ def find_unprobed_periods(parts: Sequence[Sequence[JournalEvent]], *, running: b
 
 def count_remote_parts(parts: Sequence[Sequence[JournalEvent]]) -> int:
     """Return how many processes executed the run before the first of these journals, on other machines."""
-    first = next((event.data.get("part") for event in parts[0] if "resumes" in event.data), None)
-    return first - 1 if isinstance(first, int) and not isinstance(first, bool) and first > 1 else 0
+    number = next((event.data.get("part") for event in parts[0] if "resumes" in event.data), None)
+    return number - 1 if isinstance(number, int) and not isinstance(number, bool) and number > 1 else 0
 
 
 def sum_seconds(spots: Sequence[BlindSpot]) -> float:
@@ -73,4 +73,5 @@ def format_coverage_caveat(spots: Sequence[BlindSpot], remote_parts: int = 0, ve
 
 def describe_remote_parts(remote_parts: int) -> str:
     subject = f"{format_count(remote_parts, 'program')} before {'these' if remote_parts > 1 else 'this one'}"
-    return f"{subject} worked at it on another machine: what happened then is in the journal there, and is not counted here"
+    caveat = "what happened then is in the journal there, and is not counted here"
+    return f"{subject} worked at it on another machine: {caveat}"

@@ -22,6 +22,7 @@ def select_markers(events: Iterable[JournalEvent]) -> list[JournalEvent]:
 
 def load_markers(journals: Iterable[Path]) -> list[JournalEvent]:
     """Return the markers from the readable part of a run's journals. Never raises."""
-    from zktui.maintenance.report.archive import salvage_events  # noqa: PLC0415  # keeps report imports out of a live run
+    # Imported late, to keep the report modules out of a live run.
+    from zktui.maintenance.report.archive import salvage_events  # noqa: PLC0415
 
     return select_markers(event for path in journals for event in salvage_events(path)[0])

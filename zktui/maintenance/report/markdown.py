@@ -31,9 +31,8 @@ def _render_header(report: RunReport) -> list[str]:
     nodes = ", ".join(escape_markdown(node) for node in get_strings(report.plan, "nodes")) or "no node"
     duration = format_age(report.ended_at - report.started_at)
     lines = [f"# Maintenance of {nodes}: {report.status}", ""]
-    lines += [
-        f"- run {escape_markdown(report.run_id) or 'without an id'}, by {escape_markdown(report.user) or 'an unknown user'}"
-    ]
+    run_id, user = escape_markdown(report.run_id), escape_markdown(report.user)
+    lines += [f"- run {run_id or 'without an id'}, by {user or 'an unknown user'}"]
     lines += [f"- {_format_date(report.started_at)} to {_format_date(report.ended_at)}, {duration}"]
     context = parse_context(report.plan)
     if context is not None:
@@ -67,8 +66,8 @@ def _render_section(section: ReportSection) -> list[str]:
 
 
 def _render_table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> list[str]:
-    cells = [header, ["---"] * len(header), *rows]
-    return [f"| {' | '.join(row)} |" for row in cells]
+    table = [header, ["---"] * len(header), *rows]
+    return [f"| {' | '.join(row)} |" for row in table]
 
 
 def _format_date(timestamp: float) -> str:

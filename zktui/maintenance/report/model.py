@@ -158,8 +158,8 @@ class RunReport(Struct, frozen=True):
 def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = None) -> RunReport:
     """Build the report from a run's events, which for a resumed run are those of all its parts in order.
 
-    While the run is in progress, `probe` supplies newer results than the journal has. Raise ValueError if there are no
-    events.
+    While the run is in progress, `probe` supplies newer results than the journal has. Raises `ValueError` if `events`
+    is empty.
     """
     if not events:
         raise ValueError("a run without a line in its journal")
@@ -170,6 +170,7 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
     summaries = [event.data for event in events if event.kind == "proof"]
     status, message, cordoned = _find_outcome(events)
     probe_summary = probe or _merge_probe_results(summaries)
+    members = frozenset(member for event in plans for member in _iter_member_names(event.data))
     return RunReport(
         run_id=get_string(plan, "run"),
         user=get_string(plan, "who"),
@@ -184,9 +185,7 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
         notes=tuple(dict.fromkeys(get_string(event.data, "note") for event in events if "note" in event.data)),
         plan=plan,
         nodes=_build_node_timelines(events, get_strings(plan, "nodes")),
-        moves=_build_eviction_records(
-            events, frozenset(member for plan_event in plans for member in _iter_member_names(plan_event.data))
-        ),
+        moves=_build_eviction_records(events, members),
         replies=tuple(_to_message(event) for event in events if event.kind == "reply"),
         messages=tuple(_to_message(event) for event in events if event.kind in MESSAGE_KINDS),
         budget_points=tuple(_parse_budget_point(event) for event in events if event.kind == "budget"),
@@ -209,11 +208,8 @@ def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, str, tuple[str, 
     """Return the final status, its message, and the nodes left cordoned. Only the newest part can end the run."""
     for event in reversed(events):
         if "cordoned" in event.data:
-            return (
-                _STATUS_BY_EVENT_KIND.get(event.kind, STATUS_UNATTENDED),
-                event.text,
-                get_strings(event.data, "cordoned"),
-            )
+            status = _STATUS_BY_EVENT_KIND.get(event.kind, STATUS_UNATTENDED)
+            return status, event.text, get_strings(event.data, "cordoned")
         if event.kind in ("done", "failed"):
             return _STATUS_BY_EVENT_KIND[event.kind], event.text, _infer_cordoned_nodes(events)
         if event.kind == "plan":
@@ -253,7 +249,7 @@ def _build_node_timelines(events: Sequence[JournalEvent], planned: Sequence[str]
     for event in events:
         name = event.node
         if event.kind in ("cordon", "uncordon"):
-            # Count only requests that were sent. A cordon ahead concerns another node than the event's own.
+            # Count only requests that were sent. A node that is cordoned in advance is not the event's own node.
             name = get_string(event.data, "node") if "unschedulable" in event.data else ""
         if event.kind in _NODE_STEP_KINDS and name:
             times_by_node.setdefault(name, {})[event.kind] = event.timestamp

@@ -43,7 +43,7 @@ class QuorumPeriod(Struct, frozen=True):
     has_majority: bool = True
     """Whether the serving voters were enough for a quorum, provided that one of them led."""
     timeouts_only: bool = False
-    """True if the verdict "no quorum" rests only on polls that timed out."""
+    """Whether the verdict "no quorum" rests only on polls that timed out."""
     last_poll: float = 0.0
     """When the last poll that showed the same state began, in monotonic seconds."""
 
@@ -119,7 +119,7 @@ def split_parts(events: Sequence[JournalEvent]) -> Iterator[list[JournalEvent]]:
 def parse_quorum_periods(parts: Sequence[Sequence[JournalEvent]]) -> Iterator[QuorumPeriod]:
     """Yield each change of each ensemble's state, in the journal's order."""
     for number, part in enumerate(parts, 1):
-        states = [state for event in part if (state := _parse_state(event, number)) is not None]
+        states = [state for event in part if (state := _parse_period(event, number)) is not None]
         for ensemble in {state.ensemble for state in states}:
             positions = [n for n, state in enumerate(states) if state.ensemble == ensemble]
             timed = _add_last_polls([states[n] for n in positions], part)
@@ -128,7 +128,7 @@ def parse_quorum_periods(parts: Sequence[Sequence[JournalEvent]]) -> Iterator[Qu
         yield from states
 
 
-def _parse_state(event: JournalEvent, part: int) -> QuorumPeriod | None:
+def _parse_period(event: JournalEvent, part: int) -> QuorumPeriod | None:
     first_poll = _get_interval(event.data, "reading")
     if event.kind != "quorum" or first_poll is None:
         return None
@@ -262,14 +262,9 @@ def _find_outages_in_part(
         if is_outage(current) or (outage_states and is_unknown):
             outage_states.append(current)
         elif outage_states:
-            first = outage_states[0]
-            yield Outage(
-                first.timestamp,
-                first.ensemble,
-                kind,
-                _sum_min_seconds(outage_states, is_outage),
-                current.first_poll[1] - _get_earliest_start(first),
-            )
+            first, min_seconds = outage_states[0], _sum_min_seconds(outage_states, is_outage)
+            max_seconds = current.first_poll[1] - _get_earliest_start(first)
+            yield Outage(first.timestamp, first.ensemble, kind, min_seconds, max_seconds)
             outage_states, last_led = [], None
         elif (
             kind != QUORUM_UNKNOWN
@@ -285,14 +280,8 @@ def _find_outages_in_part(
         elif last_led is not None and last_led_poll is None:
             last_led_poll = current.previous_poll
     if outage_states:
-        yield Outage(
-            outage_states[0].timestamp,
-            outage_states[0].ensemble,
-            kind,
-            _sum_min_seconds(outage_states, is_outage),
-            None,
-            has_ended=has_ended,
-        )
+        first, min_seconds = outage_states[0], _sum_min_seconds(outage_states, is_outage)
+        yield Outage(first.timestamp, first.ensemble, kind, min_seconds, None, has_ended=has_ended)
 
 
 def _get_earliest_start(first: QuorumPeriod) -> float:

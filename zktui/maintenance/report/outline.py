@@ -101,17 +101,12 @@ def _build_summary_section(report: RunReport) -> ReportSection:
         gap = "; ".join(filter(None, (describe_longest_gap(probe), unprobed)))
         rows.append(("longest gap in a client session", ReportCell(gap)))
         failed = f"{probe.failures} of {probe.operations}"
-        rows.append(
-            ("failed client operations", ReportCell(failed, TextStyle.WARNING if probe.failures else TextStyle.GOOD))
-        )
+        style = TextStyle.WARNING if probe.failures else TextStyle.GOOD
+        rows.append(("failed client operations", ReportCell(failed, style)))
         if writes := sum(session.writes for session in probe.sessions):
             lost = sum(session.lost_writes for session in probe.sessions)
-            rows.append(
-                (
-                    "acknowledged writes lost",
-                    ReportCell(f"{lost} of {writes}", TextStyle.BAD if lost else TextStyle.GOOD),
-                )
-            )
+            style = TextStyle.BAD if lost else TextStyle.GOOD
+            rows.append(("acknowledged writes lost", ReportCell(f"{lost} of {writes}", style)))
     cordoned = ", ".join(report.cordoned)
     rows.append(("left cordoned", ReportCell(cordoned or "none", TextStyle.WARNING if cordoned else TextStyle.GOOD)))
     return ReportSection("In short", rows=tuple((ReportCell(name), value) for name, value in rows))
@@ -129,9 +124,8 @@ def _build_outage_cell(report: RunReport, kind: str) -> ReportCell:
     outages = report.list_outages(kind)
     if not outages and report.list_outages(QUORUM_UNKNOWN):
         caveat = ", ".join(filter(None, (caveat, "quorum was unknown for part of the run")))
-    return ReportCell(
-        describe_outages(outages, caveat, OPEN_OUTAGE_TEXT), TextStyle.WARNING if outages or caveat else TextStyle.GOOD
-    )
+    style = TextStyle.WARNING if outages or caveat else TextStyle.GOOD
+    return ReportCell(describe_outages(outages, caveat, OPEN_OUTAGE_TEXT), style)
 
 
 def _format_blind_spot(spot: BlindSpot) -> str:
@@ -165,11 +159,10 @@ def _build_moves_section(report: RunReport) -> ReportSection:
     for move in report.moves:
         downtime = report.format_downtime(move)
         not_rejoined = move.is_member and not downtime
+        name = move.pod if move.is_member else f"{move.pod} (no member)"
         rows.append(
             (
-                ReportCell(move.pod, TextStyle.STRONG)
-                if move.is_member
-                else ReportCell(f"{move.pod} (no member)", TextStyle.MUTED),
+                ReportCell(name, TextStyle.STRONG if move.is_member else TextStyle.MUTED),
                 ReportCell(move.node),
                 ReportCell(move.new_node or EMPTY_CELL),
                 *_build_time_cells(move.evicted_at, move.deleted_at, move.rejoined_at),
@@ -203,7 +196,8 @@ def _build_quorum_section(report: RunReport) -> ReportSection:
         for o in report.outages
     ]
     if report.poll_count:
-        polls = f"Every member was asked {format_count(report.poll_count, 'time')}, at most {report.max_poll_interval:.1f} s apart"
+        times = format_count(report.poll_count, "time")
+        polls = f"Every member was asked {times}, at most {report.max_poll_interval:.1f} s apart"
         lines.append(ReportLine(f"{polls}: anything shorter may have been missed.", style=TextStyle.MUTED))
         if not report.all_polls_counted:
             killed = "A program that was killed has not reported how often it asked: that is not counted."
@@ -217,9 +211,8 @@ def _build_quorum_section(report: RunReport) -> ReportSection:
 
 def _build_quorum_row(period: QuorumPeriod) -> tuple[ReportCell, ...]:
     is_healthy = period.serving == period.voters and period.health == QuorumHealth.QUORUM.value
-    health_style = {QuorumHealth.UNKNOWN.value: TextStyle.WARNING, QuorumHealth.NO_QUORUM.value: TextStyle.BAD}.get(
-        period.health, TextStyle.PLAIN
-    )
+    styles = {QuorumHealth.UNKNOWN.value: TextStyle.WARNING, QuorumHealth.NO_QUORUM.value: TextStyle.BAD}
+    health_style = styles.get(period.health, TextStyle.PLAIN)
     is_known = period.health != QuorumHealth.UNKNOWN and period.voters > 0
     no_leader = "none" if period.health == QuorumHealth.NO_QUORUM else "unknown"
     return (
@@ -238,9 +231,8 @@ def _build_quorum_row(period: QuorumPeriod) -> tuple[ReportCell, ...]:
 def _build_clients_section(report: RunReport) -> ReportSection:
     title, probe = "What clients felt", report.probe
     if probe is None or not probe.sessions:
-        return ReportSection(
-            title, lines=(ReportLine("Not measured, or the program ended before it could report it."),)
-        )
+        line = ReportLine("Not measured, or the program ended before it could report it.")
+        return ReportSection(title, lines=(line,))
     lines = [
         ReportLine(
             f"session of {gap.session}: {gap.seconds:.1f} s without an answer from {gap.lost or 'any member'} "
@@ -259,12 +251,8 @@ def _build_clients_section(report: RunReport) -> ReportSection:
         "the API server, which may report a closed connection a second late."
     )
     headers = ("session of", "ended at", "operations", "failed", "longest gap", "expired", "writes")
-    return ReportSection(
-        title,
-        headers,
-        tuple(map(_build_session_row, probe.sessions)),
-        (*lines, ReportLine(method, style=TextStyle.MUTED)),
-    )
+    rows = tuple(map(_build_session_row, probe.sessions))
+    return ReportSection(title, headers, rows, (*lines, ReportLine(method, style=TextStyle.MUTED)))
 
 
 def _build_session_row(session: ProbeSession) -> tuple[ReportCell, ...]:

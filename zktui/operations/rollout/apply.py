@@ -108,9 +108,8 @@ async def preview(
     client: DynamicClient, documents: Sequence[Document], *, force: bool = False
 ) -> tuple[ApplyResult, ...]:
     """Return the result of a dry run for each document. Changes nothing."""
-    return tuple(
-        await asyncio.gather(*(_apply_one(client, document, force=force, dry_run=True) for document in documents))
-    )
+    dry_runs = (_apply_one(client, document, force=force, dry_run=True) for document in documents)
+    return tuple(await asyncio.gather(*dry_runs))
 
 
 async def apply(client: DynamicClient, document: Document, *, force: bool = False) -> ApplyResult:
@@ -164,19 +163,16 @@ def _is_subset(part: object, whole: object) -> bool:
 
 
 def _build_failure(document: Document, reply: Reply[Document]) -> ApplyResult:
+    title = format_title(document)
     match reply:
         case Rejection(code=409) if conflicts := parse_conflicts(reply):
-            return ApplyResult(
-                format_title(document), document, ApplyStatus.CONFLICT, conflicts=conflicts, error=reply.message
-            )
+            return ApplyResult(title, document, ApplyStatus.CONFLICT, conflicts=conflicts, error=reply.message)
         case Rejection():
-            return ApplyResult(
-                format_title(document), document, ApplyStatus.REFUSED, error=reply.message, forbidden=reply.is_forbidden
-            )
+            return ApplyResult(title, document, ApplyStatus.REFUSED, error=reply.message, forbidden=reply.is_forbidden)
         case Success():
             raise AssertionError("an answer is no failure")
         case _:
-            return ApplyResult(format_title(document), document, ApplyStatus.UNKNOWN, error=reply.error)
+            return ApplyResult(title, document, ApplyStatus.UNKNOWN, error=reply.error)
 
 
 def parse_conflicts(rejection: Rejection) -> tuple[FieldConflict, ...]:

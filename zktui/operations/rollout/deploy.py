@@ -88,7 +88,7 @@ class DeployResult(Struct, frozen=True):
     @property
     def rejected(self) -> ApplyResult | None:
         """The result of the object that was not accepted. Nothing was sent after it."""
-        return next((o for o in self.results if not o.status.is_accepted), None)
+        return next((result for result in self.results if not result.status.is_accepted), None)
 
     @property
     def is_healthy(self) -> bool:
@@ -98,7 +98,7 @@ class DeployResult(Struct, frozen=True):
     def needs_restart(self) -> bool:
         """Whether a ConfigMap changed without a rollout. The members read it only at startup."""
         return self.rollout is None and any(
-            o.status is ApplyStatus.CONFIGURED and o.document.get("kind") == "ConfigMap" for o in self.results
+            r.status is ApplyStatus.CONFIGURED and r.document.get("kind") == "ConfigMap" for r in self.results
         )
 
 
@@ -122,8 +122,8 @@ async def plan_deploy(
     if preview_only or plan.obstacles or not plan.replaces_members or ensemble is None:
         return plan
     snapshot = await read_stable_snapshot(ensemble, clients)
-    blocking = await find_obstacles(snapshot, clients, on_progress)
-    return replace(plan, obstacles=blocking, findings=await review_replacements(clients, snapshot, partition=0))
+    obstacles = await find_obstacles(snapshot, clients, on_progress)
+    return replace(plan, obstacles=obstacles, findings=await review_replacements(clients, snapshot, partition=0))
 
 
 def find_size_conflict(spec: DeploySpec, existing: StatefulSet | None) -> Obstacle | None:
@@ -215,14 +215,12 @@ async def _hold_update(clients: RolloutClients, ensemble: Ensemble) -> None:
     """Raise the partition before the template changes, so that members are released singly. Raises `RunStartError`."""
     live_reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
     if not isinstance(live_reply, Success):
-        raise RunStartError(
-            f"{obstacle_from_reply(live_reply, f'StatefulSet {ensemble.name}').text}. Nothing was applied."
-        )
+        obstacle = obstacle_from_reply(live_reply, f"StatefulSet {ensemble.name}")
+        raise RunStartError(f"{obstacle.text}. Nothing was applied.")
     if ensemble.statefulset.update_strategy == "OnDelete":
         return
-    reply = await clients.objects.patch(
-        STATEFULSETS, ensemble.namespace, ensemble.name, build_hold_patch(live_reply.value)
-    )
+    patch = build_hold_patch(live_reply.value)
+    reply = await clients.objects.patch(STATEFULSETS, ensemble.namespace, ensemble.name, patch)
     if not isinstance(reply, Success):
         raise RunStartError(f"The update could not be held: {failure_reason(reply)}. Nothing was applied.")
 
@@ -244,9 +242,5 @@ async def _wait_for_members(
         return replace(result, error=f"StatefulSet {spec.name}: {failure_reason(reply) or 'it does not run ZooKeeper'}")
     snapshot = await wait_until_healthy(ensemble, clients, on_progress, timeout, should_stop)
     unready_reasons = () if is_ensemble_healthy(snapshot) else await list_unready_reasons(snapshot, clients)
-    return replace(
-        result,
-        snapshot=snapshot,
-        unready_reasons=unready_reasons,
-        stopped=should_stop() and not is_ensemble_healthy(snapshot),
-    )
+    stopped = should_stop() and not is_ensemble_healthy(snapshot)
+    return replace(result, snapshot=snapshot, unready_reasons=unready_reasons, stopped=stopped)

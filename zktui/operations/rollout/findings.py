@@ -21,7 +21,5 @@ async def review_replacements(
     findings = check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, replaced)
     if not replaced or clients.executor is None:
         return findings
-    return (
-        *findings,
-        *await check_certificates(clients.executor, clients.logs, snapshot.ensemble, pods, clients.clock.timestamp()),
-    )
+    timestamp = clients.clock.timestamp()
+    return (*findings, *await check_certificates(clients.executor, clients.logs, snapshot.ensemble, pods, timestamp))

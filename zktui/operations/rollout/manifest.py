@@ -62,11 +62,8 @@ def render_manifest(spec: DeploySpec) -> tuple[Document, ...]:
 
     Quantities are in the server's canonical form. Otherwise applying them again would look like a change.
     """
-    documents = [
-        document
-        for document in yaml.safe_load_all(read_manifest(TUTORIAL_MANIFEST if spec.tutorial else DEFAULT_MANIFEST))
-        if document
-    ]
+    text = read_manifest(TUTORIAL_MANIFEST if spec.tutorial else DEFAULT_MANIFEST)
+    documents = [document for document in yaml.safe_load_all(text) if document]
     documents.sort(key=lambda document: document["kind"] == "StatefulSet")
     names = {document["metadata"]["name"] for document in documents}
     renamed = [_rename_objects(document, names, spec.name) for document in documents]
@@ -96,10 +93,8 @@ def find_spec_error(spec: DeploySpec) -> str:
 
 def _find_heap_error(statefulset: Document) -> str:
     for container in get_objects(statefulset, "spec", "template", "spec", "containers"):
-        heap, requested = (
-            find_max_heap(get_strings(container, "command"), {}),
-            get_text(container, "resources", "requests", "memory"),
-        )
+        heap = find_max_heap(get_strings(container, "command"), {})
+        requested = get_text(container, "resources", "requests", "memory")
         memory = parse_quantity(requested)
         if heap is not None and memory is not None and heap >= memory:
             return f"the heap of {heap >> 20} MiB does not fit the {requested} of memory that each member asks for"

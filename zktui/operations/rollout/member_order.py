@@ -33,9 +33,8 @@ def plan_order(
         if names[-1] == leader:
             return tuple(names), f"From the highest ordinal down, which leaves the leader for the last: {name_list}."
         reason = "RollingUpdate lets no other order; under OnDelete zktui takes the leader last"
-        return tuple(
-            names
-        ), f"From the highest ordinal down: {name_list}. The leader {leader} is not the last: {reason}."
+        explanation = f"From the highest ordinal down: {name_list}. The leader {leader} is not the last: {reason}."
+        return tuple(names), explanation
     broken = [m.pod.name for m in outdated if not snapshot.is_healthy(m)]
     names = [*broken, *(n for n in names if n not in broken and n != leader)]
     names += [leader] if leader in {m.pod.name for m in outdated} and leader not in names else []
@@ -45,7 +44,7 @@ def plan_order(
 def find_member_to_repair(snapshot: RolloutSnapshot, candidates: Sequence[Member], *, rollback: bool) -> Member | None:
     """Return a broken member that a RollingUpdate has to replace out of order, while the partition is held.
 
-    The partition releases the highest ordinal first, which a broken member below it can block for ever. A pod below the
+    The partition releases the highest ordinal first, which a broken member below it can block forever. A pod below the
     partition is recreated at the current revision. That can help if it runs another revision or runs standalone, and a
     rollback tries it in any case. The lowest ordinal goes first, because OrderedReady recreates pods in that order.
     """

@@ -71,14 +71,14 @@ class Obstacle(Struct, frozen=True):
 
 
 class Waivers(Struct, frozen=True):
-    """What the user has allowed a rollout beyond the default gates."""
+    """The exceptions to the default gates that the user has granted a rollout."""
 
     spare: int | None = None
     """The value of --spare (see `Options.spare`)."""
     acknowledged: frozenset[str] = frozenset()
     """The codes of the stops that were acknowledged."""
     overridden: tuple[Obstacle, ...] = ()
-    """The obstacles that the review showed, and that the StatefulSet's typed name overrode."""
+    """The obstacles that the review showed, and that the user overrode by typing the StatefulSet's name."""
 
 
 NO_WAIVERS = Waivers()
@@ -138,9 +138,8 @@ def _iter_ensemble_obstacles(snapshot: RolloutSnapshot, *, allow_open_update: bo
         yield Obstacle(ObstacleCode.MEMBERS, f"{quorum.serving} of {quorum.voters} voters serve")
     for member in snapshot.members:
         if not snapshot.is_serving(member):
-            yield Obstacle(
-                ObstacleCode.MEMBERS, f"{member.pod.name} does not serve: {member.report.error or member.role.value}"
-            )
+            reason = member.report.error or member.role.value
+            yield Obstacle(ObstacleCode.MEMBERS, f"{member.pod.name} does not serve: {reason}")
         elif not member.pod.ready:
             yield Obstacle(ObstacleCode.MEMBERS, f"{member.pod.name} is not Ready")
     if len(snapshot.members) < sts.replicas:
@@ -153,6 +152,5 @@ def _iter_ensemble_obstacles(snapshot: RolloutSnapshot, *, allow_open_update: bo
     if not allow_open_update and (sts.is_updating or any(snapshot.is_outdated(m) for m in snapshot.members)):
         held_note = f", held at partition {sts.partition}" if sts.partition else ""
         undo_hint = "" if sts.update_revision == sts.current_revision else " or undo it"
-        yield Obstacle(
-            ObstacleCode.UPDATE_IN_PROGRESS, f"an update is not finished{held_note}: resume it{undo_hint} first"
-        )
+        text = f"an update is not finished{held_note}: resume it{undo_hint} first"
+        yield Obstacle(ObstacleCode.UPDATE_IN_PROGRESS, text)

@@ -43,9 +43,8 @@ def parse_resources(argument: str) -> dict[str, str]:
 
 def build_resources_patch(container: str, requirements: ResourceRequirements) -> Document:
     """Return a strategic merge patch for the StatefulSet."""
-    resources = {
-        key: dict(part) for key, part in (("requests", requirements.requests), ("limits", requirements.limits)) if part
-    }
+    parts = (("requests", requirements.requests), ("limits", requirements.limits))
+    resources = {key: dict(part) for key, part in parts if part}
     return {"spec": {"template": {"spec": {"containers": [{"name": container, "resources": resources}]}}}}
 
 

@@ -211,9 +211,8 @@ class RollingUpdate:
             await self._lease.acquire()
         except RunStartError as error:
             denied = isinstance(error, LeaseDeniedError)
-            raise _RolloutAbortedError(
-                RolloutStatus.BLOCKED, f"{error.message} Nothing was changed", forbidden=denied
-            ) from error
+            message = f"{error.message} Nothing was changed"
+            raise _RolloutAbortedError(RolloutStatus.BLOCKED, message, forbidden=denied) from error
         try:
             if self._should_stop():
                 raise _RolloutAbortedError(RolloutStatus.STOPPED, "stopped on request: nothing was changed")
@@ -226,10 +225,8 @@ class RollingUpdate:
         ensemble, clients = self._ensemble, self._clients
         reply = await clients.objects.read(STATEFULSETS, ensemble.namespace, ensemble.name)
         if not isinstance(reply, Success):
-            raise _RolloutAbortedError(
-                RolloutStatus.FAILED,
-                f"StatefulSet {ensemble.name} could not be read: {failure_reason(reply)}. It is as it was",
-            )
+            message = f"StatefulSet {ensemble.name} could not be read: {failure_reason(reply)}. It is as it was"
+            raise _RolloutAbortedError(RolloutStatus.FAILED, message)
         self._document = reply.value
         on_delete = get_text(reply.value, "spec", "updateStrategy", "type") == "OnDelete"
         original_partition = get_original_partition(reply.value)
@@ -301,9 +298,8 @@ class RollingUpdate:
         if member is not None and gate is not None:
             remedy = f"; it needs: {gate.remedy}" if gate.remedy else ""
             message = f"{member.pod.name} waits for the {gate.name} gate: {gate.evidence}{remedy}"
-            self._report_waiting(
-                attempt, message, member.pod.name, topic=f"{member.pod.name} {gate.name} {gate.status}"
-            )
+            topic = f"{member.pod.name} {gate.name} {gate.status}"
+            self._report_waiting(attempt, message, member.pod.name, topic=topic)
         elif member is not None and _is_current(snapshot):
             await self._release_member(snapshot, member, attempt)
         else:
@@ -370,9 +366,8 @@ class RollingUpdate:
         if unavailable := describe_not_yet_available(snapshot.statefulset, [m.pod for m in snapshot.members], pod.uid):
             return Gate(GateName.RECOVERY, GateStatus.WAITING, unavailable, snapshot.at)
         try:
-            require_acknowledged(
-                check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, (pod,)), waivers.acknowledged
-            )
+            findings = check_restarts(snapshot.cluster_snapshot, snapshot.ensemble, (pod,))
+            require_acknowledged(findings, waivers.acknowledged)
         except UnacknowledgedFindingError as error:
             raise _RolloutAbortedError(RolloutStatus.BLOCKED, f"{error.message} {error.hint}".rstrip(".")) from error
         return None
@@ -398,24 +393,21 @@ class RollingUpdate:
                 self._report_waiting(attempt, f"whether {pod.name} was evicted is not known: {reply.error}", pod.name)
             return
         delete_command = command_hints.format_kubectl("delete", "pod", pod.name, namespace=pod.namespace)
-        rejection = reply.message.rstrip(".") + (
-            "" if self._partition is None else f". To delete it by hand: {delete_command}"
-        )
+        hint = "" if self._partition is None else f". To delete it by hand: {delete_command}"
+        rejection = reply.message.rstrip(".") + hint
         if reply.code == 429:
             self._report_waiting(attempt, f"{pod.name} may not go yet: {rejection}", pod.name)
             await self._clients.clock.sleep(max(0.0, (reply.retry_after or 0.0) - POLL_INTERVAL))
-        elif (
-            reply.is_forbidden and self._partition is not None
-        ):  # A RollingUpdate does not require permission to evict.
+        elif reply.is_forbidden and self._partition is not None:
+            # A RollingUpdate does not require permission to evict.
             attempt.may_evict = False
             self._report_waiting(attempt, f"{pod.name} was not evicted: {rejection}", pod.name)
         else:
-            raise _RolloutAbortedError(
-                RolloutStatus.BLOCKED, f"{pod.name} was not evicted: {rejection}", forbidden=reply.is_forbidden
-            )
+            message = f"{pod.name} was not evicted: {rejection}"
+            raise _RolloutAbortedError(RolloutStatus.BLOCKED, message, forbidden=reply.is_forbidden)
 
     def _report_waiting(self, attempt: _Attempt, status: str, member: str, *, topic: str = "") -> None:
-        """Record what the attempt waits for, and print it unless the last line had the same `topic`."""
+        """Record what the attempt waits for, and emit it unless the last line had the same `topic`."""
         if not topic or topic != attempt.topic:
             self._emit(f"{status}.", member)
         attempt.status, attempt.topic = status, topic
@@ -427,8 +419,8 @@ class RollingUpdate:
             snapshot = await self._poll()
             member = snapshot.find_member(name)
             pod = member.pod if member is not None and member.pod.uid != old.uid else None
-            if member is not None and pod and watermark is not None and (returned := take_watermark(member.report)):
-                self._check_data(old, compare_watermarks(watermark, returned))
+            if member is not None and pod and watermark is not None and (current := take_watermark(member.report)):
+                self._check_data(old, compare_watermarks(watermark, current))
                 watermark = None
             unavailable = find_pods_not_yet_available(snapshot.statefulset, [m.pod for m in snapshot.members])
             if (
@@ -445,9 +437,8 @@ class RollingUpdate:
                 timeout += self._stabilization_seconds + snapshot.statefulset.min_ready_seconds
             if self._clients.clock.now() - started_at > timeout:
                 state = snapshot.error or ("not recreated" if pod is None else self._monitor.describe_absence(pod))
-                raise _RolloutAbortedError(
-                    RolloutStatus.BLOCKED, f"waited {timeout:.0f} s in vain for {name} to be back: {state}"
-                )
+                message = f"waited {timeout:.0f} s in vain for {name} to be back: {state}"
+                raise _RolloutAbortedError(RolloutStatus.BLOCKED, message)
             await self._sleep_or_stop()
 
     def _check_data(self, pod: PodKey, check: DataCheck) -> None:
@@ -455,9 +446,8 @@ class RollingUpdate:
         if check.warning:
             self._emit(f"Warning: {pod.name} may have lost data: {check.warning}.", pod.name)
         if check.loss and format_data_loss_code(pod) not in self._waivers.acknowledged:
-            raise _RolloutAbortedError(
-                RolloutStatus.FAILED, f"{pod.name} has lost data: {check.loss}. Restore it from a backup"
-            )
+            message = f"{pod.name} has lost data: {check.loss}. Restore it from a backup"
+            raise _RolloutAbortedError(RolloutStatus.FAILED, message)
         if check.loss:
             self._emit(f"{pod.name} has lost data, as acknowledged: {check.loss}.", pod.name)
 
@@ -466,9 +456,8 @@ class RollingUpdate:
         while not condition(snapshot := await self._poll()):
             if self._clients.clock.now() > deadline:
                 detail = f" ({snapshot.error})" if snapshot.error else ""
-                raise _RolloutAbortedError(
-                    RolloutStatus.BLOCKED, f"waited {self._timeout:.0f} s in vain for {description}{detail}"
-                )
+                message = f"waited {self._timeout:.0f} s in vain for {description}{detail}"
+                raise _RolloutAbortedError(RolloutStatus.BLOCKED, message)
             await self._sleep_or_stop()
         return snapshot
 
@@ -489,9 +478,8 @@ class RollingUpdate:
         partition = snapshot.statefulset.partition
         observed = snapshot.members and is_spec_observed(snapshot.statefulset)
         if self._partition is not None and observed and partition != self._partition:
-            raise _RolloutAbortedError(
-                RolloutStatus.STOPPED, f"someone else has set the partition to {partition}: the update is left to them"
-            )
+            message = f"someone else has set the partition to {partition}: the update is left to them"
+            raise _RolloutAbortedError(RolloutStatus.STOPPED, message)
         self._progress.record(snapshot, self._clients.clock.now())
         return snapshot
 
@@ -513,10 +501,8 @@ class RollingUpdate:
         if not isinstance(reply, Success):
             read_reply = await client.read(STATEFULSETS, ensemble.namespace, ensemble.name)
             if not isinstance(read_reply, Success) or not is_patch_applied(patch, self._document, read_reply.value):
-                status_command = command_hints.format_zktui(
-                    "rollout", "status", ensemble.name, namespace=ensemble.namespace
-                )
-                message = f"Whether the change was carried out is not known: {reply.error}. See {status_command}"
+                command = command_hints.format_zktui("rollout", "status", ensemble.name, namespace=ensemble.namespace)
+                message = f"Whether the change was carried out is not known: {reply.error}. See {command}"
                 raise _RolloutAbortedError(RolloutStatus.FAILED, message)
             reply = read_reply
         self._document = reply.value

@@ -13,7 +13,7 @@ from zktui.core.interfaces import Rejection, Reply, Success, failure_reason
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.gates.restart_checks import require_acknowledged
 from zktui.maintenance.model.errors import READ_ONLY_REASON, ConfirmationMissingError, ReadOnlyError, RunStartError
-from zktui.operations.rollout import deploy as deploy
+from zktui.operations.rollout import deploy
 from zktui.operations.rollout.apply import ApplyResult
 from zktui.operations.rollout.deploy import DeployPlan, DeployResult
 from zktui.operations.rollout.findings import review_replacements
@@ -86,9 +86,8 @@ class RolloutService:
         client, action = self.clients.objects, request.action
         reply = await client.read(STATEFULSETS, ensemble.namespace, ensemble.name)
         if not isinstance(reply, Success):
-            return UpdatePlan(
-                ensemble, request, obstacles=(obstacle_from_reply(reply, f"StatefulSet {ensemble.name}"),)
-            )
+            obstacle = obstacle_from_reply(reply, f"StatefulSet {ensemble.name}")
+            return UpdatePlan(ensemble, request, obstacles=(obstacle,))
         revisions = overview.revisions if overview is not None else None
         ends_update = action in (UpdateAction.UNDO, UpdateAction.RESUME)
         if revisions is None and ends_update:
@@ -103,17 +102,13 @@ class RolloutService:
             return replace(plan, obstacles=(self._read_only_obstacle,))
         if snapshot is None or action is UpdateAction.PAUSE:
             return plan  # A pause only keeps members from being stopped.
-        blocking = await find_obstacles(snapshot, self.clients, on_progress, allow_open_update=ends_update)
+        obstacles = await find_obstacles(snapshot, self.clients, on_progress, allow_open_update=ends_update)
         if is_held(reply.value) and not ends_update and not is_update_open(snapshot):
-            resume_command = command_hints.format_zktui(
-                "rollout", "resume", ensemble.name, namespace=ensemble.namespace
-            )
-            blocking = (
-                *blocking,
-                Obstacle(ObstacleCode.HELD, f"its updates are held: resume them first, with {resume_command}"),
-            )
+            command = command_hints.format_zktui("rollout", "resume", ensemble.name, namespace=ensemble.namespace)
+            held = Obstacle(ObstacleCode.HELD, f"its updates are held: resume them first, with {command}")
+            obstacles = (*obstacles, held)
         findings = await review_replacements(self.clients, snapshot, get_original_partition(reply.value), plan.revision)
-        return replace(plan, obstacles=blocking, findings=findings)
+        return replace(plan, obstacles=obstacles, findings=findings)
 
     async def execute_update(
         self,

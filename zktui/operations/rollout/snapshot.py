@@ -52,7 +52,7 @@ class RolloutSnapshot(Struct, frozen=True):
     recreated: bool = False
     """Whether another StatefulSet has taken the name."""
     failed: bool = False
-    """The StatefulSet or its pods could not be read, so `members` is empty and `statefulset` may be out of date."""
+    """Whether reading the StatefulSet or its pods failed. If so, `members` is empty and `statefulset` may be stale."""
 
     @property
     def statefulset(self) -> StatefulSet:
@@ -84,26 +84,17 @@ async def take_snapshot(monitor: MemberMonitor, clock: Clock) -> RolloutSnapshot
     cluster_snapshot = await monitor.poll()
     ensemble, now = monitor.ensemble, clock.now()
     statefulset, pods = cluster_snapshot.get_statefulset(ensemble), cluster_snapshot.pods[ensemble.key]
-    if (
-        any(s.name == ensemble.name for s in cluster_snapshot.statefulsets[ensemble.namespace].value or ())
-        and statefulset.absent
-    ):
-        return replace(
-            _build_failed_snapshot(
-                cluster_snapshot, ensemble, f"StatefulSet {ensemble.name} was deleted and created again"
-            ),
-            recreated=True,
-        )
+    name_exists = any(s.name == ensemble.name for s in cluster_snapshot.statefulsets[ensemble.namespace].value or ())
+    if name_exists and statefulset.absent:
+        error = f"StatefulSet {ensemble.name} was deleted and created again"
+        return replace(_build_failed_snapshot(cluster_snapshot, ensemble, error), recreated=True)
     if statefulset.value is None or pods.value is None:
         return _build_failed_snapshot(cluster_snapshot, ensemble, statefulset.reason or pods.reason)
     members = tuple(sorted(cluster_snapshot.list_members(ensemble), key=lambda member: parse_ordinal(member.pod.name)))
     config, quorum = cluster_snapshot.get_config(ensemble), cluster_snapshot.evaluate_quorum(ensemble, now)
-    # A single standalone server has no configuration to report.
-    error = (
-        ""
-        if config is not None or quorum.voters
-        else describe_separate_servers(members) or cluster_snapshot.configs[ensemble.key].reason
-    )
+    error = ""
+    if config is None and not quorum.voters:  # A single standalone server is a voter without a configuration.
+        error = describe_separate_servers(members) or cluster_snapshot.configs[ensemble.key].reason
     return RolloutSnapshot(cluster_snapshot.at, ensemble, members, quorum, cluster_snapshot, error, config)
 
 
@@ -124,12 +115,5 @@ async def read_stable_snapshot(ensemble: Ensemble, clients: RolloutClients) -> R
 
 
 def _build_failed_snapshot(cluster_snapshot: ClusterSnapshot, ensemble: Ensemble, error: str) -> RolloutSnapshot:
-    return RolloutSnapshot(
-        cluster_snapshot.at,
-        ensemble,
-        (),
-        QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason=error),
-        cluster_snapshot,
-        error,
-        failed=True,
-    )
+    quorum = QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason=error)
+    return RolloutSnapshot(cluster_snapshot.at, ensemble, (), quorum, cluster_snapshot, error, failed=True)

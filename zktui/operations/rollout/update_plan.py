@@ -143,9 +143,8 @@ def _plan_undo(request: UpdateRequest, ensemble: Ensemble, history: Reply[tuple[
     target = select_undo_target(history.value, request.revision)
     if isinstance(target, Rejection):
         history_command = command_hints.format_zktui("rollout", "history", ensemble.name, namespace=ensemble.namespace)
-        return UpdatePlan(
-            ensemble, request, obstacles=(Obstacle(ObstacleCode.CONFLICT, target.message, f"See {history_command}"),)
-        )
+        obstacle = Obstacle(ObstacleCode.CONFLICT, target.message, f"See {history_command}")
+        return UpdatePlan(ensemble, request, obstacles=(obstacle,))
     if target is history.value[-1]:
         message = f"The template is that of revision {target.number} already"
         return UpdatePlan(ensemble, request, obstacles=(Obstacle(ObstacleCode.NO_CHANGE, message),))
@@ -173,14 +172,12 @@ def _plan_resources(request: UpdateRequest, ensemble: Ensemble, document: Docume
     name, requirements = request.container or ensemble.container, request.resources
     container = find_template_container(document, name)
     if not requirements:
-        obstacle = Obstacle(
-            ObstacleCode.INVALID_REQUEST, "Nothing was asked for", "Give requests or limits, such as cpu=300m"
-        )
+        hint = "Give requests or limits, such as cpu=300m"
+        obstacle = Obstacle(ObstacleCode.INVALID_REQUEST, "Nothing was asked for", hint)
         return UpdatePlan(ensemble, request, obstacles=(obstacle,))
     if container is None:
-        return UpdatePlan(
-            ensemble, request, obstacles=(Obstacle(ObstacleCode.INVALID_REQUEST, f"There is no container {name}"),)
-        )
+        obstacle = Obstacle(ObstacleCode.INVALID_REQUEST, f"There is no container {name}")
+        return UpdatePlan(ensemble, request, obstacles=(obstacle,))
     current = get_mapping(container, "resources")
     parts = (("requests", requirements.requests), ("limits", requirements.limits))
     requested = [(kind, key, value) for kind, part in parts for key, value in part.items()]

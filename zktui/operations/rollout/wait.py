@@ -18,10 +18,8 @@ PODS = ApiResource("/api/v1", "pods")
 
 def is_ensemble_healthy(snapshot: RolloutSnapshot) -> bool:
     """Return whether all desired pods are Ready and serving, and include every voter of the configuration."""
-    quorum = snapshot.quorum
-    all_voters_serving = quorum.is_fully_serving
     return (
-        all_voters_serving
+        snapshot.quorum.is_fully_serving
         and len(snapshot.members) == snapshot.statefulset.replicas
         and all(map(snapshot.is_healthy, snapshot.members))
     )
@@ -49,9 +47,8 @@ async def wait_until_healthy(
                 state = describe_pod(member)
                 if last_states.get(member.pod.name) != state:
                     last_states[member.pod.name] = state
-                    on_progress(
-                        ProgressEvent(clients.clock.timestamp(), f"{member.pod.name}  {state}", member.pod.name)
-                    )
+                    line = f"{member.pod.name}  {state}"
+                    on_progress(ProgressEvent(clients.clock.timestamp(), line, member.pod.name))
             summary = describe_quorum(snapshot) if snapshot.quorum.voters else ""
             if summary and summary != last_summary:
                 on_progress(ProgressEvent(clients.clock.timestamp(), summary))

@@ -102,6 +102,9 @@ def parse_stats(body: bytes) -> ServerStatus:
     zxid = _as_count(stats.get("last_processed_zxid"))
     latencies = [stats.get(f"{stat}_latency") for stat in ("min", "avg", "max")]
     low, average, high = (float(latency) if isinstance(latency, (int, float)) else None for latency in latencies)
+    error = ""
+    if mode is ServerMode.UNKNOWN:
+        error = f"{SOURCE} said: {format_excerpt(body.decode('utf-8', 'replace'))}"
     return ServerStatus(
         mode,
         zxid=Zxid(zxid) if zxid is not None else None,
@@ -110,9 +113,7 @@ def parse_stats(body: bytes) -> ServerStatus:
         latency=(low, average, high) if low is not None and average is not None and high is not None else None,
         outstanding=_as_count(stats.get("outstanding_requests")),
         znodes=_as_count(reply.get("node_count")),
-        error=""
-        if mode is not ServerMode.UNKNOWN
-        else f"{SOURCE} said: {format_excerpt(body.decode('utf-8', 'replace'))}",
+        error=error,
     )
 
 

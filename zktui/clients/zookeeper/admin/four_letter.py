@@ -204,7 +204,7 @@ def _drain_in_background(sock: socket.socket) -> bool:
                     return
 
     try:
-        threading.Thread(target=drain, name="zk-rest", daemon=True).start()
+        threading.Thread(target=drain, name="zk-drain", daemon=True).start()
     except RuntimeError:
         return False
     return True
@@ -222,12 +222,9 @@ def _decode_complete_lines(chunks: list[bytes]) -> str:
 
 def _receive_chunk(sock: socket.socket, word: str, chunks: list[bytes], deadline: _ReplyDeadline) -> bytes | None:
     """Return the next chunk, b"" at the end of the connection, or None after silence at a possible ending."""
-    # The ending may be split across two chunks.
-    quiet_period = (
-        _QUIET_PERIOD
-        if word in _POSSIBLE_END_PATTERNS and _POSSIBLE_END_PATTERNS[word].search(b"".join(chunks[-2:]))
-        else None
-    )
+    tail = b"".join(chunks[-2:])  # The ending may be split across two chunks.
+    may_have_ended = word in _POSSIBLE_END_PATTERNS and _POSSIBLE_END_PATTERNS[word].search(tail)
+    quiet_period = _QUIET_PERIOD if may_have_ended else None
     while True:
         remaining = deadline.get_remaining()
         sock.settimeout(remaining if quiet_period is None else min(remaining, quiet_period))

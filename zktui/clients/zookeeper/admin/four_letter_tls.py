@@ -64,9 +64,8 @@ def exchange(sock: socket.socket, word: str, timeout: float) -> str:
                 incoming.write(received)
         except ssl.SSLError as error:
             if not reply:
-                raise (NoTlsError if _is_plaintext_error(error) else ClientCertRequiredError)(
-                    describe_error(error)
-                ) from error
+                error_type = NoTlsError if _is_plaintext_error(error) else ClientCertRequiredError
+                raise error_type(describe_error(error)) from error
         except TimeoutError as error:
             raise (NoReplyError if word_sent else NoTlsError)(f"no answer in {timeout:g} s") from error
         except OSError as error:

@@ -85,8 +85,8 @@ class MemberPoller:
         Without a `timeout`, wait for a connection as long as dialing is known to take. With one, a late connection is
         left for the next poll.
 
-        Mode SILENT means that the server received the request and did not reply, or that nothing listens. UNKNOWN with
-        an empty `source` means that the request may not have arrived.
+        Mode UNREACHABLE means that the server received the request and did not reply, or that nothing listens. UNKNOWN
+        with an empty `source` means that the request may not have arrived.
         """
         if endpoint.identified:
             return self._poll(endpoint, pod, timeout, detail)
@@ -96,13 +96,11 @@ class MemberPoller:
     def _poll(self, endpoint: Endpoint, pod: PodKey, timeout: float | None, detail: bool) -> PollOutcome:
         started_at, port = self._clock.now(), endpoint.port
         if endpoint.foreign_reason:
-            return PollOutcome(
-                MemberReport(pod, started_at, error=endpoint.foreign_reason, source="srvr"), reached=True
-            )
+            report = MemberReport(pod, started_at, error=endpoint.foreign_reason, source="srvr")
+            return PollOutcome(report, reached=True)
         if endpoint.bound:  # A port-forward would be refused again; `pod_address` takes over.
-            return PollOutcome(
-                MemberReport(pod, started_at, ServerMode.UNREACHABLE, error=REFUSED_MESSAGE), reached=True
-            )
+            report = MemberReport(pod, started_at, ServerMode.UNREACHABLE, error=REFUSED_MESSAGE)
+            return PollOutcome(report, reached=True)
         if endpoint.tls_only:
             return self._poll_tls_only(endpoint, pod, timeout or DEFAULT_TIMEOUT)
         try:
@@ -112,16 +110,14 @@ class MemberPoller:
                 text, sent_at = self._send_srvr(port, pod, timeout or DEFAULT_TIMEOUT, fresh=True)
         except DialError as error:
             reached = error.errno in _POD_SIDE_ERRNOS
-            report = self._build_failure_report(
-                pod, started_at, ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN, error
-            )
+            mode = ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN
+            report = self._build_failure_report(pod, started_at, mode, error)
             if (dial_time := self._pool.get_dial_time(pod, port)) >= _REPORTED_DIAL_SECONDS:
                 report = replace(report, error=f"{report.error}; it takes {dial_time:.1f} s to connect to it")
             return PollOutcome(report, reached=reached)
         except (NoReplyError, OSError) as error:
-            if not (endpoint.identified or is_connection_refused(str(error))) and self._detect_tls(
-                endpoint, pod, timeout or DEFAULT_TIMEOUT
-            ):
+            may_speak_tls = not (endpoint.identified or is_connection_refused(str(error)))
+            if may_speak_tls and self._detect_tls(endpoint, pod, timeout or DEFAULT_TIMEOUT):
                 return self._poll_tls_only(endpoint, pod, timeout or DEFAULT_TIMEOUT)
             return PollOutcome(self._build_failure_report(pod, started_at, ServerMode.UNREACHABLE, error), reached=True)
         if is_zookeeper(text):
@@ -130,9 +126,8 @@ class MemberPoller:
             endpoint.foreign_reason = f"what answers on port {port} is no ZooKeeper server: {format_excerpt(text, 60)}"
             return PollOutcome(MemberReport(pod, sent_at, error=endpoint.foreign_reason, source="srvr"), reached=True)
         report = self._build_detailed_report(port, pod, sent_at, timeout or DEFAULT_TIMEOUT, text, detail)
-        leader_report = (
-            self._check_leader(endpoint, pod, timeout or DEFAULT_TIMEOUT) if report.mode is ServerMode.LOOKING else None
-        )
+        is_looking = report.mode is ServerMode.LOOKING
+        leader_report = self._check_leader(endpoint, pod, timeout or DEFAULT_TIMEOUT) if is_looking else None
         endpoint.non_serving_leader = leader_report is not None
         return PollOutcome(leader_report or report, reached=True)
 
@@ -208,9 +203,8 @@ class MemberPoller:
             if endpoint.needs_client_cert:
                 self._check_listening(endpoint, pod)
             else:
-                return PollOutcome(
-                    replace(self._query_over_tls(endpoint, pod, timeout), note=endpoint.tls_note), reached=True
-                )
+                report = self._query_over_tls(endpoint, pod, timeout)
+                return PollOutcome(replace(report, note=endpoint.tls_note), reached=True)
         except four_letter_tls.ClientCertRequiredError:
             endpoint.needs_client_cert = True
         except four_letter_tls.NoTlsError as error:
@@ -219,16 +213,10 @@ class MemberPoller:
             reached = (
                 not isinstance(error, DialError) or error.errno in _POD_SIDE_ERRNOS or is_connection_refused(str(error))
             )
-            return PollOutcome(
-                self._build_failure_report(
-                    pod, started_at, ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN, error
-                ),
-                reached=reached,
-            )
-        return PollOutcome(
-            MemberReport(pod, started_at, error=reason, source="srvr", duration=self._clock.now() - started_at),
-            reached=True,
-        )
+            mode = ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN
+            return PollOutcome(self._build_failure_report(pod, started_at, mode, error), reached=reached)
+        report = MemberReport(pod, started_at, error=reason, source="srvr", duration=self._clock.now() - started_at)
+        return PollOutcome(report, reached=True)
 
     def _check_listening(self, endpoint: Endpoint, pod: PodKey) -> None:
         """Raise `OSError` if nothing listens on a port for which zktui has no client certificate."""

@@ -130,11 +130,8 @@ def has_all_mntr_keys(text: str) -> bool:
     The reply has no end marker, and about 500 lines of unneeded metrics follow these keys.
     """
     fields = {key.removeprefix("zk_"): value for key, value in _iter_pairs(text, "\t")}
-    required = (
-        (*_COMMON_MNTR_KEYS, *_LEADER_MNTR_KEYS)
-        if fields.get("server_state") == ServerMode.LEADER
-        else _COMMON_MNTR_KEYS
-    )
+    is_leader = fields.get("server_state") == ServerMode.LEADER
+    required = (*_COMMON_MNTR_KEYS, *_LEADER_MNTR_KEYS) if is_leader else _COMMON_MNTR_KEYS
     return "version" in fields and "server_state" in fields and all(key in fields for key in required)
 
 
@@ -241,9 +238,8 @@ def parse_config(text: str) -> EnsembleConfig:
     )
     if groups and (ungrouped_id := next(ungrouped_ids, None)) is not None:
         raise ConfigParseError(f"server {ungrouped_id} is in no group, and others are")
-    return EnsembleConfig(
-        servers, version=version, timing=None if (timing := parse_timing(text)) == UNKNOWN_TIMING else timing
-    )
+    timing = parse_timing(text)
+    return EnsembleConfig(servers, version=version, timing=None if timing == UNKNOWN_TIMING else timing)
 
 
 def with_own_host(config: EnsembleConfig, pod: Pod) -> EnsembleConfig:

@@ -1,8 +1,8 @@
 """Fallbacks for a server that listens on its pod's address only (`clientPortAddress`).
 
 A port-forward dials localhost inside the pod, so such a server refuses it exactly as a crashed one does. The server is
-then asked through AdminServer, or by a command in its container that connects to the pod's IP. Where neither works and
-the server may well be running, its state is unknown.
+then queried through the AdminServer, or by a command in its container that connects to the pod's IP. Where neither
+works and the server may well be running, its state is unknown.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ _BASH_SCRIPT = (
 _EXEC_OVERHEAD = 2.0
 """Seconds that an exec may take beyond the wait for the server's reply."""
 _DOWN_RETRY_INTERVAL = 2.0
-"""Seconds until a server is asked by exec again after it was found down."""
+"""Seconds until a server is queried by exec again after it was found down."""
 _UNAVAILABLE_RETRY_INTERVAL = 15.0
 """Seconds until exec is tried again where it is forbidden or the container lacks the tools."""
 
@@ -162,9 +162,8 @@ class PodAddressFallback:
                 raise InconclusiveError(format_excerpt(failure_reason(reply), 160))
             result = reply.value
             # Without -v, nc reports a refused connection by its exit code alone.
-            refused = is_connection_refused(result.stderr) or (
-                tool == "nc" and result.exit_code == 1 and not result.stderr
-            )
+            nc_refused = tool == "nc" and result.exit_code == 1 and not result.stderr
+            refused = is_connection_refused(result.stderr) or nc_refused
             if not (result.stdout or refused or result.exit_code == 0):
                 continue
             endpoint.exec_tool = tool

@@ -58,16 +58,8 @@ class TlsExecClient:
             endpoint.process = process
         server = endpoint.process
         address = f"[{host}]:{endpoint.port}" if ":" in host else f"{host}:{endpoint.port}"
-        command = (
-            "sh",
-            "-c",
-            OPENSSL_SCRIPT,
-            "zktui",
-            "srvr",
-            address,
-            server.resolve_path(server.config_file),
-            str(server.pid),
-        )
+        config_path = server.resolve_path(server.config_file)
+        command = ("sh", "-c", OPENSSL_SCRIPT, "zktui", "srvr", address, config_path, str(server.pid))
         sent_at = self._clock.now()
         reply = await self._executor.run(pod.key, ensemble.container, command, timeout=timeout)
         if isinstance(reply, NoResponse) and endpoint.tls_exec_timeouts < QUICK_RETRIES:

@@ -88,9 +88,8 @@ class ZooCfgReader:
         server = await self.find_process(ensemble, pod)
         if isinstance(server, str):
             return ""
-        content = await self._read_file(
-            ensemble, pod, server.resolve_path(server.config_file), pod.get_start_time(ensemble.container)
-        )
+        path = server.resolve_path(server.config_file)
+        content = await self._read_file(ensemble, pod, path, pod.get_start_time(ensemble.container))
         return content.value if isinstance(content, Success) else ""
 
     async def find_process(self, ensemble: Ensemble, pod: Pod) -> Process | str:
@@ -100,10 +99,8 @@ class ZooCfgReader:
             listing = await self._run(ensemble, pod, *PROC_LISTING_COMMAND)
         if not isinstance(listing, Success):
             return failure_reason(listing)
-        server = next(
-            (process for process in filter_server_processes(parse_processes(listing.value)) if process.config_file),
-            None,
-        )
+        servers = filter_server_processes(parse_processes(listing.value))
+        server = next((process for process in servers if process.config_file), None)
         return server or "no server among its processes names one"
 
     async def _read_file(self, ensemble: Ensemble, pod: Pod, path: str, started_at: float | None) -> Reply[str]:
@@ -123,9 +120,8 @@ class ZooCfgReader:
         if not isinstance(reply, Success):
             return reply
         if reply.value.exit_code != 0:
-            return NoResponse(
-                reply.value.stderr.strip() or f"{command[0]} ended with {reply.value.exit_code}", reply.at
-            )
+            error = reply.value.stderr.strip() or f"{command[0]} ended with {reply.value.exit_code}"
+            return NoResponse(error, reply.at)
         return Success(reply.value.stdout, reply.at)
 
 

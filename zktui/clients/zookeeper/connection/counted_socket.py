@@ -14,7 +14,7 @@ from zktui.clients.zookeeper.connection.slots import MemberSlots, Slot
 from zktui.core.interfaces.zookeeper import AckingSocket, TunnelLostError
 
 LINGER_ANSWERED = 0.02
-"""Seconds for which a server may still count a connection after its last answer. It closes that one by itself."""
+"""Seconds for which a server may still count a connection after its last reply, before it closes it itself."""
 LINGER_CUT = 1.1
 """Seconds for which a server may still count a connection that zktui cut: containerd closes its side a second later."""
 QUIET_PERIOD = 0.1
@@ -49,7 +49,7 @@ class CountedSocket:
         self.close()
 
     def make_lasting(self) -> bool:
-        """Return whether the connection may stay open between requests."""
+        """Ask to keep the connection open between requests, and return whether that is allowed."""
         return self._member.make_lasting(self._slot)
 
     def send(self, data: bytes) -> int:
@@ -62,12 +62,12 @@ class CountedSocket:
         try:
             data = self._sock.recv(size)
         except OSError as error:
-            self._note_error(error)
+            self._record_error(error)
             raise
         if data:
-            self._note_data(data)
+            self._record_data(data)
         else:
-            self._note_end(rejected=True)
+            self._record_end(rejected=True)
         return data
 
     def detach(self) -> int:
@@ -104,22 +104,22 @@ class CountedSocket:
         try:
             return write(data)
         except OSError as error:
-            self._note_error(error)
+            self._record_error(error)
             raise
 
-    def _note_data(self, data: bytes) -> None:
+    def _record_data(self, data: bytes) -> None:
         self._has_data, self._linger = True, LINGER_ANSWERED
         if self._command and not self._slot.released:
             self._slot.sent_at, self._slot.free_at = math.inf, time.monotonic() + QUIET_PERIOD
         if self._command == b"conf" and len(self._conf) < _CONF_PREFIX_BYTES:
             self._conf += data
-            self._member.note_conf(self._conf.decode("utf-8", "replace"))
+            self._member.record_conf(self._conf.decode("utf-8", "replace"))
 
-    def _note_error(self, error: OSError) -> None:
+    def _record_error(self, error: OSError) -> None:
         if not isinstance(error, TimeoutError | BlockingIOError | TunnelLostError):
-            self._note_end(rejected=is_reset(error))
+            self._record_end(rejected=is_reset(error))
 
-    def _note_end(self, *, rejected: bool) -> None:
+    def _record_end(self, *, rejected: bool) -> None:
         """Record that the pod's side has ended the connection."""
         if self._slot.released:
             return

@@ -49,13 +49,13 @@ class Endpoint:
     bind_address: str = ""
     """The `clientPortAddress` in the manifest or zoo.cfg, if that excludes localhost."""
     on_localhost: bool = False
-    """The client port has answered a port-forward, so a refusal means that the server is down."""
+    """Whether the client port has answered a port-forward, so that a refusal means that the server is down."""
     bound: bool = False
-    """The server is up, yet refuses port-forwards: it listens on the pod's address only (see `pod_address`)."""
+    """Whether the server is up, but listens only on the pod's address and refuses port-forwards (see `pod_address`)."""
     exec_tool: str = ""
     """The program that last reached the pod's address from inside the container."""
     exec_failure: Exception | None = None
-    """The outcome of the last such exec that failed. It stands until `exec_due`."""
+    """The error of the last such exec that failed. It is raised again until `exec_due`."""
     exec_due: float = 0.0
     process: Process | None = None
     """The server's process, once it has been looked up."""
@@ -177,6 +177,5 @@ def _endpoint_from_manifest(ensemble: Ensemble, pod: Pod) -> Endpoint:
     ports = infer_listen_ports(container)
     other_ports = {number for c in containers if c is not container for _, number in c.ports}
     admin_port = None if ports.admin in other_ports else ports.admin
-    return Endpoint(
-        port, admin_port, tls_only=ports.client is None and ports.secure == port, bind_address=ports.address
-    )
+    tls_only = ports.client is None and ports.secure == port
+    return Endpoint(port, admin_port, tls_only=tls_only, bind_address=ports.address)

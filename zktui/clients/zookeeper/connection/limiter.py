@@ -28,7 +28,7 @@ class _PodRecord:
 
 
 class ConnectionLimiter:
-    """A Dialer that counts connections by pod. A pod whose limit was never set gets one connection at a time."""
+    """A `Dialer` that counts connections by pod. A pod whose limit was never set gets one connection at a time."""
 
     def __init__(self, dialer: Dialer) -> None:
         self._dialer = dialer
@@ -39,7 +39,7 @@ class ConnectionLimiter:
         return self._get_record(pod).slots
 
     def set_endpoint(self, pod: PodKey, endpoint: Endpoint) -> None:
-        """Record the pod's ports. Every port but AdminServer's is counted."""
+        """Record the pod's ports. Every port but the AdminServer's is counted."""
         self._get_record(pod).endpoint = endpoint
 
     def get_client_port(self, pod: PodKey) -> int:
@@ -51,7 +51,7 @@ class ConnectionLimiter:
         return endpoint is None or port == endpoint.port or port != endpoint.admin_port
 
     def dial(self, pod: PodKey, port: int, timeout: float) -> socket.socket:
-        """Wait up to `timeout` seconds for a slot, and as long again for the connection. Raises DialError."""
+        """Wait up to `timeout` seconds for a slot, and as long again for the connection. Raises `DialError`."""
         if not self.is_counted(pod, port):
             return self._dialer.dial(pod, port, timeout)
         return self.dial_in_slot(Slot(port, SlotPurpose.BRIEF), pod, timeout)
@@ -125,5 +125,5 @@ class CountedExecutor:
 
 
 def make_lasting(sock: object) -> bool:
-    """Return whether a connection may stay open between requests. One that is not counted always may."""
+    """Ask to keep a connection open between requests, and return whether it may. An uncounted one always may."""
     return not isinstance(sock, CountedSocket) or sock.make_lasting()

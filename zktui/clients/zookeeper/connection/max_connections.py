@@ -30,7 +30,7 @@ class ConnectionLimit(Struct, frozen=True):
     value: int | None = None
     """The limit, or None if it is unknown. 0 means unlimited."""
     looked_up: bool = False
-    """The server or its zoo.cfg reported the value, or every source was tried."""
+    """Whether the server or its zoo.cfg reported the value, or every source was tried."""
     exec_probes: bool = False
 
     @property
@@ -66,7 +66,7 @@ def parse_config_limit(text: str) -> int | None:
 
 
 def parse_admin_limit(reply: bytes) -> int | None:
-    """Return the limit in AdminServer's `configuration`."""
+    """Return the limit in the AdminServer's `configuration`."""
     match = _JSON_PATTERN.search(reply)
     return int(match[1]) if match is not None else None
 

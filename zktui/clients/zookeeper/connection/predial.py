@@ -127,9 +127,8 @@ class PredialPool:
         connection or a port that was never reached, the timeout is extended only with `wait_for_dial`.
         """
         if self._limiter is not None and self._count_spare_room(pod, port) <= 0:
-            return PooledConnection(
-                self._dial_now(self._limiter, pod, port, timeout, wait_for_dial, fresh), predialed=False
-            )
+            sock = self._dial_now(self._limiter, pod, port, timeout, wait_for_dial, fresh)
+            return PooledConnection(sock, predialed=False)
         started_at = self._now()
         with self._changed:
             state = self._record_request(pod, port, started_at)
@@ -277,10 +276,8 @@ class PredialPool:
         except OSError as error:
             with self._changed:
                 del state.dials[number]
-                state.last_failure = (
-                    number,
-                    error if isinstance(error, DialError) else DialError(error.errno, str(error)),
-                )
+                dial_error = error if isinstance(error, DialError) else DialError(error.errno, str(error))
+                state.last_failure = number, dial_error
                 self._changed.notify_all()
             return
         spare = _SpareConnection(sock, self._now())

@@ -21,7 +21,7 @@ from zktui.clients.zookeeper.connection.max_connections import ConnectionLimit, 
 from zktui.core.interfaces import DialError
 
 STALL_TIMEOUT = 0.5
-"""Seconds without an answer to a four-letter command after which the server counts as unresponsive."""
+"""Seconds without a reply to a four-letter command after which the server counts as unresponsive."""
 POLL_ACTIVE_WINDOW = 5.0
 """Seconds after a poll for which more polls are expected."""
 _RECHECK_INTERVAL = 0.005
@@ -68,7 +68,7 @@ class Slot:
 
 
 class MemberSlots:
-    """The connections to one pod. It is thread-safe, and waiting here never delays another pod."""
+    """The connections to one pod. Thread-safe, and waiting here never delays another pod."""
 
     def __init__(self) -> None:
         self.limit = ConnectionLimit()
@@ -94,7 +94,7 @@ class MemberSlots:
             if slot.purpose is not SlotPurpose.USER or limit.value == 1:
                 slot.evict()
 
-    def note_conf(self, reply: str) -> None:
+    def record_conf(self, reply: str) -> None:
         self.conf_reply = reply
         if (value := parse_config_limit(reply)) is not None:
             self.set_limit(replace(self.limit, value=value, looked_up=True))
@@ -143,10 +143,8 @@ class MemberSlots:
         try:
             while not self._grant(slot):
                 if (now := time.monotonic()) >= deadline and not self._is_next(slot):
-                    if any(
-                        now - other.sent_at >= STALL_TIMEOUT and other.is_delivered()
-                        for other in self._list_counted(slot.port)
-                    ):
+                    counted = self._list_counted(slot.port)
+                    if any(now - other.sent_at >= STALL_TIMEOUT and other.is_delivered() for other in counted):
                         self.stalled_at = now
                     cause = self.limit.reason or "zktui stays below maxClientCnxns"
                     raise NoSlotError(f"no connection was free in {timeout:.1f} s ({cause})")

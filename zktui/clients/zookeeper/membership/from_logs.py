@@ -75,9 +75,8 @@ async def read_role(logs: LogSource, pod: PodKey, container: str) -> LoggedRole:
         if matches:
             role = LoggedRole(_MODES_BY_ROLE[(matches[-1][1] or matches[-1][2]).lower()], "")
         elif batch.end_reason and not batch.lines and role.error:
-            return LoggedRole(
-                error=f"its log, which shows its role, can't be read: {format_excerpt(batch.end_reason, 160)}"
-            )
+            cause = format_excerpt(batch.end_reason, 160)
+            return LoggedRole(error=f"its log, which shows its role, can't be read: {cause}")
     return role
 
 

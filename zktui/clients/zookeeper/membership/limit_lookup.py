@@ -77,7 +77,7 @@ class LimitLookup:
         self._remember_loop()
 
     def track(self, ensemble: Ensemble, pod: Pod) -> MemberSlots:
-        """Return the pod's slots. A new or restarted pod starts with what is known without asking it."""
+        """Return the pod's slots. A new or restarted pod starts with its previous or declared limit, if any."""
         return self._get_target(ensemble, pod).slots
 
     def start(self, ensemble: Ensemble, pod: Pod) -> asyncio.Task[None] | None:
@@ -85,12 +85,12 @@ class LimitLookup:
         return self._start(self._get_target(ensemble, pod))
 
     async def look_up(self, ensemble: Ensemble, pods: Sequence[Pod], timeout: float) -> None:
-        """Wait up to `timeout` seconds for the pods' lookups. They go on afterwards."""
+        """Wait up to `timeout` seconds for the pods' lookups. Unfinished lookups continue in the background."""
         if tasks := [task for pod in pods if (task := self.start(ensemble, pod)) is not None]:
             await asyncio.wait(tasks, timeout=timeout)
 
     def wait_for(self, ensemble: Ensemble, pod: Pod, timeout: float) -> None:
-        """Block a worker thread as `look_up` waits."""
+        """Block a worker thread for up to `timeout` seconds until the pod's lookup ends."""
         if self._loop is not None and not self._closed and not self.track(ensemble, pod).limit.looked_up:
             lookup = asyncio.run_coroutine_threadsafe(self.look_up(ensemble, [pod], timeout), self._loop)
             with contextlib.suppress(TimeoutError):
@@ -143,7 +143,7 @@ class LimitLookup:
 
     def _request_lookup(self, target: _LookupTarget) -> None:
         if self._loop is not None and target.task is None and target.is_due:
-            with contextlib.suppress(RuntimeError):  # the loop is closed
+            with contextlib.suppress(RuntimeError):  # The loop is closed.
                 self._loop.call_soon_threadsafe(self._start, target)
 
     def _start(self, target: _LookupTarget) -> asyncio.Task[None] | None:
@@ -166,9 +166,8 @@ class LimitLookup:
             elif is_final:
                 slots.set_limit(replace(slots.limit, looked_up=True))
         finally:
-            target.due = time.monotonic() + (
-                _UNKNOWN_RETRY_INTERVAL if slots.limit.looked_up else _UNANSWERED_RETRY_INTERVAL
-            )
+            delay = _UNKNOWN_RETRY_INTERVAL if slots.limit.looked_up else _UNANSWERED_RETRY_INTERVAL
+            target.due = time.monotonic() + delay
             target.task = None
 
     async def _read_limit(self, target: _LookupTarget, endpoint: Endpoint) -> int | None:

@@ -73,8 +73,5 @@ class TimingReader:
         finally:
             self._tasks.pop((pod.uid, start), None)
         timing = config.timing if isinstance(config, EnsembleConfig) else None
-        self._cache[pod.uid] = (
-            start,
-            timing or UNKNOWN_TIMING,
-            float("inf") if timing else time.monotonic() + RETRY_INTERVAL,
-        )
+        expires_at = float("inf") if timing else time.monotonic() + RETRY_INTERVAL
+        self._cache[pod.uid] = start, timing or UNKNOWN_TIMING, expires_at

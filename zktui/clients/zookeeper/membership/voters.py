@@ -234,9 +234,7 @@ class MembershipReader:
             report = task.result()
         previous = self._reports.get(start, MembershipReport())
         # The report from an earlier start of the same pod is obsolete.
-        self._reports = {
-            other_start: other for other_start, other in self._reports.items() if other_start[0] != start[0]
-        }
+        self._reports = {key: other for key, other in self._reports.items() if key[0] != start[0]}
         self._reports[start] = replace(report, identity=report.identity.with_fallback(previous.identity))
 
     def _is_settling(self, key: EnsembleKey, merged: EnsembleConfig, views: Mapping[str, VoterView]) -> bool:
@@ -251,13 +249,10 @@ class MembershipReader:
         endpoint = self._endpoints.get(ensemble, pod)
         report = await self._query_any_route(ensemble, pod, start, endpoint)
         if report.indirect and report.identity == UNKNOWN_IDENTITY and self._logs is not None:
-            cached_identity = self._reports.get(start, MembershipReport()).identity
-            report = replace(
-                report,
-                identity=cached_identity
-                if cached_identity != UNKNOWN_IDENTITY
-                else await self._identify_from_log(self._logs, ensemble, pod, start),
-            )
+            identity = self._reports.get(start, MembershipReport()).identity
+            if identity == UNKNOWN_IDENTITY:
+                identity = await self._identify_from_log(self._logs, ensemble, pod, start)
+            report = replace(report, identity=identity)
         if (report.authoritative and report.covers_groups) or not report.responsive or self._zoo_cfg is None:
             return replace(report, expires_at=_get_expiry(report))
         file_config = await self._read_zoo_cfg(self._zoo_cfg, ensemble, pod, start, report.identity)
@@ -329,16 +324,13 @@ class MembershipReader:
         try:
             session = self._get_session(ensemble, pod)
         except SessionLostError as error:
-            return self._report_from_admin(
-                pod, start, endpoint, f"{describe_error(error)}, and {_CONF_DISABLED_MESSAGE}"
-            )
+            reason = describe_error(error)
+            return self._report_from_admin(pod, start, endpoint, f"{reason}, and {_CONF_DISABLED_MESSAGE}")
         identity = identity_from_session(session.id[0]) if session.id is not None else UNKNOWN_IDENTITY
         try:
             znode_config, mtime = self._read_config_znode(session, pod, deadline)
-        except RequestRejectedError as rejection:
-            reason = (
-                f"it has no {CONFIG_PATH}, as {_LEGACY_RELEASE}" if rejection.no_node else describe_error(rejection)
-            )
+        except RequestRejectedError as error:
+            reason = f"it has no {CONFIG_PATH}, as {_LEGACY_RELEASE}" if error.no_node else describe_error(error)
             report = self._report_from_admin(pod, start, endpoint, f"{reason}, and {_CONF_DISABLED_MESSAGE}")
             return replace(report, identity=report.identity.with_fallback(identity), indirect=report.authoritative)
         except SessionDeniedError as error:
@@ -397,9 +389,8 @@ class MembershipReader:
         """Return the membership in this server's config znode, and the znode's mtime in seconds since the epoch."""
         keep = False
         try:
-            data, stat = session.call(
-                lambda client: client.get_async(CONFIG_PATH), max(0.1, deadline - time.monotonic())
-            )
+            timeout = max(0.1, deadline - time.monotonic())
+            data, stat = session.call(lambda client: client.get_async(CONFIG_PATH), timeout)
             config = parse_config((data or b"").decode("utf-8", "replace"))
             keep = config.version not in _STATIC_VERSIONS  # A dynamic config is read again on this session.
         finally:
@@ -465,16 +456,15 @@ def _with_file(report: MembershipReport, file_config: EnsembleConfig) -> Members
     if report.voter_view.voters == VoterView(file_config.servers).voters:
         return MembershipReport(replace(file_config, version=_LIVE_VERSION), authoritative=True, indirect=True)
     if file_config.is_hierarchical:  # The groups belong to a membership that is no longer in use.
-        return replace(
-            report, authoritative=False, reason=f"{report.reason}, and {file_config.source} has other voters"
-        )
+        reason = f"{report.reason}, and {file_config.source} has other voters"
+        return replace(report, authoritative=False, reason=reason)
     return replace(report, covers_groups=True)
 
 
 def _with_hosts(view: EnsembleConfig, znode_config: EnsembleConfig) -> EnsembleConfig:
     """Take the host names from the znode, because the AdminServer may report resolved addresses."""
-    hosts = {server.myid: server for server in znode_config.servers}
-    servers = (replace(s, host=hosts[s.myid].host) if s.myid in hosts else s for s in view.servers)
+    hosts = {server.myid: server.host for server in znode_config.servers}
+    servers = (replace(s, host=hosts[s.myid]) if s.myid in hosts else s for s in view.servers)
     return replace(view, servers=tuple(servers), version=znode_config.version)
 
 
@@ -487,8 +477,7 @@ def _with_own_hosts(servers: Sequence[Server], ids: Mapping[str, int], pods: Seq
 def _get_trusted_view(report: MembershipReport, merged: EnsembleConfig, groups_known: bool) -> VoterView:
     """Return the report's voter view.
 
-    A view from the AdminServer is discarded if any member uses groups and weights, or if no source would have shown
-    them.
+    The AdminServer's view is discarded if any member uses groups and weights, or if no source would have shown them.
     """
     if report.voter_view.source == adminserver.SOURCE and (merged.is_hierarchical or not groups_known):
         return VoterView(error=report.reason or _NO_WEIGHTS_MESSAGE, pending=report.pending)

@@ -1,4 +1,4 @@
-"""kazoo's client over one connection that the Dialer opens.
+"""kazoo's client over one connection that a `Dialer` opens.
 
 This is the only module that may use private parts of kazoo. Check them against kazoo's source before raising its
 version cap in pyproject.toml. It is imported with the first session, because many commands need none.
@@ -119,9 +119,8 @@ class DialerHandler(SequentialThreadingHandler):
         except NoNodeError:
             raise RequestRejectedError("it is gone", no_node=True, code=_get_error_code(NoNodeError)) from None
         except NoAuthError:
-            raise RequestRejectedError(
-                "not permitted by its ACL", no_auth=True, code=_get_error_code(NoAuthError)
-            ) from None
+            code = _get_error_code(NoAuthError)
+            raise RequestRejectedError("not permitted by its ACL", no_auth=True, code=code) from None
         except SessionClosedRequireSaslError:
             raise SessionDeniedError("its sessions need authentication") from None
         except KazooTimeoutError:
@@ -129,9 +128,8 @@ class DialerHandler(SequentialThreadingHandler):
         except _CONNECTION_ERRORS:
             raise SessionLostError("the connection was lost") from None
         except KazooException as error:
-            raise RequestRejectedError(
-                f"ZooKeeper answered {type(error).__name__}", code=_get_error_code(error)
-            ) from error
+            code = _get_error_code(error)
+            raise RequestRejectedError(f"ZooKeeper answered {type(error).__name__}", code=code) from error
 
     def close_client(self, client: KazooClientProtocol, graceful: bool) -> None:
         """Close the client and free kazoo's resources.

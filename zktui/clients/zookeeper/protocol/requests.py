@@ -28,16 +28,8 @@ _INT = struct.Struct("!i")
 _LONG = struct.Struct("!q")
 _MULTI_HEADER = struct.Struct("!iBi")
 _STAT = struct.Struct("!qqqqiiiqiiq")
-_OP_CREATE, _OP_DELETE, _OP_GET_DATA, _OP_SET_DATA, _OP_GET_ACL, _OP_SET_ACL, _OP_GET_CHILDREN, _OP_CHECK = (
-    1,
-    2,
-    4,
-    5,
-    6,
-    7,
-    8,
-    13,
-)
+_OP_CREATE, _OP_DELETE, _OP_GET_DATA, _OP_SET_DATA = 1, 2, 4, 5
+_OP_GET_ACL, _OP_SET_ACL, _OP_GET_CHILDREN, _OP_CHECK = 6, 7, 8, 13
 _OP_CREATE2, _OP_CREATE_CONTAINER, _OP_CREATE_TTL, _OP_ERROR = 15, 19, 21, -1
 _MULTI_END = _MULTI_HEADER.pack(-1, 1, -1)
 _ROLLBACK_CODES = (0, -2)
@@ -143,9 +135,8 @@ class GetAclRequest:
 
     @staticmethod
     def deserialize(raw: bytes, offset: int) -> ZnodeAcl:
-        return make_tuple(
-            ZnodeAcl, (_parse_acl(raw[offset : -_STAT.size]), make_tuple(Stat, _STAT.unpack_from(raw, -_STAT.size)))
-        )
+        acl = _parse_acl(raw[offset : -_STAT.size])
+        return make_tuple(ZnodeAcl, (acl, make_tuple(Stat, _STAT.unpack_from(raw, -_STAT.size))))
 
 
 @lru_cache(1024)

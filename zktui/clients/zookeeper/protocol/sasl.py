@@ -36,13 +36,7 @@ class DigestMd5:
         return self._build_response(challenge["nonce"], challenge.get("realm", ""), secrets.token_hex(16))
 
     def _build_response(self, nonce: str, realm: str, cnonce: str) -> bytes:
-        secret = _md5(
-            _encode_credential(self._user)
-            + b":"
-            + _encode_credential(realm)
-            + b":"
-            + _encode_credential(self._password)
-        )
+        secret = _md5(b":".join(map(_encode_credential, (self._user, realm, self._password))))
         key = _md5(secret + f":{nonce}:{cnonce}".encode()).hex()
 
         def compute_digest(method: str) -> str:
@@ -52,7 +46,8 @@ class DigestMd5:
         self._expected_rspauth = compute_digest("")
         user, escaped_realm = _escape(self._user), _escape(realm)
         return (
-            f'charset=utf-8,username="{user}",realm="{escaped_realm}",nonce="{_escape(nonce)}",nc=00000001,cnonce="{cnonce}",'
+            f'charset=utf-8,username="{user}",realm="{escaped_realm}",nonce="{_escape(nonce)}",'
+            f'nc=00000001,cnonce="{cnonce}",'
             f'digest-uri="{_DIGEST_URI}",maxbuf=65536,response={compute_digest("AUTHENTICATE")},qop=auth'
         ).encode()
 

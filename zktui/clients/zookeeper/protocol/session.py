@@ -106,7 +106,7 @@ class ZooKeeperSession:
         return self._client is not None and not self._closed and self._client.connected
 
     def make_lasting(self) -> bool:
-        """Return whether the member's connection limit lets the session stay open between requests."""
+        """Ask to keep the session open between requests, and return whether the member's connection limit allows it."""
         return self._handler is not None and make_lasting(self._handler.sock)
 
     @property

@@ -96,7 +96,8 @@ class _LeaderEvidence:
         The same follower is used for as long as it remains, because one that has only just joined may not reply yet.
         """
         if pod.uid == self.follower_uid:
-            self.follower_uid, self.follower_seen_at = "" if pod.is_terminating else self.follower_uid, now
+            self.follower_uid = "" if pod.is_terminating else pod.uid
+            self.follower_seen_at = now
         return not pod.is_terminating and (
             self.follower_uid in ("", pod.uid) or now - self.follower_seen_at > EVIDENCE_MAX_AGE
         )
@@ -132,7 +133,7 @@ class PodMemberClient:
         """The dialer that every connection to a client port must use."""
         self._dialer = PredialPool(self.limiter, clock)
         self._clock = clock
-        self._threads = DaemonThreadPool("zk-ask", threads)
+        self._threads = DaemonThreadPool("zk-query", threads)
         self._queue_threads = DaemonThreadPool("zk-queue", _QUEUE_THREADS)
         """The pool for requests that must wait for a connection, so that they take no threads from other members."""
         self._in_flight = Counter[str]()
@@ -192,8 +193,8 @@ class PodMemberClient:
         A slow tunnel gets extra time: `MAX_DIAL_WAIT` for the connection, and `EVIDENCE_MAX_AGE` for the reply.
 
         Mode UNKNOWN with an empty `source` means that the request may not have reached the server, because of a missing
-        permission, an unreachable API server, or a slow or broken tunnel. SILENT means that the request arrived and got
-        no reply, or that nothing listens.
+        permission, an unreachable API server, or a slow or broken tunnel. UNREACHABLE means that the request arrived
+        and got no reply, or that nothing listens.
         """
         return (await self._poll_with_retries(ensemble, pod, timeout, detail=detail)).report
 
@@ -213,9 +214,8 @@ class PodMemberClient:
                 return await self._add_leader_evidence(ensemble, pod, PollOutcome(cached_report, reached=True), leader)
             if timeout is None and (elapsed := self._clock.now() - started_at) >= MIN_REPLY_TIMEOUT:
                 timeout = DEFAULT_TIMEOUT - elapsed  # Detect an unresponsive server as early as a direct poll would.
-        detail = detail or self._role_poller.is_polling(
-            pod.key
-        )  # Such full polls are rare enough to include the details.
+        # Full polls of a member that is mostly polled for its role are rare enough to include the details.
+        detail = detail or self._role_poller.is_polling(pod.key)
         outcome = await self._poll_with_retries(ensemble, pod, timeout, detail=detail)
         self._role_poller.record_report(pod.key, outcome.report, self._endpoints.get(ensemble, pod), detail=detail)
         if self._role_poller.is_polling(pod.key):  # Mark every report, so that the display does not alternate.
@@ -247,9 +247,8 @@ class PodMemberClient:
     ) -> PollOutcome:
         """Poll the member. A connection that failed because of the limit is no evidence that the member is down."""
         if reason := not_running_reason(pod):
-            return PollOutcome(
-                MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=reason), reached=True
-            )
+            report = MemberReport(pod.key, self._clock.now(), ServerMode.UNREACHABLE, error=reason)
+            return PollOutcome(report, reached=True)
         slots = self.limits.track(ensemble, pod)
         retries = _MAX_POLL_RETRIES
         while True:
@@ -257,9 +256,8 @@ class PodMemberClient:
             outcome = await self._poll_once(ensemble, pod, timeout, detail=detail)
             report = outcome.report
             if not outcome.reached and slots.stalled_at >= started_at:
-                return PollOutcome(
-                    replace(report, mode=ServerMode.UNREACHABLE, error="no answer to an earlier question"), reached=True
-                )
+                report = replace(report, mode=ServerMode.UNREACHABLE, error="no answer to an earlier question")
+                return PollOutcome(report, reached=True)
             is_rejected = report.mode is ServerMode.UNREACHABLE and slots.rejected_at >= started_at
             if not is_rejected or not self._is_limit_plausible(ensemble, pod):
                 return outcome._replace(report=self.limits.annotate(report))
@@ -272,7 +270,7 @@ class PodMemberClient:
             await asyncio.sleep(RETRY_DELAY)
 
     def _is_limit_plausible(self, ensemble: Ensemble, pod: Pod) -> bool:
-        """Return whether anything suggests a ZooKeeper with a limit behind a port that closes without an answer."""
+        """Return whether a connection limit could explain why the port closed without a reply."""
         limit = self.limits.track(ensemble, pod).limit
         if limit.value is not None:
             return limit.value > 0
@@ -290,34 +288,25 @@ class PodMemberClient:
                 outcome = await self._poll_by_tls_exec(ensemble, pod, endpoint, timeout)
                 if outcome is None:
                     outcome = await self._run(ensemble, pod, work)
-                    if (
-                        outcome.reached
-                        and not endpoint.identified
-                        and await self._discover_ports(ensemble, pod, endpoint)
-                    ):
+                    may_be_wrong_port = outcome.reached and not endpoint.identified
+                    if may_be_wrong_port and await self._discover_ports(ensemble, pod, endpoint):
                         outcome = await self._run(ensemble, pod, work)
                     outcome = await self._fallback.recheck(ensemble, pod, outcome, timeout)
                     if outcome.report.mode is ServerMode.UNKNOWN:
                         outcome = await self._poll_by_tls_exec(ensemble, pod, endpoint, timeout) or outcome
         except TimeoutError:
-            return PollOutcome(
-                MemberReport(pod.key, sent_at, error=f"not asked in {max_wait:g} s", duration=max_wait), reached=False
-            )
+            report = MemberReport(pod.key, sent_at, error=f"not asked in {max_wait:g} s", duration=max_wait)
+            return PollOutcome(report, reached=False)
         except RuntimeError as error:  # The pool is closed, because zktui is exiting.
             return PollOutcome(MemberReport(pod.key, sent_at, ServerMode.UNKNOWN, error=str(error)), reached=False)
         finally:
             leader.polls_in_flight.pop(pod.uid, None)
-        if (
-            endpoint.tls_only
-            and outcome.reached
-            and outcome.report.mode is ServerMode.UNKNOWN
-            and self._logged_roles is not None
-        ):
+        is_role_hidden = endpoint.tls_only and outcome.reached and outcome.report.mode is ServerMode.UNKNOWN
+        if is_role_hidden and self._logged_roles is not None:
             logged_role = await self._logged_roles.describe_role(pod.key, ensemble.container)
             outcome = outcome._replace(report=replace(outcome.report, error=f"{outcome.report.error}; {logged_role}"))
-        return await self._add_leader_evidence(
-            ensemble, pod, self._exclude_own_connections(ensemble, pod, outcome), leader
-        )
+        outcome = self._exclude_own_connections(ensemble, pod, outcome)
+        return await self._add_leader_evidence(ensemble, pod, outcome, leader)
 
     async def _poll_by_tls_exec(
         self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, timeout: float | None
@@ -330,12 +319,8 @@ class PodMemberClient:
             return None
         endpoint.identified = True
         text, sent_at = reply
-        return PollOutcome(
-            replace(
-                self._poller.parse_report(pod.key, sent_at, text), note=endpoint.tls_note, tls_only=endpoint.tls_only
-            ),
-            reached=True,
-        )
+        report = self._poller.parse_report(pod.key, sent_at, text)
+        return PollOutcome(replace(report, note=endpoint.tls_note, tls_only=endpoint.tls_only), reached=True)
 
     def _exclude_own_connections(self, ensemble: Ensemble, pod: Pod, outcome: PollOutcome) -> PollOutcome:
         """Subtract zktui's own connections, including the one that sent `srvr`, from the server's count."""
@@ -373,9 +358,8 @@ class PodMemberClient:
         ):
             leader.next_sync_at = math.inf  # Only one `sync` runs at a time.
             leader.sync_task = asyncio.ensure_future(self._sync_with_leader(ensemble, pod, leader))
-            if (
-                now - leader.get_last_sync_time(now) > EVIDENCE_MAX_AGE
-            ):  # Wait only briefly, because this report is aging.
+            if now - leader.get_last_sync_time(now) > EVIDENCE_MAX_AGE:
+                # Wait only briefly, because this report is aging.
                 await asyncio.wait((leader.sync_task,), timeout=_FIRST_SYNC_WAIT)
         synced_at = leader.get_last_sync_time(outcome.report.at)
         if self._clock.now() - synced_at > EVIDENCE_MAX_AGE:
@@ -387,15 +371,11 @@ class PodMemberClient:
         now = self._clock.now()
         if isinstance(reply, Success):
             leader.sync_times = (*leader.sync_times[-3:], reply.value)
-            leader.follower_uid, leader.follower_seen_at, leader.next_sync_at = (
-                follower.uid,
-                now,
-                now + _SYNC_TIMEOUT / 2,
-            )
+            leader.follower_uid, leader.follower_seen_at = follower.uid, now
+            leader.next_sync_at = now + _SYNC_TIMEOUT / 2
             return
-        leader.next_sync_at = now + (
-            _SYNC_TIMEOUT / 2 if leader.follower_uid == follower.uid else _SYNC_RETRY_INTERVAL
-        )  # Another follower may succeed.
+        # If the follower that last succeeded has failed, retry soon, because another follower may succeed.
+        leader.next_sync_at = now + (_SYNC_TIMEOUT / 2 if leader.follower_uid == follower.uid else _SYNC_RETRY_INTERVAL)
         leader.follower_uid = ""
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
@@ -473,7 +453,8 @@ class PodMemberClient:
 
     @cached_property
     def _data_dirs(self) -> DataDirReader:
-        from zktui.clients.zookeeper.membership.data_dirs import DataDirReader  # noqa: PLC0415 - `status` and the first screen do not need it
+        # Imported late, because `status` and the first screen do not need it.
+        from zktui.clients.zookeeper.membership.data_dirs import DataDirReader  # noqa: PLC0415
 
         return DataDirReader(self._dialer, self._clock, self._threads, self._endpoints, self._zoo_cfg)
 
@@ -498,8 +479,8 @@ class PodMemberClient:
             return {}
 
     def _read_clients(self, ensemble: Ensemble, pod: Pod, timeout: float) -> Mapping[str, str]:
-        if reply := self._try_word(ensemble.client_port, pod.key, "cons", timeout):
-            return parse_clients(reply)
+        if text := self._try_word(ensemble.client_port, pod.key, "cons", timeout):
+            return parse_clients(text)
         try:
             endpoint = self._track(ensemble, pod)
             reply, _ = adminserver.query(self._dialer, self._clock, pod.key, endpoint, "connections", timeout)
@@ -521,16 +502,15 @@ class PodMemberClient:
         session = ZooKeeperSession(SessionDialer(self._dialer, self._endpoints), pod, ensemble.client_port)
         try:
             session.open(timeout)
-            synced = session.send(lambda client: client.sync_async("/"))
-            exists = session.send(lambda client: client.exists_async("/"))
-            session.get_result(synced, max(0.0, deadline - time.monotonic()))
+            pending_sync = session.send(lambda client: client.sync_async("/"))
+            pending_exists = session.send(lambda client: client.exists_async("/"))
+            session.get_result(pending_sync, max(0.0, deadline - time.monotonic()))
             try:
-                session.get_result(exists, max(0.0, deadline - time.monotonic()))
+                session.get_result(pending_exists, max(0.0, deadline - time.monotonic()))
             except RequestRejectedError as rejection:
                 if not rejection.no_auth:
                     raise
-                # The read is denied (3.9.4 checks the read permission even here), but this member's own tree decided
-                # that.
+                # 3.9.4 checks the read permission even here, but a denial also comes from this member's own tree.
         except (SessionLostError, RequestRejectedError) as error:
             return NoResponse(describe_error(error), sent_at)
         finally:

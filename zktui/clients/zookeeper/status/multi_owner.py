@@ -77,5 +77,5 @@ class MultiOwnerClient:
             return replies[0]
         configs = [reply.value if isinstance(reply, Success) else None for reply in replies]
         merged = merge_configs([OwnerGroup(*group, config) for group, config in zip(groups, configs, strict=True)])
-        assert merged is not None, "one of them has told"
+        assert merged is not None, "at least one group has a configuration"
         return Success(merged, min(reply.at for reply in replies))

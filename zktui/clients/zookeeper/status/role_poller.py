@@ -192,9 +192,8 @@ class RolePoller:
         if reply is None:
             if not connection.is_open:
                 member.connection = None
-                member.not_before = (
-                    sent_at + _RETRY_INTERVAL if connection.unsupported or not connection.latency else 0.0
-                )
+                is_unusable = connection.unsupported or not connection.latency
+                member.not_before = sent_at + _RETRY_INTERVAL if is_unusable else 0.0
             return None
         previous, member.last_reply = member.last_reply, reply
         if reply.is_leader is not (member.report.mode is ServerMode.LEADER) or previous not in (None, reply):

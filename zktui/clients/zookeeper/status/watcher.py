@@ -263,20 +263,19 @@ class MemberWatcher:
         except Exception as error:  # noqa: BLE001 - as above
             reply = NoResponse(report_handled_error(error, f"the configuration of {ensemble.name}"), self._clock.now())
         if self._limits is not None:
-            await self._note_limits(state, ensemble, pods, self._limits)
+            await self._annotate_limits(state, ensemble, pods, self._limits)
         match reply:
             case Success(config):
                 update = ConfigUpdate(ensemble.key, config, "", reply.at)
                 if config.has_pending_views:
                     schedule.due = self._clock.now() + CONFIG_RETRY_INTERVAL
             case Rejection(message=reason) | NoResponse(error=reason):
-                update = ConfigUpdate(
-                    ensemble.key, None, reason, reply.at, isinstance(reply, NoResponse) and reply.pending
-                )
+                pending = isinstance(reply, NoResponse) and reply.pending
+                update = ConfigUpdate(ensemble.key, None, reason, reply.at, pending)
                 schedule.due = self._clock.now() + CONFIG_RETRY_INTERVAL
         state.config_updates[ensemble.key] = update
 
-    async def _note_limits(
+    async def _annotate_limits(
         self, state: _WatchState, ensemble: Ensemble, pods: Sequence[Pod], limits: LimitLookup
     ) -> None:
         """Look up the limits of the members that are up, and add a low one to the reports that were already sent."""
@@ -306,10 +305,8 @@ class MemberWatcher:
         """Yield all members as UNKNOWN. If none is reachable, the silence is no evidence about them."""
         for ensemble, pods in self._list_ensembles():
             reports = (state.members[pod.uid].report for pod in pods if pod.uid in state.members)
-            yield (
-                ensemble.key,
-                tuple(replace(report, mode=ServerMode.UNKNOWN) for report in reports if report is not None),
-            )
+            unknown = tuple(replace(report, mode=ServerMode.UNKNOWN) for report in reports if report is not None)
+            yield ensemble.key, unknown
 
 
 def _unreachable_reason(state: _WatchState) -> str:
