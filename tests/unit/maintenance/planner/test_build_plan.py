@@ -20,7 +20,7 @@ from tests.unit.maintenance.plan_helpers import (
     no_edit,
 )
 from tests.unit.maintenance.sim.cluster import ANTI_AFFINITY, EPOCH, NAMESPACE, POD_SPEC, SimWorld
-from zktui.core.kube.labels import Requirement, Selector
+from zktui.core.kube.labels import Requirement, Selector, parse_selector
 from zktui.core.kube.objects import AffinityTerm, Container, Lease, OwnerReference, PodSpec
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, ServerMode
 from zktui.maintenance.model.run import DrainAction, FindingLevel, GateName, Hold, HoldKind, Options, PlanStepKind
@@ -41,15 +41,12 @@ def test_member_that_may_move_twice_warns() -> None:
     unconstrained = PodSpec(containers=POD_SPEC.containers)
     cluster = make_world(spare_nodes=0)
     no_cordon_ahead = replace(PLAN_OPTIONS, cordon_ahead=False)
-    plan = make_drain_plan(
-        cluster, ("node-1", "node-2"), no_cordon_ahead, edit_members(cluster, lambda p: replace(p, spec=unconstrained))
-    )
+    edit = edit_members(cluster, lambda p: replace(p, spec=unconstrained))
+    plan = make_drain_plan(cluster, ("node-1", "node-2"), no_cordon_ahead, edit)
     assert "may-move-twice" in get_finding_codes(plan, FindingLevel.WARN), (
         "node-3 is free too, but the scheduler may choose node-1"
     )
-    plan = make_drain_plan(
-        cluster, ("node-1", "node-2", "node-3"), edit=edit_members(cluster, lambda p: replace(p, spec=unconstrained))
-    )
+    plan = make_drain_plan(cluster, ("node-1", "node-2", "node-3"), edit=edit)
     assert "moves-twice" in get_finding_codes(plan, FindingLevel.WARN) and plan.evictions > 3
 
 
@@ -195,19 +192,15 @@ def test_anti_affinity_that_misses_own_pods_warns() -> None:
     """The published manifest labels its pods differently from what its anti-affinity selects."""
     cluster = make_world()
     mismatched_term = AffinityTerm(ANTI_AFFINITY.topology_key, Selector.from_labels({"app.kubernetes.io/name": "zk"}))
-    plan = make_drain_plan(
-        cluster,
-        ("node-2",),
-        edit=edit_members(cluster, lambda p: replace(p, spec=replace(POD_SPEC, anti_affinity=(mismatched_term,)))),
-    )
+    edit = edit_members(cluster, lambda p: replace(p, spec=replace(POD_SPEC, anti_affinity=(mismatched_term,))))
+    plan = make_drain_plan(cluster, ("node-2",), edit=edit)
     assert "anti-affinity" in get_finding_codes(plan, FindingLevel.WARN)
 
 
 def test_unready_lower_ordinal_warns_under_ordered_ready() -> None:
     cluster = make_world()
-    plan = make_drain_plan(
-        cluster, ("node-3",), edit=edit_members(cluster, lambda p: replace(p, ready=p.name != "zk-1"))
-    )
+    edit = edit_members(cluster, lambda p: replace(p, ready=p.name != "zk-1"))
+    plan = make_drain_plan(cluster, ("node-3",), edit=edit)
     assert "ordered" in get_finding_codes(plan, FindingLevel.WARN)
 
 
@@ -221,34 +214,25 @@ def test_data_too_large_for_init_limit_warns(size: int, warns: bool) -> None:
         report = replace(snapshot.reports[uid], detail=MemberDetail(data_bytes=size))
         return replace(snapshot, reports={**snapshot.reports, uid: report})
 
-    assert (
-        "init-limit" in get_finding_codes(make_drain_plan(cluster, ("node-2",), edit=edit), FindingLevel.WARN)
-    ) is warns
+    plan = make_drain_plan(cluster, ("node-2",), edit=edit)
+    assert ("init-limit" in get_finding_codes(plan, FindingLevel.WARN)) is warns
 
 
 def test_data_on_empty_dir_needs_option_and_warns() -> None:
     cluster = make_world()
     spec = replace(POD_SPEC, empty_dirs=("data",), mounts=(("data", "/var/lib/zookeeper"),))
     options = replace(PLAN_OPTIONS, delete_emptydir_data=True)
-    plan = make_drain_plan(cluster, ("node-2",), options, edit_members(cluster, lambda p: replace(p, spec=spec)))
+    edit = edit_members(cluster, lambda p: replace(p, spec=spec))
+    plan = make_drain_plan(cluster, ("node-2",), options, edit)
     assert plan.can_start and "emptydir-data" in get_finding_codes(plan, FindingLevel.WARN)
-    assert "emptydir" in {
-        f.code
-        for f in make_drain_plan(
-            cluster, ("node-2",), PLAN_OPTIONS, edit_members(cluster, lambda p: replace(p, spec=spec))
-        ).stops
-    }
+    assert "emptydir" in {f.code for f in make_drain_plan(cluster, ("node-2",), PLAN_OPTIONS, edit).stops}
 
 
 def test_data_on_no_volume_warns_without_needing_option() -> None:
     """kubectl requires an option only for an emptyDir."""
     cluster = make_world()
-    plan = make_drain_plan(
-        cluster,
-        ("node-2",),
-        PLAN_OPTIONS,
-        edit_members(cluster, lambda p: replace(p, spec=replace(POD_SPEC, durable_volumes=()))),
-    )
+    edit = edit_members(cluster, lambda p: replace(p, spec=replace(POD_SPEC, durable_volumes=())))
+    plan = make_drain_plan(cluster, ("node-2",), PLAN_OPTIONS, edit)
     (finding,) = (f for f in plan.nodes[0].members[0].findings if f.code == "emptydir-data")
     assert plan.can_start
     assert (finding.level, finding.text, finding.remedy) == (
@@ -406,8 +390,6 @@ def test_daemonset_pod_is_skipped_only_while_daemonset_exists(
 
 
 def test_parse_selector_matches_kubectl_syntax() -> None:
-    from zktui.core.kube.labels import parse_selector
-
     selector = parse_selector("a=b,c!=d,e in (f,g),h notin (i),j,!k/l,m>3,n < 4")
     assert selector.requirements == (
         Requirement("a", "In", ("b",)),

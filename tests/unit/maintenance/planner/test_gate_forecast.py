@@ -70,13 +70,13 @@ async def test_go_completes_and_no_go_evicts_no_member(tmp_path, seed):
     def list_member_evictions():
         return [call for call in harness.cluster.calls if call.startswith("evict zk-")]
 
-    def is_over():
+    def has_finished():
         closed = [gate for gate in engine.run.gates if not gate.is_open and gate.name is not GateName.ALONE]
         assert not (is_go and (engine.run.status is RunStatus.PAUSED or engine.run.blocked_gates)), engine.run.message
         assert not (is_go and closed and not list_member_evictions()), closed
         return engine.run.status.has_ended or (not is_go and harness.clock.now() > 30)
 
-    await harness.clock.advance_until(is_over)
+    await harness.clock.advance_until(has_finished)
     if is_go:
         assert engine.run.status is RunStatus.DONE, engine.run.message
     else:

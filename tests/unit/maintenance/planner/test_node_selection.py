@@ -25,11 +25,8 @@ async def test_nodes_selected_by_label_are_in_natural_order(tmp_path: Path) -> N
 
 @pytest.mark.parametrize("spare", [0, 2, 8])
 async def test_ensemble_nodes_include_member_nodes_but_not_optional_spares(tmp_path: Path, spare: int) -> None:
-    assert await select_nodes(make_harness(tmp_path, spare_nodes=spare), ensemble_nodes=True) == (
-        "node-1",
-        "node-2",
-        "node-3",
-    )
+    names = await select_nodes(make_harness(tmp_path, spare_nodes=spare), ensemble_nodes=True)
+    assert names == ("node-1", "node-2", "node-3")
 
 
 async def test_ensemble_nodes_include_empty_node_that_must_take_member(tmp_path: Path) -> None:
@@ -37,7 +34,7 @@ async def test_ensemble_nodes_include_empty_node_that_must_take_member(tmp_path:
     assert await select_nodes(make_harness(tmp_path), ensemble_nodes=True) == ("node-1", "node-2", "node-3", "node-4")
 
 
-@pytest.mark.parametrize("problem", ["cordoned", "not ready", "of another pool"])
+@pytest.mark.parametrize("problem", ["cordoned", "not ready", "tainted"])
 async def test_ensemble_nodes_exclude_empty_node_that_cannot_take_member(tmp_path: Path, problem: str) -> None:
     harness = make_harness(tmp_path)
     node = harness.world.nodes["node-4"]

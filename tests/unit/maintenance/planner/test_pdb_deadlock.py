@@ -65,13 +65,11 @@ def test_moved_pods_consume_node_capacity():
 
 
 def test_deadlock_is_acknowledged_only_by_its_own_code():
-    (stop,) = plan_with_brokers(
-        PINNED_SPEC, PINNED_SPEC, options=replace(PLAN_OPTIONS, acknowledged=frozenset({"budget-never"}))
-    ).stops
+    options = replace(PLAN_OPTIONS, acknowledged=frozenset({"budget-never"}))
+    (stop,) = plan_with_brokers(PINNED_SPEC, PINNED_SPEC, options=options).stops
     assert "b-0 and b-1 cannot run on another node, and PDB default/broker allows only 1" in stop.text
-    assert plan_with_brokers(
-        PINNED_SPEC, PINNED_SPEC, options=replace(PLAN_OPTIONS, acknowledged=frozenset({DEADLOCK_CODE}))
-    ).can_start
+    options = replace(PLAN_OPTIONS, acknowledged=frozenset({DEADLOCK_CODE}))
+    assert plan_with_brokers(PINNED_SPEC, PINNED_SPEC, options=options).can_start
 
 
 def test_unknown_storage_only_warns():

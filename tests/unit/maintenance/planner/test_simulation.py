@@ -48,7 +48,7 @@ def test_later_nodes_are_cordoned_ahead_when_capacity_remains() -> None:
         ("node-2", "evict", "zk-1"),
         ("node-3", "return", "zk-1"),
     ]
-    assert ("node-1", "cordon", "") not in steps, "it is cordoned by then"
+    assert ("node-1", "cordon", "") not in steps, "node-1 was already cordoned ahead"
     assert steps[-1] == ("node-1", "uncordon", "")
 
 
@@ -84,7 +84,7 @@ def test_pdb_and_quorum_are_simulated_at_each_step() -> None:
     assert not any(s.waits_for_pdb for s in plan.steps)
     others = [s for s in plan.steps if s.pod and not s.member]
     assert [s.pod for s in others] == ["web-4", "web-2", "web-3", "web-1"]
-    assert all(s.allowed_before is None for s in others), "no budget covers them"
+    assert all(s.allowed_before is None for s in others), "no PDB covers these pods"
 
 
 def test_member_waiting_for_uncordon_consumes_pdb_until_it_rejoins() -> None:
@@ -101,9 +101,8 @@ def test_member_waiting_for_uncordon_consumes_pdb_until_it_rejoins() -> None:
 
 def test_step_waits_when_pdb_allows_no_disruptions() -> None:
     cluster = make_world()
-    plan = make_drain_plan(
-        cluster, ("node-2",), edit=edit_budgets(lambda b: replace(b, disruptions_allowed=0, current_healthy=2))(cluster)
-    )
+    edit = edit_budgets(lambda b: replace(b, disruptions_allowed=0, current_healthy=2))(cluster)
+    plan = make_drain_plan(cluster, ("node-2",), edit=edit)
     step = next(s for s in plan.steps if s.member)
     assert step.waits_for_pdb and step.allowed_before == 0
 
@@ -177,7 +176,7 @@ def test_missing_pdb_needs_acknowledgment() -> None:
 def test_plan_includes_every_gate_as_of_review() -> None:
     gates = make_drain_plan(make_world(), ("node-2",)).nodes[0].members[0].gates
     assert [g.name for g in gates] == list(GateName)
-    assert {g.name for g in gates if not g.is_open} == {GateName.ALONE}, "the lease is yet to be taken"
+    assert {g.name for g in gates if not g.is_open} == {GateName.ALONE}, "the Lease is not acquired yet"
 
 
 def test_cordon_left_by_earlier_run_names_that_run() -> None:

@@ -102,18 +102,12 @@ def test_member_downtime_is_only_as_exact_as_observed(deleted_at: float, downtim
 
 def test_json_omits_figures_that_unwatched_time_invalidates() -> None:
     document = to_document(build_report([*make_killed_part(), *make_resumed_part()]))
-    assert (document["unwatchedSeconds"], document["longestGap"], document["readings"], document["widestStep"]) == (
-        30.0,
-        None,
-        None,
-        None,
-    )
+    assert document["unwatchedSeconds"] == 30.0
+    assert (document["longestGap"], document["readings"], document["widestStep"]) == (None, None, None)
     assert document["unwatched"] == [{"from": T0 + 12, "to": T0 + 42, "seconds": 30.0}]
     assert isinstance(document["probe"], dict) and document["probe"]["longestGap"] == 0.1
-    kinds = [
-        json.loads(row)["kind"]
-        for row in to_jsonl(build_report([*make_killed_part(), *make_resumed_part()])).splitlines()
-    ]
+    rows = to_jsonl(build_report([*make_killed_part(), *make_resumed_part()])).splitlines()
+    kinds = [json.loads(row)["kind"] for row in rows]
     assert kinds.count("unwatched") == kinds.count("unprobed") == 1
 
 
@@ -142,11 +136,8 @@ def test_uninterrupted_run_has_no_blind_spots() -> None:
 
 
 def test_report_keeps_released_section_titles():
-    titles = {
-        line[3:]
-        for line in to_markdown(build_report([*make_killed_part(), *make_resumed_part()])).splitlines()
-        if line[:3] == "## "
-    }
+    lines = to_markdown(build_report([*make_killed_part(), *make_resumed_part()])).splitlines()
+    titles = {line[3:] for line in lines if line[:3] == "## "}
     assert titles >= {
         "In short",
         "Pods that were evicted",

@@ -101,7 +101,7 @@ async def test_unknown_quorum_counts_to_last_poll_and_is_not_zero_of_three(
     assert not report.list_outages(BELOW_MAJORITY)
     assert "0 of 3" not in to_markdown(report)
     assert "never seen" not in to_markdown(report) + format_list_row(report)
-    assert report.quorums[-1].serving == 0, "the released JSON key stays a number"
+    assert report.quorums[-1].serving == 0, "the published JSON value must remain a number"
 
 
 async def test_late_leader_reply_is_not_outage(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -143,10 +143,8 @@ def test_timeouts_count_once_outage_is_proven(later_events: list[JournalEvent]) 
 
 def test_leader_confirmed_by_follower_is_not_outage() -> None:
     confirmed = with_data(make_quorum_event(2, 2, "", (5.0, 5.1), (4.5, 4.6)), health="quorum")
-    assert (
-        build_report([HEALTHY_EVENT, confirmed, make_quorum_event(3, 3, "zk-0", (20.0, 20.1), (19.5, 19.6))]).outages
-        == ()
-    )
+    recovered = make_quorum_event(3, 3, "zk-0", (20.0, 20.1), (19.5, 19.6))
+    assert build_report([HEALTHY_EVENT, confirmed, recovered]).outages == ()
     assert (
         describe_quorum(QuorumStatus(QuorumHealth.QUORUM, 3, 2))
         == "2 of 3 voters serve, and a leader that answers late"
@@ -155,9 +153,8 @@ def test_leader_confirmed_by_follower_is_not_outage() -> None:
 
 def test_unknown_voter_count_is_not_zero_of_zero() -> None:
     assert "0 of 0" not in describe_quorum(QuorumStatus(QuorumHealth.NO_QUORUM, 0, 0, reason="no member leads"))
-    assert "0 of 0" not in to_markdown(
-        build_report([with_data(replace(QUORUM_LOST_EVENT, seq=1), serving=0, voters=0)])
-    )
+    report = build_report([with_data(replace(QUORUM_LOST_EVENT, seq=1), serving=0, voters=0)])
+    assert "0 of 0" not in to_markdown(report)
 
 
 def test_unknown_time_inside_outage_is_excluded_from_lower_bound() -> None:

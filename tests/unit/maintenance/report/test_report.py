@@ -84,7 +84,7 @@ def test_election_between_polls_is_outage_of_at_most_their_interval() -> None:
         make_quorum_event(2, 2, "zk-0", (8.0, 8.1), (7.4, 7.5), epoch=3),
     ]
     assert [(e.previous_leader, e.leader) for e in build_report(reelection).elections] == [("zk-0", "zk-0")], (
-        "elected anew"
+        "a re-election counts as an election"
     )
 
 
@@ -121,7 +121,7 @@ def test_clocks_of_two_processes_are_never_compared() -> None:
     assert report.parts == 2
     assert all(outage.max_seconds is None and outage.has_ended for outage in report.outages)
     assert "1 of 3" in to_markdown(report) and "over when the run was resumed" in to_markdown(report)
-    assert len(report.elections) == 1, "but who leads is the same everywhere"
+    assert len(report.elections) == 1, "leaders are comparable across processes"
 
 
 HOSTILE_TEXT = "a|b `c` *d* [e](javascript:f) <script>g</script>\n# h\x1b[31m\u202e ![i](j) &amp; ~k~"

@@ -64,9 +64,7 @@ async def test_denied_lease_read_does_not_mean_run_ended(tmp_path: Path, monkeyp
     (run,) = scan.journaled_runs
     assert run.in_this_cluster and run.cordoned == ("node-2",)
     scan_without_journal = await scan_leases(harness, tmp_path / "empty")
-    assert scan_without_journal.journaled_runs == () and scan_without_journal.read_failures, (
-        "without a journal it is not known, and that is said"
-    )
+    assert scan_without_journal.journaled_runs == () and scan_without_journal.read_failures
 
 
 async def test_denied_node_list_is_unknown_rather_than_empty(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -104,7 +102,7 @@ async def test_run_observed_to_have_ended_is_not_listed_again(tmp_path: Path) ->
     harness = await make_interrupted_run(tmp_path)
     other = make_other_cluster(tmp_path / "other")
     assert len((await scan_leases(other, tmp_path, STAGING)).journaled_runs) == 1
-    assert len((await scan_leases(harness, tmp_path)).runs) == 1, "its lease tells of it, and it is not over"
+    assert len((await scan_leases(harness, tmp_path)).runs) == 1, "the Lease shows the run as unfinished"
     assert len((await scan_leases(other, tmp_path, STAGING)).journaled_runs) == 1
     for node in harness.world.nodes.values():
         node.unschedulable = False

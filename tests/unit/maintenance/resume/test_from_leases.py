@@ -146,12 +146,8 @@ async def test_run_killed_on_this_machine_is_free_immediately(tmp_path: Path) ->
     service = make_service(harness, tmp_path)
     unfinished = await get_unfinished_run(harness, service)
     assert (unfinished.run_id, unfinished.namespace, unfinished.status) == (engine.run.id, NAMESPACE, RunStatus.RUNNING)
-    assert (unfinished.free, unfinished.wait, unfinished.confirmation, unfinished.has_local_journal) == (
-        True,
-        0.0,
-        "",
-        True,
-    )
+    assert (unfinished.free, unfinished.wait, unfinished.confirmation) == (True, 0.0, "")
+    assert unfinished.has_local_journal is True
     assert unfinished.holder == f"ann@laptop/1 ({engine.run.id})"
     assert unfinished.cordoned == ("node-2",) and unfinished.members_down == ("zk-1",)
     assert (unfinished.note, unfinished.options) == ("new kernel", QUICK_OPTIONS)
@@ -212,7 +208,7 @@ async def test_live_run_never_becomes_free(tmp_path: Path) -> None:
     engine = await start_run(harness, MANUAL_HOLD_OPTIONS)
     await harness.clock.advance_until(lambda: engine.run.nodes[0].step is NodeStep.HOLD)
     assert await harness.run_until_complete(harness.service.list_unfinished()) == (), (
-        "what is under way in this program is not unfinished"
+        "this process's own run is not listed"
     )
     local, remote = make_service(harness, tmp_path), make_remote_service(harness)
     unfinished = await get_unfinished_run(harness, local)
@@ -226,12 +222,8 @@ async def test_live_run_never_becomes_free(tmp_path: Path) -> None:
     await harness.run_until_complete(harness.service.task)
     # The aborted run left its node cordoned, so it is unfinished and anyone can resume it.
     unfinished = await get_unfinished_run(harness, remote)
-    assert (unfinished.status, unfinished.free, unfinished.confirmation, unfinished.holder) == (
-        RunStatus.ABORTED,
-        True,
-        "",
-        "",
-    )
+    assert unfinished.status == RunStatus.ABORTED
+    assert (unfinished.free, unfinished.confirmation, unfinished.holder) == (True, "", "")
     await harness.run_until_complete(remote.resume(unfinished, hold=Hold(HoldKind.SECONDS, 0.0)))
     await assert_run_completes(harness, remote)
 
@@ -291,7 +283,7 @@ async def test_lease_decides_between_concurrent_resumes(tmp_path: Path) -> None:
     assert sorted(run.status for run in runs) == [RunStatus.DONE, RunStatus.FAILED], [run.message for run in runs]
     loser = next(run for run in runs if run.status is RunStatus.FAILED)
     assert "where this run continues: nothing has to be undone here" in loser.message
-    assert loser.cordoned == () and "kubectl uncordon" not in loser.message, "what the other one works on is not undone"
+    assert loser.cordoned == () and "kubectl uncordon" not in loser.message, "the winner's cordons must not be undone"
     evicted_uids = [key.uid for key in harness.world.evicted]
     assert len(evicted_uids) == len(set(evicted_uids))
 
@@ -307,11 +299,8 @@ async def test_corrupted_lease_state_is_recovered_from_local_journal(tmp_path: P
     overwrite_lease_state(harness, '{"v":1,"run":')
     service = make_service(harness, tmp_path)
     unfinished = await get_unfinished_run(harness, service)
-    assert (
-        unfinished.blocking_reason == ""
-        and unfinished.free
-        and [n.name for n in unfinished.nodes] == ["node-2", "node-3"]
-    )
+    assert unfinished.blocking_reason == "" and unfinished.free
+    assert [n.name for n in unfinished.nodes] == ["node-2", "node-3"]
     await harness.run_until_complete(service.resume(unfinished))
     await assert_run_completes(harness, service)
 
@@ -323,7 +312,7 @@ async def test_corrupted_lease_state_without_journal_can_only_be_abandoned(tmp_p
     service = make_remote_service(harness)
     unfinished = await observe_run(harness, service, 41.0)
     assert "is corrupted" in unfinished.blocking_reason and unfinished.cordoned == ("node-2",), (
-        "by the mark on the node"
+        "the cordon is found from the node's annotation"
     )
     assert "kubectl uncordon node-2" in unfinished.manual_commands
     with pytest.raises(RunStartError, match="is corrupted"):
@@ -332,7 +321,7 @@ async def test_corrupted_lease_state_without_journal_can_only_be_abandoned(tmp_p
     assert service.task is not None
     run = await harness.run_until_complete(service.task)
     assert run.status is RunStatus.ABORTED and "Still cordoned: node-2." in run.message
-    assert harness.world.nodes["node-2"].unschedulable, "it is named, and not undone"
+    assert harness.world.nodes["node-2"].unschedulable, "abandoning must not uncordon"
     record = decode_record(harness.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
     assert (record.run_id, record.status) == (engine.run.id, RunStatus.ABORTED)
 
@@ -375,17 +364,13 @@ async def test_abandoned_run_is_listed_until_its_cordon_is_undone(tmp_path: Path
     assert service.task is not None
     run = await harness.run_until_complete(service.task)
     assert run.status is RunStatus.ABORTED and run.cordoned == ("node-2",)
-    assert harness.cluster.calls == calls, "nothing was changed but the lease"
+    assert harness.cluster.calls == calls, "only the Lease may change"
     unfinished = await get_unfinished_run(harness, service)
-    assert (unfinished.status, unfinished.cordoned, unfinished.free, unfinished.confirmation) == (
-        RunStatus.ABORTED,
-        ("node-2",),
-        True,
-        "",
-    )
+    assert (unfinished.status, unfinished.cordoned) == (RunStatus.ABORTED, ("node-2",))
+    assert (unfinished.free, unfinished.confirmation) == (True, "")
     node = harness.world.nodes["node-2"]
     node.unschedulable, node.version = False, node.version + 1
-    assert await harness.run_until_complete(service.list_unfinished()) == (), "what somebody has undone by hand is over"
+    assert await harness.run_until_complete(service.list_unfinished()) == (), "a manual uncordon ends the run"
 
 
 async def test_abandon_reports_member_still_in_stabilization_period(tmp_path: Path) -> None:
@@ -473,9 +458,9 @@ async def test_unfinished_run_blocks_new_run(tmp_path: Path) -> None:
     run = await harness.run_until_complete(service.task)
     assert run.status is RunStatus.FAILED
     assert f"has the unfinished run {engine.run.id} of ann@laptop/1" in run.message
-    assert "kubectl" not in run.message, "nothing was changed"
+    assert "kubectl" not in run.message, "there is nothing to undo"
     unfinished = await get_unfinished_run(harness, make_service(harness, tmp_path))
-    assert unfinished.run_id == engine.run.id, "its state is still there"
+    assert unfinished.run_id == engine.run.id, "the unfinished run's record must be preserved"
 
 
 async def test_lease_without_state_is_acquired_after_expiry(tmp_path: Path) -> None:
@@ -541,7 +526,7 @@ async def test_journal_lock_shows_whether_writer_is_alive(tmp_path: Path) -> Non
     assert has_live_writer(path)
     journal.close()
     assert not has_live_writer(path)
-    assert has_live_writer(tmp_path / "nowhere"), "what can't be told is not free"
+    assert has_live_writer(tmp_path / "nowhere"), "an unreadable journal counts as locked"
 
 
 async def test_run_in_other_namespace_is_found_by_its_journal(tmp_path: Path) -> None:
@@ -574,7 +559,7 @@ async def test_list_unfinished_tolerates_failed_reads(tmp_path: Path, monkeypatc
 
     monkeypatch.setattr(harness.cluster, "list_nodes", deny_list_nodes)
     assert (await get_unfinished_run(harness, service)).cordoned == ("node-2",), (
-        "as recorded, where the nodes can't be read"
+        "the record is used when nodes are unreadable"
     )
     (path,) = list_run_journals(tmp_path, (await get_unfinished_run(harness, service)).run_id)
     path.write_bytes(b"\xff\xfe not a journal\n")
@@ -596,7 +581,6 @@ async def test_lost_lease_replies_lose_no_state(tmp_path: Path, applied: bool) -
         return await lose_reply()
 
     async def lose_reply() -> Reply[Lease]:
-
         await harness.clock.sleep(0.5)
         return NoResponse("connection reset", harness.clock.now())
 

@@ -57,7 +57,7 @@ def test_run_killed_at_any_input_resumes_locally_without_double_eviction(shard: 
         run_schedule(make_kill_schedule(kill_at, same_machine=True)).assert_completed()
 
 
-@pytest.mark.parametrize("local", [True, False], ids=["here", "elsewhere"])
+@pytest.mark.parametrize("local", [True, False], ids=["local", "remote"])
 @pytest.mark.slow
 def test_run_killed_while_member_waits_for_uncordon_resumes(local: bool) -> None:
     kill_points = [
@@ -77,13 +77,13 @@ def test_run_killed_at_any_input_resumes_remotely_without_double_eviction(shard:
         run_schedule(make_kill_schedule(kill_at, same_machine=False)).assert_completed()
 
 
-@pytest.mark.parametrize("local", [True, False], ids=["here", "elsewhere"])
-@pytest.mark.parametrize("wire", ["lost", "late"])
+@pytest.mark.parametrize("local", [True, False], ids=["local", "remote"])
+@pytest.mark.parametrize("delivery", ["lost", "late"])
 @pytest.mark.slow
-def test_run_killed_while_sending_any_change_resumes(wire: str, local: bool) -> None:
+def test_run_killed_while_sending_any_change_resumes(delivery: str, local: bool) -> None:
     """The Lease records the intended change, but not whether it was sent or may still arrive."""
     for kill_at in list_change_points():
-        run_schedule(make_kill_schedule(kill_at, delivery=wire, same_machine=local)).assert_completed()
+        run_schedule(make_kill_schedule(kill_at, delivery=delivery, same_machine=local)).assert_completed()
 
 
 def test_no_pod_is_evicted_while_eviction_is_in_doubt() -> None:
@@ -92,13 +92,12 @@ def test_no_pod_is_evicted_while_eviction_is_in_doubt() -> None:
     sim.assert_completed()
     successor = sim.engines[-1]
     sent = [(event.timestamp, event) for event in successor.journal if event.kind == "evict"]
-    assert sent, "it was evicted after all, once"
+    assert sent, "the resumed run must send the eviction"
     killed_at = float(next(line for line in sim.log if "is killed" in line).split()[0])
-    first_eviction_at = float(
-        next(line for line in sim.log[sim.log.index(_find_log_line(sim, "taken up")) :] if " evict " in line).split()[0]
-    )
+    resumed_log = sim.log[sim.log.index(_find_log_line(sim, "taken up")) :]
+    first_eviction_at = float(next(line for line in resumed_log if " evict " in line).split()[0])
     assert first_eviction_at - killed_at >= IN_DOUBT_TIMEOUT, (
-        "not before the API server must have given up on the first try"
+        "the retry must wait until the first request has timed out"
     )
 
 
@@ -114,7 +113,7 @@ def test_local_resume_does_not_wait_for_unjournaled_eviction() -> None:
     assert sim.now < run_baseline().now + IN_DOUBT_TIMEOUT
 
 
-@pytest.mark.parametrize("local", [True, False], ids=["here", "elsewhere"])
+@pytest.mark.parametrize("local", [True, False], ids=["local", "remote"])
 def test_run_killed_during_hold_keeps_holding_node(local: bool) -> None:
     kill_at = next(at for at, step, _ in run_baseline().steps if step is NodeStep.HOLD)
     sim = make_kill_schedule(
@@ -124,7 +123,7 @@ def test_run_killed_during_hold_keeps_holding_node(local: bool) -> None:
     hold_started_at = float(_find_log_line(sim, "is yours" if local else "taken up").split()[0])
     uncordoned_at = float(_find_log_line(sim, "uncordon node-1").split()[0])
     # Another machine's clock may be minutes off, so the hold restarts there.
-    assert 118 <= uncordoned_at - hold_started_at <= 125, "the hold goes on from when it began"
+    assert 118 <= uncordoned_at - hold_started_at <= 125, "the hold must keep its duration"
 
 
 @pytest.mark.slow
@@ -134,7 +133,7 @@ def test_run_survives_three_kills() -> None:
     for kill_at in list_kill_points()[5::9]:
         sim = run_schedule(make_kill_schedule(kill_at, same_machine=False, kill_count=3))
         sim.assert_completed()
-        max_kills = max(max_kills, sum(op.dead for op in sim.engines))
+        max_kills = max(max_kills, sum(engine.dead for engine in sim.engines))
     assert max_kills == 3, "no run was killed three times"
 
 
@@ -168,11 +167,11 @@ def test_only_one_of_two_concurrent_resumes_continues() -> None:
         sim = run_schedule(make_kill_schedule(kill_at, same_machine=False, resumer_count=2))
         if len(sim.engines) < 3:
             continue
-        statuses = sorted(op.state.run.status for op in sim.engines[1:])
-        assert statuses == [RunStatus.DONE, RunStatus.FAILED], [op.state.run.message for op in sim.engines]
-        loser = next(op for op in sim.engines[1:] if op.state.run.status is RunStatus.FAILED)
+        statuses = sorted(engine.state.run.status for engine in sim.engines[1:])
+        assert statuses == [RunStatus.DONE, RunStatus.FAILED], [engine.state.run.message for engine in sim.engines]
+        loser = next(engine for engine in sim.engines[1:] if engine.state.run.status is RunStatus.FAILED)
         sent = [e for e in loser.journal if e.kind in ("evict", "cordon", "uncordon") and e.text.startswith(e.kind)]
-        assert not sent, "who has not the lease changes nothing"
+        assert not sent, "a run without the Lease must send no changes"
         assert "lease" in loser.state.run.message
 
 
@@ -183,8 +182,8 @@ def test_resume_succeeds_when_node_was_deleted_or_replaced(replaced: bool) -> No
         at = next(at for at, node_step, _ in run_baseline().steps if node_step is step)
         sim = make_kill_schedule(at)
 
-        def kill_and_delete_node(operator: object, sim: KillSchedule = sim) -> None:
-            KillSchedule.kill(sim, operator)  # pyright: ignore[reportArgumentType]  # typed as object
+        def kill_and_delete_node(engine: object, sim: KillSchedule = sim) -> None:
+            KillSchedule.kill(sim, engine)  # pyright: ignore[reportArgumentType]  # typed as object
             sim.delete_node("node-1", replaced=replaced)
 
         sim.kill = kill_and_delete_node
@@ -193,7 +192,7 @@ def test_resume_succeeds_when_node_was_deleted_or_replaced(replaced: bool) -> No
         assert successor.state.run.status is RunStatus.DONE, successor.state.run.message
         assert not successor.state.run.cordoned
         if replaced:
-            assert sim.world.nodes["node-1"].version == 99, "it was changed"
+            assert sim.world.nodes["node-1"].version == 99, "the replacement node was modified"
 
 
 def test_abandon_reports_cordoned_nodes_and_changes_nothing() -> None:
@@ -215,8 +214,8 @@ def test_resume_leaves_node_recordoned_by_someone_else() -> None:
     kill_at = next(at for at, step, _ in run_baseline().steps if step is NodeStep.HOLD)
     sim = make_kill_schedule(kill_at)
 
-    def kill_and_recordon(operator: object) -> None:
-        KillSchedule.kill(sim, operator)  # pyright: ignore[reportArgumentType]  # typed as object
+    def kill_and_recordon(engine: object) -> None:
+        KillSchedule.kill(sim, engine)  # pyright: ignore[reportArgumentType]  # typed as object
         node = sim.world.nodes["node-1"]
         node.annotations.clear()
         node.version += 1
@@ -226,7 +225,7 @@ def test_resume_leaves_node_recordoned_by_someone_else() -> None:
     run_schedule(sim)
     assert sim.engines[-1].state.run.status is RunStatus.DONE
     assert sim.world.nodes["node-1"].unschedulable
-    assert not any(e.text == "uncordon node-1" for op in sim.engines for e in op.journal)
+    assert not any(e.text == "uncordon node-1" for engine in sim.engines for e in engine.journal)
 
 
 def test_every_change_is_recorded_in_lease_before_it_is_sent() -> None:
@@ -234,8 +233,8 @@ def test_every_change_is_recorded_in_lease_before_it_is_sent() -> None:
     intents: list[tuple[str, str]] = []
     original_hook = sim.on_sent
 
-    def check_intent(operator: object, change: object) -> None:
-        original_hook(operator, change)  # pyright: ignore[reportArgumentType]  # typed as object
+    def check_intent(engine: object, change: object) -> None:
+        original_hook(engine, change)  # pyright: ignore[reportArgumentType]  # typed as object
         if isinstance(change, EvictPod | CordonNode):
             record = decode_record(sim.world.leases[NAMESPACE].annotations[STATE_ANNOTATION])
             assert record.intent is not None

@@ -74,9 +74,8 @@ async def test_server_without_config_forms_ensemble_only_when_standalone() -> No
 async def test_user_override_forms_ensemble_without_any_config() -> None:
     """The ensemble's gates then stay closed, because its voters are unknown."""
     override = Override(ensemble=OverrideValue("registry", "config.toml line 1"))
-    assert await find_ensemble_names(FakeServers([replace(pod, override=override) for pod in ZOO_PODS]), "n1") == [
-        "registry"
-    ]
+    servers = FakeServers([replace(pod, override=override) for pod in ZOO_PODS])
+    assert await find_ensemble_names(servers, "n1") == ["registry"]
 
 
 async def test_sole_statefulset_is_not_queried() -> None:

@@ -92,20 +92,15 @@ def test_review_finds_only_free_node_with_one_cluster_wide_list() -> None:
 
 
 def test_review_reports_denied_pod_list() -> None:
-    placement = find_placement(
-        MEMBER_POD,
-        build_scheduling_state(
-            search_capacity(FakeLargeCluster(frozenset(), denied=True), exhaustive=True), drained="a"
-        ),
-    )
+    snapshot = search_capacity(FakeLargeCluster(frozenset(), denied=True), exhaustive=True)
+    placement = find_placement(MEMBER_POD, build_scheduling_state(snapshot, drained="a"))
     assert placement.needs_uncordon and "not allowed" in dict(placement.rejections)[f"n{NODE_COUNT - 1}"]
 
 
 def test_gate_reads_planned_nodes_first_and_limits_batches() -> None:
     cluster = FakeLargeCluster(frozenset({NODE_COUNT - 1}))
-    assert find_target_nodes(search_capacity(cluster, preferred_nodes=(f"n{NODE_COUNT - 1}",))) == (
-        f"n{NODE_COUNT - 1}",
-    )
+    snapshot = search_capacity(cluster, preferred_nodes=(f"n{NODE_COUNT - 1}",))
+    assert find_target_nodes(snapshot) == (f"n{NODE_COUNT - 1}",)
     assert cluster.requests == {"node": NODE_BATCH_SIZE}
     cluster = FakeLargeCluster(frozenset({NODE_COUNT - 1}))
     assert find_target_nodes(search_capacity(cluster)) == ()

@@ -70,10 +70,8 @@ class FakeShellExecutor:
         self.commands.append(command)
         result = self.execute([word.replace("/proc/", "proc/") for word in command])
         transcript = " ".join((*command, result.stdout, result.stderr))
-        for secret in (
-            "SECRET",
-            *(issued.key_pem.splitlines()[2] for issued in (EXPIRED_CERT, EXPIRING_CERT, VALID_CERT)),
-        ):
+        key_lines = [issued.key_pem.splitlines()[2] for issued in (EXPIRED_CERT, EXPIRING_CERT, VALID_CERT)]
+        for secret in ("SECRET", *key_lines):
             assert secret not in transcript
         return Success(ExecResult(result.stdout, result.stderr, result.returncode), 0.0)
 
@@ -225,10 +223,10 @@ async def test_without_ssl_quorum_nothing_is_reported_or_awaited(
     shell.write("zoo.cfg", f"ssl.quorum.keyStore.location={shell.write('tls/store', EXPIRED_CERT.pem)}\n{last_line}\n")
     shell.hung_pods = {"zk-1"}
     async with asyncio.timeout(DEADLINE):
-        assert (
-            await run_certificate_check(shell, make_member_pod(mounts=(("tls", "/tls"),)), make_member_pod("zk-1"))
-            == ()
+        findings = await run_certificate_check(
+            shell, make_member_pod(mounts=(("tls", "/tls"),)), make_member_pod("zk-1")
         )
+        assert findings == ()
     assert not any("tls/store" in word for command in shell.commands for word in command)
 
 
@@ -280,7 +278,7 @@ async def test_expired_certificate_is_acknowledged_only_by_its_own_code(
     )
     assert plan.can_start and not plan.unacknowledged
     assert [finding.level for finding in plan.findings if finding.code == EXPIRED_CODE] == [FindingLevel.WARN]
-    assert (await harness.run_until_complete(service.review(["node-4"], options))).can_start, "no member runs there"
+    assert (await harness.run_until_complete(service.review(["node-4"], options))).can_start, "node-4 hosts no member"
 
 
 async def test_run_does_not_resume_after_certificate_expired(shell: FakeShellExecutor, tmp_path: Path) -> None:

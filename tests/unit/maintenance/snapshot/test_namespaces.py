@@ -74,23 +74,11 @@ async def test_status_and_maintenance_agree_on_hosts_without_svc() -> None:
 
 async def test_equal_names_or_copied_manifest_do_not_merge_namespaces() -> None:
     short_hosts = ("zk-0.zk-hs", "zk-1.zk-hs", "zk-2.zk-hs")
-    assert (
-        len(
-            await FakeNamespacedCluster(
-                make_part("one", 1, 2, 3, hosts=short_hosts), make_part("two", 1, 2, 3, hosts=short_hosts)
-            ).discover_ensembles()
-        )
-        == 2
-    )
+    parts = make_part("one", 1, 2, 3, hosts=short_hosts), make_part("two", 1, 2, 3, hosts=short_hosts)
+    assert len(await FakeNamespacedCluster(*parts).discover_ensembles()) == 2
     qualified_hosts = tuple(f"{host}.one.svc" for host in short_hosts)
-    assert (
-        len(
-            await FakeNamespacedCluster(
-                make_part("one", 1, 2, 3, hosts=qualified_hosts), make_part("copy", 1, 2, 3, hosts=qualified_hosts)
-            ).discover_ensembles()
-        )
-        == 2
-    )
+    parts = make_part("one", 1, 2, 3, hosts=qualified_hosts), make_part("copy", 1, 2, 3, hosts=qualified_hosts)
+    assert len(await FakeNamespacedCluster(*parts).discover_ensembles()) == 2
 
 
 async def test_record_keeps_every_namespace() -> None:

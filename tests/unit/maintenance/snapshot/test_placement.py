@@ -114,7 +114,7 @@ def test_anti_affinity_is_symmetric_and_uses_any_topology() -> None:
     by_host = PodSpec(anti_affinity=(HOSTNAME_TERM,))
     assert find_feasible_nodes(by_host, nodes, make_scheduled_pod("zk-1", "b")) == ("c",)
     assert find_feasible_nodes(PodSpec(), nodes, make_scheduled_pod("zk-1", "b", by_host)) == ("c",), (
-        "the other's rule keeps it away"
+        "zk-1's anti-affinity excludes b"
     )
     by_zone = PodSpec(anti_affinity=(AffinityTerm(ZONE_LABEL, SELECTOR),))
     assert find_feasible_nodes(by_zone, [*nodes, make_node("d")], make_scheduled_pod("zk-1", "d")) == ("c",), (
@@ -134,14 +134,16 @@ def test_required_affinity_selects_nodes_with_matching_pods() -> None:
     near_web = PodSpec(affinity=(AffinityTerm(HOSTNAME_TOPOLOGY, Selector.from_labels({"app": "web"})),))
     assert find_feasible_nodes(near_web, nodes, make_scheduled_pod("web", "c", labels={"app": "web"})) == ("c",)
     self_affinity = PodSpec(affinity=(HOSTNAME_TERM,))
-    assert find_feasible_nodes(self_affinity, nodes) == ("b", "c"), "the first of its group may go anywhere"
+    assert find_feasible_nodes(self_affinity, nodes) == ("b", "c"), (
+        "the first pod of an affinity group fits on any node"
+    )
 
 
 def test_cordoned_node_is_still_spread_domain() -> None:
     spread = PodSpec(spread=(SpreadConstraint(1, HOSTNAME_TOPOLOGY, SELECTOR),))
     nodes = [make_node("a", unschedulable=True), make_node("b"), make_node("c")]
     assert find_feasible_nodes(spread, nodes, make_scheduled_pod("zk-1", "b"), make_scheduled_pod("zk-2", "c")) == (), (
-        "two on one while the drained one is empty"
+        "the empty cordoned node would make the skew 2"
     )
     assert find_feasible_nodes(spread, nodes) == ("b", "c")
 
@@ -156,27 +158,19 @@ def test_node_with_unread_pods_is_rejected() -> None:
 
 def test_full_node_rejection_includes_figures() -> None:
     member = make_scheduled_pod("zk-0", "a", PodSpec(cpu=600))
-    placement = find_placement(
-        member,
-        build_scheduling_state(
-            make_snapshot([make_node("a"), make_node("b")], [member, make_scheduled_pod("w", "b", PodSpec(cpu=500))]),
-            drained="a",
-        ),
-    )
+    snapshot = make_snapshot([make_node("a"), make_node("b")], [member, make_scheduled_pod("w", "b", PodSpec(cpu=500))])
+    placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
     assert ("b", "CPU: 600m asked, 500m free") in placement.rejections
     other_pods = [make_scheduled_pod(f"w{n}", "b") for n in range(3)]
-    placement = find_placement(
-        make_scheduled_pod("zk-0", "a"),
-        build_scheduling_state(make_snapshot([make_node("a"), make_node("b")], other_pods), drained="a"),
-    )
+    snapshot = make_snapshot([make_node("a"), make_node("b")], other_pods)
+    placement = find_placement(make_scheduled_pod("zk-0", "a"), build_scheduling_state(snapshot, drained="a"))
     assert ("b", "it has its 3 pods") in placement.rejections
 
 
 def test_volume_on_drained_node_pins_pod() -> None:
     member = make_scheduled_pod("zk-0", "a", PodSpec(claims=("data-zk-0",)))
-    placement = find_placement(
-        member, build_scheduling_state(make_snapshot([make_node("a"), make_node("b")], [member]), drained="a")
-    )
+    snapshot = make_snapshot([make_node("a"), make_node("b")], [member])
+    placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
     assert placement.pinned and placement.needs_uncordon
 
 
@@ -203,9 +197,8 @@ def test_uncordon_candidates_are_nodes_that_could_take_pod() -> None:
 )
 def test_conflicting_host_port_rejects_node(used_port: HostPort, requested_port: HostPort, fits: bool) -> None:
     web_pod = make_scheduled_pod("web", "b", PodSpec(host_ports=(used_port,)), {"app": "web"})
-    assert (
-        find_feasible_nodes(PodSpec(host_ports=(requested_port,)), [make_node("a"), make_node("b")], web_pod) == ("b",)
-    ) is fits
+    feasible = find_feasible_nodes(PodSpec(host_ports=(requested_port,)), [make_node("a"), make_node("b")], web_pod)
+    assert (feasible == ("b",)) is fits
 
 
 def test_requests_of_other_pods_reduce_free_capacity() -> None:
@@ -277,13 +270,11 @@ def test_csi_attach_limit_restricts_nodes(drivers: dict[str, int], fits: bool) -
 
 def test_unreadable_attach_limits_add_caveat() -> None:
     member, snapshot = make_attach_scenario(Observation(0, None, "CSINodes can't be read: forbidden", denied=True))
-    assert (
-        "CSINodes can't be read: forbidden"
-        in find_placement(member, build_scheduling_state(snapshot, drained="a")).caveat
-    )
+    placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
+    assert "CSINodes can't be read: forbidden" in placement.caveat
     member, snapshot = make_attach_scenario(Observation(0, None, "CSINodes does not exist", absent=True))
     assert not find_placement(member, build_scheduling_state(snapshot, drained="a")).caveat, (
-        "a server without CSINodes limits nothing"
+        "without the CSINode API there are no attach limits"
     )
 
 
@@ -301,7 +292,7 @@ def test_one_pod_must_match_all_affinity_terms() -> None:
         make_scheduled_pod("w2", "b", labels={"tier": "fast"}),
     )
     assert find_feasible_nodes(PodSpec(affinity=terms), nodes, *partial_matches) == (), (
-        "each has one of the labels, none has both"
+        "no single pod matches both terms"
     )
     assert find_feasible_nodes(
         PodSpec(affinity=terms), nodes, *partial_matches, make_scheduled_pod("w3", "c", labels=FAST_WEB_LABELS)
@@ -313,7 +304,7 @@ def test_first_pod_of_affinity_group_needs_node_with_topology_label() -> None:
     self_affinity = PodSpec(affinity=(AffinityTerm(ZONE_LABEL, SELECTOR),))
     assert find_feasible_nodes(self_affinity, nodes) == ("b",)
     assert find_feasible_nodes(self_affinity, nodes, make_scheduled_pod("zk-1", "c")) == ("b",), (
-        "one that is in no zone is in nobody's company"
+        "a pod on a node without a zone label does not count"
     )
 
 
@@ -329,16 +320,10 @@ def test_unknown_namespace_labels_match_anti_affinity_but_not_affinity() -> None
             {"team": "a"},
         )
     )
-    assert [find_feasible_nodes(PodSpec(anti_affinity=(t,)), nodes, web_pod) for t in (named, other, unknown)] == [
-        (),
-        ("b",),
-        (),
-    ]
-    assert [find_feasible_nodes(PodSpec(affinity=(t,)), nodes, web_pod) for t in (named, other, unknown)] == [
-        ("b",),
-        (),
-        (),
-    ]
+    feasible = [find_feasible_nodes(PodSpec(anti_affinity=(t,)), nodes, web_pod) for t in (named, other, unknown)]
+    assert feasible == [(), ("b",), ()]
+    feasible = [find_feasible_nodes(PodSpec(affinity=(t,)), nodes, web_pod) for t in (named, other, unknown)]
+    assert feasible == [("b",), (), ()]
 
 
 def test_spread_honors_taints_policy_and_min_domains() -> None:
@@ -350,8 +335,8 @@ def test_spread_honors_taints_policy_and_min_domains() -> None:
         return find_feasible_nodes(PodSpec(spread=(replace(rule, **fields),)), nodes, other_member)
 
     assert find_with_spread() == (), "the zones of a and c are empty, so b has one too many"
-    assert find_with_spread(honours_taints=True) == ("b",), "no cordoned node is a domain"
-    assert find_with_spread(honours_taints=True, min_domains=2) == (), "one domain of two: the missing one is empty"
+    assert find_with_spread(honours_taints=True) == ("b",), "cordoned nodes are not domains"
+    assert find_with_spread(honours_taints=True, min_domains=2) == (), "below minDomains, the global minimum is 0"
 
 
 def test_spread_honors_node_affinity_policy() -> None:
@@ -360,12 +345,8 @@ def test_spread_honors_node_affinity_policy() -> None:
     rule = SpreadConstraint(1, ZONE_LABEL, SELECTOR)
     spec = PodSpec(spread=(rule,), node_selector={"pool": "zk"})
     assert find_feasible_nodes(spec, nodes, make_scheduled_pod("zk-1", "b")) == ("b",)
-    assert (
-        find_feasible_nodes(
-            replace(spec, spread=(replace(rule, honours_affinity=False),)), nodes, make_scheduled_pod("zk-1", "b")
-        )
-        == ()
-    )
+    ignoring_affinity = replace(spec, spread=(replace(rule, honours_affinity=False),))
+    assert find_feasible_nodes(ignoring_affinity, nodes, make_scheduled_pod("zk-1", "b")) == ()
 
 
 @pytest.mark.parametrize(
@@ -385,9 +366,8 @@ def test_node_is_rejected_until_pods_matching_rule_are_read(spec: PodSpec) -> No
     denied = replace(
         snapshot, pods_by_query={("default", SELECTOR): Observation(0, None, "pods can't be read: forbidden")}
     )
-    assert ("b", "pods can't be read: forbidden") in find_placement(
-        member, build_scheduling_state(denied, drained="a")
-    ).rejections
+    placement = find_placement(member, build_scheduling_state(denied, drained="a"))
+    assert ("b", "pods can't be read: forbidden") in placement.rejections
     listed = replace(snapshot, pods_by_query={("default", SELECTOR): Observation(0, (member,), "")})
     assert find_placement(member, build_scheduling_state(listed, drained="a")).nodes == ("b",)
 
@@ -469,12 +449,11 @@ def test_affinity_and_spread_match_reference_implementation(seed: int) -> None:
         )
         spec = PodSpec(anti_affinity=make_terms(1), affinity=make_terms(2), spread=spread)
         member = make_scheduled_pod("zk-0", "a", spec, make_labels())
-        feasible = find_placement(
-            member, build_scheduling_state(make_snapshot(nodes, [member, *others]), drained="a")
-        ).nodes
+        snapshot = make_snapshot(nodes, [member, *others])
+        feasible = find_placement(member, build_scheduling_state(snapshot, drained="a")).nodes
         by_name = {n.name: n for n in nodes}
         for candidate in nodes[1:]:
             expected = is_feasible_by_reference(member, candidate, others, by_name)
             assert (candidate.name in feasible) is expected, (candidate, spec, member.labels, others)
             outcome_counts[expected] += 1
-    assert min(outcome_counts.values()) > 100, "both answers are tried"
+    assert min(outcome_counts.values()) > 100, "both outcomes must be covered"

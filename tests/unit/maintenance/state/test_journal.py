@@ -1,6 +1,4 @@
-"""Tests that the journal is durable once `append` returns, readable after a crash, and unusable after a failed
-write.
-"""
+"""Tests that the journal is durable after `append`, readable after a crash, and unusable after a failed write."""
 
 from __future__ import annotations
 
@@ -29,7 +27,7 @@ def test_lines_are_synced_before_append_returns(tmp_path: Path, monkeypatch: pyt
     assert [content.count(b"\n") for content in synced] == [1, 2]
     assert read_journal(journal.path) == journal.events
     assert [e.seq for e in journal.tail(1)] == [2]
-    assert b"\x1b" not in journal.path.read_bytes(), "no escape sequence in a file that people print"
+    assert b"\x1b" not in journal.path.read_bytes(), "the file must be safe to print in a terminal"
 
 
 def test_torn_last_line_is_ignored(tmp_path: Path) -> None:

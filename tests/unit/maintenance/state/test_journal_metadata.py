@@ -41,7 +41,4 @@ def test_options_round_trip_through_reported_flags(seed: int) -> None:
     options = make_random_options(random.Random(seed))
     line = " ".join(format_option_flags(options_to_json(options)))
     request = build_request(build_parser(only=["maintain"]).parse_args(["maintain", "node-1", *shlex.split(line)]))
-    assert (request.options, request.hold or Hold()) == (
-        replace(options, hold=Hold()),
-        options.hold,
-    )
+    assert (request.options, request.hold or Hold()) == (replace(options, hold=Hold()), options.hold)

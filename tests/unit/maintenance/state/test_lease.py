@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import random
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -73,8 +74,6 @@ class LeaseHarness:
         return LeaseLock(self.cluster, self.clock, NAMESPACE, holder, self.messages.append)
 
     async def run_until_complete(self, awaitable: Any) -> Any:
-        import asyncio
-
         task = asyncio.ensure_future(awaitable)
         await self.clock.advance_until(task.done)
         return task.result()
@@ -91,7 +90,9 @@ class LeaseHarness:
 )
 def test_describe_holder_names_user_and_operation(holder: str, expected: str) -> None:
     assert describe_holder(Lease(NAMESPACE, LEASE_NAME, holder=holder)) == expected
-    assert describe_holder(Lease(NAMESPACE, LEASE_NAME, holder=holder), holder) == "", "that is us"
+    assert describe_holder(Lease(NAMESPACE, LEASE_NAME, holder=holder), holder) == "", (
+        "the caller itself is not reported"
+    )
 
 
 async def test_renewed_lease_is_reported_as_held_within_seconds() -> None:
@@ -162,7 +163,7 @@ async def test_renew_reports_who_took_lease_over() -> None:
     with pytest.raises(LeaseHeldError, match="was lost: bob@desk/7 is running a drill"):
         await harness.run_until_complete(lock.renew())
     await harness.run_until_complete(lock.release())
-    assert harness.lease.holder == BOB_HOLDER, "what is theirs is not given up"
+    assert harness.lease.holder == BOB_HOLDER, "another holder's Lease must not be released"
 
 
 async def test_renew_returns_false_while_unreachable_and_raises_after_expiry() -> None:

@@ -101,8 +101,8 @@ def test_record_round_trips() -> None:
     assert (web.pod, web.member, web.step) == (PodKey("web", "web-1", "w1"), False, PodStep.DELETED)
     assert (zk0.member, zk0.ensemble, zk0.step) == (True, ENSEMBLE.key, PodStep.SCHEDULED)
     assert (zk0.successor, zk0.successor_node) == (PodKey("default", "zk-0", "u9"), "node-4")
-    assert zk1.step is PodStep.PENDING, "gates are judged anew"
-    assert record.evicted == {"u0", "u1"}, "of pods that nothing rests on any more no UID is kept"
+    assert zk1.step is PodStep.PENDING, "gates are evaluated again after a resume"
+    assert record.evicted == {"u0", "u1"}, "UIDs that are no longer needed are dropped"
     assert record.overrides == {("u1", GateName.BUDGET)}
     assert (record.intent, record.skipping, record.note, record.part) == (("evict", "u1"), "node-1", "neuer Kernel", 3)
     assert record.started == 1_800_000_000.0

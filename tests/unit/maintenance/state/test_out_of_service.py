@@ -152,7 +152,7 @@ def make_node_failure_scenario(hold: Hold) -> tuple[Scenario, list[tuple[Taint, 
     return make_scenario(("node-1",), combine_hooks(*steps), replace(FAST_OPTIONS, hold=hold)), taints_in_hold
 
 
-@pytest.mark.parametrize("hold", [Hold(), Hold(HoldKind.SECONDS, 5.0)], ids=["by a key", "by itself"])
+@pytest.mark.parametrize("hold", [Hold(), Hold(HoldKind.SECONDS, 5.0)], ids=["manual hold", "timed hold"])
 def test_run_removes_only_its_own_taint_before_uncordon(hold: Hold) -> None:
     scenario, taints_in_hold = make_node_failure_scenario(hold)
     scenario.run()
@@ -166,7 +166,7 @@ def test_run_removes_only_its_own_taint_before_uncordon(hold: Hold) -> None:
         i for i, line in enumerate(scenario.log) if "take the taint node.kubernetes.io/out-of-service" in line
     )
     uncordoned_at = next(i for i, line in enumerate(scenario.log) if "uncordon  uncordon node-1" in line)
-    assert untainted_at < uncordoned_at, "pods may come as soon as it is uncordoned"
+    assert untainted_at < uncordoned_at, "pods can be scheduled as soon as the node is uncordoned"
 
 
 async def test_review_offers_untaint_and_service_performs_it(tmp_path: Path) -> None:

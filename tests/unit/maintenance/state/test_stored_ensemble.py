@@ -50,7 +50,7 @@ def test_statefulsets_are_restored_from_current_state() -> None:
     restored = round_trip(combined, scaled, second)
     assert restored is not None
     assert (restored.key, restored.statefulset.replicas) == (combined.key, 8)
-    assert round_trip(combined, first) is None, "one of them was deleted meanwhile"
+    assert round_trip(combined, first) is None, "one StatefulSet no longer exists"
 
 
 def test_record_omits_owner_groups_for_single_statefulsets() -> None:

@@ -48,6 +48,9 @@ DF_OUTPUT = (
     "Filesystem     1024-blocks     Used Available Capacity Mounted on\n"
     "/dev/vda         264212084 43521136  51980128      46% /var/lib/zookeeper\n"
 )
+ONE_FAILS = {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}
+ONE_WARNS = {**ONE_FAILS, "zk-1": CheckResult.WARN}
+ONE_UNKNOWN = {**ONE_FAILS, "zk-1": CheckResult.UNKNOWN}
 MEMBER_PATHS = MemberPaths(
     "/opt/zookeeper/conf/zoo.cfg",
     "/var/lib/zookeeper/data",

@@ -51,10 +51,8 @@ def make_pod_documents(workload: KubeObject) -> Iterator[KubeObject]:
     template = spec["template"]
     template_meta = template["metadata"]
     if workload["kind"] == "Deployment":
-        labels, owner = (
-            {**template_meta["labels"], "pod-template-hash": "5d9"},
-            make_owner_references("ReplicaSet", f"{name}-5d9"),
-        )
+        labels = {**template_meta["labels"], "pod-template-hash": "5d9"}
+        owner = make_owner_references("ReplicaSet", f"{name}-5d9")
         meta = {**template_meta, "labels": labels, "name": f"{name}-5d9-x7k2p", "ownerReferences": owner}
         yield {"metadata": meta, "spec": template["spec"]}
         return

@@ -36,17 +36,14 @@ def test_node_needed_by_unscheduled_member_is_not_spare() -> None:
     inventory = replace(make_healthy_inventory(), pods=make_healthy_inventory().pods[:2])
     assert run_check(check_node_failure, inventory, "nodes.spare").result is CheckResult.PASS
     three_nodes = Lookup(tuple(make_node_document(f"node-{number}") for number in (1, 2, 3)), "")
-    assert (
-        run_check(check_node_failure, replace(inventory, nodes=three_nodes), "nodes.spare").result is CheckResult.WARN
-    )
+    check = run_check(check_node_failure, replace(inventory, nodes=three_nodes), "nodes.spare")
+    assert check.result is CheckResult.WARN
 
 
-def test_only_readable_zoo_cfg_is_unknown() -> None:
+def test_drift_is_unknown_when_only_one_zoo_cfg_is_readable() -> None:
     inventory = with_command_result(make_healthy_inventory(), "config", EXEC_DENIED, ("zk-1", "zk-2"))
-    assert (
-        get_member_results(run_check(check_configuration, inventory, "configuration.zoo-cfg"))["zk-0"]
-        is CheckResult.UNKNOWN
-    )
+    check = run_check(check_configuration, inventory, "configuration.zoo-cfg")
+    assert get_member_results(check)["zk-0"] is CheckResult.UNKNOWN
 
 
 def test_dns_check_is_unknown_for_pods_without_ip() -> None:

@@ -61,11 +61,7 @@ def test_standalone_server_counts_as_sole_voter() -> None:
 
 
 def test_standalone_myid_defaults_to_ordinal_plus_one() -> None:
-    assert (
-        run_check(check_identity, make_single_member_inventory(), "identity.myid").evidence[0].text
-        == "myid 1, its ordinal and one"
-    )
-    assert (
-        run_check(check_identity, make_single_member_inventory(), "identity.distinct").evidence[0].text
-        == "1 member, 1 number"
-    )
+    check = run_check(check_identity, make_single_member_inventory(), "identity.myid")
+    assert check.evidence[0].text == "myid 1, its ordinal and one"
+    check = run_check(check_identity, make_single_member_inventory(), "identity.distinct")
+    assert check.evidence[0].text == "1 member, 1 number"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import random
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -120,7 +121,7 @@ class FakeDynamicClient:
         return {"metadata": {"uid": pod.uid}, "status": {"containerStatuses": [status], "conditions": [ready]}}
 
     async def list(self, resource: ApiResource, namespace: str = "", selector: str = "") -> Reply[tuple[Document, ...]]:
-        raise AssertionError("drills list nothing")
+        raise AssertionError("unexpected list request")
 
     async def apply(
         self, resource: ApiResource, document: Document, *, force: bool = False, dry_run: bool = False
@@ -131,7 +132,7 @@ class FakeDynamicClient:
     async def patch(
         self, resource: ApiResource, namespace: str, name: str, patch: Document | Sequence[Document]
     ) -> Reply[Document]:
-        raise AssertionError("drills patch nothing")
+        raise AssertionError("unexpected patch request")
 
     async def create(self, resource: ApiResource, document: Document) -> Reply[Document]:
         self.changes.append("create")
@@ -208,7 +209,7 @@ class FakeWriteChecker:
     create_error: str = ""
 
     async def run_check(self, ensemble: Ensemble, pods: Sequence[Pod], timeout: float = 10.0) -> WriteCheckResult:
-        raise AssertionError("drills play no rounds")
+        raise AssertionError("unexpected write check")
 
     async def create(
         self, ensemble: Ensemble, pod: Pod, path: str, data: bytes, timeout: float = 10.0
@@ -262,8 +263,14 @@ class DrillHarness:
 
     async def wait_for(self, awaitable: Any, timeout: float = 900.0) -> Any:
         """Advance virtual time until the awaitable completes, and return its result."""
-        import asyncio
-
         task = asyncio.ensure_future(awaitable)
         await self.clock.advance_until(task.done, timeout)
         return task.result()
+
+
+async def run_process_drill(harness: DrillHarness, member: str, *acknowledged: str) -> Any:
+    review = await harness.wait_for(harness.drills.review_process(harness.world.get_ensemble(), member))
+    drill = harness.drills.run_process_drill(
+        review, member, harness.events.append, acknowledged=frozenset(acknowledged)
+    )
+    return await harness.wait_for(drill)

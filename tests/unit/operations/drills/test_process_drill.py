@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.drills.fakes import PS_OUTPUT, DrillHarness
+from tests.unit.operations.drills.fakes import PS_OUTPUT, DrillHarness, run_process_drill
 from zktui.core.discovery.merge_groups import combine_ensembles
 from zktui.core.interfaces import ExecResult, Rejection, Success
 from zktui.core.kube.objects import Lease, OwnerReference, StatefulSet
@@ -21,11 +21,6 @@ from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.operations.drills.restart_watch import POLL_INTERVAL
 
 
-async def run_drill(harness: DrillHarness, member: str) -> Any:
-    review = await harness.wait_for(harness.drills.review_process(harness.world.get_ensemble(), member))
-    return await harness.wait_for(harness.drills.run_process_drill(review, member, harness.events.append))
-
-
 async def review_drill(harness: DrillHarness, member: str) -> Any:
     return await harness.wait_for(harness.drills.review_process(harness.world.get_ensemble(), member))
 
@@ -33,7 +28,7 @@ async def review_drill(harness: DrillHarness, member: str) -> Any:
 async def test_killed_follower_restarts_and_rejoins(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     leader, member = harness.leader, harness.follower
-    outcome = await run_drill(harness, member)
+    outcome = await run_process_drill(harness, member)
     assert outcome.succeeded
     assert (outcome.was_leader, outcome.elected, outcome.leader) == (False, None, leader)
     assert outcome.exit_reason == "Error, exit code 143 (SIGTERM)"
@@ -78,7 +73,7 @@ async def test_killing_leader_triggers_election(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     member = harness.leader
     harness.executor.downtime = 30.0
-    outcome = await run_drill(harness, member)
+    outcome = await run_process_drill(harness, member)
     assert outcome.succeeded
     assert outcome.was_leader
     assert outcome.leader not in ("", member)
@@ -93,7 +88,7 @@ async def test_outage_includes_time_before_first_poll(tmp_path: Path) -> None:
     member = harness.leader
     harness.executor.downtime = 30.0
     harness.executor.kill_delay = 1.0
-    outcome = await run_drill(harness, member)
+    outcome = await run_process_drill(harness, member)
     assert outcome.stopped >= 1.0
     # The outage lasts until the last poll before the one that found a new leader.
     assert outcome.elected - outcome.outage_seconds <= POLL_INTERVAL + POLL_TIMEOUT + 0.1
@@ -108,7 +103,7 @@ async def test_kill_is_journaled_before_it_is_sent(tmp_path: Path) -> None:
         last_kinds.append(json.loads(journal.read_text().splitlines()[-1])["kind"])
 
     harness.executor.on_kill = record_last_entry
-    await run_drill(harness, harness.follower)
+    await run_process_drill(harness, harness.follower)
     assert last_kinds == ["kill"]
 
 
@@ -182,14 +177,14 @@ async def test_failed_kill_raises_and_releases_lease(tmp_path: Path, reply: Any)
     harness = DrillHarness(tmp_path)
     harness.executor.on_kill = lambda: reply
     with pytest.raises(RunStartError, match="kill did not work"):
-        await run_drill(harness, harness.follower)
+        await run_process_drill(harness, harness.follower)
     assert harness.world.leases["default"].holder == ""
 
 
 async def test_drill_fails_when_member_does_not_restart(tmp_path: Path) -> None:
     harness = DrillHarness(tmp_path)
     harness.executor.downtime = math.inf
-    outcome = await run_drill(harness, harness.follower)
+    outcome = await run_process_drill(harness, harness.follower)
     assert not outcome.succeeded
     assert outcome.error.endswith("did not start again within 300 s")
     assert outcome.rejoined is None
@@ -233,9 +228,7 @@ async def test_stale_lease_is_acquired_after_it_expires(tmp_path: Path) -> None:
 
 
 async def test_stale_lease_with_future_renew_time_does_not_block_review(tmp_path: Path) -> None:
-    """A dead holder stays on the Lease forever. Expiry is detected by watching for renewals, not by comparing
-    clocks.
-    """
+    """A dead holder stays on the Lease. Expiry is detected by watching for renewals, not by comparing clocks."""
     harness = DrillHarness(tmp_path)
     stale_lease = Lease(
         "default", LEASE_NAME, "l", "v1", "bob@desk/7 (rollout 20260101-1)", 40, 0.0, harness.world.timestamp + 900
@@ -253,10 +246,12 @@ async def test_drill_keeps_monitoring_when_lease_is_lost_after_kill(tmp_path: Pa
         harness.world.put_lease(stolen, create=False)
 
     harness.executor.on_kill = steal_lease
-    outcome = await run_drill(harness, harness.follower)
+    outcome = await run_process_drill(harness, harness.follower)
     assert outcome.succeeded
     assert any("was lost: bob@desk/7" in event.text for event in harness.events)
-    assert harness.world.leases["default"].holder == "bob@desk/7 (20260101-1)", "what is theirs is not given up"
+    assert harness.world.leases["default"].holder == "bob@desk/7 (20260101-1)", (
+        "another holder's Lease must not be released"
+    )
 
 
 async def test_drill_rejects_wrong_confirmation_and_read_only_mode(tmp_path: Path) -> None:

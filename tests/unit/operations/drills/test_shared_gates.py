@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.drills.fakes import DrillHarness
+from tests.unit.operations.drills.fakes import DrillHarness, run_process_drill
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble, MemberReport, ServerMode
 from zktui.maintenance.model.errors import RunStartError, UnacknowledgedFindingError
@@ -26,14 +26,6 @@ def simulate_standalone(harness: DrillHarness, name: str, condition: Callable[[P
         return replace(report, mode=ServerMode.STANDALONE) if standalone else report
 
     harness.members.poll = poll_standalone
-
-
-async def run_process_drill(harness: DrillHarness, member: str, *acknowledged: str) -> Any:
-    review = await harness.wait_for(harness.drills.review_process(harness.world.get_ensemble(), member))
-    drill = harness.drills.run_process_drill(
-        review, member, harness.events.append, acknowledged=frozenset(acknowledged)
-    )
-    return await harness.wait_for(drill)
 
 
 async def run_storage_drill(harness: DrillHarness, *acknowledged: str) -> Any:

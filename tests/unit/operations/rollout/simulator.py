@@ -273,7 +273,7 @@ class _FakeKubeClient:
     async def evict(self, key: PodKey, grace: int | None = None) -> Reply[EvictionReceipt]:
         if self.sim.eviction_rejections:
             return self.sim.eviction_rejections.pop(0)
-        assert self.sim.servers[key.name].uid == key.uid, "an eviction names the very pod"
+        assert self.sim.servers[key.name].uid == key.uid, "an eviction must carry the current pod's UID"
         self.sim.evicted.append(key.name)
         self.sim.servers[key.name].deleted_at = self.sim.time
         return Success(EvictionReceipt(), self.sim.time)

@@ -22,7 +22,7 @@ from zktui.operations.rollout.manifest import (
 
 DEFAULT_SPEC = DeploySpec("default")
 FOR_BOTH_MANIFESTS = pytest.mark.parametrize(
-    "wanted", [DEFAULT_SPEC, DeploySpec("default", tutorial=True)], ids=["modern", "tutorial"]
+    "deploy_spec", [DEFAULT_SPEC, DeploySpec("default", tutorial=True)], ids=["modern", "tutorial"]
 )
 
 
@@ -81,19 +81,20 @@ def test_find_spec_error_accepts_valid_spec() -> None:
 
 
 @FOR_BOTH_MANIFESTS
-def test_pdb_and_anti_affinity_select_own_pods(wanted: DeploySpec) -> None:
-    documents = render_manifest(wanted)
+def test_pdb_and_anti_affinity_select_own_pods(deploy_spec: DeploySpec) -> None:
+    documents = render_manifest(deploy_spec)
     budget, statefulset = find_by_kind(documents, "PodDisruptionBudget"), find_by_kind(documents, "StatefulSet")
     assert (budget["apiVersion"], budget["spec"]["maxUnavailable"]) == ("policy/v1", 1)
     labels = statefulset["spec"]["template"]["metadata"]["labels"]
     assert budget["spec"]["selector"]["matchLabels"].items() <= labels.items()
-    (term,) = render_pod_spec(wanted)["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
+    pod_spec = render_pod_spec(deploy_spec)
+    (term,) = pod_spec["affinity"]["podAntiAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]
     selector = term["labelSelector"]
     labels_match = selector.get("matchLabels", {}).items() <= labels.items()
     assert labels_match and all(labels[e["key"]] in e["values"] for e in selector.get("matchExpressions", ()))
     assert term["topologyKey"] == "kubernetes.io/hostname"
-    assert render_pod_spec(wanted)["securityContext"]["runAsUser"] == 1000
-    assert render_pod_spec(wanted)["securityContext"]["fsGroup"] == 1000
+    assert pod_spec["securityContext"]["runAsUser"] == 1000
+    assert pod_spec["securityContext"]["fsGroup"] == 1000
 
 
 def test_default_manifest_has_settings_for_fast_rejoin() -> None:

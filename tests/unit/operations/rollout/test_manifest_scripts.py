@@ -103,4 +103,4 @@ def test_readiness_requires_serving_and_liveness_does_not(
         assert run_script(scripts_dir, probe_script, port).returncode == liveness_code
         assert run_script(scripts_dir, probe_script, port, "serving").returncode == readiness_code
         server.join(DEADLINE)
-    assert run_script(scripts_dir, probe_script, port).returncode == 1, "nobody listens"
+    assert run_script(scripts_dir, probe_script, port).returncode == 1, "the probe must fail when the port is closed"

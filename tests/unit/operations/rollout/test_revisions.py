@@ -28,8 +28,8 @@ def test_revisions_are_sorted_oldest_first_with_changes() -> None:
     (change,) = second.changes
     assert (second.number, second.cause) == (2, "less")
     assert (change.before, change.after) == ("500m", "300m")
-    assert "$patch" not in second.template, "that is not of the template"
-    assert second.data == documents[0]["data"], "what an undo sends"
+    assert "$patch" not in second.template, "the patch directive is not a template field"
+    assert second.data == documents[0]["data"], "an undo sends this data unchanged"
 
 
 def test_undo_targets_previous_or_named_revision() -> None:

@@ -36,7 +36,7 @@ async def test_partition_releases_members_one_by_one_from_highest_ordinal() -> N
     assert sim.partitions == [3, 2, 1, 0, 0]
     assert sim.recreated == ["zk-2", "zk-1", "zk-0"]
     assert HELD_ANNOTATION not in sim.annotations
-    assert all(patch["metadata"]["uid"] == "sts-zk" for patch in sim.patches), "of this very StatefulSet"
+    assert all(patch["metadata"]["uid"] == "sts-zk" for patch in sim.patches), "every patch must carry the UID"
     output = "\n".join(event.text for event in events)
     assert "The leader zk-2 is not the last" in output
     assert "2 of 3 voters serve" in output
@@ -126,7 +126,7 @@ async def test_absent_partition_is_removed_again_after_rollout() -> None:
     assert (result.status, result.replaced) == (RolloutStatus.DONE, ("zk-2", "zk-1", "zk-0"))
     assert sim.patches[0]["metadata"]["annotations"] == {HELD_ANNOTATION: "none"}
     assert (sim.partitions, sim.annotations) == ([3, 2, 1, 0, None], {})
-    assert (sim.partition, sim.rolling_update_fields) == (None, {}), "nor what the server has filled in beside it"
+    assert (sim.partition, sim.rolling_update_fields) == (None, {}), "server defaults must be removed too"
 
 
 async def test_resumed_rollout_restores_absent_partition() -> None:
@@ -301,7 +301,7 @@ async def test_lease_is_held_for_whole_rollout() -> None:
     assert result.status is RolloutStatus.DONE and sim.lease is not None
     assert {holder.partition(" 2")[0] for holder in holders} == {"ann@laptop/1 (rollout"}
     assert sim.lease.holder == ""
-    assert sim.lease_version > 2, "it is renewed meanwhile"
+    assert sim.lease_version > 2, "the Lease must be renewed during the rollout"
 
 
 async def test_lease_held_by_another_user_blocks_rollout() -> None:
@@ -334,8 +334,8 @@ async def test_stale_lease_is_waited_for_only_once() -> None:
     assert not await find_obstacles(await read_snapshot(sim.make_ensemble(), clients), clients)
     assert 40 <= sim.time - started_at < 50
     watched_until = sim.time
-    sim.hooks.append(lambda s: patched_at.append(s.time) if s.patches else None)
     patched_at: list[float] = []
+    sim.hooks.append(lambda s: patched_at.append(s.time) if s.patches else None)
     result = await RollingUpdate(sim.make_ensemble(), clients, lambda _: None, timeout=60.0).run(TEMPLATE_PATCH)
     assert result.status is RolloutStatus.DONE
     assert patched_at[0] - watched_until < 10
@@ -398,7 +398,7 @@ async def test_gates_are_rechecked_until_controller_acts() -> None:
     sim.hooks.append(break_other_member)
     result, events = await run_rollout(sim)
     assert (result.status, sim.recreated) == (RolloutStatus.BLOCKED, [])
-    assert sim.partition == 3, "it is held again"
+    assert sim.partition == 3, "the partition must be restored"
     assert any("zk-2 waits for the quorum gate: 1 of 3 serve without zk-2" in event.text for event in events)
 
 
@@ -431,7 +431,7 @@ async def test_gates_are_rechecked_before_each_eviction_retry() -> None:
     sim = RolloutSimulator("OnDelete", leader="zk-0", eviction_rejections=[rejection])
     sim.hooks.append(lambda s: setattr(s.servers["zk-1"], "broken", True))
     result, _ = await run_rollout(sim)
-    assert (result.status, sim.evicted) == (RolloutStatus.BLOCKED, ["zk-1"]), "the broken member, and not zk-2 again"
+    assert (result.status, sim.evicted) == (RolloutStatus.BLOCKED, ["zk-1"]), "zk-2's eviction must not be retried"
 
 
 # Obstacles
@@ -480,7 +480,7 @@ async def test_update_in_progress_is_obstacle_unless_allowed() -> None:
 async def test_running_maintenance_is_obstacle() -> None:
     lease = Lease("default", "zktui-maintenance", "uid", holder="bob@desk/7 (20260101-1)", duration=40)
     assert await find_obstacle_codes(RolloutSimulator(lease=lease, renewing_holder=lease.holder)) == ["maintenance"]
-    assert await find_obstacle_codes(RolloutSimulator(lease=lease)) == [], "whoever held it is gone: nobody renews it"
+    assert await find_obstacle_codes(RolloutSimulator(lease=lease)) == [], "an expired Lease is no obstacle"
 
 
 async def test_member_replaced_during_renewed_hold_is_not_awaited_again() -> None:

@@ -79,13 +79,11 @@ async def test_no_op_or_invalid_update_has_fatal_obstacle(update: UpdateRequest,
 async def test_held_update_blocks_restart_but_allows_resume() -> None:
     sim = RolloutSimulator(partition=3, annotations={HELD_ANNOTATION: "0"})
     service = make_service(sim)
-    assert get_obstacle_codes(await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))) == [
-        ObstacleCode.HELD
-    ]
+    plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESTART))
+    assert get_obstacle_codes(plan) == [ObstacleCode.HELD]
     assert get_obstacle_codes(await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.RESUME))) == []
-    assert get_obstacle_codes(await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.PAUSE))) == [
-        ObstacleCode.NO_CHANGE
-    ]
+    plan = await service.plan_update(sim.make_ensemble(), UpdateRequest(UpdateAction.PAUSE))
+    assert get_obstacle_codes(plan) == [ObstacleCode.NO_CHANGE]
 
 
 async def test_pause_does_not_wait_for_members() -> None:
@@ -157,7 +155,7 @@ async def test_deploy_with_changed_template_replaces_members_one_by_one() -> Non
     assert result.rollout is not None and result.rollout.replaced == ("zk-2", "zk-1", "zk-0")
     assert applied[-1] == "statefulset.apps/zk configured"
     assert sim.patches[0]["spec"]["updateStrategy"]["rollingUpdate"] == {"partition": 3}, (
-        "held before the template changed"
+        "the hold must precede the template change"
     )
     assert HELD_ANNOTATION not in sim.annotations
     assert sim.lease is not None and not sim.lease.holder

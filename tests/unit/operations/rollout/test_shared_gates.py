@@ -94,9 +94,8 @@ async def test_foreign_disruption_blocks_rollout_unless_overridden() -> None:
     result, _ = await run_rollout(RolloutSimulator(nodes=nodes))
     assert (result.status, result.replaced) == (RolloutStatus.BLOCKED, ())
     assert "alone gate: node-1 carries the taint" in result.message
-    assert [obstacle.code for obstacle in (await plan_update(RolloutSimulator(nodes=nodes))).obstacles] == [
-        ObstacleCode.DISRUPTED
-    ]
+    plan = await plan_update(RolloutSimulator(nodes=nodes))
+    assert [obstacle.code for obstacle in plan.obstacles] == [ObstacleCode.DISRUPTED]
     assert (await run_restart(RolloutSimulator(nodes=nodes))).status is RolloutStatus.DONE
 
 
@@ -137,9 +136,9 @@ async def test_undo_evicts_broken_highest_member_under_ordered_ready() -> None:
 async def test_repair_waits_for_manual_deletion_without_evict_permission() -> None:
     sim = make_stuck_rollout(eviction_rejections=[Rejection(403, "Forbidden", "no evictions", 0.0)])
     sim.hooks.append(lambda s: setattr(s.servers["zk-1"], "deleted_at", s.time) if s.time == 1010 else None)
-    result, lines = await run_rollout(sim, UNDO_PATCH, rollback=True)
+    result, events = await run_rollout(sim, UNDO_PATCH, rollback=True)
     assert (result.status, sim.evicted, sim.recreated) == (RolloutStatus.DONE, [], ["zk-1", "zk-2"])
-    assert sum("delete pod zk-1" in line.text for line in lines) == 1
+    assert sum("delete pod zk-1" in event.text for event in events) == 1
 
 
 async def test_failed_undo_repairs_once_and_does_not_recommend_undo() -> None:
@@ -148,7 +147,7 @@ async def test_failed_undo_repairs_once_and_does_not_recommend_undo() -> None:
     assert (result.status, sim.recreated, result.outdated) == (RolloutStatus.BLOCKED, ["zk-1"], ("zk-2",))
     assert "rollout resume" in format_result(result, "zk")
     assert "undo" not in format_result(result, "zk")
-    assert (await plan_update(sim, UpdateAction.RESUME)).rollback, "nor does the resume that follows it"
+    assert (await plan_update(sim, UpdateAction.RESUME)).rollback, "resuming an undo is still a rollback"
     assert "undo" not in " ".join(obstacle.text for obstacle in (await plan_update(sim)).obstacles)
 
 
@@ -216,9 +215,8 @@ async def test_expired_certificate_needs_its_own_code(monkeypatch: pytest.Monkey
         await service.execute_update(plan, plan.confirmation, lambda _: None)
     assert sim.patches == []
     waivers = Waivers(acknowledged=frozenset({"expired-certificate"}))
-    assert (
-        await service.execute_update(plan, plan.confirmation, lambda _: None, waivers=waivers)
-    ).status is RolloutStatus.DONE
+    result = await service.execute_update(plan, plan.confirmation, lambda _: None, waivers=waivers)
+    assert result.status is RolloutStatus.DONE
 
 
 async def test_override_does_not_bypass_failed_pod_list(monkeypatch: pytest.MonkeyPatch) -> None:

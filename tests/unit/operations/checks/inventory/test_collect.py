@@ -46,7 +46,7 @@ class FakeInventoryClients:
     async def check_synced_read(self, ensemble: Ensemble, pod: Pod) -> Reply[bool]:
         return Success(True, 0.0)
 
-    async def send_command(self, ensemble: Ensemble, pod: Pod, send_command: str, timeout: float = 4.0) -> Reply[str]:
+    async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
         return Rejection(403, "Forbidden", "closed", 0.0)
 
     async def read(self, resource: ApiResource, namespace: str, name: str) -> Reply[Any]:
@@ -83,7 +83,7 @@ async def collect_with_fakes(source: Inventory) -> tuple[FakeInventoryClients, I
 
 
 async def test_deployments_are_inspected_in_their_own_containers() -> None:
-    clients, inventory = await collect_with_fakes(make_inventory(TOPOLOGIES["composed"](), NAMESPACE))
+    clients, inventory = await collect_with_fakes(make_inventory(TOPOLOGIES["kompose"](), NAMESPACE))
     assert clients.exec_targets == {(f"zoo{n}-5d9-x7k2p", f"zoo{n}") for n in (1, 2, 3)}
     assert inventory.controllers.keys() == {"deployment/zoo1", "deployment/zoo2", "deployment/zoo3"}
     assert inventory.statefulset.value is None
@@ -94,12 +94,11 @@ async def test_deployments_are_inspected_in_their_own_containers() -> None:
 
 
 async def test_statefulset_is_read_and_only_host_names_are_resolved() -> None:
-    _, inventory = await collect_with_fakes(
-        make_inventory(make_statefulset_objects(make_server_lines("zk-0.zk-hs", "zk-1.zk-hs", "10.0.0.3")), NAMESPACE)
-    )
+    objects = make_statefulset_objects(make_server_lines("zk-0.zk-hs", "zk-1.zk-hs", "10.0.0.3"))
+    _, inventory = await collect_with_fakes(make_inventory(objects, NAMESPACE))
     assert inventory.statefulset.value is not None
     names = {name for name in inventory.get_inspection("zk-0").commands if name.startswith("resolve ")}
-    assert names == {"resolve zk-0.zk-hs", "resolve zk-1.zk-hs"}, "an address is looked up nowhere"
+    assert names == {"resolve zk-0.zk-hs", "resolve zk-1.zk-hs"}, "IP addresses are not resolved"
 
 
 async def test_controller_of_custom_kind_is_not_read() -> None:
@@ -117,7 +116,6 @@ async def test_timed_out_synced_read_is_retried_once(monkeypatch) -> None:
         return replies[pod.name].pop(0)
 
     monkeypatch.setattr(FakeInventoryClients, "check_synced_read", fake_synced_read)
-    _, inventory = await collect_with_fakes(
-        make_inventory(make_statefulset_objects(make_server_lines("zk-0.zk-hs", "zk-1.zk-hs", "zk-2.zk-hs")), NAMESPACE)
-    )
+    objects = make_statefulset_objects(make_server_lines("zk-0.zk-hs", "zk-1.zk-hs", "zk-2.zk-hs"))
+    _, inventory = await collect_with_fakes(make_inventory(objects, NAMESPACE))
     assert {name: read.value for name, read in inventory.synced.items()} == {"zk-0": True, "zk-1": True, "zk-2": None}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.unit.operations.checks.builders import COMMAND, PS_OUTPUT, ZOO_CFG, make_ensemble
+from tests.unit.operations.checks.manifest_inventory import MAIN_CLASS
 from zktui.core.kube.objects import Container, PodSpec
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.member_paths import MemberPaths, find_member_paths
@@ -66,10 +67,8 @@ def test_config_paths_come_from_process_arguments() -> None:
 
 def test_log4j_config_path_comes_from_file_url() -> None:
     process = "java -Dlog4j.configuration=file:/conf/log4j.properties a.QuorumPeerMain /conf/zoo.cfg"
-    assert (
-        find_member_paths(make_official_ensemble(), processes=make_ps_line(process)).log_config_file
-        == "/conf/log4j.properties"
-    )
+    paths = find_member_paths(make_official_ensemble(), processes=make_ps_line(process))
+    assert paths.log_config_file == "/conf/log4j.properties"
 
 
 def test_config_files_of_other_processes_are_ignored() -> None:
@@ -96,9 +95,6 @@ def test_dynamic_config_file_comes_from_zoo_cfg() -> None:
 
 def test_paths_are_empty_without_any_source() -> None:
     assert find_member_paths(make_official_ensemble()) == MemberPaths()
-
-
-MAIN_CLASS = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
 
 
 @pytest.mark.parametrize(

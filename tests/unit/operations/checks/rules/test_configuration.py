@@ -8,6 +8,8 @@ from msgspec.structs import replace
 from tests.unit.core.builders import make_report
 from tests.unit.operations.checks.builders import (
     EXEC_DENIED,
+    ONE_FAILS,
+    ONE_UNKNOWN,
     POD_NAMES,
     SERVER_LINES,
     ZOO_CFG,
@@ -23,9 +25,6 @@ from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.configuration import check_configuration, find_drift, parse_settings
-
-ONE_FAILS = {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}
-ONE_UNKNOWN = {**ONE_FAILS, "zk-1": CheckResult.UNKNOWN}
 
 
 def run_configuration_check(inventory: Inventory, name: str) -> Check:
@@ -115,12 +114,8 @@ def test_server_id_variable_is_not_drift() -> None:
     """Each Deployment gives its server a different ID."""
     inventory = with_container_fields(make_healthy_inventory(), env=(("ZOO_MY_ID", "7"),))
     assert run_configuration_check(inventory, "command").result is CheckResult.PASS
-    assert (
-        run_configuration_check(
-            with_container_fields(make_healthy_inventory(), env=(("ZOO_TICK_TIME", "7"),)), "command"
-        ).result
-        is not CheckResult.PASS
-    )
+    drifted = with_container_fields(make_healthy_inventory(), env=(("ZOO_TICK_TIME", "7"),))
+    assert run_configuration_check(drifted, "command").result is not CheckResult.PASS
 
 
 def test_find_drift_hides_passwords_and_env_values() -> None:
@@ -160,16 +155,14 @@ def test_command_drift_only_warns_during_rolling_update() -> None:
     ],
 )
 def test_drifted_zoo_cfg_fails(drifted: str) -> None:
-    check = run_configuration_check(
-        with_command_result(make_healthy_inventory(), "config", make_exec_result(drifted), ("zk-1",)), "zoo-cfg"
-    )
+    inventory = with_command_result(make_healthy_inventory(), "config", make_exec_result(drifted), ("zk-1",))
+    check = run_configuration_check(inventory, "zoo-cfg")
     assert get_member_results(check) == ONE_FAILS
 
 
 def test_unreadable_zoo_cfg_is_unknown() -> None:
-    check = run_configuration_check(
-        with_command_result(make_healthy_inventory(), "config", EXEC_DENIED, ("zk-1",)), "zoo-cfg"
-    )
+    inventory = with_command_result(make_healthy_inventory(), "config", EXEC_DENIED, ("zk-1",))
+    check = run_configuration_check(inventory, "zoo-cfg")
     assert get_member_results(check) == ONE_UNKNOWN
     assert "could be read" in check.evidence[0].text
 
@@ -182,63 +175,43 @@ def test_dynamic_config_files_are_compared() -> None:
     )
     assert get_member_results(run_configuration_check(drifted, "dynamic")) == ONE_FAILS
     missing = make_exec_result(code=1, stderr="cat: x: No such file or directory\n")
-    assert (
-        get_member_results(
-            run_configuration_check(with_command_result(inventory, "dynamic", missing, ("zk-1",)), "dynamic")
-        )
-        == ONE_FAILS
-    )
-    assert (
-        get_member_results(
-            run_configuration_check(with_command_result(inventory, "dynamic", EXEC_DENIED, ("zk-1",)), "dynamic")
-        )
-        == ONE_UNKNOWN
-    )
+    one_missing = with_command_result(inventory, "dynamic", missing, ("zk-1",))
+    assert get_member_results(run_configuration_check(one_missing, "dynamic")) == ONE_FAILS
+    one_denied = with_command_result(inventory, "dynamic", EXEC_DENIED, ("zk-1",))
+    assert get_member_results(run_configuration_check(one_denied, "dynamic")) == ONE_UNKNOWN
     # Two members have no dynamic file, and the third member's file is unreadable.
-    assert (
-        run_configuration_check(
-            with_command_result(make_healthy_inventory(), "dynamic", EXEC_DENIED, ("zk-1",)), "dynamic"
-        ).result
-        is CheckResult.UNKNOWN
-    )
+    third_denied = with_command_result(make_healthy_inventory(), "dynamic", EXEC_DENIED, ("zk-1",))
+    assert run_configuration_check(third_denied, "dynamic").result is CheckResult.UNKNOWN
 
 
 def test_flags_not_reflected_in_zoo_cfg_fail() -> None:
     drifted = ZOO_CFG.replace("initLimit=10", "initLimit=5").replace("tickTime=", "ticktime=")
-    check = run_configuration_check(
-        with_command_result(make_healthy_inventory(), "config", make_exec_result(drifted), ("zk-1",)), "flags"
-    )
+    inventory = with_command_result(make_healthy_inventory(), "config", make_exec_result(drifted), ("zk-1",))
+    check = run_configuration_check(inventory, "flags")
     assert get_member_results(check) == ONE_FAILS
     assert check.evidence[1].text == "--tick_time=2000, but tickTime=; --init_limit=10, but initLimit=5"
 
 
 def test_command_without_flags_passes() -> None:
-    check = run_configuration_check(
-        with_container_fields(make_healthy_inventory(), command=("zkServer.sh", "start-foreground")), "flags"
-    )
+    inventory = with_container_fields(make_healthy_inventory(), command=("zkServer.sh", "start-foreground"))
+    check = run_configuration_check(inventory, "flags")
     assert check.result is CheckResult.PASS
     assert "no flags" in check.evidence[1].text
 
 
 def test_drifted_running_config_fails() -> None:
-    check = run_configuration_check(
-        make_inventory_with_conf(make_conf_reply(1).replace("syncLimit=5", "syncLimit=2")), "running"
-    )
+    inventory = make_inventory_with_conf(make_conf_reply(1).replace("syncLimit=5", "syncLimit=2"))
+    check = run_configuration_check(inventory, "running")
     assert get_member_results(check) == ONE_FAILS
     assert check.evidence[1].text == "syncLimit is 2, the others have 5"
-    server_line_check = run_configuration_check(
-        make_inventory_with_conf(make_conf_reply(1).replace("zk-2.zk-hs", "zk-9.zk-hs")), "running"
-    )
+    inventory = make_inventory_with_conf(make_conf_reply(1).replace("zk-2.zk-hs", "zk-9.zk-hs"))
+    server_line_check = run_configuration_check(inventory, "running")
     assert get_member_results(server_line_check) == ONE_FAILS
 
 
 def test_different_data_dir_is_not_drift() -> None:
-    assert (
-        run_configuration_check(
-            make_inventory_with_conf(make_conf_reply(1).replace("/var/lib/zookeeper", "/data")), "running"
-        ).result
-        is CheckResult.PASS
-    )
+    inventory = make_inventory_with_conf(make_conf_reply(1).replace("/var/lib/zookeeper", "/data"))
+    assert run_configuration_check(inventory, "running").result is CheckResult.PASS
 
 
 def test_member_with_conf_not_whitelisted_is_unknown_or_warns() -> None:
@@ -258,7 +231,7 @@ def test_not_serving_reply_to_conf_is_unknown() -> None:
         check = run_configuration_check(make_inventory_with_conf(not_serving), name)
         assert get_member_results(check) == ONE_UNKNOWN
         assert check.evidence[1].text == f"its reply to conf has no settings: {not_serving.strip()}"
-        assert "whitelist" not in check.advice, "it is open, and opening it would help nobody"
+        assert "whitelist" not in check.advice, "conf is already whitelisted"
 
 
 def test_config_files_without_settings_are_unknown() -> None:
@@ -278,9 +251,8 @@ def test_checks_fall_back_to_zoo_cfg_when_conf_is_disabled_everywhere() -> None:
     assert set(get_member_results(check).values()) == {CheckResult.WARN}
     assert "by its zoo.cfg" in check.evidence[0].text
     assert "4lw.commands.whitelist" in check.advice
-    assert set(
-        get_member_results(run_configuration_check(with_conf_disabled(make_healthy_inventory()), "in-effect")).values()
-    ) == {CheckResult.WARN}
+    check = run_configuration_check(with_conf_disabled(make_healthy_inventory()), "in-effect")
+    assert set(get_member_results(check).values()) == {CheckResult.WARN}
     # Files that differ still fail, and an unreadable file gives no result.
     drifted = with_command_result(
         make_healthy_inventory(),
@@ -288,24 +260,18 @@ def test_checks_fall_back_to_zoo_cfg_when_conf_is_disabled_everywhere() -> None:
         make_exec_result(ZOO_CFG.replace("tickTime=2000", "tickTime=3000")),
         ("zk-1",),
     )
-    assert (
-        get_member_results(run_configuration_check(with_conf_disabled(drifted), "running"))["zk-1"] is CheckResult.FAIL
-    )
+    check = run_configuration_check(with_conf_disabled(drifted), "running")
+    assert get_member_results(check)["zk-1"] is CheckResult.FAIL
     unreadable = with_command_result(make_healthy_inventory(), "config", EXEC_DENIED, ("zk-1",))
-    assert (
-        get_member_results(run_configuration_check(with_conf_disabled(unreadable), "running"))["zk-1"]
-        is CheckResult.UNKNOWN
-    )
-    assert (
-        get_member_results(run_configuration_check(with_conf_disabled(unreadable), "in-effect"))["zk-1"]
-        is CheckResult.UNKNOWN
-    )
+    check = run_configuration_check(with_conf_disabled(unreadable), "running")
+    assert get_member_results(check)["zk-1"] is CheckResult.UNKNOWN
+    check = run_configuration_check(with_conf_disabled(unreadable), "in-effect")
+    assert get_member_results(check)["zk-1"] is CheckResult.UNKNOWN
 
 
 def test_zoo_cfg_change_pending_restart_warns() -> None:
-    check = run_configuration_check(
-        make_inventory_with_conf(make_conf_reply(1).replace("tickTime=2000", "tickTime=3000")), "in-effect"
-    )
+    inventory = make_inventory_with_conf(make_conf_reply(1).replace("tickTime=2000", "tickTime=3000"))
+    check = run_configuration_check(inventory, "in-effect")
     assert get_member_results(check) == {**ONE_FAILS, "zk-1": CheckResult.WARN}
     assert check.evidence[1].text == "tickTime=2000 in the file, 3000 in the server"
 

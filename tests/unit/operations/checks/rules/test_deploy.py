@@ -59,9 +59,8 @@ def test_healthy_ensemble_passes() -> None:
 
 def test_checks_are_unknown_when_reads_fail() -> None:
     denied = Lookup[Any](None, "not permitted")
-    checks = list(
-        check_deployment(make_deployed_inventory(services=denied, budgets=denied, statefulset=denied, config=denied))
-    )
+    inventory = make_deployed_inventory(services=denied, budgets=denied, statefulset=denied, config=denied)
+    checks = list(check_deployment(inventory))
     assert {c.result for c in checks} == {CheckResult.UNKNOWN}
 
 
@@ -113,16 +112,11 @@ def test_voter_without_pod_fails() -> None:
         (CheckResult.PASS, "3 voters, 2 are a quorum"),
         (CheckResult.FAIL, "voter 3 (zk-2) has no pod: the quorum is counted with it all the same"),
     ]
-    assert (
-        run_deploy_check(scaled_down, "budget")
-        .evidence[0]
-        .text.endswith("1 of 2 may be away, and the rest is no quorum")
-    )
+    pdb_check = run_deploy_check(scaled_down, "budget")
+    assert pdb_check.evidence[0].text.endswith("1 of 2 may be away, and the rest is no quorum")
     with_remote_voter = EnsembleConfig((*make_config(3).servers, Server(4, "zk.elsewhere")))
-    assert (
-        run_deploy_check(make_deployed_inventory(config=Lookup(with_remote_voter, "")), "members").result
-        is CheckResult.UNKNOWN
-    )
+    check = run_deploy_check(make_deployed_inventory(config=Lookup(with_remote_voter, "")), "members")
+    assert check.result is CheckResult.UNKNOWN
 
 
 def test_pdb_is_checked_against_voter_count() -> None:
@@ -185,10 +179,8 @@ def test_missing_pdb_suggests_create_command() -> None:
 
 
 def test_ordered_ready_pod_management_warns() -> None:
-    assert (
-        run_deploy_check(make_deployed_inventory(statefulset=Lookup({"spec": {}}, "")), "management").result
-        is CheckResult.WARN
-    )
+    inventory = make_deployed_inventory(statefulset=Lookup({"spec": {}}, ""))
+    assert run_deploy_check(inventory, "management").result is CheckResult.WARN
 
 
 def test_unequal_voter_weights_warn() -> None:
@@ -196,17 +188,12 @@ def test_unequal_voter_weights_warn() -> None:
         tuple(replace(s, group=1, weight=10 if s.myid == 1 else 1) for s in make_config().servers)
     )
     inventory = make_deployed_inventory(config=Lookup(weighted, ""))
-    assert (
-        run_deploy_check(inventory, "members").evidence[1].result,
-        run_deploy_check(inventory, "members").evidence[1].text,
-    ) == (
+    evidence = run_deploy_check(inventory, "members").evidence[1]
+    assert (evidence.result, evidence.text) == (
         CheckResult.WARN,
         "3 voters by groups and weights (1 (weight 10), 2, 3): there is one that can't be spared",
     )
-    assert (
-        run_deploy_check(inventory, "budget")
-        .evidence[0]
-        .text.endswith("1 of 3 may be away, and the rest may be no quorum")
-    )
+    pdb_check = run_deploy_check(inventory, "budget")
+    assert pdb_check.evidence[0].text.endswith("1 of 3 may be away, and the rest may be no quorum")
     equal = EnsembleConfig(tuple(replace(s, group=1) for s in make_config().servers))
     assert run_deploy_check(make_deployed_inventory(config=Lookup(equal, "")), "members").result is CheckResult.PASS

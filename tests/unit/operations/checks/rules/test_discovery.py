@@ -84,11 +84,8 @@ def test_server_lines_must_list_every_member_once(config: str, dynamic: str, res
 
 def test_server_lines_evidence_names_each_problem() -> None:
     extra_lines = f"server.4=zk-3.{DOMAIN}:2888:3888\nserver.5=zk-2.{DOMAIN}:2888:3888\n"
-    check = run_check(
-        check_discovery,
-        with_command_result(make_healthy_inventory(), "config", make_exec_result(ZOO_CFG + extra_lines)),
-        "discovery.server-lines",
-    )
+    inventory = with_command_result(make_healthy_inventory(), "config", make_exec_result(ZOO_CFG + extra_lines))
+    check = run_check(check_discovery, inventory, "discovery.server-lines")
     assert check.evidence[0].text == "5 server lines, one for zk-3, which is not there; zk-2 is named 2 times"
 
 
@@ -106,15 +103,11 @@ def make_inventory_with_slices(*endpoint_slices: Any) -> Inventory:
 
 def test_missing_duplicate_or_stale_endpoint_fails() -> None:
     zk0, zk1, zk2 = make_healthy_inventory().pods
-    missing = run_check(
-        check_discovery, make_inventory_with_slices(*make_endpoint_slices(zk0, zk1)), "discovery.endpoints"
-    )
+    inventory = make_inventory_with_slices(*make_endpoint_slices(zk0, zk1))
+    missing = run_check(check_discovery, inventory, "discovery.endpoints")
     assert get_member_results(missing) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.PASS, "zk-2": CheckResult.FAIL}
-    duplicated = run_check(
-        check_discovery,
-        make_inventory_with_slices(*make_endpoint_slices(zk0, zk1, zk2), *make_endpoint_slices(zk1)),
-        "discovery.endpoints",
-    )
+    inventory = make_inventory_with_slices(*make_endpoint_slices(zk0, zk1, zk2), *make_endpoint_slices(zk1))
+    duplicated = run_check(check_discovery, inventory, "discovery.endpoints")
     assert get_member_results(duplicated) == {
         "zk-0": CheckResult.PASS,
         "zk-1": CheckResult.FAIL,
@@ -122,11 +115,8 @@ def test_missing_duplicate_or_stale_endpoint_fails() -> None:
     }
     # An earlier pod of the same name has a different UID, whatever its address is.
     previous_pod = replace(zk1, uid="uid-before", ip="10.0.0.9")
-    stale = run_check(
-        check_discovery,
-        make_inventory_with_slices(*make_endpoint_slices(zk0, zk1, zk2, previous_pod)),
-        "discovery.endpoints",
-    )
+    inventory = make_inventory_with_slices(*make_endpoint_slices(zk0, zk1, zk2, previous_pod))
+    stale = run_check(check_discovery, inventory, "discovery.endpoints")
     assert [e.text for e in stale.evidence if not e.member] == ["of no pod that there is: 10.0.0.9"]
     assert stale.result is CheckResult.FAIL
 
@@ -138,9 +128,8 @@ def test_unready_endpoint_fails() -> None:
         {**endpoint, "conditions": {"ready": endpoint["targetRef"]["name"] != "zk-2"}}
         for endpoint in endpoint_slice["endpoints"]
     ]
-    check = run_check(
-        check_discovery, make_inventory_with_slices({**endpoint_slice, "endpoints": endpoints}), "discovery.endpoints"
-    )
+    inventory = make_inventory_with_slices({**endpoint_slice, "endpoints": endpoints})
+    check = run_check(check_discovery, inventory, "discovery.endpoints")
     assert get_member_results(check) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.PASS, "zk-2": CheckResult.FAIL}
     assert check.evidence[2].text == "10.0.0.3 is listed as not ready: its name leads nowhere"
 
@@ -160,22 +149,16 @@ def test_dual_stack_endpoints_pass() -> None:
 def test_slices_of_other_services_are_ignored() -> None:
     (other,) = make_endpoint_slices()
     other = {**other, "metadata": {"labels": {"kubernetes.io/service-name": "web"}}}
-    check = run_check(
-        check_discovery,
-        make_inventory_with_slices(*make_endpoint_slices(*make_healthy_inventory().pods), other),
-        "discovery.endpoints",
-    )
+    inventory = make_inventory_with_slices(*make_endpoint_slices(*make_healthy_inventory().pods), other)
+    check = run_check(check_discovery, inventory, "discovery.endpoints")
     assert check.result is CheckResult.PASS
 
 
 def test_pod_without_ip_is_unknown() -> None:
     zk0, zk1, zk2 = make_healthy_inventory().pods
     pods = (zk0, replace(zk1, ip=""), zk2)
-    check = run_check(
-        check_discovery,
-        replace(make_healthy_inventory(), pods=pods, endpoint_slices=Lookup(make_endpoint_slices(zk0, zk2), "")),
-        "discovery.endpoints",
-    )
+    inventory = replace(make_healthy_inventory(), pods=pods, endpoint_slices=Lookup(make_endpoint_slices(zk0, zk2), ""))
+    check = run_check(check_discovery, inventory, "discovery.endpoints")
     assert get_member_results(check) == {
         "zk-0": CheckResult.PASS,
         "zk-1": CheckResult.UNKNOWN,

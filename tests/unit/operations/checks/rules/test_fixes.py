@@ -74,29 +74,29 @@ TOPOLOGIES: Mapping[str, Callable[[], Sequence[KubeObject]]] = {
     "strimzi": lambda: shapes.make_strimzi_shape().objects,
     "stackable": lambda: shapes.make_stackable_shape().objects,
     "deployments": lambda: shapes.make_deployments_shape(claims=True).objects,
-    "scratch": lambda: shapes.make_deployments_shape(claims=False).objects,
-    "composed": make_kompose_objects,
+    "empty-dir": lambda: shapes.make_deployments_shape(claims=False).objects,
+    "kompose": make_kompose_objects,
     "confluent": lambda: shapes.make_confluent_shape().objects,
-    "service-each": make_per_member_service_objects,
-    "cluster-address-each": lambda: make_per_member_service_objects(clusterIP=None),
+    "service-per-member": make_per_member_service_objects,
+    "cluster-ip-per-member": lambda: make_per_member_service_objects(clusterIP=None),
     "services-named-as-pods": lambda: make_statefulset_objects(
         make_server_lines("zk-0", "zk-1", "zk-2"),
         *(shapes.make_service(f"zk-{n}", {"statefulset.kubernetes.io/pod-name": f"zk-{n}"}) for n in range(3)),
     ),
-    "own-any": lambda: make_statefulset_objects(make_server_lines(*HOSTS), own="0.0.0.0"),
-    "several-addresses": lambda: make_statefulset_objects(
+    "wildcard-own-address": lambda: make_statefulset_objects(make_server_lines(*HOSTS), own="0.0.0.0"),
+    "multi-address": lambda: make_statefulset_objects(
         {n: f"{h}:{PEER_PORTS}|{h}:2889:3889;2181" for n, h in enumerate(HOSTS, 1)}
     ),
-    "later-ordinals": lambda: make_statefulset_objects(
+    "start-ordinal": lambda: make_statefulset_objects(
         {n + 1: f"{format_host(n)}:{PEER_PORTS};2181" for n in (5, 6, 7)}, first_ordinal=5
     ),
-    "by-address": lambda: make_statefulset_objects(make_server_lines("10.0.0.1", "10.0.0.2", "10.0.0.3")),
+    "ip-addresses": lambda: make_statefulset_objects(make_server_lines("10.0.0.1", "10.0.0.2", "10.0.0.3")),
 }
 STORAGE_FAILURES = {"storage.claims": "fail", "storage.kept": "fail", "storage.movable": "fail"}
 PDB_FAILURES = {"deploy.budget": "fail"}
 EXPECTED_FAILURES: Mapping[str, Mapping[str, str]] = {
-    "scratch": STORAGE_FAILURES | PDB_FAILURES,
-    "composed": STORAGE_FAILURES | PDB_FAILURES,
+    "empty-dir": STORAGE_FAILURES | PDB_FAILURES,
+    "kompose": STORAGE_FAILURES | PDB_FAILURES,
 }
 """The checks that are expected to fail, by topology."""
 
@@ -185,8 +185,8 @@ def test_operator_owned_statefulset_gets_advice_instead_of_fix() -> None:
 @pytest.mark.parametrize(
     ("name", "message"),
     [
-        ("scratch", "/data is on the emptyDir data: lost whenever its pod is moved"),
-        ("composed", "/data is on no volume: lost with its container, at each restart and whenever its pod is moved"),
+        ("empty-dir", "/data is on the emptyDir data: lost whenever its pod is moved"),
+        ("kompose", "/data is on no volume: lost with its container, at each restart and whenever its pod is moved"),
     ],
 )
 def test_ephemeral_data_dir_fails_for_each_member(name: str, message: str) -> None:
@@ -196,7 +196,7 @@ def test_ephemeral_data_dir_fails_for_each_member(name: str, message: str) -> No
 
 
 def test_pdb_fix_uses_set_selector_without_shared_label() -> None:
-    (line,) = get_check(check_topology("composed")[1], "deploy.budget").fix_commands
+    (line,) = get_check(check_topology("kompose")[1], "deploy.budget").fix_commands
     assert shlex.split(line)[-1] == "--selector=io.kompose.service in (zoo1,zoo2,zoo3)"
 
 
@@ -230,14 +230,13 @@ def test_fixes_replace_one_member_at_a_time() -> None:
     """Patching three Deployments at once would stop all three members. A correct Deployment needs no fix."""
     objects = TOPOLOGIES["deployments"]()
     resources = {"requests": {"cpu": "1", "memory": "1Gi"}}
-    next(obj for obj in objects if obj["kind"] == "Deployment")["spec"]["template"]["spec"]["containers"][0][
-        "resources"
-    ] = resources
+    deployment = next(obj for obj in objects if obj["kind"] == "Deployment")
+    deployment["spec"]["template"]["spec"]["containers"][0]["resources"] = resources
     check = get_check(run_checks(make_inventory(objects, NAMESPACE)), "process.resources")
     assert [line.split()[5:7] for line in check.fix_commands] == [["deployment", "zoo2"], ["deployment", "zoo3"]]
     assert check.advice.endswith("give the next when those serve again.")
     assert take_next_commands(check.fix_commands) == check.fix_commands[:1]
-    dns_fixes = get_check(check_topology("own-any")[1], "discovery.dns-cache").fix_commands
+    dns_fixes = get_check(check_topology("wildcard-own-address")[1], "discovery.dns-cache").fix_commands
     assert take_next_commands(dns_fixes) == dns_fixes and len(dns_fixes) == 2
 
 

@@ -42,12 +42,10 @@ def test_denied_exec_is_unknown_with_reason(code: str) -> None:
 
 
 def test_checks_are_unknown_without_inspections() -> None:
-    assert {c.result for c in check_identity(replace(make_healthy_inventory(), inspections={}))} == {
-        CheckResult.UNKNOWN
-    }
-    assert {c.result for c in check_identity(replace(make_healthy_inventory(), pods=(), inspections={}))} == {
-        CheckResult.UNKNOWN
-    }
+    inventory = replace(make_healthy_inventory(), inspections={})
+    assert {c.result for c in check_identity(inventory)} == {CheckResult.UNKNOWN}
+    inventory = replace(make_healthy_inventory(), pods=(), inspections={})
+    assert {c.result for c in check_identity(inventory)} == {CheckResult.UNKNOWN}
 
 
 @pytest.mark.parametrize(
@@ -63,9 +61,8 @@ def test_checks_are_unknown_without_inspections() -> None:
     ],
 )
 def test_wrong_name_or_myid_fails_only_that_member(name: str, code: str, output: str) -> None:
-    check = run_check(
-        check_identity, with_command_result(make_healthy_inventory(), name, make_exec_result(output), ("zk-1",)), code
-    )
+    inventory = with_command_result(make_healthy_inventory(), name, make_exec_result(output), ("zk-1",))
+    check = run_check(check_identity, inventory, code)
     assert get_member_results(check) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}
     assert check.advice
 
@@ -107,10 +104,7 @@ def test_expected_myid_defaults_to_ordinal_plus_one() -> None:
 
 
 def test_duplicate_myid_fails() -> None:
-    check = run_check(
-        check_identity,
-        with_command_result(make_healthy_inventory(), "myid", make_exec_result("1\n"), ("zk-2",)),
-        "identity.distinct",
-    )
+    inventory = with_command_result(make_healthy_inventory(), "myid", make_exec_result("1\n"), ("zk-2",))
+    check = run_check(check_identity, inventory, "identity.distinct")
     assert check.result is CheckResult.FAIL
     assert check.evidence[0].text == "the same myid twice (1: zk-0, zk-2)"

@@ -9,6 +9,7 @@ from tests.unit.core.builders import make_report
 from tests.unit.operations.checks.builders import (
     EXEC_DENIED,
     LOGBACK_XML,
+    ONE_WARNS,
     PS_OUTPUT,
     get_member_results,
     make_exec_result,
@@ -46,7 +47,6 @@ log4j.appender.CONSOLE.Threshold=${zookeeper.console.threshold}
 log4j.appender.CONSOLE.layout=org.apache.log4j.PatternLayout
 """
 LOG4J_34 = TUTORIAL_LOG4J.replace("zookeeper.root.logger=CONSOLE", "zookeeper.root.logger=INFO, CONSOLE")
-ONE_WARNS = {"zk-0": CheckResult.PASS, "zk-1": CheckResult.WARN, "zk-2": CheckResult.PASS}
 
 
 def run_logging_check(inventory: Inventory, name: str) -> Check:
@@ -123,12 +123,8 @@ def test_framework_is_identified_from_jar_or_version(jar: str, version: str, fra
 
 
 def test_level_evidence_lists_every_logger() -> None:
-    (text, *_) = (
-        e.text
-        for e in run_logging_check(
-            with_command_result(make_healthy_inventory(), "logback.xml", make_exec_result(LOGBACK_39)), "level"
-        ).evidence
-    )
+    inventory = with_command_result(make_healthy_inventory(), "logback.xml", make_exec_result(LOGBACK_39))
+    text = run_logging_check(inventory, "level").evidence[0].text
     assert text == "logback: root INFO, org.apache.zookeeper.audit INFO"
 
 
@@ -168,16 +164,13 @@ def test_async_appender_resolves_to_its_target() -> None:
 
 
 def test_manual_command_names_active_log_config() -> None:
-    assert (
-        run_logging_check(make_healthy_inventory(), "level").manual_command
-        == "kubectl exec zk-0 -- cat /opt/zookeeper/conf/logback.xml"
-    )
+    check = run_logging_check(make_healthy_inventory(), "level")
+    assert check.manual_command == "kubectl exec zk-0 -- cat /opt/zookeeper/conf/logback.xml"
     old = with_version(
         with_command_result(make_healthy_inventory(), "log4j.properties", make_exec_result(LOG4J_34)), "3.4.14"
     )
-    assert (
-        run_logging_check(old, "level").manual_command == "kubectl exec zk-0 -- cat /usr/etc/zookeeper/log4j.properties"
-    )
+    check = run_logging_check(old, "level")
+    assert check.manual_command == "kubectl exec zk-0 -- cat /usr/etc/zookeeper/log4j.properties"
 
 
 ROLLING_LOGBACK = """<configuration><property name="dir" value="/logs"/>
@@ -293,9 +286,8 @@ def make_inventory_with_log_tail(*lines: str) -> Inventory:
     ],
 )
 def test_level_is_inferred_from_log_tail_without_config_file(lines: tuple[str, ...], result: CheckResult) -> None:
-    assert set(get_member_results(run_logging_check(make_inventory_with_log_tail(*lines), "level")).values()) == {
-        result
-    }
+    check = run_logging_check(make_inventory_with_log_tail(*lines), "level")
+    assert set(get_member_results(check).values()) == {result}
 
 
 def test_log_config_named_by_process_overrides_version() -> None:
@@ -307,6 +299,5 @@ def test_log_config_named_by_process_overrides_version() -> None:
         name: replace(inspection, paths=replace(inspection.paths, log_config_file="/etc/kafka/log4j.properties"))
         for name, inspection in inventory.inspections.items()
     }
-    assert (
-        run_logging_check(replace(inventory, inspections=inspections), "level").evidence[0].text == "log4j: root INFO"
-    )
+    check = run_logging_check(replace(inventory, inspections=inspections), "level")
+    assert check.evidence[0].text == "log4j: root INFO"

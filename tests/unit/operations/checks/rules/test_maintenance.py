@@ -117,7 +117,7 @@ def test_down_voter_on_another_node_blocks_start() -> None:
     [("--accept-outage", RemedyKind.OPTION), ("type zk-1 to discard its data", RemedyKind.CONFIRMATION)],
 )
 def test_gate_that_user_can_override_only_warns(remedy: str, remedy_kind: RemedyKind) -> None:
-    """Like a finding that names an option: evicting a sole voter is an outage that the user can accept."""
+    """The user can accept the outage of evicting a sole voter, as with a finding that names an option."""
     inventory = make_preview_inventory(make_world())
     preview = inventory.drain_preview.value
     assert preview is not None
@@ -245,7 +245,9 @@ def test_unblocking_commands_are_offered_as_fixes() -> None:
     assert start.fix_commands == ("kubectl rollout status sts/zk",)
     assert start.result is CheckResult.FAIL
     assert order.result is CheckResult.WARN
-    assert [e.result for e in order.evidence[1:]] == [CheckResult.PASS] * 3, "what stops all of it is told once"
+    assert [e.result for e in order.evidence[1:]] == [CheckResult.PASS] * 3, (
+        "a blocker of the whole drain is reported only once"
+    )
 
 
 class FakeMaintenanceService:

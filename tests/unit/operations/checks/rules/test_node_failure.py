@@ -268,18 +268,13 @@ def test_preferred_anti_affinity_warns() -> None:
 
 @pytest.mark.parametrize(("skew", "result"), [(1, CheckResult.PASS), (2, CheckResult.WARN)])
 def test_spread_constraint_must_select_members_with_skew_of_one(skew: int, result: CheckResult) -> None:
-    check = run_node_check(
-        make_inventory_with_template(document={}, spread=(SpreadConstraint(skew, HOSTNAME_LABEL, MEMBER_SELECTOR),)),
-        "anti-affinity",
+    inventory = make_inventory_with_template(
+        document={}, spread=(SpreadConstraint(skew, HOSTNAME_LABEL, MEMBER_SELECTOR),)
     )
+    check = run_node_check(inventory, "anti-affinity")
     assert check.result is result
-    assert (
-        run_node_check(
-            make_inventory_with_template(document={}, spread=(SpreadConstraint(1, HOSTNAME_LABEL, OTHER_SELECTOR),)),
-            "anti-affinity",
-        ).result
-        is CheckResult.WARN
-    )
+    inventory = make_inventory_with_template(document={}, spread=(SpreadConstraint(1, HOSTNAME_LABEL, OTHER_SELECTOR),))
+    assert run_node_check(inventory, "anti-affinity").result is CheckResult.WARN
 
 
 @pytest.mark.parametrize(

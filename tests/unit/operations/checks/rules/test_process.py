@@ -90,14 +90,8 @@ def test_checks_are_unknown_when_reads_fail() -> None:
 )
 def test_user_evidence_compares_server_and_exec_user(ps_user: str, message: str) -> None:
     ps_output = PS_OUTPUT.replace("zookeep+ ", f"{ps_user:<9}")
-    assert (
-        run_process_check(
-            with_command_result(make_process_inventory(), "processes", make_exec_result(ps_output)), "user"
-        )
-        .evidence[0]
-        .text
-        == message
-    )
+    inventory = with_command_result(make_process_inventory(), "processes", make_exec_result(ps_output))
+    assert run_process_check(inventory, "user").evidence[0].text == message
 
 
 ROOT_ID_RESULT = make_exec_result("uid=0(root) gid=0(root) groups=0(root)\n")
@@ -106,15 +100,9 @@ PROC_STATUS = "Name:\tjava\nUid:\t1000\t1000\t1000\t1000\nGid:\t1000\t1000\t1000
 
 def test_root_fails() -> None:
     as_root = make_exec_result(PS_OUTPUT.replace("zookeep+", "root    "))
-    check = run_process_check(
-        with_command_result(
-            with_command_result(make_process_inventory(), "id", ROOT_ID_RESULT, ("zk-1",)),
-            "processes",
-            as_root,
-            ("zk-1",),
-        ),
-        "user",
-    )
+    root_exec = with_command_result(make_process_inventory(), "id", ROOT_ID_RESULT, ("zk-1",))
+    inventory = with_command_result(root_exec, "processes", as_root, ("zk-1",))
+    check = run_process_check(inventory, "user")
     assert get_member_results(check) == {**ALL_PASS, "zk-1": CheckResult.FAIL}
     assert "runAsNonRoot" in check.fix_commands[0]
 
@@ -129,23 +117,14 @@ def test_image_that_drops_root_for_server_passes() -> None:
     # The kernel reports numeric IDs for the process, so the directory's owner is compared by ID, not by name.
     for owner_ids, result in (("1000 1000", CheckResult.PASS), ("0 2000", CheckResult.PASS), ("0 0", CheckResult.FAIL)):
         listing = make_exec_result(f"drwxrwsr-x 4 {owner_ids} 4096 Nov 23 20:00 /data")
-        assert set(
-            get_member_results(
-                run_process_check(with_command_result(inventory, "data-owner", listing), "group")
-            ).values()
-        ) == {result}
+        check = run_process_check(with_command_result(inventory, "data-owner", listing), "group")
+        assert set(get_member_results(check).values()) == {result}
 
 
 def test_root_server_fails_even_when_exec_user_is_not_root() -> None:
     as_root = PS_OUTPUT.replace("zookeep+       1", "root           1")
-    assert (
-        get_member_results(
-            run_process_check(
-                with_command_result(make_process_inventory(), "processes", make_exec_result(as_root), ("zk-0",)), "user"
-            )
-        )["zk-0"]
-        is CheckResult.FAIL
-    )
+    inventory = with_command_result(make_process_inventory(), "processes", make_exec_result(as_root), ("zk-0",))
+    assert get_member_results(run_process_check(inventory, "user"))["zk-0"] is CheckResult.FAIL
 
 
 def test_missing_run_as_user_warns() -> None:
@@ -167,15 +146,8 @@ def test_missing_run_as_user_warns() -> None:
     ],
 )
 def test_data_dir_must_be_writable_by_server_but_not_world(listing: str, result: CheckResult) -> None:
-    assert (
-        get_member_results(
-            run_process_check(
-                with_command_result(make_process_inventory(), "data-folder", make_exec_result(listing), ("zk-0",)),
-                "group",
-            )
-        )["zk-0"]
-        is result
-    )
+    inventory = with_command_result(make_process_inventory(), "data-folder", make_exec_result(listing), ("zk-0",))
+    assert get_member_results(run_process_check(inventory, "group"))["zk-0"] is result
 
 
 def test_missing_requests_warn_with_fix_command() -> None:
@@ -201,12 +173,10 @@ def test_missing_requests_warn_with_fix_command() -> None:
 )
 def test_heap_must_fit_container_memory(memory: dict[str, Any], xmx: str, result: CheckResult) -> None:
     ps_output = PS_OUTPUT.replace("-Xmx512m", xmx)
-    check = run_process_check(
-        with_command_result(
-            make_inventory_with_pods(make_pod_document(memory)), "processes", make_exec_result(ps_output)
-        ),
-        "heap",
+    inventory = with_command_result(
+        make_inventory_with_pods(make_pod_document(memory)), "processes", make_exec_result(ps_output)
     )
+    check = run_process_check(inventory, "heap")
     assert set(get_member_results(check).values()) == {result}
 
 
@@ -261,10 +231,8 @@ def test_strategy_check_reports_effect_of_update_on_leader(
 )
 def test_heap_is_computed_from_max_ram_percentage(memory: dict[str, Any], result: CheckResult, message: str) -> None:
     ps_output = PS_OUTPUT.replace("-Xmx512m", "-XX:MaxRAMPercentage=70")
-    check = run_process_check(
-        with_command_result(
-            make_inventory_with_pods(make_pod_document(memory)), "processes", make_exec_result(ps_output)
-        ),
-        "heap",
+    inventory = with_command_result(
+        make_inventory_with_pods(make_pod_document(memory)), "processes", make_exec_result(ps_output)
     )
+    check = run_process_check(inventory, "heap")
     assert (check.evidence[1].result, check.evidence[1].text) == (result, message)

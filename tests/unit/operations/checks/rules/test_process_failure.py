@@ -14,6 +14,9 @@ from msgspec.structs import replace
 
 from tests.unit.operations.checks.builders import (
     EXEC_DENIED,
+    ONE_FAILS,
+    ONE_UNKNOWN,
+    ONE_WARNS,
     POD_NAMES,
     PROBE_PATH,
     PROBE_SCRIPT,
@@ -32,9 +35,6 @@ from zktui.operations.checks.inventory.probes import ProbeTarget, find_script_pa
 from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.process_failure import check_process_failure
 
-ONE_WARNS = {"zk-0": CheckResult.PASS, "zk-1": CheckResult.WARN, "zk-2": CheckResult.PASS}
-ONE_FAILS = {**ONE_WARNS, "zk-1": CheckResult.FAIL}
-ONE_UNKNOWN = {**ONE_WARNS, "zk-1": CheckResult.UNKNOWN}
 TUTORIAL_PROBE_SCRIPT = """#!/usr/bin/env bash
 OK=$(echo ruok | nc 127.0.0.1 $1)
 if [ "$OK" == "imok" ]; then
@@ -76,8 +76,8 @@ def test_healthy_ensemble_passes() -> None:
     texts = {name: c.evidence[1].text for name, c in checks.items()}
     assert texts == {
         "restart-policy": "restartPolicy Always",
-        "liveness": f"{PROBE_PATH} 2181 (every 10 s, 6 failures to act on): it tests that the process answers, not that "
-        "it serves",
+        "liveness": f"{PROBE_PATH} 2181 (every 10 s, 6 failures to act on): it tests that the process answers, "
+        "not that it serves",
         "readiness": f"{PROBE_PATH} 2181 serving (every 2 s, 3 failures to act on): it tests that it serves",
         "startup": f"{PROBE_PATH} 2181: 120 s to start in",
         "question": "no probe asks by echo and nc",
@@ -93,7 +93,7 @@ def test_unreadable_pod_is_unknown() -> None:
         assert get_member_results(run_failure_check(inventory, name)) == ONE_UNKNOWN
 
 
-def test_restart_policy_never_fails() -> None:
+def test_restart_policy_of_never_fails_check() -> None:
     inventory = make_inventory_with_pod(lambda document: document["spec"].update(restartPolicy="Never"))
     assert get_member_results(run_failure_check(inventory, "restart-policy")) == ONE_FAILS
 
@@ -153,9 +153,8 @@ def test_find_script_path_finds_probe_script() -> None:
     ],
 )
 def test_liveness_probe_must_exist_and_not_require_serving(probe: Any, expected: dict[str, CheckResult]) -> None:
-    assert (
-        get_member_results(run_failure_check(make_inventory_with_probe("livenessProbe", probe), "liveness")) == expected
-    )
+    inventory = make_inventory_with_probe("livenessProbe", probe)
+    assert get_member_results(run_failure_check(inventory, "liveness")) == expected
 
 
 @pytest.mark.parametrize(
@@ -167,10 +166,8 @@ def test_liveness_probe_must_exist_and_not_require_serving(probe: Any, expected:
     ],
 )
 def test_readiness_probe_should_require_serving(probe: Any, expected: dict[str, CheckResult]) -> None:
-    assert (
-        get_member_results(run_failure_check(make_inventory_with_probe("readinessProbe", probe), "readiness"))
-        == expected
-    )
+    inventory = make_inventory_with_probe("readinessProbe", probe)
+    assert get_member_results(run_failure_check(inventory, "readiness")) == expected
 
 
 @pytest.mark.parametrize(
@@ -255,21 +252,17 @@ def test_manual_command_shows_probe_script_or_command() -> None:
     ],
 )
 def test_newline_fix_uses_printf(command: tuple[str, ...], fixed_command: str) -> None:
-    (line,) = run_failure_check(
-        make_inventory_with_probe("livenessProbe", make_exec_probe(*command)), "question"
-    ).fix_commands
+    inventory = make_inventory_with_probe("livenessProbe", make_exec_probe(*command))
+    (line,) = run_failure_check(inventory, "question").fix_commands
     (container,) = json.loads(shlex.split(line)[-1])["spec"]["template"]["spec"]["containers"]
     assert container == {"name": "zookeeper", "livenessProbe": {"exec": {"command": ["sh", "-c", fixed_command]}}}
-    assert (
-        run_failure_check(make_inventory_with_probe("livenessProbe", container["livenessProbe"]), "question").result
-        is CheckResult.PASS
-    )
+    inventory = make_inventory_with_probe("livenessProbe", container["livenessProbe"])
+    assert run_failure_check(inventory, "question").result is CheckResult.PASS
 
 
 def test_readiness_is_unknown_when_script_is_unreadable() -> None:
-    check = run_failure_check(
-        with_command_result(make_healthy_inventory(), f"probe {PROBE_PATH}", EXEC_DENIED, ("zk-1",)), "readiness"
-    )
+    inventory = with_command_result(make_healthy_inventory(), f"probe {PROBE_PATH}", EXEC_DENIED, ("zk-1",))
+    check = run_failure_check(inventory, "readiness")
     assert get_member_results(check) == ONE_UNKNOWN
 
 
@@ -281,7 +274,9 @@ def test_readiness_fix_is_offered_unless_ordered_ready() -> None:
     (container,) = json.loads(argv[-1])["spec"]["template"]["spec"]["containers"]
     assert container["name"] == "zookeeper"
     fixed_probe = {k: v for k, v in container["readinessProbe"].items() if v is not None}
-    assert container["readinessProbe"]["exec"] == {"command": [PROBE_PATH, "2181", "serving"]}, "by the script it has"
+    assert container["readinessProbe"]["exec"] == {"command": [PROBE_PATH, "2181", "serving"]}, (
+        "the fix reuses the existing script"
+    )
     assert (
         parse_probe({"readinessProbe": fixed_probe}, "readinessProbe", {PROBE_PATH: PROBE_SCRIPT}).target
         is ProbeTarget.SERVING
@@ -377,12 +372,8 @@ def test_exits_check_reports_restarts_and_last_termination(
 
 
 def test_exits_check_is_unknown_without_container_status() -> None:
-    assert (
-        get_member_results(
-            run_failure_check(make_inventory_with_pod(lambda d: d["status"].update(containerStatuses=[])), "exits")
-        )
-        == ONE_UNKNOWN
-    )
+    inventory = make_inventory_with_pod(lambda d: d["status"].update(containerStatuses=[]))
+    assert get_member_results(run_failure_check(inventory, "exits")) == ONE_UNKNOWN
 
 
 PS_WITH_SHELL = PS_OUTPUT.replace(
@@ -407,26 +398,18 @@ PS_WITH_TINI = PS_WITH_SHELL.replace("sh -c start-zookeeper --servers=3", "/sbin
     ],
 )
 def test_tree_check_requires_sigterm_to_reach_server(ps_output: str, result: CheckResult, message: str) -> None:
-    evidence = run_failure_check(
-        with_command_result(make_healthy_inventory(), "processes", make_exec_result(ps_output), ("zk-1",)), "tree"
-    ).evidence[1]
+    inventory = with_command_result(make_healthy_inventory(), "processes", make_exec_result(ps_output), ("zk-1",))
+    evidence = run_failure_check(inventory, "tree").evidence[1]
     assert (evidence.result, evidence.text) == (result, message)
 
 
 def test_tree_check_is_unknown_when_exec_is_denied() -> None:
-    assert (
-        get_member_results(
-            run_failure_check(
-                with_command_result(make_healthy_inventory(), "processes", EXEC_DENIED, ("zk-1",)), "tree"
-            )
-        )
-        == ONE_UNKNOWN
-    )
+    inventory = with_command_result(make_healthy_inventory(), "processes", EXEC_DENIED, ("zk-1",))
+    assert get_member_results(run_failure_check(inventory, "tree")) == ONE_UNKNOWN
 
 
 def test_shell_that_mentions_main_class_is_not_server() -> None:
     shell, server = parse_processes(PS_WITH_SHELL.replace("start-zookeeper", "java x.QuorumPeerMain"))
     assert (shell.is_server, server.is_server) == (False, True)
-    assert {
-        name: run_failure_check(make_healthy_inventory(), "tree").evidence[n].member for n, name in enumerate(POD_NAMES)
-    } == {n: n for n in POD_NAMES}
+    evidence = run_failure_check(make_healthy_inventory(), "tree").evidence
+    assert {name: evidence[n].member for n, name in enumerate(POD_NAMES)} == {n: n for n in POD_NAMES}

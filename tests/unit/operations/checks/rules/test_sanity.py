@@ -5,7 +5,15 @@ from __future__ import annotations
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.operations.checks.builders import POD_NAMES, get_member_results, make_healthy_inventory, run_check
+from tests.unit.operations.checks.builders import (
+    ONE_FAILS,
+    ONE_UNKNOWN,
+    ONE_WARNS,
+    POD_NAMES,
+    get_member_results,
+    make_healthy_inventory,
+    run_check,
+)
 from zktui.core.zookeeper.types import Zxid
 from zktui.core.zookeeper.write_check import ReadResult, StepFailure, WriteCheckResult, WriteResult
 from zktui.operations.checks.inventory.model import Inventory, Lookup
@@ -14,9 +22,6 @@ from zktui.operations.checks.rules.sanity import check_sanity
 from zktui.operations.checks.runner import run_checks
 
 ZXIDS = {name: Zxid(0x500000010 + n) for n, name in enumerate(POD_NAMES)}
-ONE_FAILS = {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}
-ONE_UNKNOWN = {**ONE_FAILS, "zk-1": CheckResult.UNKNOWN}
-ONE_WARNS = {**ONE_FAILS, "zk-1": CheckResult.WARN}
 CONNECTION_LOST = StepFailure("the connection was lost")
 ACL_DENIED = StepFailure("not permitted by its ACL", member_at_fault=False)
 
@@ -110,12 +115,8 @@ def test_member_that_is_not_running_fails() -> None:
     ],
 )
 def test_failed_denied_or_slow_write_is_reported(changes: dict[str, object], expected: dict[str, CheckResult]) -> None:
-    assert (
-        get_member_results(
-            run_sanity_check(make_inventory_with_write_check(make_check_with_write("zk-1", **changes)), "write")
-        )
-        == expected
-    )
+    inventory = make_inventory_with_write_check(make_check_with_write("zk-1", **changes))
+    assert get_member_results(run_sanity_check(inventory, "write")) == expected
 
 
 @pytest.mark.parametrize(
@@ -130,12 +131,8 @@ def test_failed_denied_or_slow_write_is_reported(changes: dict[str, object], exp
 def test_failed_denied_mismatched_or_slow_read_is_reported(
     changes: dict[str, object], expected: dict[str, CheckResult]
 ) -> None:
-    assert (
-        get_member_results(
-            run_sanity_check(make_inventory_with_write_check(make_check_with_read("zk-1", **changes)), "read")
-        )
-        == expected
-    )
+    inventory = make_inventory_with_write_check(make_check_with_read("zk-1", **changes))
+    assert get_member_results(run_sanity_check(inventory, "read")) == expected
 
 
 def test_read_failure_takes_precedence_over_denial() -> None:
@@ -159,10 +156,8 @@ def test_read_check_is_unknown_for_single_member() -> None:
 
 
 def test_leftover_znodes_are_reported() -> None:
-    check = run_sanity_check(
-        make_inventory_with_write_check(replace(make_write_check(), leftover_paths=("/zktui-sanity-1-zk-2",))),
-        "cleared",
-    )
+    inventory = make_inventory_with_write_check(replace(make_write_check(), leftover_paths=("/zktui-sanity-1-zk-2",)))
+    check = run_sanity_check(inventory, "cleared")
     assert check.result is CheckResult.WARN
     assert "/zktui-sanity-1-zk-2" in check.evidence[0].text
     assert "within 15 s" in check.evidence[0].text

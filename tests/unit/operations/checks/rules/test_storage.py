@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from tests.unit.operations.checks.builders import (
     DF_OUTPUT,
     EXEC_DENIED,
+    ONE_FAILS,
     POD_NAMES,
     ZOO_CFG,
     get_member_results,
@@ -27,7 +28,6 @@ from zktui.operations.checks.model import Check, CheckResult
 from zktui.operations.checks.rules.storage import check_storage
 
 READ_DENIED = Lookup[Any](None, "not permitted")
-ONE_FAILS = {"zk-0": CheckResult.PASS, "zk-1": CheckResult.FAIL, "zk-2": CheckResult.PASS}
 
 
 def make_expected_results(zk1_result: CheckResult) -> dict[str, CheckResult]:
@@ -105,9 +105,8 @@ def test_find_claim_matches_root_mount() -> None:
     ],
 )
 def test_unbound_or_missing_pvc_fails(claims: Any, result: CheckResult) -> None:
-    assert get_member_results(
-        run_storage_check(replace(make_healthy_inventory(), claims=Lookup(claims, "")), "claims")
-    ) == make_expected_results(result)
+    inventory = replace(make_healthy_inventory(), claims=Lookup(claims, ""))
+    assert get_member_results(run_storage_check(inventory, "claims")) == make_expected_results(result)
 
 
 @pytest.mark.parametrize("policy_field", ["whenDeleted", "whenScaled"])
@@ -137,19 +136,16 @@ def test_volume_reclaim_policy_is_reported() -> None:
     ],
 )
 def test_volume_pinned_to_one_node_warns(volumes: Any, result: CheckResult) -> None:
-    assert get_member_results(
-        run_storage_check(replace(make_healthy_inventory(), volumes=Lookup(volumes, "")), "movable")
-    ) == make_expected_results(result)
+    inventory = replace(make_healthy_inventory(), volumes=Lookup(volumes, ""))
+    assert get_member_results(run_storage_check(inventory, "movable")) == make_expected_results(result)
 
 
 def test_volume_node_affinity_is_reported() -> None:
     zone = {"key": "topology.kubernetes.io/zone", "operator": "In", "values": ["a"]}
     affinity = {"required": {"nodeSelectorTerms": [{"matchExpressions": [zone]}]}}
     zonal_volume = {**make_pv("zk-1"), "spec": {**make_pv("zk-1")["spec"], "nodeAffinity": affinity}}
-    check = run_storage_check(
-        replace(make_healthy_inventory(), volumes=Lookup((make_pv("zk-0"), zonal_volume, make_pv("zk-2")), "")),
-        "movable",
-    )
+    inventory = replace(make_healthy_inventory(), volumes=Lookup((make_pv("zk-0"), zonal_volume, make_pv("zk-2")), ""))
+    check = run_storage_check(inventory, "movable")
     assert [e.text for e in check.evidence] == [
         "its volume is tied to no node",
         "its volume is for nodes with topology.kubernetes.io/zone in a",
@@ -189,9 +185,8 @@ def test_disk_usage_warns_at_80_and_fails_at_90_percent(outcome: Any, result: Ch
 
 def test_misspelled_purge_interval_from_tutorial_fails() -> None:
     zoo_cfg = ZOO_CFG.replace("autopurge.purgeInterval", "autopurge.purgeInteval")
-    check = run_storage_check(
-        with_command_result(make_healthy_inventory(), "config", make_exec_result(zoo_cfg), ("zk-1",)), "autopurge"
-    )
+    inventory = with_command_result(make_healthy_inventory(), "config", make_exec_result(zoo_cfg), ("zk-1",))
+    check = run_storage_check(inventory, "autopurge")
     assert get_member_results(check) == ONE_FAILS
     assert check.evidence[0].text == "every 12 h, all but 3 snapshots"
     assert "autopurge.purgeInteval=12 is misspelt for autopurge.purgeInterval" in check.evidence[1].text
@@ -200,9 +195,8 @@ def test_misspelled_purge_interval_from_tutorial_fails() -> None:
 @pytest.mark.parametrize("line", ["", "autopurge.purgeInterval=0\n", "autopurge.purgeInterval=often\n"])
 def test_disabled_autopurge_warns(line: str) -> None:
     zoo_cfg = ZOO_CFG.replace("autopurge.purgeInterval=12\n", line)
-    check = run_storage_check(
-        with_command_result(make_healthy_inventory(), "config", make_exec_result(zoo_cfg), ("zk-1",)), "autopurge"
-    )
+    inventory = with_command_result(make_healthy_inventory(), "config", make_exec_result(zoo_cfg), ("zk-1",))
+    check = run_storage_check(inventory, "autopurge")
     assert get_member_results(check) == make_expected_results(CheckResult.WARN)
 
 
