@@ -31,15 +31,8 @@ SLOW_GROUPS = (
     *("test_resume", "test_tutorial_process", "parity-2", "parity-1", "test_tutorial_drills", "test_tutorial_deploy"),
     *("test_drain", "test_takeover", "test_tutorial_tui", "test_run_records", "test_harness", "test_check"),
     *("test_tutorial_commands", "test_tutorial_nodes", "test_roles", "test_tutorial_sanity", "test_degraded"),
-    *(
-        "test_rollout",
-        "test_vectors",
-        "test_measure",
-        "test_plan",
-        "test_kubectl_drain",
-        "test_checks_pane",
-        "test_pdb",
-    ),
+    *("test_rollout", "test_vectors", "test_measure", "test_plan", "test_kubectl_drain"),
+    *("test_checks_pane", "test_pdb"),
 )
 """The xdist groups that take minutes on the real cluster. They start first, so that no worker is still running one at
 the end while the others are idle.
@@ -51,8 +44,8 @@ _FAILED_KEY = pytest.StashKey[bool]()
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the benchmark's options. Without a path argument, pytest accepts options only from this file."""
-    parser.addoption("--quick", action="store_true", help="one round of each part of the benchmark, and no page")
-    parser.addoption("--update", action="store_true", help="put the parts chosen by -k into the page")
+    parser.addoption("--quick", action="store_true", help="run each benchmark once, without writing the page")
+    parser.addoption("--update", action="store_true", help="write the benchmarks selected by -k to the page")
 
 
 @pytest.fixture(scope="session")
@@ -83,9 +76,8 @@ def pytest_collection_finish() -> None:
 
 def _get_start_rank(item: pytest.Item) -> int:
     marker = item.get_closest_marker("xdist_group")
-    return (
-        SLOW_GROUPS.index(marker.args[0]) if marker is not None and marker.args[0] in SLOW_GROUPS else len(SLOW_GROUPS)
-    )
+    group = marker.args[0] if marker is not None else None
+    return SLOW_GROUPS.index(group) if group in SLOW_GROUPS else len(SLOW_GROUPS)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -109,7 +101,7 @@ def clean_cluster(request: pytest.FixtureRequest) -> Generator[None]:
         restore_cluster(cluster)
     else:
         leftovers = clear_leftovers(cluster)
-        assert not leftovers, f"it left behind: {', '.join(leftovers)}"
+        assert not leftovers, f"the test did not clean up: {', '.join(leftovers)}"
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
@@ -125,7 +117,7 @@ def pytest_terminal_summary(terminalreporter: TerminalReporter) -> None:
             if name == SUMMARY_PROPERTY:
                 terminalreporter.line(f"{report.nodeid.partition('::')[0]}: {summary}")
     if _unexpected_skips:
-        terminalreporter.section("skipped on a machine that judges", red=True)
+        terminalreporter.section("unexpected skips in CI", red=True)
         for line in _unexpected_skips:
             terminalreporter.line(line)
 

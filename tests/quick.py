@@ -54,7 +54,7 @@ def echo(text: str) -> None:
 def run_git(*args: str) -> str:
     result = subprocess.run(["git", *args], cwd=ROOT, capture_output=True, text=True, check=False)
     if result.returncode:
-        raise SystemExit(f"make quick needs git to know what has changed: {result.stderr.strip()}")
+        raise SystemExit(f"make quick needs git to find the changed files: {result.stderr.strip()}")
     return result.stdout
 
 
@@ -66,10 +66,9 @@ def find_merge_base() -> str:
 
 def list_changed_files(since: str) -> set[str]:
     """Return the paths, relative to the root, of the files that differ from the commit or are untracked."""
-    output = run_git("diff", "--name-only", "-z", since, "--") + run_git(
-        "ls-files", "--others", "--exclude-standard", "-z"
-    )
-    return set(filter(None, output.split("\0")))
+    modified = run_git("diff", "--name-only", "-z", since, "--")
+    untracked = run_git("ls-files", "--others", "--exclude-standard", "-z")
+    return set(filter(None, (modified + untracked).split("\0")))
 
 
 def to_module(path: str) -> str:
@@ -172,14 +171,9 @@ def build_pytest_args(selected: Collection[WorkUnit], omitted: Collection[WorkUn
 def format_omitted(omitted: Collection[WorkUnit]) -> str:
     longest = sorted(omitted, key=lambda unit: -unit.seconds)
     lines = [f"  {unit.seconds:4.0f} s  {unit}" for unit in longest[:MAX_LISTED_OMISSIONS]]
-    more = (
-        [f"          and {len(omitted) - MAX_LISTED_OMISSIONS} shorter ones"]
-        if len(omitted) > MAX_LISTED_OMISSIONS
-        else []
-    )
-    return "\n".join(
-        ["Left out for want of time, though the change can touch them (make test-all runs them):", *lines, *more]
-    )
+    if len(omitted) > MAX_LISTED_OMISSIONS:
+        lines.append(f"          and {len(omitted) - MAX_LISTED_OMISSIONS} shorter ones")
+    return "\n".join(["Affected tests omitted to save time (make test-all runs them):", *lines])
 
 
 def main() -> int:
@@ -196,16 +190,16 @@ def main() -> int:
         TIME_BUDGET * workers.count_workers() / 2,
     )
     affected_files = {unit.file for unit in (*selected, *omitted)}
-    echo(f"{len(files)} files changed since {since[:12]}; they can touch {len(affected_files)} files of tests.")
+    echo(f"{len(files)} files changed since {since[:12]}, which can affect {len(affected_files)} test files.")
     if not selected:
-        echo(format_omitted(omitted) if omitted else "No test can be touched by that.")
+        echo(format_omitted(omitted) if omitted else "No test is affected.")
         return 0
     options = ["-q", "-n", "auto", "--dist", "loadfile", "-m", "not explore"]
     command = [sys.executable, "-m", "pytest", *options, *build_pytest_args(selected, omitted)]
     code = subprocess.run(command, cwd=ROOT, check=False).returncode
     if omitted:
         echo(format_omitted(omitted))
-    echo(f"Played {len({unit.file for unit in selected})} files of tests in {time.monotonic() - started_at:.0f} s.")
+    echo(f"Ran {len({unit.file for unit in selected})} test files in {time.monotonic() - started_at:.0f} s.")
     return code
 
 

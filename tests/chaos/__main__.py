@@ -25,9 +25,9 @@ PARALLEL_CLUSTERS = 4
 def main() -> int:
     parser = argparse.ArgumentParser(prog="make chaos ARGS=")
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--play", action="append", choices=WORKLOADS, help="only this one")
-    parser.add_argument("--fault", action="append", choices=FAULTS, help="only this one")
-    parser.add_argument("--soak", type=float, metavar="SECONDS", help="instead: one screen for so long")
+    parser.add_argument("--play", action="append", choices=WORKLOADS, help="run only this workload")
+    parser.add_argument("--fault", action="append", choices=FAULTS, help="run only this fault")
+    parser.add_argument("--soak", type=float, metavar="SECONDS", help="run a soak test of this length instead")
     args = parser.parse_args()
     folder = Path(tempfile.mkdtemp(prefix="zktui-chaos-"))
     if args.soak:
@@ -45,9 +45,7 @@ def main() -> int:
         results = [result for future in futures for result in future.result()]
     failures = [result for result in results if result.problems]
     table.save_results(results)
-    sys.stdout.write(
-        f"{len(results)} storms in {time.monotonic() - started_at:.0f} s, {len(failures)} with something wrong\n"
-    )
+    sys.stdout.write(f"{len(results)} runs in {time.monotonic() - started_at:.0f} s, {len(failures)} failed\n")
     return 1 if failures else 0
 
 
@@ -67,7 +65,7 @@ def _run_worker(folder: Path, jobs: Iterator[tuple[str, str]], seed: int) -> lis
             try:
                 results.append(run_workload(cluster, name, fault, seed, folder))
             except (AssertionError, subprocess.TimeoutExpired) as error:
-                results.append(WorkloadResult(name, fault, seed, 0.0, 0, 1, "", (f"it could not be judged: {error}",)))
+                results.append(WorkloadResult(name, fault, seed, 0.0, 0, 1, "", (f"the run did not finish: {error}",)))
                 restore_cluster(cluster)
             sys.stdout.write(f"{results[-1]}\n")
             sys.stdout.flush()

@@ -86,7 +86,7 @@ def run_soak(folder: Path, seconds: float, seed: int) -> SoakResult:
     try:
         cluster.wait_for_quorum()
         with FaultProxy(
-            cluster.kubeconfig, folder / "way", choose_fault=lambda line: storm(line) if storm else ""
+            cluster.kubeconfig, folder / "proxy", choose_fault=lambda line: storm(line) if storm else ""
         ) as proxy:
             environment = {**cluster.build_env(), "KUBECONFIG": str(proxy.kubeconfig)}
             terminal = Terminal([sys.executable, "-m", "zktui"], environment, folder)
@@ -153,7 +153,7 @@ def _count_idle_descriptors(pid: int) -> int:
     for second in range(IDLE_SECONDS):
         time.sleep(1.0)
         counts.append(_sample_resources(pid, second).descriptors)
-    sys.stdout.write(f"At rest: {counts}\n")
+    sys.stdout.write(f"Idle file descriptors: {counts}\n")
     return min(counts[15:])
 
 
@@ -162,7 +162,7 @@ def _check_recovery(cluster: ScenarioCluster, terminal: Terminal) -> Iterator[st
     try:
         members = wait_for_serving(cluster, MAX_BACKOFF + CLUSTER_DEADLINE)["members"]  # one may be in CrashLoopBackOff
     except AssertionError as error:
-        yield f"the picture was not judged, as the ensemble did not recover: {error}\n{terminal.read_screen()}"
+        yield f"the screen was not checked, because the ensemble did not recover: {error}\n{terminal.read_screen()}"
         return
 
     def is_screen_current() -> bool:
@@ -172,7 +172,7 @@ def _check_recovery(cluster: ScenarioCluster, terminal: Terminal) -> Iterator[st
         return roles_match and "quorum 3/3" in screen and "stale" not in screen
 
     try:
-        wait_for("the picture to be right", is_screen_current, interval=0.5)
+        wait_for("the screen to show the current roles", is_screen_current, interval=0.5)
     except AssertionError as error:
         yield f"{error}\n{terminal.read_screen()}"
 
@@ -180,8 +180,8 @@ def _check_recovery(cluster: ScenarioCluster, terminal: Terminal) -> Iterator[st
 def _check_exit(cluster: ScenarioCluster, terminal: Terminal) -> Iterator[str]:
     terminal.press("q")
     if code := terminal.wait_for_exit():
-        yield f"it left with {code}"
-    yield from (f"a fault of its own: {file.read_text()[-1500:]}" for file in cluster.folder.glob("state/zktui/fault*"))
+        yield f"zktui exited with code {code}"
+    yield from (f"crash report: {file.read_text()[-1500:]}" for file in cluster.folder.glob("state/zktui/fault*"))
 
 
 def _check_leaks(samples: Sequence[ResourceSample], idle_descriptors: Sequence[int]) -> Iterator[str]:
@@ -189,6 +189,6 @@ def _check_leaks(samples: Sequence[ResourceSample], idle_descriptors: Sequence[i
     before, after = samples[third:-third], samples[-third:]
     medians = [statistics.median(sample.megabytes for sample in part) for part in (before, after)]
     if medians[1] > MAX_MEMORY_RATIO * medians[0]:
-        yield f"its memory grew from {medians[0]:.0f} to {medians[1]:.0f} MB"
+        yield f"memory grew from {medians[0]:.0f} to {medians[1]:.0f} MB"
     if idle_descriptors[-1] > min(idle_descriptors) + MAX_EXTRA_DESCRIPTORS:
-        yield f"its open files grew from {min(idle_descriptors)} to {idle_descriptors[-1]}"
+        yield f"file descriptors grew from {min(idle_descriptors)} to {idle_descriptors[-1]}"

@@ -26,4 +26,4 @@ def test_workload_keeps_invariants_under_network_fault(
 ) -> None:
     result = run_workload(cluster, name, fault, SEED, folder)
     assert result.hits
-    assert not result.problems, f"{result}\nAgain: ZKTUI_SEED={SEED} .venv/bin/pytest tests/chaos"
+    assert not result.problems, f"{result}\nTo reproduce: ZKTUI_SEED={SEED} .venv/bin/pytest tests/chaos"

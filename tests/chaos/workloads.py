@@ -117,7 +117,7 @@ def run_workload(cluster: ScenarioCluster, name: str, fault: str, seed: int, fol
             *_check_invariants(cluster, watcher, workload, output, code, state_dir),
         ]
         if code and fault == "429":
-            problems.append("it did not wait for a busy server")
+            problems.append("the command failed instead of retrying after a 429")
         if code and workload.recovery_command:
             problems += _check_recovery(cluster, workload, state_dir)
     if problems:
@@ -131,11 +131,11 @@ def run_workload(cluster: ScenarioCluster, name: str, fault: str, seed: int, fol
 
 def _check_output(code: int, output: str, state_dir: Path) -> Iterator[str]:
     yield from (marker for marker in CRASH_MARKERS if marker in output)
-    yield from (f"a fault file: {file.read_text()[-1500:]}" for file in state_dir.glob("zktui/fault*"))
+    yield from (f"crash report: {file.read_text()[-1500:]}" for file in state_dir.glob("zktui/fault*"))
     if code not in ALLOWED_EXIT_CODES:
         yield f"exit code {code}"
     if code and not re.search(GUIDANCE_PATTERN, output):
-        yield "it does not say what to do next"
+        yield "the output does not say what to do next"
 
 
 def _check_invariants(
@@ -143,18 +143,19 @@ def _check_invariants(
 ) -> Iterator[str]:
     """Yield a problem if too many members were replaced, two were down at once, or the end state is misreported."""
     if len(watcher.new_uids) > workload.max_moves:
-        yield f"{len(watcher.new_uids)} pods were made anew, and {workload.max_moves} had to be"
+        yield f"{len(watcher.new_uids)} pods were replaced, expected at most {workload.max_moves}"
     if watcher.min_ready < watcher.members - 1:
         yield f"only {watcher.min_ready} members were Ready at once"
     if not watcher.is_running:
-        yield "nobody has watched the members"
+        yield "the pod watcher stopped early"
     nodes = watcher.api.get("/api/v1/nodes")["items"]
     cordoned = {node["metadata"]["name"] for node in nodes if node["spec"].get("unschedulable")}
-    yield from (f"{node} is cordoned, and it does not say so" for node in cordoned if f"cordon {node}" not in output)
+    yield from (f"the cordon of {node} is not reported" for node in cordoned if f"cordon {node}" not in output)
     if any(state_dir.glob("zktui/runs/*.jsonl")):
         report = cluster.zktui("runs", "last", "-o", "json", XDG_STATE_HOME=str(state_dir)).json()
         if (report["status"] == "done") != (code == 0) or not cordoned <= {*report["cordoned"]}:
-            yield f"its journal says {report['status']}, {report['cordoned']}; it ended with {code}, cordoned: {cordoned}"
+            recorded = f"status {report['status']} and cordons {report['cordoned']}"
+            yield f"the journal records {recorded}, but the exit code is {code} and the cordons are {cordoned}"
 
 
 def _check_recovery(cluster: ScenarioCluster, workload: ChaosWorkload, state_dir: Path) -> Iterator[str]:
@@ -163,7 +164,8 @@ def _check_recovery(cluster: ScenarioCluster, workload: ChaosWorkload, state_dir
         return
     result = cluster.zktui(*workload.recovery_command.split(), XDG_STATE_HOME=str(state_dir))
     if result.code:
-        yield f"zktui {workload.recovery_command} ends with {result.code} later: {result.out[-1500:]}{result.err[-1500:]}"
+        output = result.out[-1500:] + result.err[-1500:]
+        yield f"zktui {workload.recovery_command} exited with code {result.code} after the faults ended: {output}"
 
 
 class PodWatcher:
@@ -217,7 +219,7 @@ def _run_tui(cluster: ScenarioCluster, environment: dict[str, str], storm: Fault
                 break
             time.sleep(0.1)
         else:
-            return 1, "\n".join((*screens[-1:], "the picture is not right 60 s later"))
+            return 1, "\n".join((*screens[-1:], "the screen was still out of date at the deadline"))
         if "EXIT-CODE" not in screens[-1]:
             terminal.press("q")
         code = terminal.wait_for_exit()

@@ -20,6 +20,7 @@ PATCH_TYPES = {
     "strategic": "application/strategic-merge-patch+json",
     "json": "application/json-patch+json",
 }
+PDB_DENIAL_MESSAGE = "Cannot evict pod as it would violate the pod's disruption budget."
 
 
 @dataclass(frozen=True)
@@ -98,7 +99,7 @@ class RawApiClient:
         assert response.code in (200, 202, 404), response
 
     def wait_for_deletion(self, path: str) -> None:
-        wait_for(f"{path} to be gone", lambda: self.send("GET", path).code == 404)
+        wait_for(f"{path} to be deleted", lambda: self.send("GET", path).code == 404)
 
     def evict(self, namespace: str, pod: str, uid: str | None = None, *, dry_run: bool = False) -> ApiResponse:
         """POST one eviction, with `uid` as its precondition if given. kubectl sends no precondition."""

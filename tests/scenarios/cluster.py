@@ -54,7 +54,7 @@ def wait_for(
         if result := probe():
             return result
         if time.monotonic() > end:
-            raise AssertionError(f"waited {deadline:.0f} s in vain for: {description}")
+            raise AssertionError(f"timed out after {deadline:.0f} s waiting for {description}")
         time.sleep(interval)
 
 
@@ -79,12 +79,12 @@ class ScenarioCluster:
 
     def wait_for_quorum(self) -> ScenarioCluster:
         """Wait until every member is serving in one quorum."""
-        wait_for("a quorum of the demo's members", self._is_serving, interval=0.5)
+        wait_for("all members to serve in one quorum", self._is_serving, interval=0.5)
         return self
 
     def _is_serving(self) -> bool:
         if self.process.poll() is not None:
-            raise AssertionError(f"the demo ended with {self.process.returncode}:\n{self.log_path.read_text()}")
+            raise AssertionError(f"the demo exited with code {self.process.returncode}:\n{self.log_path.read_text()}")
         if not self.kubeconfig.exists():
             return False
         result = self.zktui("status", "-o", "json")
@@ -135,7 +135,7 @@ class ScenarioCluster:
         except subprocess.TimeoutExpired:
             self.process.kill()
             self.process.wait(DEADLINE)
-            raise AssertionError(f"the demo did not end after Ctrl-C:\n{self.log_path.read_text()}") from None
+            raise AssertionError(f"the demo did not exit after Ctrl-C:\n{self.log_path.read_text()}") from None
         finally:
             self._guard.dismiss()
             self._log.close()

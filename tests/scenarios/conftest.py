@@ -7,7 +7,7 @@ real control plane with simulated nodes, for the scenarios that need nothing to 
 
 from __future__ import annotations
 
-from collections.abc import Generator
+from collections.abc import AsyncGenerator, Generator
 from pathlib import Path
 
 import pytest
@@ -15,17 +15,19 @@ import pytest
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster, wait_for
 from tests.scenarios.extra_ensembles import NODES, run_kubectl
-from tests.scenarios.waits import require_kubectl, wait_for_healthy
+from tests.scenarios.faults import DemoFaultInjector, FaultInjector, RbacFaultInjector
+from tests.scenarios.waits import require_kubectl, restore_cluster, wait_for_healthy
 from tests.scenarios.znode_client import ZnodeTestClient
+from zktui.demo.cluster import DemoCluster
 
 NOT_ON_EMBEDDED: dict[str, str] = {}
 """The scenarios that the embedded cluster cannot run, by name, with the reason."""
 
 
 NOT_ON_KWOK = {
-    "test_evicting_terminating_pod_again_has_no_effect": "its pods take no time to end",
-    "test_eviction_blocks_next_one_until_replacement_is_ready": "its pods are Ready from birth",
-    "test_unready_pod_eviction_follows_policy[AlwaysAllow]": "its pods are Ready from birth",
+    "test_evicting_terminating_pod_again_has_no_effect": "simulated pods terminate immediately",
+    "test_eviction_blocks_next_one_until_replacement_is_ready": "simulated pods are Ready from the start",
+    "test_unready_pod_eviction_follows_policy[AlwaysAllow]": "simulated pods are Ready from the start",
 }
 """The scenarios marked `kwok` that kwok cannot run after all, by name, with the reason."""
 
@@ -46,7 +48,7 @@ def _skip_reason(item: pytest.Item) -> str:
     if CLUSTER_KIND == "embedded" and item.name in NOT_ON_EMBEDDED:
         return f"not on the embedded cluster: {NOT_ON_EMBEDDED[item.name]}"
     if CLUSTER_KIND == "kwok" and not item.get_closest_marker("kwok"):
-        return "NODES=kwok: it needs pods that run"
+        return "NODES=kwok: the test needs running containers"
     if CLUSTER_KIND == "kwok" and item.name in NOT_ON_KWOK:
         return f"NODES=kwok: {NOT_ON_KWOK[item.name]}"
     return ""
@@ -58,7 +60,7 @@ def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     if CLUSTER_KIND == "real":
         yield request.getfixturevalue("real_cluster")
         return
-    started = _start_cluster(tmp_path_factory.mktemp("stage"))
+    started = _start_cluster(tmp_path_factory.mktemp("shared"))
     try:
         yield started.wait_for_quorum()
     finally:
@@ -73,7 +75,7 @@ def _start_cluster(folder: Path) -> ScenarioCluster:
 
         scenario_cluster.skip_if_unmet(requirements.check_kwok())
         return scenario_cluster.KwokCluster(folder)
-    raise pytest.UsageError(f"ZKTUI_CLUSTER={CLUSTER_KIND}: embedded, real or kwok")
+    raise pytest.UsageError(f"ZKTUI_CLUSTER={CLUSTER_KIND}: expected embedded, real or kwok")
 
 
 @pytest.fixture
@@ -88,6 +90,22 @@ def znodes(cluster: ScenarioCluster) -> Generator[ZnodeTestClient]:
     client = ZnodeTestClient(cluster.kubeconfig)
     yield client
     client.close()
+
+
+@pytest.fixture
+async def injector(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncGenerator[FaultInjector]:
+    if CLUSTER_KIND == "embedded":
+        async with DemoCluster() as demo:
+            await demo.wait_ready()
+            yield DemoFaultInjector(demo, tmp_path)
+        return
+    cluster: ScenarioCluster = request.getfixturevalue("cluster")
+    rbac_injector = RbacFaultInjector(cluster)
+    try:
+        yield rbac_injector
+    finally:
+        rbac_injector.close()
+        restore_cluster(cluster)
 
 
 @pytest.fixture
@@ -109,7 +127,7 @@ def empty_cluster(
         run_kubectl(real, "scale", "statefulset/zk", f"--replicas={real.members}")
         wait_for_healthy(real)
         return
-    started = ScenarioCluster(tmp_path_factory.mktemp("theatre"), len(NODES), 0)
+    started = ScenarioCluster(tmp_path_factory.mktemp("empty"), len(NODES), 0)
     try:
         wait_for("the kubeconfig", started.kubeconfig.exists)
         yield started

@@ -29,9 +29,13 @@ def run_kubectl(cluster: ScenarioCluster, *args: str) -> str:
 
 
 def list_pods(cluster: ScenarioCluster, shape: Shape) -> list[Any]:
-    return json.loads(run_kubectl(cluster, "-n", shape.name, "get", "pods", "-l", shape.selector, "-o", "json"))[
-        "items"
-    ]
+    output = run_kubectl(cluster, "-n", shape.name, "get", "pods", "-l", shape.selector, "-o", "json")
+    return json.loads(output)["items"]
+
+
+def find_pod_node(cluster: ScenarioCluster, shape: Shape, name: str) -> str:
+    """Return the node of the shape's pod with this name."""
+    return next(pod["spec"]["nodeName"] for pod in list_pods(cluster, shape) if pod["metadata"]["name"] == name)
 
 
 ApplyShape = Callable[[Shape, int], None]

@@ -230,7 +230,8 @@ class _ProxyConnection:
         if fault == REQUEST_LOST:
             return False
         if fault == THROTTLED:
-            head = f"HTTP/1.1 429 Too Many Requests\r\nRetry-After: {RETRY_AFTER}\r\nContent-Length: {len(THROTTLED_BODY)}\r\n"
+            head = f"HTTP/1.1 429 Too Many Requests\r\nRetry-After: {RETRY_AFTER}\r\n"
+            head += f"Content-Length: {len(THROTTLED_BODY)}\r\n"
             self.client.sendall(f"{head}Content-Type: text/plain; charset=utf-8\r\n\r\n".encode() + THROTTLED_BODY)
             return True
         if fault in STATUS_FAULTS or fault == GARBAGE:
@@ -252,9 +253,7 @@ class _ProxyConnection:
         return True
 
     def _forward_response(self) -> bool:
-        """Forward the server's next bytes. Return False at the end of the stream, or if the response must be cut
-        off.
-        """
+        """Forward the server's next bytes. Return False if the stream has ended or must be cut off."""
         self.upstream.settimeout(0)
         try:
             data = self.upstream.recv(CHUNK_SIZE)

@@ -20,7 +20,7 @@ from tests.scenarios.cluster import CommandResult, ScenarioCluster, wait_for
 from zktui.demo.cluster import DemoCluster
 
 RBAC_MANIFEST = Path(__file__).parents[2] / "manifests" / "rbac.yaml"
-USER = "troubled"
+USER = "restricted"
 
 
 class FaultInjector(ABC):
@@ -156,7 +156,7 @@ class RbacFaultInjector(FaultInjector):
         kind, _, subresource = resource.partition("/")
         can_i = ["auth", "can-i", verb, kind, "--kubeconfig", str(self._kubeconfig)]
         can_i += [f"--subresource={subresource}"] if subresource else []
-        wait_for("the right to be gone", lambda: self._cluster.kubectl(*can_i).out.strip() == "no", DEADLINE)
+        wait_for("the permission to be revoked", lambda: self._cluster.kubectl(*can_i).out.strip() == "no", DEADLINE)
 
     def list_objects(self, kind: str) -> list[dict[str, Any]]:
         return json.loads(self._run_kubectl("get", kind, "-n", "default", "-o", "json"))["items"]
@@ -165,7 +165,7 @@ class RbacFaultInjector(FaultInjector):
         return find_server_pid(next(item for item in self.list_objects("pods") if item["metadata"]["name"] == pod))
 
     def _apply(self, document: dict[str, Any]) -> None:
-        path = self._cluster.folder / "trouble.json"
+        path = self._cluster.folder / "rbac.json"
         path.write_text(json.dumps(document))
         self._run_kubectl("apply", "-f", str(path))
 
@@ -184,7 +184,7 @@ def find_server_pid(pod: dict[str, Any]) -> int:
                 return int(proc_dir.name)
         except (FileNotFoundError, ProcessLookupError):  # the process has just exited
             continue
-    raise AssertionError(f"no server of {pod['metadata']['name']} runs on this machine")
+    raise AssertionError(f"no server process of {pod['metadata']['name']} was found on this machine")
 
 
 def _is_stopped(pid: int) -> bool:

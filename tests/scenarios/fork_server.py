@@ -1,8 +1,7 @@
 """Run zktui commands in forked processes, which saves the imports: half of the cost of a short command.
 
 A server process keeps the modules loaded and forks for each command. The child runs `cli.main.main` with its own
-command line, environment, output and exit code. A command that a scenario signals or types into is started normally
-instead.
+command line, environment, output and exit code. Commands that get signals or keys are started normally.
 """
 
 from __future__ import annotations

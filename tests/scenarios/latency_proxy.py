@@ -65,10 +65,8 @@ class LatencyProxy:
         slow_requests: dict[str, float] | None = None,
         bits_per_second: float = math.inf,
     ) -> None:
-        self.uplink, self.downlink = (
-            SimulatedLink(bits_per_second=bits_per_second),
-            SimulatedLink(bits_per_second=bits_per_second),
-        )
+        self.uplink = SimulatedLink(bits_per_second=bits_per_second)
+        self.downlink = SimulatedLink(bits_per_second=bits_per_second)
         self.round_trip = round_trip
         self.slow_requests = slow_requests or {}
         self.first_requests: list[str] = []
@@ -76,7 +74,7 @@ class LatencyProxy:
         self.kubeconfig = kubeconfig
         self._server_kubeconfig = server_kubeconfig
         self._loop = asyncio.new_event_loop()
-        self._thread = threading.Thread(target=self._loop.run_forever, name="distance", daemon=True)
+        self._thread = threading.Thread(target=self._loop.run_forever, name="latency-proxy", daemon=True)
         self._tasks = set[asyncio.Task[None]]()
         self._key_pair = KeyPair.create_self_signed("127.0.0.1")
 

@@ -39,8 +39,8 @@ class Shape:
     def embedded_only_reason(self) -> str:
         """The reason why real nodes cannot run this shape, or "" if they can."""
         if self.tls:
-            return "their image has no native transport of Netty, which ZooKeeper asks for before it serves by TLS"
-        return "no operator makes its pods again" if any(obj["kind"] == "Pod" for obj in self.objects) else ""
+            return "the image lacks Netty's native transport, which ZooKeeper needs for TLS"
+        return "no operator recreates the pods" if any(obj["kind"] == "Pod" for obj in self.objects) else ""
 
     def to_manifest(self, *, real: bool = False) -> KubeObject:
         """Return all objects as one List. With `real`, use the images that real nodes can run."""
@@ -205,8 +205,8 @@ def make_stackable_shape() -> Shape:
         pod = make_pod_template(group_labels, make_zoo_cfg(lines), [server], labels, first_id=str(min(members)))
         headless = f"{sets[role]}-headless"
         objects += [make_service(headless, group_labels), make_stateful_set(sets[role], headless, len(members), pod)]
-    headless = [f"{name}-headless" for name in sets.values()]
-    return Shape("stackable", objects, "app.kubernetes.io/instance=simple-zk", headless, 2282)
+    services = [f"{name}-headless" for name in sets.values()]
+    return Shape("stackable", objects, "app.kubernetes.io/instance=simple-zk", services, 2282)
 
 
 def make_deployments_shape(*, claims: bool) -> Shape:
@@ -245,7 +245,7 @@ def make_confluent_shape() -> Shape:
     return _make_stateful_set_shape(
         *("confluent", name, [exporter, server]),
         {"clientPort": "2181", "tickTime": "3000", "syncLimit": "10"},
-        *({"app": "cp-zookeeper", "release": "my-confluent"},),
+        {"app": "cp-zookeeper", "release": "my-confluent"},
         container="cp-zookeeper-server",
         conf="/etc/kafka/zookeeper.properties",
     )

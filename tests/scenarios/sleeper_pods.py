@@ -12,15 +12,14 @@ from tests.deadline import DEADLINE
 from tests.scenarios.api import ApiResponse, RawApiClient
 from tests.scenarios.cluster import wait_for
 
-PDBS_PATH = "/apis/policy/v1/namespaces/{}/poddisruptionbudgets"
+PDBS_PATH_TEMPLATE = "/apis/policy/v1/namespaces/{}/poddisruptionbudgets"
 LABELS = {"app": "sleep"}
 
 
 class SleeperPods:
     """Sleeper pods, three by default, that are all Ready. Call `delete` when done.
 
-    With `simulated`, no kubelet probes their files. They are Ready from the start, and `set_ready` patches their
-    status.
+    With `simulated`, no kubelet probes them: they are Ready from the start, and `set_ready` patches their status.
     """
 
     def __init__(self, api: RawApiClient, count: int = 3, *, simulated: bool = False) -> None:
@@ -99,7 +98,7 @@ class SleeperPods:
 
             wait_for(f"{name} to run", is_running)
             if self.simulated:
-                wait_for(f"kwok to have judged {name}", lambda pod=name: self._has_ready_condition(pod))
+                wait_for(f"kwok to set the Ready condition of {name}", lambda pod=name: self._has_ready_condition(pod))
             if not self.is_ready(name):
                 self.set_ready(name, True)
 
@@ -108,15 +107,15 @@ class SleeperPods:
 
     def wait_for_replacement(self, name: str, uid: str) -> None:
         """Wait until a pod with this name and another UID exists."""
-        wait_for(f"{name} to be made anew", lambda: self.get_pod(name)["metadata"].get("uid", uid) != uid)
+        wait_for(f"{name} to be recreated", lambda: self.get_pod(name)["metadata"].get("uid", uid) != uid)
 
     def evict(self, name: str, uid: str | None = None, *, dry_run: bool = False) -> ApiResponse:
         return self.api.evict(self.namespace, name, uid, dry_run=dry_run)
 
-    # -- budgets -----------------------------------------------------------------------------------------------------
+    # -- PDBs ------------------------------------------------------------------------------------------------------
 
     def get_budget(self, name: str) -> Any:
-        return self.api.get(f"{PDBS_PATH.format(self.namespace)}/{name}")
+        return self.api.get(f"{PDBS_PATH_TEMPLATE.format(self.namespace)}/{name}")
 
     def create_budget(self, name: str, labels: dict[str, str] | None = None, **spec: Any) -> ApiResponse:
         """POST a PDB for all sleepers, or for the pods with these labels."""
@@ -126,10 +125,10 @@ class SleeperPods:
             "metadata": {"name": name},
             "spec": {"selector": {"matchLabels": labels or LABELS}, **spec},
         }
-        return self.api.send("POST", PDBS_PATH.format(self.namespace), body)
+        return self.api.send("POST", PDBS_PATH_TEMPLATE.format(self.namespace), body)
 
     def patch_budget(self, name: str, **spec: Any) -> None:
-        self.api.patch(f"{PDBS_PATH.format(self.namespace)}/{name}", {"spec": spec})
+        self.api.patch(f"{PDBS_PATH_TEMPLATE.format(self.namespace)}/{name}", {"spec": spec})
 
     def wait_for_budget(self, name: str, **status: int) -> Any:
         """Wait until the controller has observed the PDB's last change and the status matches, and return the PDB."""
@@ -141,13 +140,13 @@ class SleeperPods:
             return budget if observed and all(actual.get(key) == value for key, value in status.items()) else None
 
         try:
-            return wait_for(f"budget {name} with {status}", probe, DEADLINE)
+            return wait_for(f"PDB {name} to have the status {status}", probe, DEADLINE)
         except AssertionError as error:
             raise AssertionError(f"{error}\n{self.get_budget(name)['status']}") from error
 
     def delete_budgets(self) -> None:
-        for budget in self.api.get(PDBS_PATH.format(self.namespace))["items"]:
-            self.api.delete(f"{PDBS_PATH.format(self.namespace)}/{budget['metadata']['name']}")
+        for budget in self.api.get(PDBS_PATH_TEMPLATE.format(self.namespace))["items"]:
+            self.api.delete(f"{PDBS_PATH_TEMPLATE.format(self.namespace)}/{budget['metadata']['name']}")
 
 
 def make_sleeper_spec(*readiness_command: str, grace: int = 1) -> Any:

@@ -34,7 +34,7 @@ def assert_one_line_error(result: CommandResult, code: int, *fragments: str) -> 
     message = result.err.strip()
     assert result.code == code, result
     assert "Traceback" not in result.out + result.err
-    assert "\x1b[?1049h" not in result.out + result.err, "the screen was taken"
+    assert "\x1b[?1049h" not in result.out + result.err, "the alternate screen was entered"
     assert message.startswith("zktui: "), message
     assert len(message.splitlines()) == 1, message
     for fragment in fragments:

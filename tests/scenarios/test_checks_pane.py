@@ -33,7 +33,7 @@ def test_checks_pane_runs_filters_and_resizes_by_keys(
         screen = terminal.wait_for_text(
             "looked at", re.compile(r"✓ pass +2 Identity"), without="not run", deadline=CLUSTER_DEADLINE
         )
-        assert "✗" not in screen, "nothing fails on a healthy ensemble"
+        assert "✗" not in screen, "no check may fail on a healthy ensemble"
         terminal.press("End")
         terminal.wait_for_text("11 Maintenance · maintenance.order", "first: zktui maintain", "lands on")
         with patch_nodes(api, "spec", {name: {"unschedulable": True} for name in list_spare_nodes(api, member_nodes)}):

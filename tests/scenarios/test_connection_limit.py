@@ -9,7 +9,7 @@ import pytest
 
 from tests.scenarios import shapes
 from tests.scenarios.cluster import ScenarioCluster, has_tool, wait_for
-from tests.scenarios.extra_ensembles import EXIT_NO_GO, deploy_shape, list_pods, run_kubectl
+from tests.scenarios.extra_ensembles import EXIT_NO_GO, deploy_shape, find_pod_node, list_pods, run_kubectl
 from tests.scenarios.terminal import Terminal
 
 NAMESPACE = "limited"
@@ -45,7 +45,10 @@ def test_maintenance_and_tui_stay_within_connection_limit(empty_cluster: Scenari
     shape = make_shape()
     with deploy_shape(empty_cluster, shape, folder):
         run_kubectl(empty_cluster, "-n", NAMESPACE, "rollout", "status", "statefulset/zk")
-        wait_for("all members up", lambda: f"! {LIMIT_NOTE}" in empty_cluster.zktui("-n", NAMESPACE, "status").out)
+        wait_for(
+            "status to report the connection limit",
+            lambda: f"! {LIMIT_NOTE}" in empty_cluster.zktui("-n", NAMESPACE, "status").out,
+        )
         rejections = count_rejections(empty_cluster, "zk-1", "zk-2")
 
         command = [sys.executable, "-m", "zktui", "-n", NAMESPACE, "--read-only"]
@@ -58,15 +61,10 @@ def test_maintenance_and_tui_stay_within_connection_limit(empty_cluster: Scenari
         probe_result = empty_cluster.zktui("-n", NAMESPACE, "probe")
         assert probe_result.code == EXIT_NO_GO and "maxClientCnxns is 2" in probe_result.err, probe_result
 
-        node = next(
-            pod["spec"]["nodeName"] for pod in list_pods(empty_cluster, shape) if pod["metadata"]["name"] == "zk-0"
-        )
+        node = find_pod_node(empty_cluster, shape, "zk-0")
         result = empty_cluster.zktui("-n", NAMESPACE, "maintain", node, "--yes", "--dwell", "2s", "--hold", "5s")
         assert result.code == 0, result
         assert "The client probe is off on zk-0, zk-1 and zk-2, where maxClientCnxns is 2." in result.out
-        assert [pod["status"]["containerStatuses"][0]["restartCount"] for pod in list_pods(empty_cluster, shape)] == [
-            0,
-            0,
-            0,
-        ]
+        restarts = [pod["status"]["containerStatuses"][0]["restartCount"] for pod in list_pods(empty_cluster, shape)]
+        assert restarts == [0, 0, 0]
         assert count_rejections(empty_cluster, "zk-1", "zk-2") == rejections

@@ -48,7 +48,7 @@ def test_every_suggested_command_names_its_context(cluster: ScenarioCluster, two
         assert run.code == 0, run
         outputs["maintain"] = run.out + run.err
         second_plan = run_zktui("maintain", member["node"], "--plan")
-        outputs["once more"] = second_plan.out + second_plan.err
+        outputs["second plan"] = second_plan.out + second_plan.err
         for args in (("where",), ("where", "-o", "json"), ("runs", "last"), ("rollout", "status")):
             result = run_zktui(*args)
             outputs[" ".join(args)] = result.out + result.err
@@ -57,7 +57,7 @@ def test_every_suggested_command_names_its_context(cluster: ScenarioCluster, two
     finally:
         restore_cluster(cluster)
     assert {label: lines for label, text in outputs.items() if (lines := find_bare_commands(text))} == {}
-    assert "- context prod, " in outputs["report"], "a list or a report names its context"
+    assert "- context prod, " in outputs["report"], "the report must name its context"
     undo = f"--context prod uncordon {member['node']}"
-    assert all(undo in outputs[label] for label in ("maintain", "once more", "runs last", "report"))
+    assert all(undo in outputs[label] for label in ("maintain", "second plan", "runs last", "report"))
     assert "kubectl --context prod exec" in outputs["check -o json"]

@@ -34,10 +34,10 @@ def test_killed_server_restarts_in_place_and_keeps_data(
     api.exec("default", name, "pkill", "java")
 
     wait_for(
-        "the container to be started again",
+        "the container to restart",
         lambda: get_container_status(get_pod(api, name)).get("restartCount") == restarts + 1,
     )
-    wait_for("its readiness to be back", lambda: is_ready(get_pod(api, name)))
+    wait_for("the pod to be Ready again", lambda: is_ready(get_pod(api, name)))
     after = wait_for_healthy(cluster)
     restarted_pod = get_pod(api, name)
     assert {m["pod"]: m["uid"] for m in after["members"]} == {m["pod"]: m["uid"] for m in before["members"]}
@@ -47,12 +47,15 @@ def test_killed_server_restarts_in_place_and_keeps_data(
     assert "running" in get_container_status(restarted_pod)["state"]
     assert ("Started", "Container started") in list_events(api, restarted_pod["metadata"]["uid"])
     if role == "follower":
-        assert after["leader"] == before["leader"], "losing a follower elects nobody"
+        assert after["leader"] == before["leader"], "losing a follower must not change the leader"
     else:
         assert index_members(after)[after["leader"]]["role"] == "leader"
     for member in after["members"]:
         assert znodes.get(member, path) == b"kept"
     # A busy kubelet can fail to query containerd about an exited container, and returns that error as the log.
     wait_for(
-        "its log", lambda: "ZooKeeper" in kubectl(cluster, "logs", name, "--previous", "--tail", "200"), DEADLINE, 1.0
+        "the previous container's log",
+        lambda: "ZooKeeper" in kubectl(cluster, "logs", name, "--previous", "--tail", "200"),
+        DEADLINE,
+        1.0,
     )

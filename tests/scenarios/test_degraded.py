@@ -3,32 +3,13 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import AsyncGenerator
 from pathlib import Path
 
 import pytest
 
-from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster, has_tool, wait_for
-from tests.scenarios.faults import DemoFaultInjector, FaultInjector, RbacFaultInjector
+from tests.scenarios.cluster import ScenarioCluster, has_tool, wait_for
+from tests.scenarios.faults import FaultInjector
 from tests.scenarios.terminal import Terminal
-from tests.scenarios.waits import restore_cluster
-from zktui.demo.cluster import DemoCluster
-
-
-@pytest.fixture
-async def injector(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncGenerator[FaultInjector]:
-    if CLUSTER_KIND == "embedded":
-        async with DemoCluster() as demo:
-            await demo.wait_ready()
-            yield DemoFaultInjector(demo, tmp_path)
-        return
-    cluster: ScenarioCluster = request.getfixturevalue("cluster")
-    rbac_injector = RbacFaultInjector(cluster)
-    try:
-        yield rbac_injector
-    finally:
-        rbac_injector.close()
-        restore_cluster(cluster)
 
 
 @pytest.mark.sample
@@ -62,7 +43,7 @@ async def test_missing_events_permission_does_not_stop_run(injector: FaultInject
     node = injector.get_node_name("zk-0")
     result = await injector.zktui("maintain", node, "--yes", "--dwell", "2s")
     assert result.code == 0, result
-    assert result.out.count("could not be written") == 1, "it is told once"
+    assert result.out.count("could not be written") == 1, "the failure must be reported once"
     assert "events" in next(line for line in result.out.splitlines() if "could not be written" in line)
     assert injector.list_cordoned_nodes() == []
 
@@ -105,6 +86,6 @@ def test_tui_reports_terminal_below_minimum_size(cluster: ScenarioCluster, folde
         terminal.wait_for_text("Ensemble zk", "Nodes", "Znodes")
         terminal.press("q")
         assert terminal.wait_for_exit() == 0
-        assert wait_for("the terminal to be given back", lambda: "EXIT-CODE 0" in terminal.read_screen())
+        assert wait_for("the exit code on the screen", lambda: "EXIT-CODE 0" in terminal.read_screen())
     finally:
         terminal.close()

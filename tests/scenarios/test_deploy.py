@@ -12,6 +12,7 @@ from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.test_rollout import is_rollout_settled
 from tests.scenarios.waits import (
     MANIFEST,
+    PDB_PATH,
     PODS_PATH,
     STATEFUL_SET_PATH,
     get_pod,
@@ -25,7 +26,6 @@ from tests.scenarios.znode_client import ZnodeTestClient
 
 NAMESPACE_PATH = "/api/v1/namespaces/default"
 PVCS_PATH = f"{NAMESPACE_PATH}/persistentvolumeclaims"
-PDB_PATH = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/zk-pdb"
 
 
 def test_manifest_creates_services_pdb_pvcs_and_pods(cluster: ScenarioCluster, api: RawApiClient) -> None:
@@ -43,7 +43,7 @@ def test_manifest_creates_services_pdb_pvcs_and_pods(cluster: ScenarioCluster, a
         claim = claims[f"datadir-zk-{ordinal}"]
         assert (claim["status"]["phase"], claim["spec"]["accessModes"]) == ("Bound", ["ReadWriteOnce"])
     members = [get_pod(api, f"zk-{ordinal}") for ordinal in range(3)]
-    assert len({member["spec"]["nodeName"] for member in members}) == 3, "anti-affinity keeps them apart"
+    assert len({member["spec"]["nodeName"] for member in members}) == 3, "anti-affinity must spread the members"
     for ordinal, member in enumerate(members):
         assert (member["spec"]["hostname"], member["spec"]["subdomain"]) == (f"zk-{ordinal}", "zk-hs")
         assert member["metadata"]["labels"]["apps.kubernetes.io/pod-index"] == str(ordinal)
@@ -70,7 +70,7 @@ def test_headless_service_has_endpoint_for_each_member(cluster: ScenarioCluster,
 @pytest.mark.sample
 def test_reapplying_manifest_replaces_no_pod(cluster: ScenarioCluster, api: RawApiClient) -> None:
     kubectl(cluster, "apply", "-f", str(MANIFEST))
-    wait_for("what a former scenario left of an update to be over", lambda: is_rollout_settled(api))
+    wait_for("any earlier rollout to finish", lambda: is_rollout_settled(api))
     before = wait_for_healthy(cluster)
     generation = api.get(STATEFUL_SET_PATH)["metadata"]["generation"]
     output = kubectl(cluster, "apply", "-f", str(MANIFEST)).splitlines()
@@ -83,10 +83,8 @@ def test_reapplying_manifest_replaces_no_pod(cluster: ScenarioCluster, api: RawA
         "statefulset.apps/zk configured",
     ]
     assert api.get(STATEFUL_SET_PATH)["metadata"]["generation"] == generation
-    after = index_members(wait_for_healthy(cluster))
-    assert {name: m["uid"] for name, m in index_members(before).items()} == {
-        name: m["uid"] for name, m in after.items()
-    }
+    after = wait_for_healthy(cluster)
+    assert {m["pod"]: m["uid"] for m in before["members"]} == {m["pod"]: m["uid"] for m in after["members"]}
 
 
 def test_pod_and_stateful_set_have_lifecycle_events(cluster: ScenarioCluster, api: RawApiClient) -> None:
@@ -117,7 +115,7 @@ def test_recreated_stateful_set_keeps_pvcs_and_data(
     assert {claim["metadata"]["name"]: claim["metadata"]["uid"] for claim in api.get(PVCS_PATH)["items"]} == claims
     result = cluster.zktui("status")
     assert result.code == 3, result
-    assert wait_for("the budget to count nobody", lambda: api.get(PDB_PATH)["status"]["expectedPods"] == 0)
+    assert wait_for("the PDB to expect no pods", lambda: api.get(PDB_PATH)["status"]["expectedPods"] == 0)
 
     assert "statefulset.apps/zk created" in kubectl(cluster, "apply", "-f", str(MANIFEST))
     after = wait_for_healthy(cluster)

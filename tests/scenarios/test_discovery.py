@@ -54,8 +54,8 @@ def test_discovers_ensembles_among_other_stateful_sets(
     )
     create_stateful_set(api, namespace, "web", "registry.invalid/team/web:1")
     expected = [("default", "zk"), (namespace, "coordination"), (namespace, "own-build")]
-    assert wait_for("all of them", lambda: list_ensembles(cluster, "--all-namespaces")) == sorted(expected)
-    assert list_ensembles(cluster) == [("default", "zk")], "the context's namespace alone, unless told otherwise"
+    assert wait_for("the ensembles", lambda: list_ensembles(cluster, "--all-namespaces")) == sorted(expected)
+    assert list_ensembles(cluster) == [("default", "zk")], "the default scope is the context's namespace"
     assert list_ensembles(cluster, "--namespace", namespace) == expected[1:]
     assert list_ensembles(cluster, "--all-namespaces", "--ensemble", "own-build") == expected[2:]
 
@@ -69,7 +69,8 @@ def test_config_file_overrides_detection(
     file.parent.mkdir()
     rules = [("web", "*", "true"), ("coordination", "*", "false"), ("web", "another-context", "false")]
     entries = [
-        f'[[workload]]\nname = "sts/{name}"\nnamespace = "{namespace}"\ncontext = "{context}"\nzookeeper = {is_zookeeper}\n'
+        f'[[workload]]\nname = "sts/{name}"\nnamespace = "{namespace}"\ncontext = "{context}"\n'
+        f"zookeeper = {is_zookeeper}\n"
         for name, context, is_zookeeper in rules
     ]
     file.write_text("\n".join([entries[0], "[[workload]]\nname = oops\n", *entries[1:]]))
@@ -82,6 +83,4 @@ def test_config_file_overrides_detection(
     }
     (error,) = result.err.splitlines()
     assert error.startswith(f"zktui: {file} line 8: Invalid value")
-    assert list_ensembles(cluster, "-n", namespace) == [(namespace, "coordination")], (
-        "nothing is said without that file"
-    )
+    assert list_ensembles(cluster, "-n", namespace) == [(namespace, "coordination")], "no overrides without the file"

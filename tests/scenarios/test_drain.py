@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import json
+import asyncio
 import sys
 import uuid
 from pathlib import Path
@@ -13,15 +13,10 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.cluster import ScenarioCluster, has_tool
 from tests.scenarios.terminal import Terminal, move_cursor_to_node
-from tests.scenarios.waits import index_members, read_nodes, wait_for_healthy
+from tests.scenarios.waits import SHORT_DWELL, index_members, read_nodes, wait_for_healthy
 from tests.scenarios.znode_client import ZnodeTestClient
-
-SHORT_DWELL = ("--dwell", "2s")
-"""For tests in which the stabilization period does not matter."""
-
-
-def parse_events(out: str) -> list[dict[str, Any]]:
-    return [json.loads(line) for line in out.splitlines()]
+from zktui.clients.kube.connect import connect
+from zktui.core.interfaces import Success
 
 
 def assert_drained(before: Any, after: Any, pod: str, znodes: ZnodeTestClient, path: str, data: bytes) -> None:
@@ -29,7 +24,7 @@ def assert_drained(before: Any, after: Any, pod: str, znodes: ZnodeTestClient, p
     old, new = index_members(before), index_members(after)
     assert new[pod]["uid"] != old[pod]["uid"]
     for other in old.keys() - {pod}:
-        assert new[other]["uid"] == old[other]["uid"], f"{other} was moved as well"
+        assert new[other]["uid"] == old[other]["uid"], f"{other} was also replaced"
     for member in after["members"]:
         assert znodes.get(member, path) == data
 
@@ -50,7 +45,7 @@ def test_maintain_evicts_member_once_and_uncordons_after_rejoin(
     result = cluster.zktui("maintain", victim["node"], "--yes", *dwell, "-o", "jsonl")
 
     assert result.code == 0, result
-    plan, *journal = parse_events(result.out)
+    plan, *journal = result.json_lines()
     assert plan["kind"] == "Plan"
     assert plan["go"] is True
     assert plan["evictions"] == 1
@@ -58,7 +53,7 @@ def test_maintain_evicts_member_once_and_uncordons_after_rejoin(
     kinds = [event["kind"] for event in journal]
     for earlier, later in [("claim", "cordon"), ("cordon", "evict"), ("evict", "gone"), ("gone", "rejoined")]:
         assert kinds.index(earlier) < kinds.index(later), kinds
-    assert kinds.index("rejoined") < kinds.index("uncordon"), "the member is back before the node is given up"
+    assert kinds.index("rejoined") < kinds.index("uncordon"), "the member must rejoin before the uncordon"
     assert kinds.count("evict") == 1
     assert journal[-1]["status"] == "done"
     assert journal[-1]["cordoned"] == []
@@ -75,7 +70,7 @@ def test_maintain_two_nodes_drains_leader_last(cluster: ScenarioCluster, znodes:
     result = cluster.zktui("maintain", leader["node"], follower["node"], "--yes", *SHORT_DWELL, "-o", "jsonl")
 
     assert result.code == 0, result
-    plan, *journal = parse_events(result.out)
+    plan, *journal = result.json_lines()
     assert [n["name"] for n in plan["nodes"]] == [follower["node"], leader["node"]]
     evicted = [event["pod"].rpartition("/")[2] for event in journal if event["kind"] == "evict"]
     assert evicted == [follower["pod"], leader["pod"]]
@@ -102,17 +97,12 @@ def test_hold_leave_keeps_cordon_and_later_runs_respect_it(cluster: ScenarioClus
 
     second_run = cluster.zktui("maintain", empty, "--yes", *SHORT_DWELL)
     assert second_run.code == 0, second_run
-    assert read_nodes(cluster)[empty]["unschedulable"] is True, "a cordon that this run did not make was undone"
+    assert read_nodes(cluster)[empty]["unschedulable"] is True, "the run removed another run's cordon"
     uncordon(cluster, empty)
 
 
 def uncordon(cluster: ScenarioCluster, node: str) -> None:
     """Uncordon the node outside any run, as a user would."""
-    import asyncio
-
-    from zktui.clients.kube.connect import connect
-    from zktui.core.interfaces import Success
-
     connection = connect(str(cluster.kubeconfig))
 
     async def remove_cordon() -> None:

@@ -41,43 +41,43 @@ CASES = {
     "ascii": ShellCase("zktui check deploy", 0, "  ok ", {"PYTHONIOENCODING": "ascii"}),
     "ascii locale": ShellCase("zktui check deploy", 0, "  ok ", ASCII_LOCALE),
     "latin-1": ShellCase("zktui check deploy", 0, "  ok ", {"PYTHONIOENCODING": "latin-1"}),
-    "umlauts": ShellCase("zktui --kubeconfig jürgen --context küche where", 0, "küche"),
-    "umlauts in an ascii locale": ShellCase(
+    "non-ascii names": ShellCase("zktui --kubeconfig jürgen --context küche where", 0, "küche"),
+    "non-ascii names in an ascii locale": ShellCase(
         "zktui --kubeconfig jürgen --context küche where", 0, "k\\xfcche", ASCII_LOCALE
     ),
-    "a file that the locale can't name": ShellCase(
+    "file name not encodable in the locale": ShellCase(
         "sed 's/authority-data:.*/authority: ł.pem/' jürgen > named; zktui --kubeconfig named where",
         2,
         "Set LC_ALL=C.UTF-8",
         ASCII_LOCALE,
     ),
-    "a note in another encoding": ShellCase(
+    "note in another encoding": ShellCase(
         "zktui maintain node-4 --plan --note $'\\xf6'", 2, "encoding of your terminal"
     ),
-    "a kubeconfig whose name is no text": ShellCase("zktui --kubeconfig $'\\xfc' maintain node-4 --yes", 0, "Done"),
-    "closed input": ShellCase("zktui status <&-", 0, "quorum"),
-    "closed output": ShellCase("zktui status >&-", 0, ""),
-    "all closed": ShellCase("zktui status <&- >&- 2>&-", 0, ""),
-    "closed output of a question": ShellCase("zktui maintain node-4 <&- >&-", 2, "no terminal to ask"),
-    "full output": ShellCase("zktui status > /dev/full", 1, "No space left on device"),
-    "full output of help": ShellCase("zktui --help > /dev/full", 1, "No space left on device"),
-    "nobody reads": ShellCase("set -o pipefail; zktui status | true", 1, ""),
-    "nobody reads on": ShellCase("set -o pipefail; zktui probe | head -n 1", 1, "3 sessions"),
-    "a run whose reader has gone": ShellCase(
+    "undecodable kubeconfig name": ShellCase("zktui --kubeconfig $'\\xfc' maintain node-4 --yes", 0, "Done"),
+    "closed stdin": ShellCase("zktui status <&-", 0, "quorum"),
+    "closed stdout": ShellCase("zktui status >&-", 0, ""),
+    "all streams closed": ShellCase("zktui status <&- >&- 2>&-", 0, ""),
+    "prompt with closed streams": ShellCase("zktui maintain node-4 <&- >&-", 2, "no terminal to ask"),
+    "stdout full": ShellCase("zktui status > /dev/full", 1, "No space left on device"),
+    "stdout full for help": ShellCase("zktui --help > /dev/full", 1, "No space left on device"),
+    "broken pipe": ShellCase("set -o pipefail; zktui status | true", 1, ""),
+    "broken pipe after one line": ShellCase("set -o pipefail; zktui probe | head -n 1", 1, "3 sessions"),
+    "broken pipe during a run": ShellCase(
         "set -o pipefail; zktui maintain node-4 --yes | true; zktui runs last", 0, "done"
     ),
-    "no temporary folder": ShellCase("zktui status", 0, "quorum", {"TMPDIR": "/proc"}),
-    "no state folder": ShellCase("zktui where", 0, "Nothing is unfinished", UNWRITABLE_STATE_DIR),
-    "no state folder to plan": ShellCase("zktui maintain node-4 --plan", 0, "go: ", UNWRITABLE_STATE_DIR),
-    "no state folder for a run": ShellCase(
+    "unwritable temp directory": ShellCase("zktui status", 0, "quorum", {"TMPDIR": "/proc"}),
+    "unwritable state directory": ShellCase("zktui where", 0, "Nothing is unfinished", UNWRITABLE_STATE_DIR),
+    "unwritable state directory for a plan": ShellCase("zktui maintain node-4 --plan", 0, "go: ", UNWRITABLE_STATE_DIR),
+    "unwritable state directory for a run": ShellCase(
         "zktui maintain node-4 --yes", 3, "set XDG_STATE_HOME", {"XDG_STATE_HOME": "/proc"}
     ),
-    "a file for a state folder": ShellCase(
+    "state directory is a file": ShellCase(
         "XDG_STATE_HOME=$PWD/jürgen zktui maintain node-4 --yes", 3, "Not a directory"
     ),
-    "a full disk": ShellCase("ulimit -f 0; zktui maintain node-4 --yes", 1, "Nothing is left cordoned"),
-    "a folder for a kubeconfig": ShellCase("zktui --kubeconfig . status", 2, "Is a directory"),
-    "a folder that is gone": ShellCase("mkdir a; cd a; rmdir ../a; zktui status", 0, "quorum"),
+    "disk full": ShellCase("ulimit -f 0; zktui maintain node-4 --yes", 1, "Nothing is left cordoned"),
+    "kubeconfig is a directory": ShellCase("zktui --kubeconfig . status", 2, "Is a directory"),
+    "deleted working directory": ShellCase("mkdir a; cd a; rmdir ../a; zktui status", 0, "quorum"),
 }
 
 
@@ -97,8 +97,8 @@ def work_dir(cluster: ScenarioCluster) -> Path:
 @pytest.mark.parametrize("name", CASES)
 def test_command_handles_difficult_environment(cluster: ScenarioCluster, work_dir: Path, name: str) -> None:
     case = CASES[name]
-    if CLUSTER_KIND == "real" and name == "a full disk":
-        pytest.skip("not on real nodes: their kubeconfig has a client certificate, which takes room for a file")
+    if CLUSTER_KIND == "real" and name == "disk full":
+        pytest.skip("not on real nodes: the kubeconfig's client certificate must be written to a file")
     result = run_shell(cluster, work_dir, case.line, case.environment)
     assert result.code == case.code, result
     assert case.expected_text in result.out + result.err, result
@@ -182,7 +182,7 @@ def test_signal_restores_terminal(
     output = b""
     while b"\x1b[?1049l" not in output:
         output += os.read(terminal, 65536)
-    assert wait_for("its end", lambda: process.poll() is not None, DEADLINE)
+    assert wait_for("the process to exit", lambda: process.poll() is not None, DEADLINE)
     assert process.returncode == 130
     assert_no_crash(cluster, CommandResult(process.returncode, "", output.decode(errors="replace")))
 
@@ -192,5 +192,5 @@ def test_tui_exits_when_terminal_closes(
 ) -> None:
     process, terminal = running_tui
     os.close(terminal)  # SIGHUP goes only to the terminal's own session
-    assert wait_for("its end", lambda: process.poll() is not None, DEADLINE)
+    assert wait_for("the process to exit", lambda: process.poll() is not None, DEADLINE)
     assert_no_crash(cluster, CommandResult(0, "", ""))

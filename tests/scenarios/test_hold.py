@@ -37,11 +37,11 @@ def test_hold_uncordons_node_even_after_quorum_loss(cluster: ScenarioCluster, ap
     spare = read_nodes(cluster).keys() - {member["node"] for member in before.values()}
     with start_maintenance(cluster, victim["node"], "--hold", "15s") as process:
         with cordon_nodes(api, other["node"], *spare):
-            wait_for("the lease to say that a node is held", lambda: find_holding_run(api))
+            wait_for("the Lease to record the hold", lambda: find_holding_run(api))
             assert read_nodes(cluster)[victim["node"]]["unschedulable"] is True
             api.delete(f"{PODS_PATH}/{other['pod']}")
-            wait_for("one member to be left", lambda: cluster.read_ensemble()["quorum"]["serving"] <= 1, DEADLINE)
-            wait_for("the node to be given back", lambda: not read_nodes(cluster)[victim["node"]]["unschedulable"])
+            wait_for("at most one serving member", lambda: cluster.read_ensemble()["quorum"]["serving"] <= 1, DEADLINE)
+            wait_for("the uncordon", lambda: not read_nodes(cluster)[victim["node"]]["unschedulable"])
             wait_for("a majority", lambda: cluster.read_ensemble()["quorum"]["serving"] == 2)
         assert process.wait(CLUSTER_DEADLINE) == 0
     after = index_members(wait_for_healthy(cluster))

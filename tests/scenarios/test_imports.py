@@ -44,8 +44,5 @@ def test_command_imports_only_needed_modules(cluster: ScenarioCluster, line: str
     result = cluster.zktui(*line.split(), PYTHONPROFILEIMPORTTIME="1")
     loaded = {row.rpartition("|")[2].strip() for row in result.err.splitlines() if row.startswith("import time:")}
     assert needed in loaded
-    assert {
-        name
-        for name in loaded
-        if f"{name}.".startswith(tuple(f"{package}." for package in forbidden + ALWAYS_FORBIDDEN))
-    } == set()
+    prefixes = tuple(f"{package}." for package in forbidden + ALWAYS_FORBIDDEN)
+    assert {name for name in loaded if f"{name}.".startswith(prefixes)} == set()

@@ -5,13 +5,11 @@ from __future__ import annotations
 import uuid
 from typing import Any
 
-from tests.scenarios.api import RawApiClient
+from tests.scenarios.api import PDB_DENIAL_MESSAGE, RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.extra_ensembles import NODES
 from tests.scenarios.waits import get_pod, index_members, kubectl, read_nodes, wait_for_healthy, wait_for_serving
 from tests.scenarios.znode_client import ZnodeTestClient
-
-PDB_DENIAL_MESSAGE = "Cannot evict pod as it would violate the pod's disruption budget."
-NODES = ("node-1", "node-2", "node-3", "node-4")
 
 
 def drain(cluster: ScenarioCluster, node: str, *flags: str, code: int = 0) -> str:
@@ -37,7 +35,7 @@ def test_pdb_blocks_third_drain_until_node_is_uncordoned(
     assert read_nodes(cluster)[first["node"]]["unschedulable"] is True
 
     assert "pod/zk-1 evicted" in drain(cluster, second["node"])
-    condition = wait_for("zk-1 to wait for a node", lambda: find_unschedulable_condition(api, "zk-1"))
+    condition = wait_for("zk-1 to be unschedulable", lambda: find_unschedulable_condition(api, "zk-1"))
     assert condition["message"].startswith("0/4 nodes are available: ")
     assert "2 node(s) didn't match pod anti-affinity rules" in condition["message"]
     assert "2 node(s) were unschedulable" in condition["message"]
@@ -64,7 +62,7 @@ def test_pdb_blocks_third_drain_until_node_is_uncordoned(
     assert znodes.get(moved["zk-1"], path) == b"world"
 
     assert "pod/zk-2 evicted" in drain(cluster, third["node"])
-    wait_for("zk-2 to wait for a node", lambda: find_unschedulable_condition(api, "zk-2"))
+    wait_for("zk-2 to be unschedulable", lambda: find_unschedulable_condition(api, "zk-2"))
     for node in (second["node"], third["node"]):
         kubectl(cluster, "uncordon", node)
     after = wait_for_healthy(cluster)

@@ -12,7 +12,7 @@ from tests.scenarios.latency_proxy import LatencyProxy
 
 @pytest.mark.parametrize("round_trip", [0.4, 0.8])
 def test_status_sees_quorum_despite_high_latency(cluster: ScenarioCluster, folder: Path, round_trip: float) -> None:
-    with LatencyProxy(cluster.kubeconfig, folder / "far", round_trip) as proxy:
+    with LatencyProxy(cluster.kubeconfig, folder / "proxy", round_trip) as proxy:
         result = cluster.zktui("status", "-o", "json", KUBECONFIG=str(proxy.kubeconfig))
     (ensemble,) = result.json()["ensembles"]
     quorum = ensemble["quorum"]
@@ -23,7 +23,7 @@ def test_status_sees_quorum_despite_high_latency(cluster: ScenarioCluster, folde
 def test_slow_port_forward_to_leader_is_not_quorum_loss(cluster: ScenarioCluster, folder: Path) -> None:
     leader = cluster.find_member("leader")["pod"]
     delays = {rf"/pods/{leader}/portforward": 2.5}
-    with LatencyProxy(cluster.kubeconfig, folder / "slow", slow_requests=delays) as proxy:
+    with LatencyProxy(cluster.kubeconfig, folder / "proxy", slow_requests=delays) as proxy:
         result = cluster.zktui("status", "-o", "json", KUBECONFIG=str(proxy.kubeconfig))
     (ensemble,) = result.json()["ensembles"]
     roles = {m["pod"]: m["role"] for m in ensemble["members"]}
@@ -33,6 +33,6 @@ def test_slow_port_forward_to_leader_is_not_quorum_loss(cluster: ScenarioCluster
 
 
 def test_client_probe_reports_no_failures_despite_high_latency(cluster: ScenarioCluster, folder: Path) -> None:
-    with LatencyProxy(cluster.kubeconfig, folder / "far", 0.8) as proxy:
+    with LatencyProxy(cluster.kubeconfig, folder / "proxy", 0.8) as proxy:
         result = cluster.zktui("probe", "--for", "8s", "-o", "jsonl", KUBECONFIG=str(proxy.kubeconfig))
     assert result.json_lines()[-1]["failures"] == 0, result

@@ -19,7 +19,7 @@ from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.cluster import ScenarioCluster, has_tool
 from tests.scenarios.fault_proxy import FaultProxy
 from tests.scenarios.terminal import Terminal
-from tests.scenarios.waits import index_members, wait_for_healthy
+from tests.scenarios.waits import list_replaced_members, wait_for_healthy
 
 EXEC_API_VERSION = "client.authentication.k8s.io/v1"
 
@@ -28,7 +28,8 @@ def install_exec_plugin(kubeconfig: Path, seconds: int, *, reports_expiry: bool)
     """Give the user an exec plugin that issues a new token on each call, with its expiry if `reports_expiry`."""
     plugin = kubeconfig.with_name("plugin")
     expiry = f'"expirationTimestamp": "$(date -u -d "+{seconds} sec" +%FT%TZ)", ' if reports_expiry else ""
-    credential = f'{{"apiVersion": "{EXEC_API_VERSION}", "kind": "ExecCredential", "status": {{{expiry}"token": "t$(date +%s%N)"}}}}'
+    status = f'{{{expiry}"token": "t$(date +%s%N)"}}'
+    credential = f'{{"apiVersion": "{EXEC_API_VERSION}", "kind": "ExecCredential", "status": {status}}}'
     plugin.write_text(f"#!/bin/sh\ncat <<END\n{credential}\nEND\n")
     plugin.chmod(0o700)
     config: Any = yaml.safe_load(kubeconfig.read_text())
@@ -38,13 +39,15 @@ def install_exec_plugin(kubeconfig: Path, seconds: int, *, reports_expiry: bool)
     kubeconfig.write_text(json.dumps(config))
 
 
-@pytest.mark.parametrize(("seconds", "reports_expiry"), [(5, True), (11, False)], ids=["told", "untold"])
+@pytest.mark.parametrize(
+    ("seconds", "reports_expiry"), [(5, True), (11, False)], ids=["expiry reported", "expiry unknown"]
+)
 def test_maintenance_survives_token_expiry(
     cluster: ScenarioCluster, folder: Path, seconds: int, reports_expiry: bool
 ) -> None:
     before = wait_for_healthy(cluster)
     victim = next(member for member in before["members"] if member["role"] == "follower")
-    with FaultProxy(cluster.kubeconfig, folder / "between", token_lifetime=seconds) as proxy:
+    with FaultProxy(cluster.kubeconfig, folder / "proxy", token_lifetime=seconds) as proxy:
         install_exec_plugin(proxy.kubeconfig, seconds, reports_expiry=reports_expiry)
         result = cluster.zktui(
             "maintain", victim["node"], "--yes", "--dwell", "8s", "-o", "jsonl", KUBECONFIG=str(proxy.kubeconfig)
@@ -52,18 +55,13 @@ def test_maintenance_survives_token_expiry(
 
     assert result.code == 0, result
     assert len(proxy.token_first_seen) > 1
-    assert (proxy.find_requests(r"\[401\]") == []) is reports_expiry, (
-        "a login is renewed before its end where that is known"
-    )
+    assert (proxy.find_requests(r"\[401\]") == []) is reports_expiry, "only an unknown expiry causes a 401"
     assert "HTTP 401" not in result.out
     state_files = [file for file in (cluster.folder / "state").rglob("*") if file.is_file()]
-    assert state_files, "the journal"
+    assert state_files, "no journal was written"
     written = result.out + result.err + "".join(file.read_text() for file in state_files)
     assert not [token for token in proxy.token_first_seen if token.removeprefix("Bearer ") in written]
-    after = index_members(wait_for_healthy(cluster))
-    assert [name for name, member in index_members(before).items() if after[name]["uid"] != member["uid"]] == [
-        victim["pod"]
-    ]
+    assert list_replaced_members(before, wait_for_healthy(cluster)) == [victim["pod"]]
 
 
 def test_maintenance_survives_token_expiry_throttling_and_gateway_restart(
@@ -81,7 +79,7 @@ def test_maintenance_survives_token_expiry_throttling_and_gateway_restart(
 
     with FaultProxy(
         cluster.kubeconfig,
-        folder / "between",
+        folder / "proxy",
         on_request=schedule_restart_on_eviction,
         choose_fault=storm,
         token_lifetime=11,
@@ -95,19 +93,16 @@ def test_maintenance_survives_token_expiry_throttling_and_gateway_restart(
 
     assert proxy.find_requests(r"\[401\]")
     assert proxy.find_requests(r"eviction \[throttled\]")
-    assert proxy.requests.index("[restarted]") < len(proxy.requests) - 1, "it goes on after that"
+    assert proxy.requests.index("[restarted]") < len(proxy.requests) - 1, "no request followed the restart"
     assert [line["status"] for line in result.json_lines()[-1:]] == ["done"]
-    after = index_members(wait_for_healthy(cluster))
-    assert [name for name, member in index_members(before).items() if after[name]["uid"] != member["uid"]] == [
-        victim["pod"]
-    ]
+    assert list_replaced_members(before, wait_for_healthy(cluster)) == [victim["pod"]]
 
 
 @pytest.mark.skipif(not has_tool("tmux"), reason="tmux is not on the PATH")
 def test_tui_shows_login_advice_and_recovers_after_login(cluster: ScenarioCluster, folder: Path) -> None:
     """The watches stay open when the token expires, and the plugin fails more slowly than a member query times out."""
     wait_for_healthy(cluster)
-    with FaultProxy(cluster.kubeconfig, folder / "between", token_lifetime=3600) as proxy:
+    with FaultProxy(cluster.kubeconfig, folder / "proxy", token_lifetime=3600) as proxy:
         install_exec_plugin(proxy.kubeconfig, 3600, reports_expiry=False)
         plugin = proxy.kubeconfig.with_name("plugin")
         expired = folder / "expired"

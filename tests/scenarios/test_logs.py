@@ -50,7 +50,7 @@ def test_log_stream_ends_with_old_pod_and_starts_with_new_one(cluster: ScenarioC
             async for batch in stream:
                 old_lines += batch.lines
                 end_reason = batch.end_reason or end_reason
-        wait_for("a pod of that name again", lambda: is_replaced(api, old))
+        wait_for("the replacement pod", lambda: is_replaced(api, old))
         new = PodKey("default", old.name, get_pod(api, old.name)["metadata"]["uid"])
         new_stream = connection.logs.follow(new, CONTAINER, tail=500)
         async with asyncio.timeout(CLUSTER_DEADLINE):
@@ -77,13 +77,13 @@ def test_log_stream_ends_with_old_pod_and_starts_with_new_one(cluster: ScenarioC
         old_lines, end_reason, new_lines = asyncio.run(follow_across_replacement())
     finally:
         connection.close()
-    assert end_reason, "the old pod's log has an end, and zktui says so"
+    assert end_reason, "the end of the old pod's log must be reported"
     assert {line.uid for line in old_lines} == {old.uid}
     (uid,) = {line.uid for line in new_lines}
     assert uid == index_members(wait_for_healthy(cluster))[old.name]["uid"]
     stamps = [line.stamp for line in old_lines + new_lines]
-    assert stamps == sorted(stamps), "no line twice or out of its place"
-    assert "QuorumPeer" in "".join(line.text for line in new_lines), "from the first line on"
+    assert stamps == sorted(stamps), "the lines must be in order"
+    assert "QuorumPeer" in "".join(line.text for line in new_lines), "the new log must include the startup"
 
 
 def is_replaced(api: RawApiClient, old: PodKey) -> bool:

@@ -9,7 +9,7 @@ import pytest
 
 from tests.scenarios.cluster import ScenarioCluster
 from tests.scenarios.fault_proxy import REPLY_LOST, REQUEST_LOST, RETRY_AFTER, THROTTLED, FaultProxy
-from tests.scenarios.waits import index_members, wait_for_healthy
+from tests.scenarios.waits import list_replaced_members, wait_for_healthy
 
 CORDON_REQUEST = r"^PATCH /api/v1/nodes/"
 EVICT_REQUEST = r"^POST /api/v1/namespaces/default/pods/[^/]+/eviction"
@@ -28,22 +28,20 @@ def test_maintenance_repeats_no_write_after_lost_response(cluster: ScenarioClust
         (CORDON_REQUEST, REPLY_LOST),
         (LEASE_REQUEST, REQUEST_LOST),
     ]
-    with FaultProxy(cluster.kubeconfig, folder / "between", rules) as proxy:
+    with FaultProxy(cluster.kubeconfig, folder / "proxy", rules) as proxy:
         result = cluster.zktui(
             "maintain", victim["node"], "--yes", "--dwell", "2s", "-o", "jsonl", KUBECONFIG=str(proxy.kubeconfig)
         )
 
     assert result.code == 0, result
-    assert proxy.rules == [], "all of it has happened"
+    assert proxy.rules == [], "every fault must have been injected"
     lines = [json.loads(line) for line in result.out.splitlines()]
     assert (lines[-1]["status"], lines[-1]["cordoned"]) == ("done", [])
     assert len(proxy.find_requests(CORDON_REQUEST)) == 2, "one cordon and one uncordon"
-    assert len(proxy.find_requests(EVICT_REQUEST)) == 2, "the one that was refused, and the one that was granted"
+    assert len(proxy.find_requests(EVICT_REQUEST)) == 2, "one throttled and one accepted eviction"
     eviction_times = [line["time"] for line in lines if line["kind"] == "evict"]
-    assert eviction_times[1] - eviction_times[0] >= RETRY_AFTER, "it waits for as long as it is told"
+    assert eviction_times[1] - eviction_times[0] >= RETRY_AFTER, "the retry must honor Retry-After"
     messages = [line["text"] for line in lines if line["kind"] in ("reply", "note")]
     assert any("429" in text and "try again later" in text for text in messages), messages
     assert any("is cordoned, by this run" in text for text in messages), messages
-    after = index_members(wait_for_healthy(cluster))
-    moved = [name for name, member in index_members(before).items() if after[name]["uid"] != member["uid"]]
-    assert moved == [victim["pod"]]
+    assert list_replaced_members(before, wait_for_healthy(cluster)) == [victim["pod"]]

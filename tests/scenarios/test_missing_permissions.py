@@ -2,31 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator
-from pathlib import Path
-
-import pytest
-
-from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster
-from tests.scenarios.faults import DemoFaultInjector, FaultInjector, RbacFaultInjector
-from tests.scenarios.waits import restore_cluster
-from zktui.demo.cluster import DemoCluster
-
-
-@pytest.fixture
-async def injector(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncGenerator[FaultInjector]:
-    if CLUSTER_KIND == "embedded":
-        async with DemoCluster() as demo:
-            await demo.wait_ready()
-            yield DemoFaultInjector(demo, tmp_path)
-        return
-    cluster: ScenarioCluster = request.getfixturevalue("cluster")
-    rbac_injector = RbacFaultInjector(cluster)
-    try:
-        yield rbac_injector
-    finally:
-        rbac_injector.close()
-        restore_cluster(cluster)
+from tests.scenarios.faults import FaultInjector
 
 
 async def test_where_and_resume_report_forbidden_lease_read(injector: FaultInjector) -> None:

@@ -8,9 +8,8 @@ from tests.deadline import CLUSTER_DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.test_resume import find_holding_run, read_journal, start_maintenance
-from tests.scenarios.waits import read_nodes, restore_cluster, wait_for_healthy
+from tests.scenarios.waits import STATEFUL_SET_PATH, read_nodes, restore_cluster, wait_for_healthy
 
-STATEFUL_SET_PATH = "/apis/apps/v1/namespaces/default/statefulsets/zk"
 OUTAGE_SECONDS = 12.0
 """Seconds for which the run watches the outage before it is aborted."""
 
@@ -31,7 +30,7 @@ def test_outage_in_progress_at_abort_is_reported_as_open(cluster: ScenarioCluste
 
             wait_for("the run to see the outage", has_lost_quorum)
             until = time.time() + OUTAGE_SECONDS
-            wait_for("the outage to last", lambda: has_polled_since(until))
+            wait_for("a poll at the end of the outage period", lambda: has_polled_since(until))
             process.terminate()
             process.wait(CLUSTER_DEADLINE)
         report = cluster.zktui("runs", "last", "-o", "json").json()

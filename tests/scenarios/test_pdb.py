@@ -9,7 +9,7 @@ from typing import Any, TypeVar
 
 import pytest
 
-from tests.scenarios.api import ApiResponse, RawApiClient
+from tests.scenarios.api import PDB_DENIAL_MESSAGE, ApiResponse, RawApiClient
 from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster, wait_for
 from tests.scenarios.sleeper_pods import LABELS, SleeperPods, make_sleeper_spec
 from zktui.clients.kube.connect import ClusterConnection, connect
@@ -20,7 +20,6 @@ pytestmark = pytest.mark.kwok
 
 T = TypeVar("T")
 UNKNOWN_UID = "00000000-0000-4000-8000-000000000000"
-PDB_DENIAL_MESSAGE = "Cannot evict pod as it would violate the pod's disruption budget."
 
 
 @pytest.fixture(scope="module")
@@ -90,7 +89,7 @@ def test_pdb_status_follows_counts_and_percentages(
         assert response.body["status"] == "Success"
     else:
         assert_blocked(response, f"The disruption budget edge needs {desired} healthy pods and has 3 currently")
-    assert sleepers.get_budget("edge")["status"]["disruptionsAllowed"] == allowed, "a dry run spends nothing"
+    assert sleepers.get_budget("edge")["status"]["disruptionsAllowed"] == allowed, "a dry run consumes no disruption"
 
 
 @pytest.mark.sample
@@ -132,7 +131,7 @@ def test_unready_pod_eviction_follows_policy(sleepers: SleeperPods, policy: str 
     response = sleepers.evict("sleep-0")
     if policy == "AlwaysAllow":
         assert response.code == 201, response
-        assert "disruptedPods" not in sleepers.get_budget("edge")["status"], "an unready pod spends nothing"
+        assert "disruptedPods" not in sleepers.get_budget("edge")["status"], "an unready pod consumes no disruption"
     else:
         assert_blocked(response, "The disruption budget edge needs 2 healthy pods and has 1 currently")
     assert_blocked(
@@ -186,7 +185,7 @@ def test_pdb_with_unobserved_generation_blocks_eviction(sleepers: SleeperPods, c
             (condition,) = budget["status"]["conditions"]
             return budget if condition["reason"] == "SyncFailed" else None
 
-        budget = wait_for("the controller to say that it failed", find_sync_failure)
+        budget = wait_for("the SyncFailed condition", find_sync_failure)
         assert budget["status"]["disruptionsAllowed"] == 0
         assert (budget["status"]["observedGeneration"], budget["metadata"]["generation"]) == (1, 2)
         assert budget["status"]["conditions"][0]["message"] == "configmaps does not implement the scale subresource"

@@ -6,11 +6,7 @@ from typing import Any
 
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
-from tests.scenarios.waits import read_nodes, wait_for_healthy
-
-PDBS_PATH = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
-PDB_PATH = f"{PDBS_PATH}/zk-pdb"
-SHORT_DWELL = ("--dwell", "2s")
+from tests.scenarios.waits import PDB_PATH, PDBS_PATH, SHORT_DWELL, read_nodes, wait_for_healthy
 
 
 def test_ensemble_nodes_plan_simulates_every_step(cluster: ScenarioCluster) -> None:
@@ -20,7 +16,9 @@ def test_ensemble_nodes_plan_simulates_every_step(cluster: ScenarioCluster) -> N
     plan = result.json()
     leader = next(m for m in before["members"] if m["role"] == "leader")
     names = [node["name"] for node in plan["nodes"]]
-    assert set(names) == {"node-1", "node-2", "node-3", "node-4"}, "the first member that goes has only the empty node"
+    assert set(names) == {"node-1", "node-2", "node-3", "node-4"}, (
+        "the first evicted member can move only to the empty node"
+    )
     assert names[0] not in {member["node"] for member in before["members"]}
     assert plan["nodes"][-1]["name"] == leader["node"]
     assert (plan["evictions"], plan["elections"]) == (3, 1)
@@ -32,9 +30,9 @@ def test_ensemble_nodes_plan_simulates_every_step(cluster: ScenarioCluster) -> N
     assert plan["clientGapSeconds"] > 0 and plan["shortestSessionTimeoutSeconds"] == 4.0, "min_session_timeout=4000"
     for node in plan["nodes"]:
         for member in node["members"]:
-            assert member["connections"] <= 1, "nobody's but a readiness probe's: zktui leaves out its own"
+            assert member["connections"] <= 1, "only a readiness probe may count, not zktui's own connections"
             assert isinstance(member["watches"], int)
-            assert member["ephemerals"] is None, "cons and dump are closed, and mntr counts those of the whole ensemble"
+            assert member["ephemerals"] is None, "cons and dump are disabled, and mntr counts the whole ensemble"
             assert {gate["standing"] for gate in member["gates"]} <= {"ok", "waiting"}
     wait_for_healthy(cluster)
 
@@ -65,7 +63,7 @@ def test_ensemble_without_pdb_requires_acknowledgment(cluster: ScenarioCluster, 
     finally:
         restored_pdb = {**original_pdb, "metadata": {"name": "zk-pdb", "namespace": "default"}, "status": {}}
         api.create(PDBS_PATH, restored_pdb)
-        wait_for("the budget to allow one", lambda: api.get(PDB_PATH)["status"].get("disruptionsAllowed") == 1)
+        wait_for("the PDB to allow a disruption", lambda: api.get(PDB_PATH)["status"].get("disruptionsAllowed") == 1)
     wait_for_healthy(cluster)
 
 
@@ -85,7 +83,7 @@ def test_plan_rejects_member_covered_by_two_pdbs(cluster: ScenarioCluster, api: 
     finally:
         api.delete(f"{PDBS_PATH}/another")
         api.wait_for_deletion(f"{PDBS_PATH}/another")
-    wait_for("the budget to allow one", lambda: api.get(PDB_PATH)["status"].get("disruptionsAllowed") == 1)
+    wait_for("the PDB to allow a disruption", lambda: api.get(PDB_PATH)["status"].get("disruptionsAllowed") == 1)
     assert [m["uid"] for m in wait_for_healthy(cluster)["members"]] == [m["uid"] for m in before["members"]]
 
 
@@ -117,7 +115,7 @@ def test_keep_node_annotates_cordon_with_run_and_autoscaler_opt_outs(
 
     hold_result = cluster.zktui("maintain", empty, "--yes", *SHORT_DWELL, "--keep-node", "-o", "jsonl")
     assert hold_result.code == 0, hold_result
-    assert not any(key.startswith(("zktui/", "karpenter.sh/")) for key in get_annotations(api, path)), "put back"
+    assert not any(key.startswith(("zktui/", "karpenter.sh/")) for key in get_annotations(api, path))
     wait_for_healthy(cluster)
 
 

@@ -46,7 +46,7 @@ def test_port_forward_reaches_every_member(cluster: ScenarioCluster, connection:
             assert f"Mode: {member['role']}".encode() in send_four_letter_word(sock, b"srvr").splitlines()
 
 
-@pytest.mark.parametrize("rejections", [1, 1000], ids=["the first WebSocket", "every WebSocket"])
+@pytest.mark.parametrize("rejections", [1, 1000], ids=["first WebSocket", "every WebSocket"])
 @pytest.mark.e2e_smoke
 async def test_falls_back_to_spdy_when_websocket_is_rejected(
     cluster: ScenarioCluster, folder: Path, rejections: int
@@ -56,21 +56,18 @@ async def test_falls_back_to_spdy_when_websocket_is_rejected(
     pod = PodKey("default", member["pod"], member["uid"])
     rules = [(f"^GET .*/{subresource}", "forbidden") for subresource in ("portforward", "exec")] * rejections
     with (
-        FaultProxy(cluster.kubeconfig, folder / "between", rules) as proxy,
+        FaultProxy(cluster.kubeconfig, folder / "proxy", rules) as proxy,
         closing(connect(str(proxy.kubeconfig))) as connection,
     ):
         for word, expected in ((b"ruok", b"imok"), (b"mntr", b"zk_server_state")):
             with connection.dialer.dial(pod, 2181, 10.0) as sock:
                 assert expected in send_four_letter_word(sock, word)
-        exec_result = await connection.executor.run(
+        result = await connection.executor.run(
             pod, "kubernetes-zookeeper", ["cat", "/var/lib/zookeeper/data/myid", "/no"]
         )
-    assert isinstance(exec_result, Success), exec_result
-    assert (exec_result.value.exit_code, exec_result.value.stdout, exec_result.value.stderr) == (
-        1,
-        f"{member['myid']}\n",
-        "cat: /no: No such file or directory\n",
-    )
+    assert isinstance(result, Success), result
+    assert (result.value.exit_code, result.value.stdout) == (1, f"{member['myid']}\n")
+    assert result.value.stderr == "cat: /no: No such file or directory\n"
     assert proxy.find_requests("^POST .*/exec")
     assert rejections == 1 or len(proxy.find_requests("^POST .*/portforward")) == 2
 
@@ -133,7 +130,7 @@ def test_kubectl_port_forward_reaches_member(cluster: ScenarioCluster) -> None:
             with socket.create_connection(("127.0.0.1", int(match[1])), 5.0) as sock:
                 return send_four_letter_word(sock, b"ruok")
 
-        assert wait_for("an answer through kubectl", query_ruok, DEADLINE) == b"imok"
+        assert wait_for("a reply through kubectl", query_ruok, DEADLINE) == b"imok"
     finally:
         process.terminate()
         process.communicate(timeout=DEADLINE)

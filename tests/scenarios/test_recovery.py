@@ -93,4 +93,4 @@ def test_status_quotes_damaged_database_error(empty_cluster: ScenarioCluster, fo
             status = empty_cluster.zktui("-n", shape.name, "status").out
             return "CrashLoopBackOff" in status and "! zk-1: Unable to load database on disk" in status
 
-        wait_for("the cause in the status", is_quoted_during_back_off, interval=1.0)
+        wait_for("status to report the cause", is_quoted_during_back_off, interval=1.0)

@@ -18,10 +18,9 @@ import pytest
 from tests.deadline import DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, find_kubectl, run_command, wait_for
-from tests.scenarios.waits import index_members, kubectl, read_nodes, restore_cluster, wait_for_healthy
+from tests.scenarios.waits import LEASE_PATH, index_members, kubectl, read_nodes, restore_cluster, wait_for_healthy
 from tests.scenarios.znode_client import ZnodeTestClient
 
-LEASE_PATH = "/apis/coordination.k8s.io/v1/namespaces/default/leases/zktui-maintenance"
 RUNS_DIR = Path("state") / "zktui" / "runs"
 
 
@@ -54,7 +53,7 @@ def find_newest_run(folder: Path) -> str:
     return max((path.name.split(".")[0] for path in (folder / RUNS_DIR).glob("*.jsonl")), default="")
 
 
-RESEND_MESSAGE = "one that was cut off on its way may be sent again; by its UID it takes nobody twice"
+RESEND_MESSAGE = "an interrupted eviction may be resent, but only for the same pod UID"
 
 
 def kill_after_event(
@@ -67,7 +66,7 @@ def kill_after_event(
         lines = read_journal(cluster.folder, run_id) if run_id != previous_run else []
         return run_id if any(e["kind"] == kind and pod in e.get("pod", "") for e in lines) else ""
 
-    run_id = wait_for(f"the journal to tell of {kind} {pod}", find_run_with_event, interval=0.02)
+    run_id = wait_for(f"the journal to record {kind} {pod}", find_run_with_event, interval=0.02)
     kill(process)
     return run_id
 
@@ -87,7 +86,7 @@ def kill_during_hold(
     cluster: ScenarioCluster, api: RawApiClient, process: subprocess.Popen[bytes], previous_run: str
 ) -> str:
     """Kill the process once the Lease shows that the new run holds a node, and return the run's ID."""
-    run_id = wait_for("the lease to say that a node is held", lambda: find_holding_run(api, previous_run))
+    run_id = wait_for("the Lease to record the hold", lambda: find_holding_run(api, previous_run))
     kill(process)
     return run_id
 
@@ -100,7 +99,7 @@ def shorten_lease(api: RawApiClient) -> None:
 def kill(process: subprocess.Popen[bytes]) -> None:
     process.send_signal(signal.SIGKILL)
     process.wait(DEADLINE)
-    assert process.returncode == -signal.SIGKILL, "it has ended by itself"
+    assert process.returncode == -signal.SIGKILL, "the process exited before it was killed"
 
 
 def run_where(cluster: ScenarioCluster, code: int = 3, state_dir: str = "") -> Any:
@@ -121,9 +120,7 @@ def assert_kubectl_sees_cordon(cluster: ScenarioCluster, node: str, cordoned: bo
         assert ("SchedulingDisabled" in kubectl(cluster, "get", "node", node)) is cordoned
 
 
-def assert_finished(
-    cluster: ScenarioCluster, before: Any, victim: Any, run_id: str, result: CommandResult, znodes: ZnodeTestClient
-) -> None:
+def assert_finished(cluster: ScenarioCluster, before: Any, victim: Any, run_id: str, result: CommandResult) -> None:
     """Assert that only the victim was replaced, and that neither zktui nor kubectl sees any trace of the run."""
     assert result.code == 0, result
     final_event = json.loads(result.out.splitlines()[-1])
@@ -131,7 +128,7 @@ def assert_finished(
     old, new = index_members(before), index_members(wait_for_healthy(cluster))
     assert new[victim["pod"]]["uid"] != old[victim["pod"]]["uid"]
     for other in old.keys() - {victim["pod"]}:
-        assert new[other]["uid"] == old[other]["uid"], f"{other} was moved as well"
+        assert new[other]["uid"] == old[other]["uid"], f"{other} was also replaced"
     assert run_where(cluster, code=0)["runs"] == []
     assert_kubectl_sees_cordon(cluster, victim["node"], False)
     assert f"run {run_id}" not in cluster.zktui("where").out
@@ -156,9 +153,7 @@ def test_run_killed_during_drain_is_found_and_resumed(
     (unfinished,) = run_where(cluster)["runs"]
     assert unfinished["run"] == run_id
     assert unfinished["cordoned"] == [victim["node"]]
-    assert (unfinished["free"], unfinished["takeOver"]) == (True, None), (
-        "its process is known to be dead: no word, no waiting"
-    )
+    assert (unfinished["free"], unfinished["takeOver"]) == (True, None), "a dead holder needs no confirmation or wait"
     assert unfinished["note"] == "new kernel"
     assert f"kubectl uncordon {victim['node']}" in unfinished["byHand"]
     assert_kubectl_sees_cordon(cluster, victim["node"], True)
@@ -167,12 +162,12 @@ def test_run_killed_during_drain_is_found_and_resumed(
     for text in (run_id, "is gone", "To continue: zktui resume", f"kubectl uncordon {victim['node']}", "new kernel"):
         assert text in where_result.out, where_result.out
     plan = cluster.zktui("maintain", victim["node"], "--plan", "-o", "json")
-    assert plan.code == 3, "two runs would undo each other"
+    assert plan.code == 3, "an unfinished run must block a new one"
     assert "unfinished" in [finding["code"] for finding in plan.json()["findings"]]
 
     result = cluster.zktui("resume", "--yes", "-o", "jsonl")
 
-    assert_finished(cluster, before, victim, run_id, result, znodes)
+    assert_finished(cluster, before, victim, run_id, result)
     first, second = read_journal(cluster.folder, run_id), read_journal(cluster.folder, run_id, 2)
     assert second[0]["kind"] == "note" and f"{run_id}.jsonl" in second[0]["text"]
     evicted_uids = list_evicted_uids(first) + list_evicted_uids(second)
@@ -182,9 +177,7 @@ def test_run_killed_during_drain_is_found_and_resumed(
 
 
 @pytest.mark.e2e_smoke
-def test_run_killed_during_hold_resumes_without_eviction(
-    cluster: ScenarioCluster, api: RawApiClient, znodes: ZnodeTestClient
-) -> None:
+def test_run_killed_during_hold_resumes_without_eviction(cluster: ScenarioCluster, api: RawApiClient) -> None:
     before = wait_for_healthy(cluster)
     victim = next(m for m in before["members"] if m["role"] == "leader")
     previous_run = find_newest_run(cluster.folder)
@@ -197,7 +190,7 @@ def test_run_killed_during_hold_resumes_without_eviction(
     assert unfinished["away"] == []
     assert read_nodes(cluster)[victim["node"]]["unschedulable"] is True
     result = cluster.zktui("resume", run_id, "--yes", "--hold", "1", "-o", "jsonl")
-    assert_finished(cluster, before, victim, run_id, result, znodes)
+    assert_finished(cluster, before, victim, run_id, result)
     assert list_evicted_uids(read_journal(cluster.folder, run_id, 2)) == []
 
 
@@ -227,9 +220,7 @@ def test_abort_keeps_cordon_and_prints_working_manual_commands(cluster: Scenario
     wait_for_healthy(cluster)
 
 
-def test_takeover_from_another_machine_requires_run_id(
-    cluster: ScenarioCluster, api: RawApiClient, znodes: ZnodeTestClient
-) -> None:
+def test_takeover_from_another_machine_requires_run_id(cluster: ScenarioCluster, api: RawApiClient) -> None:
     """Another machine has no journal of the run, so it needs the Lease to expire and the user to confirm."""
     before = wait_for_healthy(cluster)
     victim = next(m for m in before["members"] if m["role"] == "follower")
@@ -251,13 +242,12 @@ def test_takeover_from_another_machine_requires_run_id(
     result = cluster.zktui("resume", "--take-over", run_id, "-o", "jsonl", XDG_STATE_HOME=elsewhere)
 
     assert "Watching its lease" in result.err
-    assert_finished(cluster, before, victim, run_id, result, znodes)
-    evicted_uids = list_evicted_uids(read_journal(cluster.folder, run_id)) + list_evicted_uids(
-        read_journal(cluster.folder / "elsewhere", run_id, 2)
-    )
+    assert_finished(cluster, before, victim, run_id, result)
+    evicted_uids = list_evicted_uids(read_journal(cluster.folder, run_id))
+    evicted_uids += list_evicted_uids(read_journal(cluster.folder / "elsewhere", run_id, 2))
     assert set(evicted_uids) == {victim["uid"]}, RESEND_MESSAGE
     restore_cluster(cluster)
-    assert run_where(cluster, code=0)["runs"] == [], "the journal here tells of no end, and the lease that did is gone"
+    assert run_where(cluster, code=0)["runs"] == [], "no run may remain after the cleanup"
 
 
 def test_live_run_cannot_be_taken_over(cluster: ScenarioCluster) -> None:

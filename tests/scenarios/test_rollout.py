@@ -13,6 +13,7 @@ from tests.deadline import DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.waits import (
+    PDB_PATH,
     STATEFUL_SET_PATH,
     get_container_status,
     get_pod,
@@ -25,7 +26,6 @@ from tests.scenarios.waits import (
 )
 from tests.scenarios.znode_client import ZnodeTestClient
 
-PDB_PATH = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/zk-pdb"
 CONTAINER_POINTER = "/spec/template/spec/containers/0"
 
 
@@ -36,7 +36,7 @@ def restored_template(cluster: ScenarioCluster, api: RawApiClient) -> Generator[
     yield
     if api.get(STATEFUL_SET_PATH)["spec"]["template"] != before:
         api.patch(STATEFUL_SET_PATH, [{"op": "replace", "path": "/spec/template", "value": before}], "json")
-        wait_for("the update back", lambda: is_rollout_settled(api))
+        wait_for("the rollback to finish", lambda: is_rollout_settled(api))
 
 
 def patch_container(cluster: ScenarioCluster, *changes: tuple[str, Any]) -> str:
@@ -83,7 +83,7 @@ def test_rolling_update_and_undo(cluster: ScenarioCluster, api: RawApiClient, zn
     after = wait_for_healthy(cluster)
     assert list_members_by_age(api, updated) == ["zk-2", "zk-1", "zk-0"]
     assert [get_revision(api, name) for name in index_members(after)] == [old] * 3
-    assert list_revision_numbers(cluster)[-1] == max(revisions) + 2, "the old template is the newest revision now"
+    assert list_revision_numbers(cluster)[-1] == max(revisions) + 2, "the old template becomes the newest revision"
     assert get_pod(api, "zk-0")["spec"]["containers"][0]["resources"]["requests"]["cpu"] == "500m"
     for member in after["members"]:
         assert znodes.get(member, path) == b"kept"
@@ -113,9 +113,9 @@ def test_failing_probes_stop_update_at_one_member_until_undo(cluster: ScenarioCl
         ("livenessProbe/periodSeconds", 1),
         ("livenessProbe/failureThreshold", 3),
     )
-    bad_revision = wait_for("another revision", lambda: find_update_revision(api), DEADLINE)
+    bad_revision = wait_for("a new revision", lambda: find_update_revision(api), DEADLINE)
     wait_for(
-        "zk-2 to be started again by its liveness probe",
+        "the liveness probe to restart zk-2",
         lambda: (
             get_revision(api, "zk-2") == bad_revision
             and (get_container_status(get_pod(api, "zk-2")).get("restartCount") or 0) >= 1

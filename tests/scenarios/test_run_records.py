@@ -19,6 +19,8 @@ from tests.e2e.quorum_stats import QuorumStats
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.waits import (
+    LEASE_PATH,
+    PDB_PATH,
     get_pod,
     index_members,
     kubectl,
@@ -29,8 +31,6 @@ from tests.scenarios.waits import (
 )
 from tests.scenarios.znode_client import ZnodeTestClient
 
-LEASE_PATH = "/apis/coordination.k8s.io/v1/namespaces/default/leases/zktui-maintenance"
-PDB_PATH = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/zk-pdb"
 TOLERANCE_SECONDS = 0.4
 """The difference allowed on a busy machine between two observers that poll ten times or twice a second."""
 RECONNECT_SECONDS = 10.0
@@ -46,7 +46,7 @@ def test_maintenance_report_matches_independent_observations(
     other = next(m for m in before["members"] if m["role"] == "follower")
     note = f"disk {uuid.uuid4().hex[:8]}"
     names = [leader["node"], other["node"]]
-    with monitor_ensemble(DrainHarness(cluster), folder / "judge.log") as monitoring:
+    with monitor_ensemble(DrainHarness(cluster), folder / "client.log") as monitoring:
         flags = ("--yes", "--dwell", "2s", "--probe-writes", "--note", note)
         result = cluster.zktui("maintain", *names, *flags)
     assert result.code == 0, result
@@ -62,7 +62,7 @@ def test_maintenance_report_matches_independent_observations(
     assert monitoring.stats is not None
     assert_matches_members(report, after, monitoring.stats)
     assert_probe_results(report, {m["pod"] for m in before["members"]}, monitoring.stats)
-    wait_for("the probe's znodes to be gone", lambda: not list_probe_znodes(znodes, after["members"][0]))
+    wait_for("the probe's znodes to be deleted", lambda: not list_probe_znodes(znodes, after["members"][0]))
     assert_report_files(cluster, report)
     assert_kubernetes_events(cluster, report, moved)
 
@@ -102,7 +102,7 @@ def assert_probe_results(report: Any, members: set[str], stats: QuorumStats) -> 
     for session in sessions:
         assert session["writes"] > 5
         assert (session["lostWrites"], session["expired"]) == (0, 0)
-        assert session["failures"] >= 1, "an election is felt by every session"
+        assert session["failures"] >= 1, "an election interrupts every session"
     assert 0.0 < report["probe"]["longestGap"] < stats.without_leader + RECONNECT_SECONDS
 
 
@@ -114,12 +114,8 @@ def assert_report_files(cluster: ScenarioCluster, report: Any) -> None:
     assert report["notes"][0] in text and "| left cordoned | none |" in text
     lines = [json.loads(line) for line in (runs / f"{report['run']}.report.jsonl").read_text().splitlines()]
     assert (lines[0]["run"], lines[0]["membersMoved"]) == (report["run"], 2)
-    listed = cluster.zktui("runs", "-o", "json").json()["runs"]
-    assert (listed[0]["run"], listed[0]["status"], listed[0]["nodes"]) == (
-        report["run"],
-        "done",
-        report["plan"]["nodes"],
-    )
+    newest = cluster.zktui("runs", "-o", "json").json()["runs"][0]
+    assert (newest["run"], newest["status"], newest["nodes"]) == (report["run"], "done", report["plan"]["nodes"])
     assert report["run"] in cluster.zktui("runs").out
 
 
@@ -171,7 +167,7 @@ def test_probe_reports_gap_but_no_lost_writes_during_election(
     leader = next(m for m in before["members"] if m["role"] == "leader")
     member = next(m for m in before["members"] if m["role"] == "follower")
     with (
-        monitor_ensemble(DrainHarness(cluster), folder / "judge.log") as monitoring,
+        monitor_ensemble(DrainHarness(cluster), folder / "client.log") as monitoring,
         start_probe(cluster, "--writes") as process,
     ):
         wait_for("writes in all sessions", lambda: len(read_write_counters(znodes, member, 3)) == 3)
@@ -194,16 +190,18 @@ def test_probe_reports_gap_but_no_lost_writes_during_election(
     assert set(sessions) == {m["pod"] for m in before["members"]}
     gaps = [line for line in lines if line["kind"] == "gap"]
     for name, session in sessions.items():
-        assert session["failures"] >= 1, "an election is felt by every session"
+        assert session["failures"] >= 1, "an election interrupts every session"
         assert (session["expired"], session["lostWrites"], session["refused"]) == (0, 0, "")
         assert session["through"] in {m["pod"] for m in after["members"]}
         assert session["writes"] > 4
         assert 0.2 < session["longestGap"] < monitoring.stats.without_leader + RECONNECT_SECONDS
         session_gaps = [gap["seconds"] for gap in gaps if gap["session"] == name]
         assert session["longestGap"] <= 0.3 or max(session_gaps) == session["longestGap"]
-    assert [gap for gap in gaps if gap["lost"] == leader["pod"]], "who was lost is named"
+    assert [gap for gap in gaps if gap["lost"] == leader["pod"]], "a gap must name the lost member"
     assert result["longestGap"] == max(s["longestGap"] for s in sessions.values())
-    wait_for("its znodes to be gone", lambda: not list_probe_znodes(znodes, index_members(after)[member["pod"]]))
+    wait_for(
+        "the probe's znodes to be deleted", lambda: not list_probe_znodes(znodes, index_members(after)[member["pod"]])
+    )
     wait_for_healthy(cluster)
 
 
@@ -222,14 +220,14 @@ def test_probe_adds_nothing_to_member_logs(cluster: ScenarioCluster) -> None:
     with start_probe(cluster, "--output", "text") as process:
         assert process.stdout is not None
         assert "3 sessions" in process.stdout.readline()
-        let_time_pass(1.0)  # let the sessions connect
+        wait_seconds(1.0)  # let the sessions connect
         logged = {m["pod"]: len(read_log_without_probes(cluster, m["pod"])) for m in ensemble["members"]}
-        let_time_pass(5.0)
+        wait_seconds(5.0)
         new_lines = {
             name: drop_expired_sessions(read_log_without_probes(cluster, name)[count:])
             for name, count in logged.items()
         }
-        assert not any(new_lines.values()), f"its reads are logged: {new_lines}"
+        assert not any(new_lines.values()), f"the probe's reads were logged: {new_lines}"
         process.terminate()
         out, err = process.communicate(timeout=DEADLINE)
     assert process.returncode == 0, err
@@ -238,7 +236,7 @@ def test_probe_adds_nothing_to_member_logs(cluster: ScenarioCluster) -> None:
     assert all(int(row[2]) > 30 for row in rows)
 
 
-def let_time_pass(seconds: float) -> None:
+def wait_seconds(seconds: float) -> None:
     """Wait for a fixed period. The period itself is the subject of the test."""
     started_at = time.monotonic()
     wait_for(f"{seconds:g} s", lambda: time.monotonic() - started_at >= seconds)

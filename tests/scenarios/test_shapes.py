@@ -14,6 +14,7 @@ from tests.scenarios.extra_ensembles import (
     SHORT_WAIT_FLAGS,
     assert_no_outage_except_elections,
     deploy_shape,
+    find_pod_node,
     list_evicted_pods,
     list_pods,
     run_kubectl,
@@ -49,9 +50,7 @@ def test_evicting_member_with_majority_weight_requires_accept_outage(
         assert stats.elections <= 1
         assert_no_outage_except_elections(stats)
 
-        node = next(
-            pod["spec"]["nodeName"] for pod in list_pods(empty_cluster, shape) if pod["metadata"]["name"] == heavy
-        )
+        node = find_pod_node(empty_cluster, shape, heavy)
         rejected = empty_cluster.zktui("-n", shape.name, "maintain", node, "--yes", *SHORT_WAIT_FLAGS)
         assert rejected.code == EXIT_NO_GO, rejected
         assert "--accept-outage" in rejected.out + rejected.err
@@ -72,7 +71,7 @@ def test_emptydir_member_requires_delete_emptydir_data(empty_cluster: ScenarioCl
         assert result.code == 0, result
         assert len(list_evicted_pods(result)) == len(stats.evictions) == 1
         assert_no_outage_except_elections(stats)
-        assert stats.writes.is_durable, "the new member has everything from the others"
+        assert stats.writes.is_durable, "the new member must have synced all writes"
 
 
 @pytest.mark.sample
@@ -80,11 +79,11 @@ def test_checks_pass_on_deployments_and_offer_valid_patches(empty_cluster: Scena
     shape = make_deployments_shape(claims=True)
     with deploy_shape(empty_cluster, shape, folder):
         chapters = ("deploy", "identity", "discovery", "storage", "node-failure", "process")
-        wait_for("a quorum of all", lambda: "3/3" in empty_cluster.zktui("-n", shape.name, "status").out)
+        wait_for("three serving voters", lambda: "3/3" in empty_cluster.zktui("-n", shape.name, "status").out)
         result = empty_cluster.zktui("-n", shape.name, "check", *chapters, "-o", "json")
         (ensemble,) = result.json()["ensembles"]
         failed = {check["code"] for check in ensemble["checks"] if check["result"] in ("fail", "unknown")}
-        assert failed <= {"process.user"}, "the servers run as the image has it"
+        assert failed <= {"process.user"}, "only the image's default user may fail a check"
         assert {check["code"] for check in ensemble["skipped"]} == {"deploy.management", "identity.hostname"}
         commands = [shlex.split(line) for check in ensemble["checks"] for line in check["patch"]]
         assert {tuple(args[3:6]) for args in commands} >= {("patch", "deployment", f"zoo{n}") for n in (1, 2, 3)}

@@ -64,7 +64,7 @@ def list_uids(cluster: ScenarioCluster, shape: Shape) -> dict[str, str]:
 def deploy_any_size(cluster: ScenarioCluster, shape: Shape, folder: Path) -> Iterator[None]:
     """Apply a shape with any number of members, and delete its StatefulSet afterwards."""
     if CLUSTER_KIND != "embedded":
-        pytest.skip("not on real nodes: it needs the demo's faults or its volume provisioner")
+        pytest.skip("not on real nodes: the test needs the demo's faults or its volume provisioner")
     apply_shape(cluster, shape, folder)
     try:
         wait_for_serving(cluster, shape, shape.members)
@@ -128,7 +128,7 @@ def test_restarting_standalone_member_requires_data_loss_acknowledgment(
 
 
 def test_rollout_of_five_voters_replaces_frozen_member_first(empty_cluster: ScenarioCluster, folder: Path) -> None:
-    """No healthy member is replaced while one is frozen. The frozen member is, as it makes no observation stale."""
+    """A frozen member blocks the replacement of healthy ones, but not its own, as it makes no observation stale."""
     shape = make_shape("default", 5)
     with deploy_any_size(empty_cluster, shape, folder):
         assert empty_cluster.zktui("demo", "--break", "freeze-member=zk-0").code == 0

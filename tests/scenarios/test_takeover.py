@@ -60,7 +60,7 @@ def wait_for_pod_deletion(cluster: ScenarioCluster, user: str, pod: str) -> str:
         lines = read_journal(cluster.folder / user, run_id) if run_id else []
         return run_id if any((line["kind"], line.get("pod")) == ("gone", pod) for line in lines) else ""
 
-    return wait_for(f"the journal to tell of {pod}'s deletion", find_run_with_deletion, interval=0.02)
+    return wait_for(f"the journal to record {pod}'s deletion", find_run_with_deletion, interval=0.02)
 
 
 def assert_wrong_run_id_is_rejected(terminal: Terminal) -> None:
@@ -68,7 +68,7 @@ def assert_wrong_run_id_is_rejected(terminal: Terminal) -> None:
     terminal.type(WRONG_RUN_ID)
     terminal.press("Enter")
     terminal.type("x")
-    assert "Resume this run?" in terminal.wait_for_text(f"{WRONG_RUN_ID}x"), "another word than the run's own was taken"
+    assert "Resume this run?" in terminal.wait_for_text(f"{WRONG_RUN_ID}x"), "a wrong run ID was accepted"
     terminal.press("C-u")
     # Text that is typed faster than any user could may reach the field before the key that clears it.
     wait_for("the field to be empty", lambda: WRONG_RUN_ID not in terminal.read_screen())
@@ -101,11 +101,10 @@ def test_tui_takes_over_killed_run_and_later_aborts_it(
         bob.press("Enter")
         bob.wait_for_text("YOURS", f"{node} is drained", "new disk", deadline=CLUSTER_DEADLINE)
         new_uid = index_members(wait_for_serving(cluster))[victim["pod"]]["uid"]
-        evicted_uids = list_evicted_uids(read_journal(cluster.folder / "ann", run_id)) + list_evicted_uids(
-            read_journal(cluster.folder / "bob", run_id, 2)
-        )
+        evicted_uids = list_evicted_uids(read_journal(cluster.folder / "ann", run_id))
+        evicted_uids += list_evicted_uids(read_journal(cluster.folder / "bob", run_id, 2))
         assert evicted_uids == [victim["uid"]]
-        wait_for("the lease to say that the node is held", lambda: find_holding_run(api) == run_id, DEADLINE)
+        wait_for("the Lease to record the hold", lambda: find_holding_run(api) == run_id, DEADLINE)
         bob.kill()
 
         # On the same machine the process is known to be dead, so no run ID and no waiting are needed.
@@ -115,7 +114,7 @@ def test_tui_takes_over_killed_run_and_later_aborts_it(
         bob_again.wait_for_text("End this run?", f"{node} stays cordoned")
         bob_again.press("y")
         bob_again.wait_for_text("ABORTED", f"kubectl uncordon {node}")
-        assert read_nodes(cluster)[node]["unschedulable"] is True, "nothing is uncordoned by itself"
+        assert read_nodes(cluster)[node]["unschedulable"] is True, "an abort must not uncordon the node"
         bob_again.press("Enter")
         bob_again.wait_for_text("Znodes", "quorum 3/3")
         bob_again.press("q")
@@ -127,7 +126,7 @@ def test_tui_takes_over_killed_run_and_later_aborts_it(
     api.patch(f"/api/v1/nodes/{node}", {"spec": {"unschedulable": None}})
     after = index_members(wait_for_healthy(cluster))
     old = index_members(before)
-    assert after[victim["pod"]]["uid"] == new_uid != victim["uid"], "it was moved a second time"
+    assert after[victim["pod"]]["uid"] == new_uid != victim["uid"], "the member must be replaced exactly once"
     assert {name: after[name]["uid"] for name in old.keys() - {victim["pod"]}} == {
         name: old[name]["uid"] for name in old.keys() - {victim["pod"]}
     }

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.no_nodes
 COMMANDS = ("status", "deploy --diff", "maintain -l kubernetes.io/hostname=node-4 --plan", "check deploy")
 KINDS = ("nodes", "pods", "statefulsets", "poddisruptionbudgets")
 REQUESTS = {
-    "the version": ["/version"],
+    "version": ["/version"],
     "lists": [rf"/{kind}\?.*limit=" for kind in KINDS],
     "watches": [rf"/{kind}\?.*watch=true" for kind in KINDS],
 }
@@ -27,7 +27,7 @@ def test_read_only_command_survives_429(
 ) -> None:
     cluster.wait_for_quorum()
     with FaultProxy(
-        cluster.kubeconfig, folder / "between", [(pattern, THROTTLED) for pattern in REQUESTS[request_kind]]
+        cluster.kubeconfig, folder / "proxy", [(pattern, THROTTLED) for pattern in REQUESTS[request_kind]]
     ) as proxy:
         result = cluster.zktui(*command.split(), KUBECONFIG=str(proxy.kubeconfig))
     assert proxy.find_requests(r"\[throttled\]")

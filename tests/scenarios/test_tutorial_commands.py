@@ -13,10 +13,9 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
-from tests.scenarios.waits import kubectl, require_kubectl, wait_for_healthy
+from tests.scenarios.waits import PDB_PATH, kubectl, require_kubectl, wait_for_healthy
 
 MEMBERS = ("zk-0", "zk-1", "zk-2")
-PDB_PATH = "/apis/policy/v1/namespaces/default/poddisruptionbudgets/zk-pdb"
 SKIPPED_COMMANDS = (" -w ", "drain", "delete statefulset", "zkCli.sh create", "zkCli.sh delete", "zkCli.sh get")
 """Fragments of commands that watch or change something. The tests of their own chapters run those."""
 
@@ -41,10 +40,8 @@ def exec_in_pod(cluster: ScenarioCluster, pod: str, *args: str) -> str:
 
 def test_identity_checks_match_tutorial_commands(cluster: ScenarioCluster, checks: dict[str, Any]) -> None:
     for ordinal, pod in enumerate(MEMBERS):
-        assert (
-            get_evidence(checks, "identity.hostname")[pod]
-            == f"its host name is {exec_in_pod(cluster, pod, 'hostname')}, its ordinal {ordinal}"
-        )
+        hostname = exec_in_pod(cluster, pod, "hostname")
+        assert get_evidence(checks, "identity.hostname")[pod] == f"its host name is {hostname}, its ordinal {ordinal}"
         assert get_evidence(checks, "identity.fqdn")[pod] == exec_in_pod(cluster, pod, "hostname", "-f")
         myid = exec_in_pod(cluster, pod, "cat", "/var/lib/zookeeper/data/myid")
         assert get_evidence(checks, "identity.myid")[pod] == f"myid {myid}, as the configuration says"
@@ -177,7 +174,7 @@ def test_suggested_patch_recreates_missing_pdb(cluster: ScenarioCluster, api: Ra
         assert command == "kubectl"
         assert kubectl(cluster, *args) == "poddisruptionbudget.policy/zk-pdb created\n"
         wait_for(
-            "the budget to count", lambda: api.get(PDB_PATH).get("status", {}).get("disruptionsAllowed") == 1, DEADLINE
+            "the new PDB's status", lambda: api.get(PDB_PATH).get("status", {}).get("disruptionsAllowed") == 1, DEADLINE
         )
         assert cluster.zktui("check", "deploy").code == 0
     finally:
@@ -186,5 +183,7 @@ def test_suggested_patch_recreates_missing_pdb(cluster: ScenarioCluster, api: Ra
         metadata = {key: value for key, value in before["metadata"].items() if key in ("name", "labels", "annotations")}
         api.create(PDB_PATH.rpartition("/")[0], {**before, "metadata": metadata, "status": {}})
         wait_for(
-            "the budget of before", lambda: api.get(PDB_PATH).get("status", {}).get("disruptionsAllowed") == 1, DEADLINE
+            "the restored PDB's status",
+            lambda: api.get(PDB_PATH).get("status", {}).get("disruptionsAllowed") == 1,
+            DEADLINE,
         )

@@ -144,7 +144,9 @@ def _assert_template_change_rolls_out(cluster: ScenarioCluster, api: RawApiClien
     after = list_pod_uids(api, namespace)
     assert not set(before.values()) & set(after.values())
     stateful_set = api.get(f"/apis/apps/v1/namespaces/{namespace}/statefulsets/zk")
-    assert stateful_set["spec"]["updateStrategy"] == {"type": "RollingUpdate"}, "as the manifest has it"
+    assert stateful_set["spec"]["updateStrategy"] == {"type": "RollingUpdate"}, (
+        "the manifest's strategy must be restored"
+    )
     assert "zktui/partition" not in stateful_set["metadata"].get("annotations", {})
 
 

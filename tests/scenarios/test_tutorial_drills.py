@@ -48,13 +48,8 @@ def test_process_drill_kills_server_and_sees_it_rejoin(cluster: ScenarioCluster,
     member = next(m for m in ensemble["members"] if m["role"] == role)
     before = get_container_status(get_pod(api, member["pod"]))
     events = run_drill(cluster, "process", member["pod"])
-    assert [k for k in list_kinds(events) if k in ("kill", "restarted", "ready", "rejoined", "result")] == [
-        "kill",
-        "restarted",
-        "ready",
-        "rejoined",
-        "result",
-    ]
+    milestones = ["kill", "restarted", "ready", "rejoined", "result"]
+    assert [kind for kind in list_kinds(events) if kind in milestones] == milestones
     result = events[-1]["data"]
     assert result["well"] is True
     assert result["led"] is (role == "leader")
@@ -90,7 +85,7 @@ def test_drills_are_rejected_when_quorum_has_no_spare(cluster: ScenarioCluster, 
             api.patch(f"/api/v1/nodes/{name}", {"spec": {"unschedulable": True}})
         api.delete(f"{PODS_PATH}/zk-2")
         wait_for(
-            "zk-2 to be made again, and Pending",
+            "zk-2 to be recreated and Pending",
             lambda: (
                 get_pod(api, "zk-2")["metadata"].get("uid") not in (None, members["zk-2"]["uid"])
                 and get_pod(api, "zk-2")["status"].get("phase") == "Pending"
@@ -133,7 +128,7 @@ def test_storage_drill_recreates_stateful_set_and_keeps_pods(
 ) -> None:
     members = index_members(wait_for_healthy(cluster))
     znodes_before = znodes.list_children(members["zk-0"], "/")
-    pods_before, owner = list_pod_uids(api), api.get(STATEFUL_SET_PATH)
+    pods_before, original = list_pod_uids(api), api.get(STATEFUL_SET_PATH)
     events = run_drill(cluster, "storage")
     assert [k for k in list_kinds(events) if k != "note"] == [
         *("mark", "mark", "delete", "gone", "create", "applied", "whole"),
@@ -141,9 +136,9 @@ def test_storage_drill_recreates_stateful_set_and_keeps_pods(
     ]
     assert events[-1]["data"]["well"] is True
     recreated = api.get(STATEFUL_SET_PATH)
-    assert recreated["metadata"]["uid"] != owner["metadata"]["uid"]
-    assert recreated["spec"] == owner["spec"]
-    assert recreated["metadata"].get("labels") == owner["metadata"].get("labels")
+    assert recreated["metadata"]["uid"] != original["metadata"]["uid"]
+    assert recreated["spec"] == original["spec"]
+    assert recreated["metadata"].get("labels") == original["metadata"].get("labels")
     assert list_pod_uids(api) == pods_before
     assert znodes.list_children(index_members(wait_for_healthy(cluster))["zk-0"], "/") == znodes_before
 

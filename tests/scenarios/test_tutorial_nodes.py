@@ -8,10 +8,9 @@ from typing import Any
 
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster
-from tests.scenarios.waits import PODS_PATH, wait_for_healthy
+from tests.scenarios.waits import PDBS_PATH, PODS_PATH, wait_for_healthy
 
 ZONE_LABEL = "topology.kubernetes.io/zone"
-PDBS_PATH = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
 
 
 def run_chapter(cluster: ScenarioCluster, chapter: str, code: int = 0) -> dict[str, Any]:

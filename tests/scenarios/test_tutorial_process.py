@@ -38,7 +38,7 @@ def restored_stateful_set(cluster: ScenarioCluster, api: RawApiClient) -> Genera
         operations.append({"op": "remove", "path": "/metadata/annotations/zktui~1partition"})
     if operations:
         api.patch(STATEFUL_SET_PATH, operations, "json")
-        wait_for("the update back", lambda: is_rollout_settled(api))
+        wait_for("the rollback to finish", lambda: is_rollout_settled(api))
     wait_for_healthy(cluster)
 
 
@@ -72,7 +72,7 @@ def test_set_resources_rolls_out_and_pause_holds_next_update(cluster: ScenarioCl
     result = cluster.zktui("set-resources", "zk", "--requests", "cpu=300m", "--yes", "--dwell", "2s")
     assert result.code == 0, result
     assert "requests cpu: 500m -> 300m" in result.out
-    assert "2 of 3 voters serve" in result.out, "quorum stands beside it"
+    assert "2 of 3 voters serve" in result.out, "the progress must show the quorum"
     assert "3 members were replaced." in result.out
     updated = wait_for_healthy(cluster)
     assert list_members_by_age(api, before) == ["zk-2", "zk-1", "zk-0"]
@@ -108,7 +108,7 @@ def _assert_pause_holds_update(cluster: ScenarioCluster, api: RawApiClient) -> N
     """Assert that someone else's template change replaces no member, is reported, and blocks other changes."""
     requests = "/spec/template/spec/containers/0/resources/requests/cpu"
     api.patch(STATEFUL_SET_PATH, [{"op": "replace", "path": requests, "value": "500m"}], "json")
-    wait_for("another revision", lambda: not _has_no_observed_update(api))
+    wait_for("a new revision", lambda: _has_observed_update(api))
     status = run_rollout(cluster, "status", "--watch=false", "-o", "json", code=3).json()
     assert (status["partition"], status["complete"]) == (3, False)
     assert [m["updated"] for m in status["members"]] == [False] * 3
@@ -119,10 +119,10 @@ def _assert_pause_holds_update(cluster: ScenarioCluster, api: RawApiClient) -> N
     assert "an update is not finished, held at partition 3" in rejected.err
 
 
-def _has_no_observed_update(api: RawApiClient) -> bool:
+def _has_observed_update(api: RawApiClient) -> bool:
     stateful_set = api.get(STATEFUL_SET_PATH)
     observed = stateful_set["status"]["observedGeneration"] == stateful_set["metadata"]["generation"]
-    return not observed or stateful_set["status"]["updateRevision"] == stateful_set["status"]["currentRevision"]
+    return observed and stateful_set["status"]["updateRevision"] != stateful_set["status"]["currentRevision"]
 
 
 @pytest.mark.usefixtures("restored_stateful_set")
@@ -134,7 +134,7 @@ def test_interrupted_rollout_stays_paused_until_resumed(cluster: ScenarioCluster
     with subprocess.Popen(
         command, env=dict(cluster.build_env()), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True
     ) as process:
-        wait_for("the first member to go", lambda: get_partition(api) == 2)
+        wait_for("the rollout to reach zk-2", lambda: get_partition(api) == 2)
         process.send_signal(signal.SIGINT)
         out, _ = process.communicate(timeout=CLUSTER_DEADLINE)
     assert process.returncode == 130, out
@@ -183,16 +183,13 @@ def test_rollout_is_rejected_while_ensemble_is_degraded(cluster: ScenarioCluster
 
 
 def _assert_checks_report_missing_voter(cluster: ScenarioCluster) -> None:
-    """Assert that each chapter fails for the missing voter. Both pods are healthy, but one more loss ends the
-    quorum.
-    """
+    """Assert that each chapter fails for the missing voter, although both remaining pods are healthy."""
     result = cluster.zktui("check", "deploy", "discovery", "node-failure", "-o", "json")
     assert result.code == 1, result
     (ensemble,) = result.json()["ensembles"]
     evidence = {c["code"]: [(e["result"], e["message"]) for e in c["evidence"]] for c in ensemble["checks"]}
-    assert ("fail", "voter 3 (zk-2) has no pod: the quorum is counted with it all the same") in evidence[
-        "deploy.members"
-    ]
+    missing_voter = ("fail", "voter 3 (zk-2) has no pod: the quorum is counted with it all the same")
+    assert missing_voter in evidence["deploy.members"]
     expected = ("fail", "3 server lines, one for zk-2, which is not there")
     assert evidence["discovery.server-lines"] == [expected, expected]
     assert {result for result, _ in evidence["nodes.single-node"]} == {"fail"}
@@ -210,9 +207,9 @@ def test_unschedulable_member_stops_rollout_until_undo(cluster: ScenarioCluster,
     document = result.json()
     assert (document["status"], document["replaced"]) == ("blocked", [])
     assert document["left"] == ["zk-0", "zk-1"]
-    status = cluster.read_ensemble()
-    assert status["quorum"]["serving"] == 2
-    current = index_members(status)
+    ensemble = cluster.read_ensemble()
+    assert ensemble["quorum"]["serving"] == 2
+    current = index_members(ensemble)
     assert {name: current[name]["uid"] for name in ("zk-0", "zk-1")} == {n: before[n]["uid"] for n in ("zk-0", "zk-1")}
     rejected = run_rollout(cluster, "undo", "--yes", code=3)
     assert "--override zk" in rejected.err

@@ -60,7 +60,7 @@ def test_hung_members_own_node_can_be_drained(cluster, api):
     hung, healthy = (member for member in before.values() if member["role"] == "follower")
     with freeze_member(cluster, api, hung["pod"]):
         assert cluster.zktui("maintain", healthy["node"], "--plan").code == 3
-        wait_for("a go", lambda: cluster.zktui("maintain", hung["node"], "--plan").code == 0)
+        wait_for("the plan to allow the drain", lambda: cluster.zktui("maintain", hung["node"], "--plan").code == 0)
         result = cluster.zktui(
             "maintain", hung["node"], "--yes", "--dwell", "2s", "--grace-period", "2", "--timeout", "1m"
         )

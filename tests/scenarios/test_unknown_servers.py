@@ -127,7 +127,7 @@ def test_unknown_servers_need_acknowledgment_and_are_evicted_one_at_a_time(
     assert rejected.code == 3, rejected
     for name in POD_NAMES:
         assert f"--acknowledge unknown-zookeeper:{NAMESPACE}/{name}" in rejected.out
-    assert len(podset.uids) == 3, "nothing was evicted"
+    assert len(podset.uids) == 3, "no pod may be evicted without the acknowledgment"
 
     acknowledgments = [
         word for name in POD_NAMES for word in ("--acknowledge", f"unknown-zookeeper:{NAMESPACE}/{name}")
@@ -136,5 +136,5 @@ def test_unknown_servers_need_acknowledgment_and_are_evicted_one_at_a_time(
     assert result.code == 0, result
     evicted = [event["pod"].rpartition("/")[2] for event in result.json_lines() if event["kind"] == "evict"]
     assert {*POD_NAMES} <= {*evicted}
-    assert podset.min_ready == 2, "one was away at a time, and never two"
-    assert podset.is_all_ready(), "the last one was awaited"
+    assert podset.min_ready == 2, "only one server may be down at a time"
+    assert podset.is_all_ready(), "the run must wait for the last replacement"

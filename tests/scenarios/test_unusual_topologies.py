@@ -16,6 +16,7 @@ from tests.scenarios.extra_ensembles import (
     EXIT_NO_GO,
     SHORT_WAIT_FLAGS,
     deploy_shape,
+    find_pod_node,
     list_evicted_pods,
     list_pods,
     run_kubectl,
@@ -33,7 +34,7 @@ from tests.scenarios.shapes import (
 )
 
 LABELS = {"app": "zk"}
-embedded_only = pytest.mark.skipif(CLUSTER_KIND != "embedded", reason="not on real nodes: it needs the demo's volumes")
+embedded_only = pytest.mark.skipif(CLUSTER_KIND != "embedded", reason="not on real nodes: needs the demo's volumes")
 
 
 def format_host(namespace: str, ordinal: int) -> str:
@@ -67,17 +68,17 @@ def make_bound_shape(namespace: str, *, admin_server: bool) -> Shape:
 
 
 def wait_for_voters(cluster: ScenarioCluster, serving: int, *flags: str) -> list[Any]:
-    def read() -> list[Any] | None:
+    def read_ensembles() -> list[Any] | None:
         result = cluster.zktui(*flags, "status", "-o", "json")
         ensembles: list[Any] = result.json()["ensembles"] if result.code == 0 else []
         ready = all(member["ready"] for ensemble in ensembles for member in ensemble["members"])
         return ensembles if ready and {ensemble["quorum"]["serving"] for ensemble in ensembles} == {serving} else None
 
-    return wait_for(f"{serving} serving voters", read)
+    return wait_for(f"{serving} serving voters", read_ensembles)
 
 
 def read_status_without_exec(cluster: ScenarioCluster, folder: Path, namespace: str) -> Any:
-    with FaultProxy(cluster.kubeconfig, folder / "between", [("^(GET|POST) .*/exec", "forbidden")] * 1000) as proxy:
+    with FaultProxy(cluster.kubeconfig, folder / "proxy", [("^(GET|POST) .*/exec", "forbidden")] * 1000) as proxy:
         result = cluster.zktui("--kubeconfig", str(proxy.kubeconfig), "-n", namespace, "status", "-o", "json")
     return result.json()["ensembles"][0]
 
@@ -118,9 +119,7 @@ def test_ensemble_across_two_namespaces_is_drained_one_member_at_a_time(
     config = make_zoo_cfg({n: f"{host}:{PEER_PORTS}" for n, host in enumerate(hosts, start=1)}, clientPort="2181")
     east, west = make_shape("east", config), make_shape("west", config, 2, first_id="4")
     with deploy_shape(empty_cluster, east, folder):
-        node = next(pod for pod in list_pods(empty_cluster, east) if pod["metadata"]["name"] == "zk-0")["spec"][
-            "nodeName"
-        ]
+        node = find_pod_node(empty_cluster, east, "zk-0")
         path = folder / "west.json"
         west.objects[-1]["spec"]["replicas"] = 1
         path.write_text(json.dumps(west.to_manifest()))
@@ -129,7 +128,8 @@ def test_ensemble_across_two_namespaces_is_drained_one_member_at_a_time(
         try:
             run_kubectl(empty_cluster, "apply", "-f", str(path))
             wait_for(
-                "west/zk-0 on a node", lambda: any(p["spec"].get("nodeName") for p in list_pods(empty_cluster, west))
+                "west/zk-0 to be scheduled",
+                lambda: any(p["spec"].get("nodeName") for p in list_pods(empty_cluster, west)),
             )
             run_kubectl(empty_cluster, "uncordon", *others)
             run_kubectl(empty_cluster, "-n", "west", "scale", "statefulset", "zk", "--replicas=2")

@@ -1,6 +1,4 @@
-"""Ensembles whose members have different voter lists, or list missing servers. Every list decides who can be
-removed.
-"""
+"""Ensembles whose members list different or missing voters. A removal must be safe under every voter list."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What has been recorded and read by the time that each change reaches the API server."""
+"""Each write to the API server follows a recorded intent and fresh reads, and copes with concurrent changes."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.fault_proxy import THROTTLED, FaultProxy
 from tests.scenarios.sleeper_pods import make_sleeper_spec
 from tests.scenarios.test_lost_responses import CORDON_REQUEST, EVICT_REQUEST, LEASE_REQUEST
-from tests.scenarios.test_resume import LEASE_PATH, find_newest_run, read_journal, start_maintenance
-from tests.scenarios.waits import PODS_PATH, read_nodes, wait_for_healthy
+from tests.scenarios.test_resume import find_newest_run, read_journal, start_maintenance
+from tests.scenarios.waits import LEASE_PATH, PODS_PATH, read_nodes, wait_for_healthy
 
 WRITE_REQUESTS = f"{CORDON_REQUEST}|{EVICT_REQUEST}|{LEASE_REQUEST}"
 REQUIRED_READS = (r"^GET /api/v1/namespaces/default/pods\?", r"^GET /apis/policy/v1/.*/poddisruptionbudgets")
@@ -64,7 +64,7 @@ def test_each_change_follows_recorded_intent_and_fresh_reads(
         changes.append(ObservedChange(line, json.loads(body), reads, state.get("doing", []), kinds[-1:]))
 
     with FaultProxy(
-        cluster.kubeconfig, folder / "between", [(EVICT_REQUEST, THROTTLED)], on_request=record_change
+        cluster.kubeconfig, folder / "proxy", [(EVICT_REQUEST, THROTTLED)], on_request=record_change
     ) as proxy:
         result = cluster.zktui(
             "maintain", victim["node"], "--yes", "--dwell", "2s", "-o", "jsonl", KUBECONFIG=str(proxy.kubeconfig)
@@ -73,8 +73,10 @@ def test_each_change_follows_recorded_intent_and_fresh_reads(
     assert result.code == 0, result
     node, uid = victim["node"], victim["uid"]
     expected = [["cordon", node], ["evict", uid], ["evict", uid], ["uncordon", node]]
-    assert [change.lease_intent for change in changes] == expected, "in the Lease"
-    assert [change.journal_kinds for change in changes] == [intent[:1] for intent in expected], "in the journal"
+    assert [change.lease_intent for change in changes] == expected, "the Lease must record each intent first"
+    assert [change.journal_kinds for change in changes] == [intent[:1] for intent in expected], (
+        "the journal must record each intent first"
+    )
     for change in changes[1:3]:
         assert change.body["deleteOptions"]["preconditions"]["uid"] == uid
         patterns = (*REQUIRED_READS, *(rf"^srvr GET .*/pods/{m['pod']}/portforward" for m in before["members"]))
@@ -113,7 +115,7 @@ def test_eviction_404_counts_as_deleted(cluster: ScenarioCluster, api: RawApiCli
                 api.wait_for_deletion(path)
 
         drain = ("maintain", node, "--yes", "--force", "--delete-emptydir-data", "-o", "jsonl")
-        with FaultProxy(cluster.kubeconfig, folder / "between", on_request=delete_before_eviction) as proxy:
+        with FaultProxy(cluster.kubeconfig, folder / "proxy", on_request=delete_before_eviction) as proxy:
             result = cluster.zktui(*drain, KUBECONFIG=str(proxy.kubeconfig))
     assert result.code == 0, result
     lines = result.json_lines()
@@ -130,18 +132,15 @@ def test_foreign_uncordon_during_drain_pauses_run(cluster: ScenarioCluster, api:
     node, previous_run = find_empty_node(cluster), find_newest_run(cluster.folder)
 
     def list_pause_messages() -> list[str]:
-        lines = (
-            read_journal(cluster.folder, find_newest_run(cluster.folder))
-            if find_newest_run(cluster.folder) != previous_run
-            else []
-        )
+        run_id = find_newest_run(cluster.folder)
+        lines = read_journal(cluster.folder, run_id) if run_id != previous_run else []
         return [line["text"] for line in lines if line["kind"] == "pause"]
 
     with (
         run_sleeper_pod(api, node, 60) as (_, path),
         start_maintenance(cluster, node, "--force", "--delete-emptydir-data") as process,
     ):
-        wait_for("the pod to leave", lambda: "deletionTimestamp" in api.get(path)["metadata"])
+        wait_for("the pod to start terminating", lambda: "deletionTimestamp" in api.get(path)["metadata"])
         api.patch(f"/api/v1/nodes/{node}", {"spec": {"unschedulable": None}})
         messages = wait_for("the run to pause", list_pause_messages)
         assert messages == [f"someone uncordoned {node} while it was drained. Resume to cordon it again"]

@@ -19,10 +19,21 @@ MANIFEST = Path(__file__).parents[2] / "manifests" / "zookeeper.yaml"
 PODS_PATH = "/api/v1/namespaces/default/pods"
 LEASES_PATH = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 STATEFUL_SET_PATH = "/apis/apps/v1/namespaces/default/statefulsets/zk"
+LEASE_PATH = f"{LEASES_PATH}/{LEASE_NAME}"
+PDBS_PATH = "/apis/policy/v1/namespaces/default/poddisruptionbudgets"
+PDB_PATH = f"{PDBS_PATH}/zk-pdb"
+SHORT_DWELL = ("--dwell", "2s")
+"""For tests in which the stabilization period does not matter."""
 
 
 def index_members(ensemble: Any) -> dict[str, Any]:
     return {member["pod"]: member for member in ensemble["members"]}
+
+
+def list_replaced_members(before: Any, after: Any) -> list[str]:
+    """Return the names of the members whose pod UID differs between two observations of an ensemble."""
+    current = index_members(after)
+    return [name for name, member in index_members(before).items() if current[name]["uid"] != member["uid"]]
 
 
 def read_nodes(cluster: ScenarioCluster) -> dict[str, Any]:
@@ -74,10 +85,10 @@ def clear_leftovers(cluster: ScenarioCluster) -> list[str]:
             elif not removals:
                 continue
             api.patch(f"/api/v1/nodes/{name}", {"metadata": {"annotations": removals}, "spec": {"unschedulable": None}})
-        lease = api.send("GET", f"{LEASES_PATH}/{LEASE_NAME}")
+        lease = api.send("GET", LEASE_PATH)
         if lease.code == 200 and (holder := lease.body["spec"].get("holderIdentity")):
-            leftovers.append(f"{holder} holds the lease")
-        api.delete(f"{LEASES_PATH}/{LEASE_NAME}")
+            leftovers.append(f"{holder} holds the Lease")
+        api.delete(LEASE_PATH)
     finally:
         api.close()
     for state_dir in (*cluster.folder.glob("state"), *cluster.folder.glob("*/state")):
