@@ -13,9 +13,12 @@ from typing import Any
 from aiohttp import web
 
 from tests.deadline import DEADLINE
+from zktui.core.kube.objects import PodKey
 from zktui.demo.certificates import KeyPair
 
 Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
+POD_KEY = PodKey("zoo", "zk-0", "uid-0")
+EVICTION_PATH = "/api/v1/namespaces/zoo/pods/zk-0/eviction"
 ANY_PATH = "*"
 """The route path that matches every path without a route of its own."""
 
@@ -86,8 +89,7 @@ class FakeApiServer:
         self.port = runner.addresses[0][1]
         self._started.set()
         await self._stop.wait()
-        # An accepted connection takes a few loop iterations to reach aiohttp, which closes only those it has
-        # registered.
+        # aiohttp closes only registered connections, and registering an accepted one takes a few loop iterations.
         self.loop.remove_reader(listener)
         for _ in range(5):
             await asyncio.sleep(0)
@@ -146,6 +148,10 @@ async def reset_connection(request: web.Request) -> web.StreamResponse:
     assert request.transport is not None
     request.transport.abort()
     return web.Response()
+
+
+async def unauthorized(_: web.Request) -> web.StreamResponse:
+    return make_error_response(401, "Unauthorized", "Unauthorized")
 
 
 async def stall(_: web.Request) -> web.StreamResponse:

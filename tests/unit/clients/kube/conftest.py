@@ -1,10 +1,13 @@
-"""Fixtures for the Kubernetes client tests: a fake API server and connections to it."""
+"""Fixtures and helpers for the Kubernetes client tests: a fake API server and connections to it."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+import asyncio
+import threading
+from collections.abc import AsyncGenerator, Callable, Iterator
+from contextlib import aclosing
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 import pytest
 
@@ -14,8 +17,10 @@ from zktui.clients.kube.api.heartbeat import HeartbeatIntervals
 from zktui.clients.kube.api.watch import WatchIntervals
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest.transport import Timeouts
+from zktui.core.deltas import Batch, Delta, SourceKind
 from zktui.demo.certificates import KeyPair
 
+ConnectionFactory = Callable[..., ClusterConnection]
 FAST_INTERVALS = WatchIntervals(
     heartbeat=HeartbeatIntervals(0.05, DEADLINE),
     idle_timeout=10 * DEADLINE,
@@ -23,8 +28,6 @@ FAST_INTERVALS = WatchIntervals(
     max_backoff=0.05,
     denied_backoff=0.05,
 )
-
-
 WITH_TLS = pytest.mark.parametrize("server", ["tls"], indirect=True)
 """Makes the `server` fixture serve TLS, which tests of credentials need."""
 
@@ -40,7 +43,7 @@ def server(request: pytest.FixtureRequest) -> Iterator[FakeApiServer]:
 
 
 @pytest.fixture
-def make_connection(server: FakeApiServer, tmp_path: Path) -> Iterator[Callable[..., ClusterConnection]]:
+def make_connection(server: FakeApiServer, tmp_path: Path) -> Iterator[ConnectionFactory]:
     """A factory of connections to `server`, with fast retries and generous timeouts that a test can override."""
     connections: list[ClusterConnection] = []
 
@@ -57,3 +60,24 @@ def make_connection(server: FakeApiServer, tmp_path: Path) -> Iterator[Callable[
     yield make
     for connection in connections:
         connection.close()
+
+
+async def collect_deltas(
+    connection: ClusterConnection, is_done: Callable[[list[Delta]], bool], kind: SourceKind = SourceKind.NODES
+) -> list[Delta]:
+    """Collect a source's deltas until `is_done`, then close the source and check that its thread exits."""
+    source = next(source for source in connection.create_sources(None) if source.kinds == (kind,))
+    deltas: list[Delta] = []
+    async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
+        async for batch in batches:
+            deltas += batch
+            if is_done(deltas):
+                break
+    async with asyncio.timeout(DEADLINE):
+        while any(thread.name == f"zktui-watch-{kind}" for thread in threading.enumerate()):  # noqa: ASYNC110 - a thread sets no event
+            await asyncio.sleep(0.001)
+    return deltas
+
+
+def until_count(delta_type: type[Any], count: int) -> Callable[[list[Delta]], bool]:
+    return lambda deltas: sum(isinstance(delta, delta_type) for delta in deltas) >= count

@@ -69,43 +69,43 @@ DAMAGED_CERTIFICATE = "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE--
 BUNDLE_CLUSTER = "{server: $SERVER, certificate-authority: bundle}"
 
 FILE_CASES: dict[str, KubeconfigCase] = {
-    "an ordinary file": KubeconfigCase(identity=TOKEN_IDENTITY),
-    "empty file in the list": KubeconfigCase(
+    "ordinary file": KubeconfigCase(identity=TOKEN_IDENTITY),
+    "empty file in KUBECONFIG": KubeconfigCase(
         kubeconfig_env="empty:config", files={"empty": ""}, identity=TOKEN_IDENTITY
     ),
-    "comments alone in a file of the list": KubeconfigCase(
+    "comment-only file in KUBECONFIG": KubeconfigCase(
         kubeconfig_env="notes:config", files={"notes": "# x\n\n"}, identity=TOKEN_IDENTITY
     ),
-    "null in a file of the list": KubeconfigCase(
+    "null document in KUBECONFIG": KubeconfigCase(
         kubeconfig_env="null:config", files={"null": "~\n"}, identity=TOKEN_IDENTITY
     ),
-    "missing file in the list": KubeconfigCase(kubeconfig_env="gone::config:config:", identity=TOKEN_IDENTITY),
-    "broken file behind a good one": KubeconfigCase(
+    "missing file in KUBECONFIG": KubeconfigCase(kubeconfig_env="gone::config:config:", identity=TOKEN_IDENTITY),
+    "invalid file after a valid one": KubeconfigCase(
         kubeconfig_env="config:broken",
         files={"broken": "a: [PLANTED"},
         kubectl_error="yaml: line 1",
         zktui_error=r"not valid YAML \(line \d of .*broken\)",
     ),
-    "folder in the list": KubeconfigCase(
+    "directory in KUBECONFIG": KubeconfigCase(
         kubeconfig_env="folder:config",
         files={"folder/x": ""},
         kubectl_error="is a directory",
         zktui_error="folder can't be read: Is a d",
     ),
-    "first user of a name counts": KubeconfigCase(
+    "first user with a name wins": KubeconfigCase(
         kubeconfig_env="first:config",
         files={"first": "users: [{name: u, user: {token: PLANTED-first}}]"},
         identity="Bearer PLANTED-first",
     ),
-    "first current context counts": KubeconfigCase(
+    "first current-context wins": KubeconfigCase(
         kubeconfig_env="first:config",
         files={"first": "current-context: other"},
         kubectl_error="context was not found for specified context: other",
         zktui_error="a current context, other, that it does not hold",
     ),
-    "BOM of UTF-8": KubeconfigCase(transform=lambda text: text.encode("utf-8-sig"), identity=TOKEN_IDENTITY),
-    "UTF-16 with its BOM": KubeconfigCase(transform=lambda text: text.encode("utf-16"), identity=TOKEN_IDENTITY),
-    "UTF-16 without": KubeconfigCase(
+    "UTF-8 with BOM": KubeconfigCase(transform=lambda text: text.encode("utf-8-sig"), identity=TOKEN_IDENTITY),
+    "UTF-16 with BOM": KubeconfigCase(transform=lambda text: text.encode("utf-16"), identity=TOKEN_IDENTITY),
+    "UTF-16 without BOM": KubeconfigCase(
         transform=lambda text: text.encode("utf-16-le"),
         kubectl_error="control characters",
         zktui_error="an encoding other than UTF-8",
@@ -126,8 +126,8 @@ FILE_CASES: dict[str, KubeconfigCase] = {
         zktui_error=r"line 8 of .*config: a tab",
     ),
     "second document": KubeconfigCase(transform=lambda text: f"{text}---\n{{[ PLANTED\n", identity=TOKEN_IDENTITY),
-    "end of document": KubeconfigCase(transform=lambda text: f"---\n{text}...\n", identity=TOKEN_IDENTITY),
-    "field given twice": KubeconfigCase(user="{token: PLANTED-one, token: PLANTED-two}", identity="Bearer PLANTED-two"),
+    "document markers": KubeconfigCase(transform=lambda text: f"---\n{text}...\n", identity=TOKEN_IDENTITY),
+    "duplicate field": KubeconfigCase(user="{token: PLANTED-one, token: PLANTED-two}", identity="Bearer PLANTED-two"),
     "unknown fields": KubeconfigCase(
         user=f"{{token: {TOKEN}, colour: 5}}", transform=lambda text: f"{text}x: 1\n5: y\n", identity=TOKEN_IDENTITY
     ),
@@ -143,23 +143,23 @@ FILE_CASES: dict[str, KubeconfigCase] = {
     "no kind and apiVersion": KubeconfigCase(
         transform=with_replacement("apiVersion: v1\nkind: Config\n", ""), identity=TOKEN_IDENTITY
     ),
-    "another kind": KubeconfigCase(
+    "wrong kind": KubeconfigCase(
         transform=with_replacement("kind: Config", "kind: Pod"),
         kubectl_error='no kind "Pod"',
         zktui_error="kind and apiVersion",
     ),
-    "a list": KubeconfigCase(
+    "top-level list": KubeconfigCase(
         transform=lambda _: "- PLANTED\n", kubectl_error="cannot unmarshal array", zktui_error="is not a kubeconfig"
     ),
-    "words": KubeconfigCase(
+    "top-level string": KubeconfigCase(
         transform=lambda _: "PLANTED\n", kubectl_error=STRING_TYPE_ERROR, zktui_error="is not a kubeconfig"
     ),
-    "contexts that are no list": KubeconfigCase(
+    "contexts is not a list": KubeconfigCase(
         transform=lambda _: "contexts: {PLANTED: b}",
         kubectl_error="cannot unmarshal object",
         zktui_error="contexts is a mapping",
     ),
-    "two users of one name": KubeconfigCase(
+    "duplicate user name": KubeconfigCase(
         transform=with_replacement("users: [", "users: [{name: u, user: {token: PLANTED-one}}, "),
         kubectl_error='duplicate name "u"',
         zktui_error="two entries for user u",
@@ -167,20 +167,20 @@ FILE_CASES: dict[str, KubeconfigCase] = {
     "null for a list": KubeconfigCase(
         transform=lambda text: f"{text}extensions: null\npreferences:\n", identity=TOKEN_IDENTITY
     ),
-    "a number as another user's token": KubeconfigCase(
+    "numeric token of an unused user": KubeconfigCase(
         transform=with_replacement("users: [", "users: [{name: z, user: {token: 5}}, "),
         kubectl_error=NUMBER_TYPE_ERROR,
         zktui_error="token of user z is a number",
     ),
-    "user named by a date": KubeconfigCase(transform=with_user_name("2026-01-01"), identity=TOKEN_IDENTITY),
-    "user named by a time": KubeconfigCase(transform=with_user_name("12:30:45"), identity=TOKEN_IDENTITY),
-    "user named by digits": KubeconfigCase(
+    "user name like a date": KubeconfigCase(transform=with_user_name("2026-01-01"), identity=TOKEN_IDENTITY),
+    "user name like a time": KubeconfigCase(transform=with_user_name("12:30:45"), identity=TOKEN_IDENTITY),
+    "user name like an integer": KubeconfigCase(
         transform=with_user_name("1_000"),
         kubectl_error=NUMBER_TYPE_ERROR,
         zktui_error="is a number, and has to be text",
     ),
-    "user named by a short hash": KubeconfigCase(transform=with_user_name("12e4567"), identity=TOKEN_IDENTITY),
-    "user named by a shorter one": KubeconfigCase(
+    "user name like an overflowing float": KubeconfigCase(transform=with_user_name("12e4567"), identity=TOKEN_IDENTITY),
+    "user name like a float": KubeconfigCase(
         transform=with_user_name("12e45"),
         kubectl_error=NUMBER_TYPE_ERROR,
         zktui_error="is a number, and has to be text",
@@ -193,30 +193,28 @@ FILE_CASES: dict[str, KubeconfigCase] = {
     "colon in the path": KubeconfigCase(
         kubeconfig_flag="at/12:00", files={"at/12:00": "$CONFIG"}, identity=TOKEN_IDENTITY
     ),
-    "--kubeconfig that is not there": KubeconfigCase(
+    "missing --kubeconfig file": KubeconfigCase(
         kubeconfig_flag="gone", kubectl_error="no such file", zktui_error="no kubeconfig at .*gone"
     ),
-    "context that is not there": KubeconfigCase(
+    "unknown context": KubeconfigCase(
         context="prod", kubectl_error='"prod" does not exist', zktui_error="no context named prod"
     ),
     "no current context": KubeconfigCase(
         transform=with_replacement("current-context: here\n", ""), identity=ANONYMOUS, zktui_error="no current context"
     ),
-    "nothing but an empty file": KubeconfigCase(
-        transform=lambda _: "", identity=ANONYMOUS, zktui_error="no current context"
-    ),
+    "empty file only": KubeconfigCase(transform=lambda _: "", identity=ANONYMOUS, zktui_error="no current context"),
     "anchor defined twice": KubeconfigCase(
         user=f"{{a: &t PLANTED-old, b: &t {TOKEN}, token: *t}}", identity=TOKEN_IDENTITY
     ),
-    "tag of Python 2": KubeconfigCase(user=f"{{token: !!python/unicode {TOKEN}}}", identity=TOKEN_IDENTITY),
+    "Python 2 tag": KubeconfigCase(user=f"{{token: !!python/unicode {TOKEN}}}", identity=TOKEN_IDENTITY),
     "<< as a value": KubeconfigCase(transform=with_unknown_field("<<"), identity=TOKEN_IDENTITY),
-    "anchor within itself": KubeconfigCase(
+    "recursive anchor": KubeconfigCase(
         transform=with_unknown_field("&a [*a]"), kubectl_error="contains itself", zktui_error="contains itself"
     ),
-    "aliases of aliases": KubeconfigCase(
+    "billion laughs": KubeconfigCase(
         transform=with_unknown_field(BILLION_LAUGHS), kubectl_error="excessive aliasing", zktui_error="too many values"
     ),
-    "endless nesting": KubeconfigCase(
+    "deep nesting": KubeconfigCase(
         transform=with_unknown_field("[" * 50_000 + "]" * 50_000), kubectl_error="max depth", zktui_error="too deeply"
     ),
     "infinity": KubeconfigCase(
@@ -228,16 +226,16 @@ FILE_CASES: dict[str, KubeconfigCase] = {
         )
         for tag in ("bool", "int", "timestamp")
     },
-    "file as a folder": KubeconfigCase(
+    "file used as a directory": KubeconfigCase(
         kubeconfig_env="token/x:config", kubectl_error="not a directory", zktui_error="directory. Check the path"
     ),
 }
 
 SERVER_CASES: dict[str, KubeconfigCase] = {
-    "authority that is no root": KubeconfigCase(
+    "leaf certificate as CA": KubeconfigCase(
         cluster="{server: $ISSUED, certificate-authority-data: $LEAF}", identity=TOKEN_IDENTITY
     ),
-    "authority that only shares the server's root": KubeconfigCase(
+    "sibling certificate as CA": KubeconfigCase(
         cluster="{server: $ISSUED, certificate-authority-data: $SIBLING}",
         kubectl_error="unknown authority",
         zktui_error="certificate that can't be trusted",
@@ -247,7 +245,7 @@ SERVER_CASES: dict[str, KubeconfigCase] = {
         for name, text in {
             "a damaged certificate first": f"{DAMAGED_CERTIFICATE}$PEM",
             "a damaged certificate last": f"$PEM{DAMAGED_CERTIFICATE}",
-            "half a certificate first": f"{DAMAGED_CERTIFICATE[:33]}$PEM",
+            "a truncated certificate first": f"{DAMAGED_CERTIFICATE[:33]}$PEM",
             "blank lines": "$SPACED",
         }.items()
     },
@@ -260,55 +258,55 @@ SERVER_CASES: dict[str, KubeconfigCase] = {
         )
         for name, text in {"only a damaged certificate": DAMAGED_CERTIFICATE, "a BOM": "\ufeff$PEM"}.items()
     },
-    "line break behind it": KubeconfigCase(cluster=f'{{server: "$SERVER\\n", {CA_FIELD}}}', zktui_error="a line break"),
+    "trailing newline in URL": KubeconfigCase(
+        cluster=f'{{server: "$SERVER\\n", {CA_FIELD}}}', zktui_error="a line break"
+    ),
     "tls-server-name with an empty label": KubeconfigCase(
         cluster=f"{{server: $SERVER, tls-server-name: .a, {CA_FIELD}}}",
         kubectl_error="x509",
         zktui_error="that is no host name",
     ),
-    "no TLS, no login": KubeconfigCase(cluster="{server: $PLAIN}", identity=ANONYMOUS),
-    "no TLS, but as somebody": KubeconfigCase(
+    "plain HTTP sends no credentials": KubeconfigCase(cluster="{server: $PLAIN}", identity=ANONYMOUS),
+    "plain HTTP with impersonation": KubeconfigCase(
         cluster="{server: $PLAIN}", user=f"{{token: {TOKEN}, as: bob}}", identity="Impersonate-User: bob"
     ),
-    "no TLS, and a user that is not there": KubeconfigCase(
+    "plain HTTP with unknown user": KubeconfigCase(
         cluster="{server: $PLAIN}", transform=with_replacement("user: u}", "user: gone}"), identity=ANONYMOUS
     ),
     "no scheme": KubeconfigCase(cluster="{server: '$HOST'}", identity=ANONYMOUS),
-    "no scheme, but a path": KubeconfigCase(
+    "path without scheme": KubeconfigCase(
         cluster="{server: '$HOST/pre'}",
         kubectl_error="must be a URL or a host:port pair",
         zktui_error="has a path, but no scheme",
     ),
-    "slash at the end": KubeconfigCase(cluster=f"{{server: $SERVER/, {CA_FIELD}}}", identity=TOKEN_IDENTITY),
-    "scheme in capitals": KubeconfigCase(cluster=f"{{server: '$CAPITALS', {CA_FIELD}}}", identity=TOKEN_IDENTITY),
-    "another scheme": KubeconfigCase(
+    "trailing slash": KubeconfigCase(cluster=f"{{server: $SERVER/, {CA_FIELD}}}", identity=TOKEN_IDENTITY),
+    "uppercase scheme": KubeconfigCase(cluster=f"{{server: '$CAPITALS', {CA_FIELD}}}", identity=TOKEN_IDENTITY),
+    "unsupported scheme": KubeconfigCase(
         cluster="{server: 'ftp://$HOST'}",
         kubectl_error='unsupported protocol scheme "ftp"',
         zktui_error="no address of an API server",
     ),
-    "spaces around": KubeconfigCase(
+    "spaces around URL": KubeconfigCase(
         cluster=f"{{server: ' $SERVER ', {CA_FIELD}}}",
         kubectl_error="in host name",
         zktui_error="no address of an API server",
     ),
-    "name and password in the address": KubeconfigCase(
+    "credentials in URL": KubeconfigCase(
         cluster=f"{{server: '$LOGIN', {CA_FIELD}}}", identity="Basic bWU6UExBTlRFRC11cmw="
     ),
     "no server": KubeconfigCase(
         cluster=f"{{{CA_FIELD}}}", identity=ANONYMOUS, zktui_error="no server for cluster c in .*config"
     ),
-    "no such cluster": KubeconfigCase(
+    "unknown cluster": KubeconfigCase(
         transform=with_replacement("cluster: c,", "cluster: gone,"),
         identity=ANONYMOUS,
         zktui_error="refers to cluster gone",
     ),
-    "authority unknown": KubeconfigCase(
+    "unknown CA": KubeconfigCase(
         cluster="{server: $SERVER}", kubectl_error="unknown authority", zktui_error="can't be trusted"
     ),
-    "authority in a file": KubeconfigCase(
-        cluster="{server: $SERVER, certificate-authority: ca.pem}", identity=TOKEN_IDENTITY
-    ),
-    "file beside the kubeconfig that names it": KubeconfigCase(
+    "CA file": KubeconfigCase(cluster="{server: $SERVER, certificate-authority: ca.pem}", identity=TOKEN_IDENTITY),
+    "CA path relative to its kubeconfig": KubeconfigCase(
         kubeconfig_env="sub/first:config",
         files={
             "sub/first": "clusters: [{name: c, cluster: {server: $SERVER, certificate-authority: own.pem}}]",
@@ -316,20 +314,20 @@ SERVER_CASES: dict[str, KubeconfigCase] = {
         },
         identity=TOKEN_IDENTITY,
     ),
-    "empty data beside a file": KubeconfigCase(
+    "CA file with empty CA data": KubeconfigCase(
         cluster="{server: $SERVER, certificate-authority: ca.pem, certificate-authority-data: ''}",
         identity=TOKEN_IDENTITY,
     ),
-    "null data beside a file": KubeconfigCase(
+    "CA file with null CA data": KubeconfigCase(
         cluster="{server: $SERVER, certificate-authority: ca.pem, certificate-authority-data: }",
         identity=TOKEN_IDENTITY,
     ),
-    "data beside a file": KubeconfigCase(
+    "both CA file and CA data": KubeconfigCase(
         cluster=f"{{server: $SERVER, certificate-authority: ca.pem, {CA_FIELD}}}",
         kubectl_error="are both specified for c",
         zktui_error="both certificate-authority and certificate-authority-data",
     ),
-    "authority's file not there": KubeconfigCase(
+    "missing CA file": KubeconfigCase(
         cluster="{server: $SERVER, certificate-authority: gone.pem}",
         kubectl_error="no such file",
         zktui_error=r"not there: .*/gone\.pem",
@@ -339,67 +337,67 @@ SERVER_CASES: dict[str, KubeconfigCase] = {
         kubectl_error="no such file",
         zktui_error=r"not there: .*/~/ca\.pem",
     ),
-    "authority's file without PEM": KubeconfigCase(
+    "CA file without PEM": KubeconfigCase(
         cluster="{server: $SERVER, certificate-authority: token}",
         kubectl_error="parse bytes as PEM",
         zktui_error="no certificate in PEM",
     ),
-    "authority's data as PEM": KubeconfigCase(
+    "CA data not base64-encoded": KubeconfigCase(
         cluster="{server: $SERVER, certificate-authority-data: '-----BEGIN CERTIFICATE-----PLANTED'}",
         kubectl_error="illegal base64 data",
         zktui_error="certificate-authority-data of cluster c is not base64",
     ),
-    "line break in the data": KubeconfigCase(
+    "newline in CA data": KubeconfigCase(
         cluster='{server: $SERVER, certificate-authority-data: "$CA\\n"}', identity=TOKEN_IDENTITY
     ),
-    "space in the data": KubeconfigCase(
+    "space in CA data": KubeconfigCase(
         cluster='{server: $SERVER, certificate-authority-data: "$CA "}',
         kubectl_error="illegal base64",
         zktui_error="is not base64",
     ),
-    "another name in the certificate": KubeconfigCase(
+    "tls-server-name in the certificate": KubeconfigCase(
         cluster=f"{{server: $SERVER, tls-server-name: localhost, {CA_FIELD}}}", identity=TOKEN_IDENTITY
     ),
-    "a name that it does not have": KubeconfigCase(
+    "tls-server-name not in the certificate": KubeconfigCase(
         cluster=f"{{server: $SERVER, tls-server-name: other, {CA_FIELD}}}",
         kubectl_error="not other",
         zktui_error="can't be trusted",
     ),
-    "proxy of an unknown kind": KubeconfigCase(
+    "unsupported proxy scheme": KubeconfigCase(
         cluster=f"{{server: $SERVER, proxy-url: 'ftp://me:PLANTED@$DEAD', {CA_FIELD}}}",
         kubectl_error='unsupported scheme "ftp"',
         zktui_error="proxy-url",
     ),
-    "proxy that is down": KubeconfigCase(
+    "proxy refuses connections": KubeconfigCase(
         cluster=f"{{server: $SERVER, proxy-url: 'http://me:PLANTED@$DEAD', {CA_FIELD}}}",
         kubectl_error="was refused",
         zktui_error=r"proxy .*refuses connections",
     ),
-    "not verified": KubeconfigCase(
+    "insecure flag true": KubeconfigCase(
         cluster="{server: $SERVER, insecure-skip-tls-verify: true}", identity=TOKEN_IDENTITY
     ),
-    "not verified, by yes": KubeconfigCase(
+    "insecure flag yes": KubeconfigCase(
         cluster="{server: $SERVER, insecure-skip-tls-verify: yes}", identity=TOKEN_IDENTITY
     ),
-    "not verified, under any name": KubeconfigCase(
+    "insecure flag with tls-server-name": KubeconfigCase(
         cluster="{server: $SERVER, insecure-skip-tls-verify: true, tls-server-name: x}", identity=TOKEN_IDENTITY
     ),
-    "verified, by null": KubeconfigCase(
+    "insecure flag null": KubeconfigCase(
         cluster="{server: $SERVER, insecure-skip-tls-verify: }",
         kubectl_error="unknown authority",
         zktui_error="can't be trusted",
     ),
-    "false as text": KubeconfigCase(
+    "insecure flag as a string": KubeconfigCase(
         cluster="{server: $SERVER, insecure-skip-tls-verify: 'false'}",
         kubectl_error=STRING_TYPE_ERROR,
         zktui_error="insecure-skip-tls-verify of cluster c is text, and has to be true or false",
     ),
-    "1 for true": KubeconfigCase(
+    "insecure flag as a number": KubeconfigCase(
         cluster="{server: $SERVER, insecure-skip-tls-verify: 1}",
         kubectl_error=NUMBER_TYPE_ERROR,
         zktui_error="is a number, and has to be true",
     ),
-    "not verified, with an authority": KubeconfigCase(
+    "insecure flag with CA": KubeconfigCase(
         cluster=f"{{server: $SERVER, insecure-skip-tls-verify: true, {CA_FIELD}}}",
         kubectl_error="with the insecure flag is not allowed",
         zktui_error="names a certificate authority, and asks not to verify",

@@ -39,33 +39,35 @@ EXEC_CREDENTIAL = json.dumps({"apiVersion": V1, "kind": "ExecCredential", "statu
 OIDC_FIELDS = "idp-issuer-url: $SERVER, client-id: k, client-secret: PLANTED-client"
 
 LOGIN_CASES: dict[str, KubeconfigCase] = {
-    "nothing": KubeconfigCase(user="{}", kubectl_error="EOF", zktui_error="user u, which has nothing to log in with"),
-    "no such user": KubeconfigCase(
+    "no credentials": KubeconfigCase(
+        user="{}", kubectl_error="EOF", zktui_error="user u, which has nothing to log in with"
+    ),
+    "unknown user": KubeconfigCase(
         transform=with_replacement("user: u}", "user: gone}"),
         kubectl_error="EOF",
         zktui_error="user gone, which the kubeconfig does",
     ),
-    "number as token": KubeconfigCase(
+    "numeric token": KubeconfigCase(
         user="{token: 123456}", kubectl_error=NUMBER_TYPE_ERROR, zktui_error="token of user u is a number.*in quotes"
     ),
-    "line break behind a token": KubeconfigCase(
+    "token with trailing newline": KubeconfigCase(
         user='{token: "PLANTED\\n"}',
         kubectl_error="invalid header field value",
         zktui_error="token of user u in /.*config has a line break",
     ),
-    "token of two lines": KubeconfigCase(
+    "multi-line token": KubeconfigCase(
         user='{token: "PLANTED\\nPLANTED"}',
         kubectl_error="invalid header field",
         zktui_error="token of user u in /.*config has a line break",
     ),
     "token file": KubeconfigCase(user="{tokenFile: token}", identity=f"Bearer {FILE_TOKEN}"),
-    "token file before a token": KubeconfigCase(
+    "token file overrides token": KubeconfigCase(
         user=f"{{token: {TOKEN}, tokenFile: token}}", identity=f"Bearer {FILE_TOKEN}"
     ),
-    "token beside a file that is not there": KubeconfigCase(
+    "token with missing token file": KubeconfigCase(
         user=f"{{token: {TOKEN}, tokenFile: gone}}", identity=TOKEN_IDENTITY
     ),
-    "token file not there": KubeconfigCase(
+    "missing token file": KubeconfigCase(
         user="{tokenFile: gone}", kubectl_error="no such file", zktui_error="token file .*gone can't be read"
     ),
     "empty token file": KubeconfigCase(
@@ -74,7 +76,7 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
     "password with umlauts": KubeconfigCase(
         user="{username: jürgen, password: PLANTED-straße}", identity="Basic asO8cmdlbjpQTEFOVEVELXN0cmHDn2U="
     ),
-    "name without a password": KubeconfigCase(user="{username: bob}", identity="Basic Ym9iOg=="),
+    "username without password": KubeconfigCase(user="{username: bob}", identity="Basic Ym9iOg=="),
     "password and token": KubeconfigCase(
         user=f"{{username: bob, password: PLANTED, token: {TOKEN}}}",
         kubectl_error="only one is allowed",
@@ -95,37 +97,38 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
         kubectl_error="client-key must be specified",
         zktui_error="without a client-key",
     ),
-    "certificate twice": KubeconfigCase(
+    "both certificate file and data": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-certificate: cert.pem, client-key: key.pem}",
         kubectl_error="client-cert are both specified",
         zktui_error="client-certificate and client-certificate-data",
     ),
-    "key twice": KubeconfigCase(
+    "both key file and data": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-key: key.pem, client-key-data: $KEY}",
         kubectl_error="client-key are both specified",
         zktui_error="both client-key and client-key-data",
     ),
-    "key of somebody else": KubeconfigCase(
+    "mismatched key": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-key-data: $OTHER}",
         kubectl_error="private key does not match public key",
         zktui_error="of user u in /.*config can't be used: they do not belong together",
     ),
-    "key that is none": KubeconfigCase(
+    "key is not PEM": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-key-data: UExBTlRFRA==}",
         kubectl_error="failed to find any PEM data",
         zktui_error="of user u in /.*config can't be used: one of them is not PEM",
     ),
-    "certificate not there": KubeconfigCase(
+    "missing certificate file": KubeconfigCase(
         user="{client-certificate: gone.pem, client-key: key.pem}",
         kubectl_error="no such file",
         zktui_error=r"client-certificate of user u in /.*config is not there: .*/gone\.pem",
     ),
-    "as somebody, with all that belongs to it": KubeconfigCase(
+    "impersonation with UID, groups and extras": KubeconfigCase(
         user=f"{{token: {TOKEN}, as: jürgen, as-uid: '7', as-groups: [a, b], as-user-extra: {{a/b: [c, d], 5%: [e]}}}}",
-        identity=f"{TOKEN_IDENTITY}, Impersonate-Extra-5%25: e, Impersonate-Extra-A%2fb: c, Impersonate-Extra-A%2fb: d, "
+        identity=f"{TOKEN_IDENTITY}, Impersonate-Extra-5%25: e, "
+        "Impersonate-Extra-A%2fb: c, Impersonate-Extra-A%2fb: d, "
         "Impersonate-Group: a, Impersonate-Group: b, Impersonate-Uid: 7, Impersonate-User: jürgen",
     ),
-    "groups of nobody": KubeconfigCase(
+    "as-groups without as": KubeconfigCase(
         user=f"{{token: {TOKEN}, as-groups: [a]}}",
         kubectl_error="without impersonating a user",
         zktui_error="as-user-extra without `as`",
@@ -135,13 +138,13 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
         kubectl_error="gke-gcloud-auth-plugin",
         zktui_error="gke-gcloud-auth-plugin",
     ),
-    "azure beside a token": KubeconfigCase(
+    "azure with a token": KubeconfigCase(
         user=f"{{token: {TOKEN}, auth-provider: {{name: azure}}}}", kubectl_error="kubelogin", zktui_error="kubelogin"
     ),
     "oidc": KubeconfigCase(
         user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, id-token: $JWT}}}}}}", identity="Bearer $JWT"
     ),
-    "token before oidc": KubeconfigCase(
+    "token overrides oidc": KubeconfigCase(
         user=f"{{token: {TOKEN}, auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, id-token: $JWT}}}}}}",
         identity=TOKEN_IDENTITY,
     ),
@@ -155,21 +158,21 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
         kubectl_error="cannot refresh without refresh-token",
         zktui_error="id-token of user u in /.*config is missing, and there is no refresh-token",
     ),
-    "oidc with a token that is none": KubeconfigCase(
+    "oidc with a malformed token": KubeconfigCase(
         user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, id-token: PLANTED}}}}}}",
         kubectl_error="not a valid JWT",
         zktui_error="id-token of user u in /.*config is no JSON Web Token",
     ),
-    "oidc renewed at its issuer": KubeconfigCase(
-        user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, refresh-token: PLANTED-r, {'idp-'}{CA_FIELD}}}}}}}",
+    "oidc refresh": KubeconfigCase(
+        user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, refresh-token: PLANTED-r, idp-{CA_FIELD}}}}}}}",
         identity="Bearer $JWT",
     ),
-    "oidc with an issuer that is no URL": KubeconfigCase(
+    "oidc with an invalid issuer URL": KubeconfigCase(
         user="{auth-provider: {name: oidc, config: {idp-issuer-url: here, client-id: k, refresh-token: PLANTED}}}",
         kubectl_error="unsupported protocol scheme",
         zktui_error="its issuer's address is no URL",
     ),
-    "oidc with an issuer that nobody vouches for": KubeconfigCase(
+    "oidc with an untrusted issuer": KubeconfigCase(
         user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, refresh-token: PLANTED-r}}}}}}",
         kubectl_error="unknown authority",
         zktui_error=r"could not be renewed: 127\.0\.0\.1:\d+ shows a certificate that can't be trusted",
@@ -182,7 +185,7 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
         )
         for url in ("https://[", "https://127.0.0.1:port")
     },
-    "tab behind a token": KubeconfigCase(user='{token: "PLANTED\\t"}', identity="Bearer PLANTED"),
+    "token with trailing tab": KubeconfigCase(user='{token: "PLANTED\\t"}', identity="Bearer PLANTED"),
     "token file with a BOM": KubeconfigCase(
         user="{tokenFile: saved}",
         files={"saved": "\ufeffPLANTED-by-notepad\r\n"},
@@ -196,7 +199,7 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
         kubectl_error="but not both",
         zktui_error="both a tokenFile and a username",
     ),
-    "certificate with a damaged one behind it": KubeconfigCase(
+    "certificate followed by a damaged one": KubeconfigCase(
         user="{client-certificate: chain, client-key: key.pem}",
         files={"chain": "$ALICE-----BEGIN CERTIFICATE-----\nMIIB"},
         identity="certificate of alice",
@@ -216,7 +219,7 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
 
 PLUGIN_CASES: dict[str, KubeconfigCase] = {
     **{
-        f"answer {name}": KubeconfigCase(
+        f"output {name}": KubeconfigCase(
             user=f"{{{make_exec_config()}}}", files=make_raw_plugin(text), identity=PLUGIN_IDENTITY
         )
         for name, text in {
@@ -227,7 +230,7 @@ PLUGIN_CASES: dict[str, KubeconfigCase] = {
             "with Go's field names": EXEC_CREDENTIAL.replace("kind", "Kind").replace("apiVersion", "APIVersion"),
         }.items()
     },
-    "answer in Latin-1": KubeconfigCase(
+    "output in Latin-1": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
         files={"plugin": f"#!/bin/sh\nprintf '{EXEC_CREDENTIAL}'".replace("plugged", "plugged\\344")},
         identity=f"{PLUGIN_IDENTITY}\ufffd",
@@ -241,29 +244,29 @@ PLUGIN_CASES: dict[str, KubeconfigCase] = {
         )
         for expiry in ("", "2099-01-01", "2099-01-01T00:00:00", "2099-01-01 00:00:00Z")
     },
-    "null among its arguments": KubeconfigCase(
+    "null argument": KubeconfigCase(
         user=f"{{{make_exec_config('args: [null, b]')}}}",
         files=make_plugin(prelude='[ "$2" = b ] || exit 1'),
         identity=PLUGIN_IDENTITY,
     ),
-    "= in a variable's name": KubeconfigCase(
+    "= in an env name": KubeconfigCase(
         user="{" + make_exec_config("env: [{name: A=B, value: c}]") + "}",
         files=make_plugin(prelude='[ "$A" = B=c ] || exit 1'),
         identity=PLUGIN_IDENTITY,
     ),
     "v1": KubeconfigCase(user=f"{{{make_exec_config()}}}", files=make_plugin(), identity=PLUGIN_IDENTITY),
-    "v1beta1 without a mode": KubeconfigCase(
+    "v1beta1 without interactiveMode": KubeconfigCase(
         user=f"{{{make_exec_config(version=V1BETA1, mode='')}}}",
         files=make_plugin(version=V1BETA1),
         identity=PLUGIN_IDENTITY,
     ),
-    "v1 without a mode": KubeconfigCase(
+    "v1 without interactiveMode": KubeconfigCase(
         user=f"{{{make_exec_config(mode='')}}}",
         files=make_plugin(),
         kubectl_error="interactiveMode must be specified",
         zktui_error="an interactiveMode:",
     ),
-    "no version": KubeconfigCase(
+    "no apiVersion": KubeconfigCase(
         user="{exec: {command: ./plugin}}",
         files=make_plugin(),
         kubectl_error="apiVersion must be specified",
@@ -280,7 +283,7 @@ PLUGIN_CASES: dict[str, KubeconfigCase] = {
         kubectl_error="command must be specified",
         zktui_error="user u in .* names no command",
     ),
-    "not there": KubeconfigCase(
+    "missing executable": KubeconfigCase(
         user=f"{{{make_exec_config('installHint: PLEASE get it', command='./gone')}}}",
         kubectl_error="no such file",
         zktui_error="plugin .*/gone can't be run: No such file or directory. PLEASE get it",
@@ -290,67 +293,67 @@ PLUGIN_CASES: dict[str, KubeconfigCase] = {
         kubectl_error="executable zktui-has-no-such-plugin not found",
         zktui_error=r"can't be run: it is not in \$PATH",
     ),
-    "after a token": KubeconfigCase(
+    "overridden by a token": KubeconfigCase(
         user=f"{{token: {TOKEN}, {make_exec_config()}}}", files=make_plugin(prelude="exit 1"), identity=TOKEN_IDENTITY
     ),
-    "after a password": KubeconfigCase(
+    "overridden by basic auth": KubeconfigCase(
         user=f"{{username: bob, {make_exec_config()}}}", files=make_plugin(prelude="exit 1"), identity="Basic Ym9iOg=="
     ),
-    "after a certificate": KubeconfigCase(
+    "overridden by a certificate": KubeconfigCase(
         user=f"{{client-certificate: cert.pem, client-key: key.pem, {make_exec_config()}}}",
         files=make_plugin(prelude="exit 1"),
         identity="certificate of alice",
     ),
-    "beside an auth-provider": KubeconfigCase(
+    "combined with auth-provider": KubeconfigCase(
         user=f"{{auth-provider: {{name: oidc}}, {make_exec_config()}}}",
         files=make_plugin(),
         kubectl_error="in combination with an exec plugin",
         zktui_error="both exec and auth-provider",
     ),
-    "fails": KubeconfigCase(
+    "non-zero exit code": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
         files=make_plugin(prelude="echo PLANTED; echo please log in >&2; exit 3"),
         kubectl_error="failed with exit code 3",
         zktui_error="plugin .*/plugin failed with exit code 3: please log in",
     ),
-    "answers something else": KubeconfigCase(
+    "output is not an ExecCredential": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
         files={"plugin": "#!/bin/sh\necho PLANTED"},
         kubectl_error="decoding stdout",
         zktui_error="did not answer with an ExecCredential",
     ),
-    "answers in another version": KubeconfigCase(
+    "output with wrong apiVersion": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
         files=make_plugin(version=V1BETA1),
         kubectl_error="plugin returned version",
         zktui_error=f"ExecCredential of {V1}",
     ),
-    "answers with a certificate": KubeconfigCase(
+    "output with a certificate": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
         files=make_plugin({"clientCertificateData": "$PEMCERT", "clientKeyData": "$PEMKEY"}),
         identity="certificate of alice",
     ),
-    "answers with half a certificate": KubeconfigCase(
+    "output with a key but no certificate": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
         files=make_plugin({"clientKeyData": "PLANTED"}),
         kubectl_error="only certificate or key",
         zktui_error="a certificate or a key alone",
     ),
-    "answers with nothing": KubeconfigCase(
+    "output without credentials": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
         files=make_plugin({"token": ""}),
         kubectl_error="didn't return a token",
         zktui_error="answered without a token",
     ),
-    "leaves somebody behind": KubeconfigCase(
+    "leaves a background process": KubeconfigCase(
         user=f"{{{make_exec_config()}}}", files=make_plugin(prelude="sleep 2 >/dev/null &"), identity=PLUGIN_IDENTITY
     ),
-    "gets its variables": KubeconfigCase(
+    "receives env variables": KubeconfigCase(
         user=f"{{{make_exec_config('env: [{name: A, value: b}, {name: C}]')}}}",
         files=make_plugin(prelude='[ "$A-$C-" = b-- ] || exit 9'),
         identity=PLUGIN_IDENTITY,
     ),
-    "has to ask, without a terminal": KubeconfigCase(
+    "interactive without a terminal": KubeconfigCase(
         user=f"{{{make_exec_config(mode='interactiveMode: Always,')}}}",
         files=make_plugin(),
         kubectl_error="standard input is not a terminal",

@@ -36,9 +36,7 @@ def default_kubeconfig(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_current_context_needs_no_flags(default_kubeconfig: Path) -> None:
     assert load_context(None, None, None).connection_flags == ConnectionFlags()
     assert load_context(None, "staging", "apps").connection_flags == ConnectionFlags()
-    assert load_context(str(default_kubeconfig), None, None).connection_flags == ConnectionFlags(), (
-        "it is the one that a shell takes by itself"
-    )
+    assert load_context(str(default_kubeconfig), None, None).connection_flags == ConnectionFlags()
 
 
 def test_other_context_needs_context_flag(default_kubeconfig: Path) -> None:
@@ -56,14 +54,10 @@ def test_other_kubeconfig_is_passed_as_absolute_path(
     assert load_context(path_list, None, None).connection_flags == ConnectionFlags(kubeconfig=path_list)
     colon_path = tmp_path / "12:00"
     colon_path.write_text(CONFIG)
-    assert (
-        load_context("12:00", None, None).connection_flags.format_kubectl("get", "nodes")
-        == f"kubectl --kubeconfig {colon_path} get nodes"
-    )
+    flags = load_context("12:00", None, None).connection_flags
+    assert flags.format_kubectl("get", "nodes") == f"kubectl --kubeconfig {colon_path} get nodes"
     monkeypatch.setenv("KUBECONFIG", path_list)
-    assert load_context(None, None, None).connection_flags == ConnectionFlags(), (
-        "the shell has it in its environment too"
-    )
+    assert load_context(None, None, None).connection_flags == ConnectionFlags(), "the shell has $KUBECONFIG too"
 
 
 def test_in_cluster_config_needs_no_flags(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
-import threading
-from collections.abc import AsyncGenerator, Callable
-from contextlib import aclosing
+from collections.abc import Callable
 from typing import Any, cast
 
 import aiohttp
@@ -14,19 +12,23 @@ import pytest
 from aiohttp import web
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import FakeApiServer, Handler, in_sequence, route_by_query
-from tests.unit.clients.kube.conftest import FAST_INTERVALS
+from tests.unit.clients.kube.apiserver import (
+    EVICTION_PATH,
+    POD_KEY,
+    FakeApiServer,
+    Handler,
+    in_sequence,
+    route_by_query,
+)
+from tests.unit.clients.kube.conftest import FAST_INTERVALS, ConnectionFactory, collect_deltas, until_count
 from tests.vectors import catalogue
 from zktui.clients.kube.api.resources import BUDGETS, CLAIMS, LEASES, NODES, PODS, STATEFULSETS, Resource
 from zktui.clients.kube.api.watch import WatchEventDecoder
 from zktui.clients.kube.connect import ClusterConnection
-from zktui.core.deltas import Batch, Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
+from zktui.core.deltas import Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
 from zktui.core.interfaces import DialError, EvictionReceipt, Rejection, Reply, StatusCause, Success
-from zktui.core.kube.objects import Lease, Node, PodKey
+from zktui.core.kube.objects import Lease, Node
 
-ConnectionFactory = Callable[..., ClusterConnection]
-POD_KEY = PodKey("zoo", "zk-0", "uid-0")
-EVICTION_PATH = "/api/v1/namespaces/zoo/pods/zk-0/eviction"
 LEASE = Lease("zoo", "zktui", "uid", "1", "a", 30, 0.0, 0.0, 0)
 NODE = Node(name="cordon-node", uid="uid", resource_version="1")
 
@@ -103,10 +105,10 @@ async def test_recorded_eviction_reply_is_decoded(
 
 
 async def get_eviction_rejection(
-    server: FakeApiServer, open_to: ConnectionFactory, case: str, exchange: str
+    server: FakeApiServer, make_connection: ConnectionFactory, case: str, exchange: str
 ) -> Rejection:
     server.on("POST", EVICTION_PATH, replay(case, exchange))
-    reply = await open_to().cluster.evict(POD_KEY)
+    reply = await make_connection().cluster.evict(POD_KEY)
     assert isinstance(reply, Rejection)
     return reply
 
@@ -166,22 +168,10 @@ async def test_expired_continue_token_restarts_list(server: FakeApiServer, make_
     assert [request.query.get("continue") for request in server.received] == [None, "token", None, "token"]
 
 
-async def collect_deltas(connection: ClusterConnection, is_done: Callable[[list[Delta]], bool]) -> list[Delta]:
-    source = next(source for source in connection.create_sources(None) if source.kinds == (SourceKind.PODS,))
-    deltas: list[Delta] = []
-    async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
-        async for batch in batches:
-            deltas += batch
-            if is_done(deltas):
-                break
-    async with asyncio.timeout(DEADLINE):
-        while any(thread.name == "zktui-watch-pods" for thread in threading.enumerate()):  # noqa: ASYNC110 - a thread sets no event
-            await asyncio.sleep(0.001)
+async def collect_pod_deltas(connection: ClusterConnection, is_done: Callable[[list[Delta]], bool]) -> list[Delta]:
+    """Collect the pod source's deltas until `is_done`, and return them without heartbeats."""
+    deltas = await collect_deltas(connection, is_done, SourceKind.PODS)
     return [delta for delta in deltas if not isinstance(delta, SourceHeartbeat)]
-
-
-def until_resets(count: int) -> Callable[[list[Delta]], bool]:
-    return lambda deltas: sum(isinstance(delta, Reset) for delta in deltas) >= count
 
 
 @pytest.mark.parametrize("exchange", ["a watch from long ago", "a watch from long ago, with bookmarks"])
@@ -190,7 +180,7 @@ async def test_410_event_in_watch_triggers_relist_without_failure(
 ) -> None:
     list_handler = replay("reading-pages", "the rest")
     server.on("GET", "/api/v1/pods", route_by_query("watch", replay_watch("reading-gone", exchange), list_handler))
-    deltas = await collect_deltas(make_connection(intervals=FAST_INTERVALS), until_resets(2))
+    deltas = await collect_pod_deltas(make_connection(intervals=FAST_INTERVALS), until_count(Reset, 2))
     assert [type(delta) for delta in deltas] == [Reset, Reset]
 
 
@@ -199,7 +189,7 @@ async def test_410_response_to_watch_triggers_relist_without_failure(
 ) -> None:
     list_handler, expired = replay("reading-pages", "the rest"), replay("reading-gone", "of a moment long ago")
     server.on("GET", "/api/v1/pods", route_by_query("watch", expired, list_handler))
-    deltas = await collect_deltas(make_connection(intervals=FAST_INTERVALS), until_resets(2))
+    deltas = await collect_pod_deltas(make_connection(intervals=FAST_INTERVALS), until_count(Reset, 2))
     assert not any(isinstance(delta, SourceFailure) for delta in deltas)
 
 
@@ -236,7 +226,7 @@ def test_recorded_watch_is_decoded(case: str, exchange: str, plural: str) -> Non
         delta_types[event["type"]] for event in events if event["type"] != "ERROR"
     ]
     if deltas:
-        assert decoder.version == "1000", "the version moves on with every event and bookmark"
+        assert decoder.version == "1000", "every event and bookmark advances the resourceVersion"
     assert (decoder.error is not None) == any(event["type"] == "ERROR" for event in events)
     if decoder.error is not None:
         assert (decoder.error.code, decoder.error.reason) == (410, "Expired")
@@ -247,7 +237,7 @@ async def test_graceful_deletion_yields_two_updates_then_removal(
 ) -> None:
     events = replay_watch("watch-graceful", "a deletion with grace")
     server.on("GET", "/api/v1/pods", route_by_query("watch", events, replay("reading-pages", "the rest")))
-    deltas = await collect_deltas(
+    deltas = await collect_pod_deltas(
         make_connection(intervals=FAST_INTERVALS), lambda received: any(isinstance(delta, Remove) for delta in received)
     )
     terminating = [delta.item for delta in deltas if isinstance(delta, Upsert)]

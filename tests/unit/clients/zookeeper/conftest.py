@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 
 import pytest
 
-from tests.unit.clients.zookeeper.servers import LocalEnsemble, ScriptedServer, find_leaked_threads
+from tests.unit.clients.zookeeper.servers import LocalEnsemble, ScriptedServer, ServerFactory, find_leaked_threads
 from zktui.demo.kubelet import zk_distribution
 
 
@@ -20,7 +20,7 @@ def thread_leak_check() -> Iterator[None]:
 
 
 @pytest.fixture
-def make_server() -> Iterator[Callable[[Callable[[bytes, socket.socket], bytes | None]], ScriptedServer]]:
+def make_server() -> Iterator[ServerFactory]:
     servers: list[ScriptedServer] = []
 
     def make(handler: Callable[[bytes, socket.socket], bytes | None]) -> ScriptedServer:

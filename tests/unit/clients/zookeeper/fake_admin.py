@@ -7,7 +7,7 @@ import json
 import socket
 from collections.abc import Callable, Mapping
 
-from tests.unit.clients.zookeeper.servers import Address, ScriptedServer
+from tests.unit.clients.zookeeper.servers import Address
 from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import PodKey
 
@@ -53,6 +53,3 @@ def make_admin_handler(
         return b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps({**body, "command": command}).encode()
 
     return reply
-
-
-ServerFactory = Callable[[Callable[[bytes, socket.socket], bytes | None]], ScriptedServer]

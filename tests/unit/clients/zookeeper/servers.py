@@ -22,6 +22,7 @@ from zktui.core.zookeeper.types import Ensemble
 from zktui.demo.kubelet import zk_distribution
 
 Address = tuple[str, int]
+REPLIES_DIR = Path(__file__).parent / "replies"
 
 
 class RealClock:
@@ -33,6 +34,15 @@ class RealClock:
 
     async def sleep(self, seconds: float) -> None:
         await asyncio.sleep(seconds)
+
+
+class OffsetClock(RealClock):
+    """A real clock whose monotonic time has an offset that tests advance."""
+
+    offset = 0.0
+
+    def now(self) -> float:
+        return super().now() + self.offset
 
 
 class LoopbackDialer:
@@ -100,6 +110,9 @@ class ScriptedServer:
         self._thread.join(DEADLINE)
 
 
+ServerFactory = Callable[[Callable[[bytes, socket.socket], bytes | None]], ScriptedServer]
+
+
 class LocalEnsemble:
     """An ensemble of real servers, one JVM each, on 127.x.y.N addresses that are unique to this process."""
 
@@ -159,14 +172,12 @@ class LocalEnsemble:
         return [self._folder / name / "out" for name in self.hosts]
 
     def freeze(self, name: str) -> None:
-        """Send SIGSTOP, and wait until every thread has stopped. On a busy machine a thread may reply a moment
-        longer.
-        """
+        """Send SIGSTOP and wait for every thread to stop, because on a busy machine a thread may still reply."""
         self.processes[name].send_signal(signal.SIGSTOP)
         tasks = Path(f"/proc/{self.processes[name].pid}/task")
         deadline = time.monotonic() + DEADLINE
         while any(_read_thread_state(task) != "T" for task in tasks.iterdir()):
-            assert time.monotonic() < deadline, f"{name} does not stop"
+            assert time.monotonic() < deadline, f"{name} did not stop"
             time.sleep(0.01)
 
     def thaw(self, name: str) -> None:
@@ -199,6 +210,17 @@ def make_pod(
 
 def make_ensemble() -> Ensemble:
     return Ensemble(StatefulSet("default", "zk", "uid-zk"), "zookeeper")
+
+
+def load_reply(name: str) -> str:
+    return (REPLIES_DIR / f"{name}.txt").read_text()
+
+
+async def wait_until(condition: Callable[[], object], description: str = "the condition") -> None:
+    deadline = time.monotonic() + DEADLINE
+    while not condition():
+        assert time.monotonic() < deadline, f"timed out waiting for {description}"
+        await asyncio.sleep(0.01)
 
 
 def find_leaked_threads(before: set[threading.Thread]) -> list[str]:

@@ -6,7 +6,7 @@ import asyncio
 import errno
 import threading
 import time
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Iterator
 from typing import Any
 from unittest.mock import Mock
 
@@ -16,7 +16,14 @@ from kazoo.security import OPEN_ACL_UNSAFE, make_acl  # pyright: ignore[reportUn
 from msgspec.structs import replace
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.unit.clients.zookeeper.servers import LocalEnsemble, LoopbackDialer, RealClock, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import (
+    LocalEnsemble,
+    LoopbackDialer,
+    RealClock,
+    make_ensemble,
+    make_pod,
+    wait_until,
+)
 from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.protocol.session import ZooKeeperSession
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
@@ -96,13 +103,6 @@ def client(local_ensemble: LocalEnsemble) -> Iterator[Any]:
     client.close()
 
 
-async def wait_until(description: str, condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + DEADLINE
-    while not condition():
-        assert time.monotonic() < deadline, description
-        await asyncio.sleep(0.05)
-
-
 async def wait_for_reads(probe: SessionProbe, reads: int = 30) -> None:
     """Wait until every session has completed `reads` more operations successfully."""
     before = {s.home: s.operations - s.failures for s in probe.summarize().sessions}
@@ -113,7 +113,7 @@ async def wait_for_reads(probe: SessionProbe, reads: int = 30) -> None:
             s.through and s.operations - s.failures >= before[s.home] + reads for s in sessions
         )
 
-    await wait_until("answers in every session", all_succeeded)
+    await wait_until(all_succeeded, "successful reads in every session")
 
 
 async def test_probe_holds_one_session_per_member_without_server_log_noise(harness: Harness) -> None:
@@ -134,13 +134,13 @@ async def test_session_fails_over_when_its_member_dies(harness: Harness) -> None
     await wait_for_reads(probe)
     harness.servers.kill(victim)
     harness.set_phases(probe, **{victim.replace("-", "_"): "Pending"})
-    await wait_until("it noticed", lambda: probe.summarize().failures > 0)
+    await wait_until(lambda: probe.summarize().failures > 0, "a failed operation")
     await wait_for_reads(probe)
     sessions = {s.home: s for s in (await probe.stop()).sessions}
     assert sessions[victim].through not in ("", victim)
-    assert sessions[victim].expired == 0, "the same session goes on"
+    assert sessions[victim].expired == 0, "the session survives the failover"
     assert sessions[victim].failures >= 1
-    assert all(sessions[name].failures == 0 for name in sessions.keys() - {victim}), "the others have felt nothing"
+    assert all(sessions[name].failures == 0 for name in sessions.keys() - {victim})
 
 
 async def test_election_causes_gap_in_every_session(harness: Harness) -> None:
@@ -151,12 +151,12 @@ async def test_election_causes_gap_in_every_session(harness: Harness) -> None:
     dial_count = len(harness.dialer.dialed)
     harness.servers.kill(leader)
     harness.set_phases(probe, **{leader.replace("-", "_"): "Pending"})
-    await wait_until("it was felt", lambda: all(s.failures for s in probe.summarize().sessions))
+    await wait_until(lambda: all(s.failures for s in probe.summarize().sessions), "a failure in every session")
     await wait_for_reads(probe)
     summary = await probe.stop()
     assert all(session.failures for session in summary.sessions)
     assert summary.longest_gap == max(summary.by_member.values())
-    assert summary.gaps, "an election is noted"
+    assert summary.gaps, "the election is recorded as a gap"
     longest = max(summary.gaps, key=lambda gap: gap.seconds)
     assert abs(longest.seconds - summary.longest_gap) < 0.001
     assert longest.found not in ("", leader)
@@ -169,13 +169,13 @@ async def test_election_causes_gap_in_every_session(harness: Harness) -> None:
 async def test_writes_survive_failover_and_are_cleaned_up(harness: Harness, client: Any) -> None:
     victim = await harness.wait_for_follower()
     probe = harness.start_probe(writes=True)
-    await wait_until("writes", lambda: all(s.writes > 3 for s in probe.summarize().sessions))
+    await wait_until(lambda: all(s.writes > 3 for s in probe.summarize().sessions), "writes")
     probe_znodes = [name for name in client.get_children("/") if name.startswith("zktui-probe-")]
     assert sorted(name.rpartition("-zk-")[2] for name in probe_znodes) == ["0", "1", "2"]
     before = {s.home: s.writes for s in probe.summarize().sessions}
     harness.servers.kill(victim)
     harness.set_phases(probe, **{victim.replace("-", "_"): "Pending"})
-    await wait_until("more writes", lambda: all(s.writes > before[s.home] + 3 for s in probe.summarize().sessions))
+    await wait_until(lambda: all(s.writes > before[s.home] + 3 for s in probe.summarize().sessions), "more writes")
     assert sorted(name for name in client.get_children("/") if name.startswith("zktui-probe-")) == sorted(probe_znodes)
     summary = await probe.stop()
     assert {(s.expired, s.lost_writes, s.refused) for s in summary.sessions} == {(0, 0, "")}
@@ -183,21 +183,19 @@ async def test_writes_survive_failover_and_are_cleaned_up(harness: Harness, clie
     def is_cleaned_up() -> bool:
         return not [name for name in client.get_children("/") if name.startswith("zktui-probe-")]
 
-    await wait_until("its znodes to be gone", is_cleaned_up)
+    await wait_until(is_cleaned_up, "deletion of the probe's znodes")
 
 
 async def test_sessions_are_closed_when_stop_returns(harness: Harness, client: Any) -> None:
-    """Exiting the process would abort close requests in flight, and leave the sessions and their znodes until they
-    expire.
-    """
+    """Process exit would abort pending close requests, leaving the sessions and their znodes until they expire."""
     probe = harness.start_probe(writes=True)
-    await wait_until("writes", lambda: all(s.writes > 1 for s in probe.summarize().sessions))
+    await wait_until(lambda: all(s.writes > 1 for s in probe.summarize().sessions), "writes")
     summary = await probe.stop()
     closing_threads = [thread.name for thread in threading.enumerate() if thread.name.endswith("-end")]
     assert closing_threads == []
     client.sync("/")
     assert not [name for name in client.get_children("/") if name.startswith("zktui-probe-")]
-    assert probe.summarize() == summary, "what nobody reads any more is no gap that grows"
+    assert probe.summarize() == summary, "no gap grows after the probe stops"
 
 
 async def test_denied_write_is_reported_and_reads_continue(harness: Harness, client: Any) -> None:
@@ -215,7 +213,7 @@ async def test_denied_write_is_reported_and_reads_continue(harness: Harness, cli
 async def test_lost_write_is_detected(harness: Harness, client: Any, monkeypatch) -> None:
     victim = await harness.wait_for_follower()
     probe = harness.start_probe(writes=True)
-    await wait_until("writes", lambda: all(s.writes > 3 for s in probe.summarize().sessions))
+    await wait_until(lambda: all(s.writes > 3 for s in probe.summarize().sessions), "writes")
     (probe_znode,) = [n for n in client.get_children("/") if n.startswith("zktui-probe-") and n.endswith(victim)]
 
     def refuse(*_):
@@ -227,7 +225,7 @@ async def test_lost_write_is_detected(harness: Harness, client: Any, monkeypatch
         # Simulate an ensemble that lost acknowledged writes.
         client.retry(client.set, f"/{probe_znode}", b"1")  # the client may have been connected to the victim
     harness.set_phases(probe, **{victim.replace("-", "_"): "Pending"})
-    await wait_until("it to be noticed", lambda: any(s.lost_writes for s in probe.summarize().sessions))
+    await wait_until(lambda: any(s.lost_writes for s in probe.summarize().sessions), "a lost write")
     (session,) = [s for s in (await probe.stop()).sessions if s.lost_writes]
     assert session.home == victim
     assert session.lost_writes >= 2
@@ -240,7 +238,7 @@ async def test_session_on_frozen_member_fails_over_after_one_second(harness: Har
     await wait_for_reads(probe)
     harness.servers.freeze(victim)
     try:
-        await wait_until("it to be felt", lambda: probe.summarize().by_member[victim] > 1.0)
+        await wait_until(lambda: probe.summarize().by_member[victim] > 1.0, "a gap over 1 s")
         await wait_for_reads(probe, 10)
         sessions = {s.home: s for s in probe.summarize().sessions}
         assert sessions[victim].through not in ("", victim)
@@ -250,26 +248,26 @@ async def test_session_on_frozen_member_fails_over_after_one_second(harness: Har
         harness.servers.thaw(victim)
     await harness.wait_for_leader()
     await wait_for_reads(probe, 10)
-    assert {s.expired for s in probe.summarize().sessions} == {0}, "what the thawed member says ends no session"
+    assert {s.expired for s in probe.summarize().sessions} == {0}, "the thawed member expires no session"
 
 
 async def test_expired_session_is_reported(harness: Harness, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("zktui.clients.zookeeper.protocol.session.SESSION_TIMEOUT", 1.0)
     victim = await harness.wait_for_follower()
     probe = harness.start_probe(writes=True)
-    await wait_until("writes", lambda: all(s.writes > 1 for s in probe.summarize().sessions))
+    await wait_until(lambda: all(s.writes > 1 for s in probe.summarize().sessions), "writes")
     for name in harness.servers.hosts:
         harness.dialer.errors[name] = DialError(errno.ECONNREFUSED, "connection refused")
     harness.servers.kill(victim)
-    await wait_until("a gap that lasts", lambda: probe.summarize().by_member[victim] > 4.0)
+    await wait_until(lambda: probe.summarize().by_member[victim] > 4.0, "a gap over 4 s")
     (ongoing,) = [gap for gap in probe.summarize().gaps if not gap.found]
-    assert (ongoing.session, ongoing.lost) == (victim, victim), "a gap that lasts is told while it does"
+    assert (ongoing.session, ongoing.lost) == (victim, victim), "an ongoing gap is reported"
     harness.dialer.errors.clear()
     harness.set_phases(probe, **{victim.replace("-", "_"): "Pending"})
     await wait_for_reads(probe, 10)
     sessions = {s.home: s for s in (await probe.stop()).sessions}
     assert sessions[victim].expired == 1
-    assert {s.lost_writes for s in sessions.values()} == {0}, "its znode went with it, and is not a lost write"
+    assert {s.lost_writes for s in sessions.values()} == {0}, "an expired ephemeral is not a lost write"
 
 
 async def test_unexpected_error_counts_as_failure_and_probe_continues(
@@ -286,7 +284,7 @@ async def test_unexpected_error_counts_as_failure_and_probe_continues(
 
     with monkeypatch.context() as patch:
         patch.setattr(ZooKeeperSession, "call", call)
-        await wait_until("failures", lambda: all(s.failures for s in probe.summarize().sessions))
+        await wait_until(lambda: all(s.failures for s in probe.summarize().sessions), "failures")
     await wait_for_reads(probe, 5)
     assert IndexError in crashes
     assert all(s.operations > s.failures > 0 for s in (await probe.stop()).sessions)
@@ -298,7 +296,7 @@ async def test_start_after_stop_does_nothing(harness: Harness, monkeypatch: pyte
     probe = harness.start_probe()
     await wait_for_reads(probe, 5)
     summary = await asyncio.wait_for(probe.stop(), DEADLINE)
-    assert join_in_thread.call_args.args[1] <= 1.0, "it waits at most a second for its sessions"
+    assert join_in_thread.call_args.args[1] <= 1.0, "stop waits at most 1 s for the sessions"
     probe.start(ENSEMBLE, harness.pods)
     await asyncio.sleep(0.3)
     assert probe.summarize().operations <= summary.operations + 3

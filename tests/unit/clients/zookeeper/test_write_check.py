@@ -26,9 +26,7 @@ ENSEMBLE = make_ensemble()
 
 @pytest.fixture
 def kazoo_client(local_ensemble: LocalEnsemble) -> Iterator[Any]:
-    """A separate client for inspection, once every member is serving. It is typed as Any, because kazoo has no type
-    hints.
-    """
+    """A client for inspection, once every member is serving. It is typed as Any, because kazoo has no type hints."""
     clients: list[Any] = [KazooClient(f"{host}:2181") for host in local_ensemble.hosts.values()]
     for member_client in clients:
         member_client.start(40)

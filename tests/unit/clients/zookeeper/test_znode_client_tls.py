@@ -73,7 +73,10 @@ def authority() -> CertificateAuthority:
 
 @pytest.fixture
 def tls_proxy(
-    local_ensemble: LocalEnsemble, connect_string: str, tmp_path: Path, authority: CertificateAuthority
+    local_ensemble: LocalEnsemble,
+    connect_string: str,  # noqa: F811 - the imported fixture
+    tmp_path: Path,
+    authority: CertificateAuthority,
 ) -> Iterator[TlsProxy]:
     proxy = TlsProxy(local_ensemble.addresses["zk-0"], tmp_path, authority)
     yield proxy

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 import pytest
 from aiohttp import web
 
@@ -16,10 +14,9 @@ from tests.unit.clients.kube.apiserver import (
     reset_connection,
     respond_with,
 )
-from zktui.clients.kube.connect import ClusterConnection
+from tests.unit.clients.kube.conftest import ConnectionFactory
 from zktui.core.interfaces import ApiResource, NoResponse, Rejection, Success
 
-ConnectionFactory = Callable[..., ClusterConnection]
 STATEFULSETS = ApiResource("/apis/apps/v1", "statefulsets")
 NODES = ApiResource("/api/v1", "nodes", namespaced=False)
 STATEFULSETS_PATH = "/apis/apps/v1/namespaces/zoo/statefulsets"

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from datetime import datetime
 
+from aiohttp import web
+
 from tests.unit.clients.kube.apiserver import FakeApiServer, make_error_response, reset_connection, respond_with
-from zktui.clients.kube.connect import ClusterConnection
+from tests.unit.clients.kube.conftest import ConnectionFactory
 from zktui.core.interfaces import EventSpec, NoResponse, Rejection, Success
 
-ConnectionFactory = Callable[..., ClusterConnection]
 NODE_EVENT = EventSpec("v1", "Node", "", "node-1", "uid-1", "ZktuiCordoned", "cordoned for maintenance by ann")
 STATEFULSET_EVENT = EventSpec("apps/v1", "StatefulSet", "zoo", "zk", "uid-2", "ZktuiStopped", "x" * 3000, warning=True)
 
@@ -51,10 +51,10 @@ async def test_event_names_are_unique(server: FakeApiServer, make_connection: Co
 async def test_rejected_or_interrupted_event_is_not_resent(
     server: FakeApiServer, make_connection: ConnectionFactory
 ) -> None:
-    async def forbidden(_: object) -> object:
+    async def forbidden(_: web.Request) -> web.StreamResponse:
         return make_error_response(403, "Forbidden", "events is forbidden")
 
-    server.on("POST", "/api/v1/namespaces/default/events", forbidden)  # pyright: ignore[reportArgumentType]  # any request
+    server.on("POST", "/api/v1/namespaces/default/events", forbidden)
     reply = await make_connection().event_recorder.record(NODE_EVENT)
     assert isinstance(reply, Rejection) and reply.is_forbidden
     server.on("POST", "/api/v1/namespaces/default/events", reset_connection)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
 from contextlib import aclosing
 from typing import Any
 
@@ -22,12 +21,12 @@ from tests.unit.clients.kube.apiserver import (
     respond_with,
     stream_chunks,
 )
+from tests.unit.clients.kube.conftest import ConnectionFactory
 from zktui.clients.kube.api import list_cache
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Success
 
-ConnectionFactory = Callable[..., ClusterConnection]
 ALL_PODS_PATH, ZOO_PODS_PATH = "/api/v1/pods", "/api/v1/namespaces/zoo/pods"
 
 
@@ -110,9 +109,8 @@ async def test_list_includes_own_write(server: FakeApiServer, make_connection: C
 
     async def handler(request: web.Request) -> web.StreamResponse:
         verbs.append("watch" if "watch" in request.query else "list")
-        return await (
-            stream_chunks() if "watch" in request.query else respond_with(make_page(make_node("a", "9"), version="10"))
-        )(request)
+        page = make_page(make_node("a", "9"), version="10")
+        return await (stream_chunks() if "watch" in request.query else respond_with(page))(request)
 
     server.on("GET", "/api/v1/nodes", handler)
     cluster = make_connection().cluster
@@ -182,9 +180,8 @@ async def test_pods_come_from_watch_only_when_cache_is_allowed(
     async def handler(request: web.Request) -> web.StreamResponse:
         verbs.append("watch" if "watch" in request.query else "list")
         pods = [make_pod("b", 9)] if len(verbs) > 2 else [make_pod("a", 9), make_pod("b", 9)]
-        return await (stream_chunks() if "watch" in request.query else respond_with(make_page(*pods, version="10")))(
-            request
-        )
+        page = make_page(*pods, version="10")
+        return await (stream_chunks() if "watch" in request.query else respond_with(page))(request)
 
     server.on("GET", ZOO_PODS_PATH, handler)
     cluster = make_connection().cluster
@@ -221,9 +218,8 @@ async def test_store_watch_serves_cached_reads_only_while_open(server, make_conn
         return await (stream_chunks() if "watch" in request.query else list_handler)(request)
 
     async def list_names(allow_cached):
-        return [
-            budget.name for budget in (await connection.cluster.list_budgets("zoo", allow_cached=allow_cached)).value
-        ]
+        reply = await connection.cluster.list_budgets("zoo", allow_cached=allow_cached)
+        return [budget.name for budget in reply.value]
 
     server.on("GET", "/apis/policy/v1/poddisruptionbudgets", serve_all_namespaces)
     server.on(

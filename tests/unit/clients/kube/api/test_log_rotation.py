@@ -7,17 +7,16 @@ from typing import Any
 import pytest
 
 from tests.unit.clients.kube.api.test_pod_logs import (
-    POD_KEY,
     POD_PATH,
     RUNNING,
-    ConnectionFactory,
     follow_log,
     get_texts,
     make_log_line,
     make_pod,
     read_log,
 )
-from tests.unit.clients.kube.apiserver import FakeApiServer, respond_with, route_by_query, stream_chunks
+from tests.unit.clients.kube.apiserver import POD_KEY, FakeApiServer, respond_with, route_by_query, stream_chunks
+from tests.unit.clients.kube.conftest import ConnectionFactory
 from zktui.core.interfaces import LogRange
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor
@@ -36,8 +35,8 @@ def serve_log(server: FakeApiServer, head: bytes, body: bytes) -> None:
     )
 
 
-async def read_errors(open_to: ConnectionFactory, log_range: LogRange) -> dict[str, str]:
-    reader = LogHistoryReader(open_to().logs)
+async def read_errors(make_connection: ConnectionFactory, log_range: LogRange) -> dict[str, str]:
+    reader = LogHistoryReader(make_connection().logs)
     async for _ in reader.read([(Pod(POD_KEY.namespace, POD_KEY.name, POD_KEY.uid), "zk")], log_range):
         pass
     return reader.errors

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import Callable
 from contextlib import aclosing
 from typing import Any
 
@@ -12,6 +11,7 @@ import pytest
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import (
+    POD_KEY,
     FakeApiServer,
     in_sequence,
     make_error_response,
@@ -19,14 +19,12 @@ from tests.unit.clients.kube.apiserver import (
     respond_with,
     stream_chunks,
 )
+from tests.unit.clients.kube.conftest import ConnectionFactory
 from zktui.clients.kube.api.log_lines import LogLineDecoder, to_since_time
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.interfaces import LogBatch, LogRange
-from zktui.core.kube.objects import PodKey
 from zktui.core.log_buffer import LogCursor, LogLine
 
-ConnectionFactory = Callable[..., ClusterConnection]
-POD_KEY = PodKey("zoo", "zk-0", "uid-0")
 POD_PATH = "/api/v1/namespaces/zoo/pods/zk-0"
 RUNNING = {"running": {"startedAt": "2026-01-01T00:00:00Z"}}
 TERMINATED = {"terminated": {"exitCode": 143, "reason": "Error"}}
@@ -238,7 +236,7 @@ async def test_read_completes_across_connection_reset(
     queries = [request.query for request in server.get_requests(POD_PATH + "/log")]
     assert "follow" not in queries[0]
     assert (queries[0]["tailLines"], queries[0]["sinceTime"]) == ("5", "2026-01-01T00:00:01Z")
-    assert "tailLines" not in queries[1], "the last five may be others by now"
+    assert "tailLines" not in queries[1], "the tail may have moved since the first request"
 
 
 async def test_previous_log_fails_for_container_that_never_restarted(

@@ -32,34 +32,25 @@ def make_node(*taints: dict[str, str]) -> Node:
 
 
 def test_patch_preserves_other_taints_with_all_fields() -> None:
-    tainted = apply_json_patch(
-        make_node_json(TEAM_TAINT, UNREACHABLE_TAINT),
-        build_taint_patch(make_node(TEAM_TAINT, UNREACHABLE_TAINT), OUT_OF_SERVICE),
-    )
+    patch = build_taint_patch(make_node(TEAM_TAINT, UNREACHABLE_TAINT), OUT_OF_SERVICE)
+    tainted = apply_json_patch(make_node_json(TEAM_TAINT, UNREACHABLE_TAINT), patch)
     assert tainted["spec"]["taints"] == [TEAM_TAINT, UNREACHABLE_TAINT, OWN_TAINT]
-    assert apply_json_patch(make_node_json(), build_taint_patch(make_node(), OUT_OF_SERVICE))["spec"]["taints"] == [
-        OWN_TAINT
-    ]
-    assert apply_json_patch(
-        tainted, build_taint_patch(make_node(TEAM_TAINT, UNREACHABLE_TAINT, OWN_TAINT), OUT_OF_SERVICE, present=False)
-    )["spec"]["taints"] == [
-        TEAM_TAINT,
-        UNREACHABLE_TAINT,
-    ]
+    patch = build_taint_patch(make_node(), OUT_OF_SERVICE)
+    assert apply_json_patch(make_node_json(), patch)["spec"]["taints"] == [OWN_TAINT]
+    patch = build_taint_patch(make_node(TEAM_TAINT, UNREACHABLE_TAINT, OWN_TAINT), OUT_OF_SERVICE, present=False)
+    assert apply_json_patch(tainted, patch)["spec"]["taints"] == [TEAM_TAINT, UNREACHABLE_TAINT]
 
 
 def test_removal_keeps_taint_added_concurrently() -> None:
     current = make_node_json(TEAM_TAINT, OWN_TAINT, UNREACHABLE_TAINT)
-    assert apply_json_patch(
-        current, build_taint_patch(make_node(TEAM_TAINT, OWN_TAINT), OUT_OF_SERVICE, present=False)
-    )["spec"]["taints"] == [TEAM_TAINT, UNREACHABLE_TAINT]
+    patch = build_taint_patch(make_node(TEAM_TAINT, OWN_TAINT), OUT_OF_SERVICE, present=False)
+    assert apply_json_patch(current, patch)["spec"]["taints"] == [TEAM_TAINT, UNREACHABLE_TAINT]
 
 
 def test_removal_is_rejected_when_taint_index_has_shifted() -> None:
     """The node controller has removed its own taint. The patch must fail and be rebuilt, not remove another taint."""
     current = make_node_json(OWN_TAINT, TEAM_TAINT)
+    patch = build_taint_patch(make_node(UNREACHABLE_TAINT, OWN_TAINT), OUT_OF_SERVICE, present=False)
     with pytest.raises(ApiError) as exc_info:
-        apply_json_patch(
-            current, build_taint_patch(make_node(UNREACHABLE_TAINT, OWN_TAINT), OUT_OF_SERVICE, present=False)
-        )
+        apply_json_patch(current, patch)
     assert exc_info.value.code == 422

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
 
 import pytest
 from aiohttp import web
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import (
+    EVICTION_PATH,
+    POD_KEY,
     FakeApiServer,
     in_sequence,
     make_error_response,
@@ -19,18 +20,13 @@ from tests.unit.clients.kube.apiserver import (
     respond_with,
     stall,
 )
-from tests.unit.clients.kube.conftest import WITH_TLS
+from tests.unit.clients.kube.conftest import WITH_TLS, ConnectionFactory
 from zktui.clients.kube.api.taints import build_taint_patch
-from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.rest.transport import Timeouts, Transport
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Success
 from zktui.core.kube.labels import Selector
-from zktui.core.kube.objects import DisruptionBudget, Lease, Node, PodKey, Taint, VolumeClaim
+from zktui.core.kube.objects import DisruptionBudget, Lease, Node, Taint, VolumeClaim
 from zktui.core.kube.overrides import Override, OverrideRule, OverrideValue
-
-ConnectionFactory = Callable[..., ClusterConnection]
-POD_KEY = PodKey("zoo", "zk-0", "uid-0")
-EVICTION_PATH = "/api/v1/namespaces/zoo/pods/zk-0/eviction"
 
 
 @WITH_TLS
@@ -54,10 +50,8 @@ async def test_list_restarts_when_continue_token_expires(
     async def expired(_: web.Request) -> web.StreamResponse:
         return make_error_response(410, "Expired", "the provided continue parameter is too old")
 
-    first_page, full_list = (
-        respond_with(make_page(make_node("a"), continue_token="old")),
-        respond_with(make_page(make_node("a"), make_node("b"))),
-    )
+    first_page = respond_with(make_page(make_node("a"), continue_token="old"))
+    full_list = respond_with(make_page(make_node("a"), make_node("b")))
     server.on("GET", "/api/v1/nodes", in_sequence(first_page, expired, full_list))
     reply = await make_connection().cluster.list_nodes()
     assert isinstance(reply, Success)
@@ -250,7 +244,7 @@ async def test_object_name_is_escaped_in_path(server: FakeApiServer, make_connec
 @pytest.mark.parametrize(
     "body",
     [b'{"message": "ung\xfcltig", "metadata": {"name": "\xfc"}}', b'{"x":' + b"[" * 200_000],
-    ids=["Latin-1", "endless nesting"],
+    ids=["Latin-1", "deep nesting"],
 )
 @pytest.mark.parametrize(("code", "reply_type"), [(200, NoResponse), (403, Rejection)])
 async def test_undecodable_json_returns_reply_instead_of_raising(server, make_connection, body, code, reply_type):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from typing import Any, cast
 
@@ -25,34 +25,16 @@ from tests.unit.clients.kube.apiserver import (
     route_by_query,
     stall,
     stream_chunks,
+    unauthorized,
 )
-from tests.unit.clients.kube.conftest import FAST_INTERVALS
+from tests.unit.clients.kube.conftest import FAST_INTERVALS, ConnectionFactory, collect_deltas, until_count
 from zktui.clients.kube.api.heartbeat import HeartbeatIntervals
 from zktui.clients.kube.api.watch import WatchEventDecoder
-from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.rest.transport import Timeouts
 from zktui.core.deltas import Batch, Delta, Remove, Reset, SourceFailure, SourceHeartbeat, SourceKind, Upsert
 
-ConnectionFactory = Callable[..., ClusterConnection]
 NODES_PATH = "/api/v1/nodes"
 HOLD_OPEN = stream_chunks()
-
-
-async def collect_deltas(
-    connection: ClusterConnection, is_done: Callable[[list[Delta]], bool], kind: SourceKind = SourceKind.NODES
-) -> list[Delta]:
-    """Collect a source's deltas until `is_done`, then close the source and check that its thread exits."""
-    source = next(source for source in connection.create_sources(None) if source.kinds == (kind,))
-    deltas: list[Delta] = []
-    async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
-        async for batch in batches:
-            deltas += batch
-            if is_done(deltas):
-                break
-    async with asyncio.timeout(DEADLINE):
-        while any(thread.name == f"zktui-watch-{kind}" for thread in threading.enumerate()):  # noqa: ASYNC110 - a thread sets no event
-            await asyncio.sleep(0.001)
-    return deltas
 
 
 def get_delta_types(deltas: list[Delta]) -> list[str]:
@@ -61,10 +43,6 @@ def get_delta_types(deltas: list[Delta]) -> list[str]:
 
 def get_watch_versions(server: FakeApiServer) -> list[str]:
     return [request.query["resourceVersion"] for request in server.get_requests(NODES_PATH) if "watch" in request.query]
-
-
-def until_count(delta_type: type[Any], count: int) -> Callable[[list[Delta]], bool]:
-    return lambda deltas: sum(isinstance(delta, delta_type) for delta in deltas) >= count
 
 
 async def test_list_is_followed_by_watch_events(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
@@ -101,7 +79,7 @@ async def test_pod_source_selects_only_statefulset_pods(
     server.on("GET", "/api/v1/pods", route_by_query("watch", watch, respond_with(make_page(version="10"))))
     await collect_deltas(make_connection(), until_count(Upsert, 1), SourceKind.PODS)
     selectors = [request.query.get("labelSelector") for request in server.get_requests("/api/v1/pods")]
-    assert selectors == ["statefulset.kubernetes.io/pod-name"] * 2, "the list, and the watch that goes on from it"
+    assert selectors == ["statefulset.kubernetes.io/pod-name"] * 2, "both the list and the watch use the selector"
 
 
 async def test_ended_watch_resumes_from_last_bookmark(
@@ -258,10 +236,6 @@ async def test_frozen_server_is_detected_before_watch_opens(
     assert "did not answer in time" in failure.error
 
 
-async def unauthorized(_: web.Request) -> web.StreamResponse:
-    return make_error_response(401, "Unauthorized", "Unauthorized")
-
-
 async def test_expired_credentials_are_detected_while_watch_is_open(
     server: FakeApiServer, make_connection: ConnectionFactory
 ) -> None:
@@ -353,7 +327,6 @@ async def test_namespace_limits_watched_paths(make_connection: ConnectionFactory
         SourceKind.MEMBERS,
         SourceKind.CONFIG,
     }
-    paths: set[str] = set()
     for source in sources:
         async with asyncio.timeout(DEADLINE), aclosing(cast("AsyncGenerator[Batch]", source.open())) as batches:
             batch = await anext(batches)

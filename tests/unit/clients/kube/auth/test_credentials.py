@@ -42,7 +42,9 @@ def test_token_file_is_reloaded_after_ttl(tmp_path: Path, monkeypatch: pytest.Mo
     monkeypatch.setattr(credentials, "TOKEN_FILE_TTL", 0.0)
     assert ("Authorization", "Bearer two") in endpoint.build_headers()
     (tmp_path / "token").unlink()
-    assert ("Authorization", "Bearer two") in endpoint.build_headers(), "the server says when it is over"
+    assert ("Authorization", "Bearer two") in endpoint.build_headers(), (
+        "the last token is used until the server rejects it"
+    )
 
 
 def test_in_cluster_service_account_is_used(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,7 +9,7 @@ import os
 import shutil
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Any
@@ -19,10 +19,17 @@ import yaml
 from aiohttp import web
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import FakeApiServer, make_error_response, make_node, make_status, respond_with
-from tests.unit.clients.kube.conftest import FAST_INTERVALS, WITH_TLS
+from tests.unit.clients.kube.apiserver import (
+    POD_KEY,
+    FakeApiServer,
+    make_error_response,
+    make_node,
+    make_status,
+    respond_with,
+)
+from tests.unit.clients.kube.conftest import FAST_INTERVALS, WITH_TLS, ConnectionFactory
 from tests.unit.clients.kube.rest.test_endpoint import write_plugin
-from tests.unit.clients.kube.streaming.test_portforward import POD_KEY, PORT_FORWARD_PATH
+from tests.unit.clients.kube.streaming.test_portforward import PORT_FORWARD_PATH
 from tests.unit.clients.kube.streaming.test_upgrade import respond_with_text
 from zktui.clients.kube.auth import oidc
 from zktui.clients.kube.connect import ClusterConnection, connect
@@ -32,7 +39,6 @@ from zktui.core.interfaces import ApiResource, DialError, NoResponse, Rejection,
 from zktui.demo.certificates import KeyPair
 
 pytestmark = WITH_TLS
-ConnectionFactory = Callable[[str], ClusterConnection]
 PRINT_CREDENTIAL = """\
 cat <<END
 {"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential", "status": $status}
@@ -176,7 +182,7 @@ def test_slow_plugin_renews_in_background(
     clock.offset = 3600 - 50
     wait_for_token(connection, "one")
     wait_for_file(tmp_path / "runs")
-    assert get_accepted_token(connection) == "one", "nobody waits for the plugin"
+    assert get_accepted_token(connection) == "one", "requests do not wait for the plugin"
     (tmp_path / "hold").unlink()
     wait_for_token(connection, "two")
 
@@ -285,7 +291,7 @@ def test_apply_is_resent_once_after_401(
     assert len(server.get_requests("/api/v1/nodes/a")) == 2
 
 
-@pytest.mark.parametrize("padding", [0, 170, 370], ids="{} bytes before it".format)
+@pytest.mark.parametrize("padding", [0, 170, 370], ids="{} bytes before the token".format)
 def test_long_token_echoed_by_gateway_is_not_leaked(
     server: FakeApiServer, tmp_path: Path, log_in: ConnectionFactory, padding: int
 ) -> None:
@@ -330,7 +336,7 @@ def test_rewritten_certificate_file_replaces_client(
     write_certificate()
     connection = log_in(server.write_kubeconfig(tmp_path, "{client-certificate: both.pem, client-key: both.pem}"))
     old_client = connection._endpoint.client
-    assert connection._endpoint.client is old_client, "connections last as long as the certificate"
+    assert connection._endpoint.client is old_client, "the client is kept while the certificate is unchanged"
     write_certificate()
     deadline = time.monotonic() + DEADLINE
     while connection._endpoint.client is old_client:
@@ -388,7 +394,7 @@ def test_oidc_token_is_refreshed_and_saved_to_kubeconfig(
     wait_for_token(connection, second)
     saved = yaml.safe_load(file.read_text())
     assert saved["users"][0]["user"]["auth-provider"]["config"] == {**config, "id-token": second, "refresh-token": "r2"}
-    assert "name: 'y'" in file.read_text(), "go-yaml takes a bare y for true"
+    assert "name: 'y'" in file.read_text(), "go-yaml parses an unquoted y as true"
     assert file.stat().st_mode & 0o777 == 0o640
     assert [item.name for item in tmp_path.iterdir()] == [file.name]
 
@@ -401,7 +407,7 @@ def test_plugin_receives_same_cluster_info_as_from_kubectl(
     (tmp_path / "ca.pem").write_text(server.certificate.certificate)
     user = write_plugin(
         tmp_path,
-        f'printf %s "$KUBERNETES_EXEC_INFO" > {tmp_path}/told\nstatus=\'{{"token": "x"}}\'\n{PRINT_CREDENTIAL}',
+        f'printf %s "$KUBERNETES_EXEC_INFO" > {tmp_path}/exec_info\nstatus=\'{{"token": "x"}}\'\n{PRINT_CREDENTIAL}',
     )
     file = Path(server.write_kubeconfig(tmp_path, user.replace("command:", "provideClusterInfo: true, command:")))
     exec_extension = "{name: client.authentication.k8s.io/exec, extension: {a: 1}}"
@@ -419,8 +425,8 @@ def test_plugin_receives_same_cluster_info_as_from_kubectl(
             capture_output=True,
             check=True,
         )
-        exec_infos.append(json.loads((tmp_path / "told").read_text()))
+        exec_infos.append(json.loads((tmp_path / "exec_info").read_text()))
         log_in(str(file))
-        exec_infos.append(json.loads((tmp_path / "told").read_text()))
+        exec_infos.append(json.loads((tmp_path / "exec_info").read_text()))
         assert exec_infos[0] == exec_infos[1]
         file.write_text(text)

@@ -346,7 +346,9 @@ def test_volume_topology_claim_ref_and_attach_limits() -> None:
         "spec": {"claimRef": {"namespace": "zoo", "name": "data-zk-0"}},
     }
     volume = decode.decode_volume(to_struct(body, structs.PersistentVolume))
-    assert volume.topology == (Requirement(legacy_zone, "In", ("a", "b")),), "a list with an empty zone says nothing"
+    assert volume.topology == (Requirement(legacy_zone, "In", ("a", "b")),), (
+        "a label with an empty list item is ignored"
+    )
     assert volume.claim == ("zoo", "data-zk-0")
     drivers = [{"name": "x", "allocatable": {"count": 25}}, {"name": "y", "allocatable": None}, {"name": "z"}]
     limits = decode.decode_attach_limits(

@@ -15,14 +15,14 @@ from zktui.clients.kube.codec import structs
 
 sys.setswitchinterval(1e-6)
 KINDS = (structs.Pod, structs.Node, structs.StatefulSet, structs.PodDisruptionBudget, structs.KubeObject)
-OWNED = b'{"metadata": {"name": "a", "ownerReferences": [{"kind": "b"}]}}'
+OWNED_OBJECT = b'{"metadata": {"name": "a", "ownerReferences": [{"kind": "b"}]}}'
 barrier = threading.Barrier(2 * len(KINDS))
 names = []
 
 def decode_page(kind):
     barrier.wait()
     decoder = structs.get_decoder(structs.ListPage[kind])
-    names.append(decoder.decode(b'{"items": [' + OWNED + b']}').items[0].metadata.name)
+    names.append(decoder.decode(b'{"items": [' + OWNED_OBJECT + b']}').items[0].metadata.name)
 
 threads = [threading.Thread(target=decode_page, args=(kind,)) for kind in KINDS * 2]
 for thread in threads:

@@ -25,24 +25,8 @@ users:
     as-user-extra: { a: [ b ] }
 """
 YAML_FRAGMENTS = (
-    *(
-        "&a",
-        "*a",
-        "<<:",
-        "<<",
-        "null",
-        "[]",
-        "{}",
-        "[null]",
-        "{1: 2}",
-        "{[a]: b}",
-        "?",
-        "-",
-        "|",
-        "0x",
-        "1e999",
-        ".nan",
-    ),
+    *("&a", "*a", "<<:", "<<", "null", "[]", "{}", "[null]"),
+    *("{1: 2}", "{[a]: b}", "?", "-", "|", "0x", "1e999", ".nan"),
     *(f"!!{tag}" for tag in ("int", "float", "bool", "binary", "timestamp", "set", "omap", "null", "str", "map")),
     *('"\\0"', "\t", "\n", "\ufeff", "[" * 220 + "]" * 220, "[" * 3900 + "]" * 3900),
 )
@@ -70,8 +54,5 @@ def test_mutated_kubeconfig_is_loaded_or_rejected_without_leak(seed, tmp_path):
 def test_certificate_is_extracted_next_to_truncated_one():
     intact, other = (KeyPair.create_self_signed("127.0.0.1").certificate.encode() for _ in range(2))
     for index in range(1, len(other) - 1):
-        assert (
-            pem.extract_certificates(other[:index] + b"\n" + intact + other[index:])
-            == pem.extract_certificates(intact)
-            != []
-        )
+        bundle = other[:index] + b"\n" + intact + other[index:]
+        assert pem.extract_certificates(bundle) == pem.extract_certificates(intact) != []

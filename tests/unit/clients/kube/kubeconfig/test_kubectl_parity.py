@@ -164,9 +164,9 @@ def harness() -> Iterator[ParityHarness]:
     instance.stop()
 
 
-def get_expected_identity(case: KubeconfigCase, ground: ParityHarness) -> str:
+def get_expected_identity(case: KubeconfigCase, harness: ParityHarness) -> str:
     """Return the case's identity as the server records it. aiohttp decodes headers as UTF-8."""
-    return re.sub(r"(?<=-)\S+?(?=: )", lambda name: name[0].title(), ground.substitute(case.identity))
+    return re.sub(r"(?<=-)\S+?(?=: )", lambda name: name[0].title(), harness.substitute(case.identity))
 
 
 def build_flags(case: KubeconfigCase) -> list[str]:

@@ -14,7 +14,7 @@ import time
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.streaming.test_portforward import POD_KEY
+from tests.unit.clients.kube.apiserver import POD_KEY
 from zktui.clients.kube.connect import connect
 from zktui.clients.kube.streaming.websocket import compute_accept
 from zktui.core.interfaces import DialError

@@ -14,11 +14,11 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import FakeApiServer, respond_with, stream_chunks
+from tests.unit.clients.kube.apiserver import POD_KEY, FakeApiServer, respond_with, stream_chunks
 from tests.unit.clients.kube.conftest import FAST_INTERVALS
 from tests.unit.clients.kube.proxyserver import FakeProxy, run_proxy
 from tests.unit.clients.kube.streaming.test_pod_exec import EXEC_PATH, make_exec_handler
-from tests.unit.clients.kube.streaming.test_portforward import POD_KEY, PORT_FORWARD_PATH, echo
+from tests.unit.clients.kube.streaming.test_portforward import PORT_FORWARD_PATH, echo
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.net import http1, proxy_tunnel
 from zktui.clients.kube.net.proxy import ProxyError, find_proxy
@@ -65,7 +65,7 @@ def connect_via_proxy(
     return connect(str(folder / "config"), timeouts=Timeouts(1, 1, 1), intervals=FAST_INTERVALS)
 
 
-@pytest.mark.parametrize("credentials", [None, ("ops", PASSWORD)], ids=["open", "password"])
+@pytest.mark.parametrize("credentials", [None, ("ops", PASSWORD)], ids=["no auth", "password"])
 @pytest.mark.parametrize("scheme", ["http", "https", "socks5", "socks5h"])
 async def test_all_traffic_goes_through_proxy(
     api: FakeApiServer,
@@ -125,7 +125,7 @@ def test_host_names_are_resolved_by_proxy(
 
 def _forbid_name_lookups(resolve: Any) -> Any:
     def lookup(host: str, *args: Any, **kwargs: Any) -> Any:
-        assert host == "127.0.0.1", f"{host} was looked up here"
+        assert host == "127.0.0.1", f"{host} was resolved locally"
         return resolve(host, *args, **kwargs)
 
     return lookup
@@ -237,7 +237,7 @@ def test_random_proxy_replies_produce_proxy_errors() -> None:
             try:
                 handshake(client_sock, proxy, "api.test", 443, time.monotonic() + DEADLINE)
             except TimeoutError:
-                pytest.fail("it waited for more although the proxy had closed the connection")
+                pytest.fail("the handshake kept reading after the proxy closed the connection")
             except OSError as error:
                 assert str(proxy_tunnel._to_proxy_error(proxy, error)).startswith("the proxy ")
 

@@ -7,7 +7,6 @@ import logging
 import os
 import stat
 import threading
-from collections.abc import Callable
 from contextlib import closing
 from pathlib import Path
 
@@ -15,15 +14,21 @@ import pytest
 from aiohttp import web
 
 from tests.unit.clients.kube.api.test_event_recorder import NODE_EVENT
-from tests.unit.clients.kube.apiserver import ANY_PATH, FakeApiServer, make_error_response, make_node, respond_with
-from tests.unit.clients.kube.conftest import FAST_INTERVALS, WITH_TLS
+from tests.unit.clients.kube.apiserver import (
+    ANY_PATH,
+    FakeApiServer,
+    make_error_response,
+    make_node,
+    respond_with,
+    unauthorized,
+)
+from tests.unit.clients.kube.conftest import FAST_INTERVALS, WITH_TLS, ConnectionFactory
 from zktui.clients.kube.connect import ClusterConnection, connect
 from zktui.clients.kube.rest.transport import Timeouts
 from zktui.core.interfaces import Success
 from zktui.core.kube.objects import PodKey, Taint
 from zktui.util.errors import ConnectionFailedError, CredentialsRejectedError, UsageError, ZktuiError
 
-ConnectionFactory = Callable[..., ClusterConnection]
 CREDENTIAL_PREFIX = '{"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential", '
 
 
@@ -107,9 +112,6 @@ def test_unreachable_server_raises_connection_failed(server: FakeApiServer, tmp_
 
 
 def test_401_raises_credentials_rejected(server: FakeApiServer, tmp_path: Path) -> None:
-    async def unauthorized(_: web.Request) -> web.StreamResponse:
-        return make_error_response(401, "Unauthorized", "Unauthorized")
-
     server.on("GET", "/version", unauthorized)
     error = get_prepare_error(server.write_kubeconfig(tmp_path))
     assert isinstance(error, CredentialsRejectedError)

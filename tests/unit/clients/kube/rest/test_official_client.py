@@ -11,10 +11,10 @@ import pytest
 from aiohttp import web
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import ANY_PATH, respond_with, stream_chunks
+from tests.unit.clients.kube.apiserver import ANY_PATH, POD_KEY, respond_with, stream_chunks
 from tests.unit.clients.kube.conftest import WITH_TLS
 from tests.unit.clients.kube.streaming.test_pod_exec import EXEC_PATH
-from tests.unit.clients.kube.streaming.test_portforward import POD_KEY, PORT_FORWARD_PATH
+from tests.unit.clients.kube.streaming.test_portforward import PORT_FORWARD_PATH
 from tests.unit.clients.kube.streaming.test_upgrade import make_pod_handler
 from zktui.clients.kube.connect import connect
 from zktui.clients.kube.rest import official_client
@@ -41,7 +41,7 @@ REQUIRE_PACKAGE_INIT = """
 import sys
 
 class RequirePackageInit:
-    '''Stands for a release whose REST client does not load unless kubernetes/__init__.py is running or has run.'''
+    '''Simulates a release whose REST client loads only once kubernetes/__init__.py has started to run.'''
 
     def find_spec(name, path, target=None):
         if name == "kubernetes.client.rest" and "__version__" not in vars(sys.modules["kubernetes"]):
@@ -67,11 +67,11 @@ def test_client_works_with_every_import_method(server, tmp_path, prelude, loaded
 
 @WITH_TLS
 async def test_all_request_types_use_official_client(server, tmp_path, monkeypatch):
-    sent, request = [], official_client.RESTClientObject.request
+    sent, real_request = [], official_client.RESTClientObject.request
 
     def record(self, method, url, *args, **kwargs):
         sent.append((method, urlsplit(url).path))
-        return request(self, method, url, *args, **kwargs)
+        return real_request(self, method, url, *args, **kwargs)
 
     monkeypatch.setattr(official_client.RESTClientObject, "request", record)
     server.on("PATCH", "/change", respond_with({}))
@@ -120,9 +120,8 @@ def test_redirected_write_is_rejected_and_sent_once(server, make_connection, sta
 
 @WITH_TLS
 def test_tls_failure_keeps_its_cause(server, make_connection):
-    server.certificate = type(server.certificate).create_self_signed(
-        "127.0.0.1"
-    )  # the kubeconfig trusts a different CA
+    # Make the kubeconfig trust a different CA.
+    server.certificate = type(server.certificate).create_self_signed("127.0.0.1")
     reply = make_connection()._transport.write("POST", "/change", {}, bytes)
     assert "shows a certificate that can't be trusted" in reply.error
     assert not reply.sent

@@ -21,12 +21,12 @@ from tests.unit.clients.kube.apiserver import (
     respond_with,
     stream_chunks,
 )
+from tests.unit.clients.kube.conftest import ConnectionFactory
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.rest.transport import MAX_RETRIES
 from zktui.core.interfaces import ApiResource, Rejection, Reply, Success
 from zktui.util.errors import ConnectionFailedError
 
-ConnectionFactory = Callable[..., ClusterConnection]
 NODES = ApiResource("/api/v1", "nodes", namespaced=False)
 ACCESS_REVIEWS_PATH = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
@@ -41,23 +41,33 @@ def throttle(code: int = 429, retry_after: str = "0") -> Handler:
 
 
 REQUESTS: dict[str, tuple[str, str, object, Callable[[ClusterConnection], Awaitable[Reply[object]]]]] = {
-    "an object": ("GET", "/api/v1/nodes/a", make_node("a"), lambda connection: connection.cluster.get_node("a")),
-    "a list": ("GET", "/api/v1/nodes", make_page(make_node("a")), lambda connection: connection.cluster.list_nodes()),
-    "the version": ("GET", "/version", {"gitVersion": "v1.37.2"}, lambda connection: connection.cluster.version()),
-    "a right": (
+    "typed get": ("GET", "/api/v1/nodes/a", make_node("a"), lambda connection: connection.cluster.get_node("a")),
+    "typed list": (
+        "GET",
+        "/api/v1/nodes",
+        make_page(make_node("a")),
+        lambda connection: connection.cluster.list_nodes(),
+    ),
+    "version": ("GET", "/version", {"gitVersion": "v1.37.2"}, lambda connection: connection.cluster.version()),
+    "access review": (
         "POST",
         ACCESS_REVIEWS_PATH,
         {"status": {"allowed": True}},
         lambda connection: connection.cluster.check_access("list", "nodes"),
     ),
-    "a document": (
+    "dynamic get": (
         "GET",
         "/api/v1/nodes/a",
         make_node("a"),
         lambda connection: connection.objects.read(NODES, "", "a"),
     ),
-    "documents": ("GET", "/api/v1/nodes", make_page(make_node("a")), lambda connection: connection.objects.list(NODES)),
-    "a manifest": (
+    "dynamic list": (
+        "GET",
+        "/api/v1/nodes",
+        make_page(make_node("a")),
+        lambda connection: connection.objects.list(NODES),
+    ),
+    "apply": (
         "PATCH",
         "/api/v1/nodes/a",
         make_node("a"),

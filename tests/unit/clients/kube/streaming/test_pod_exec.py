@@ -4,20 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import json
-from collections.abc import Callable
 from typing import Any
 
 import pytest
 from aiohttp import web
 
-from tests.unit.clients.kube.apiserver import FakeApiServer, Handler, make_error_response, stall
-from tests.unit.clients.kube.conftest import WITH_TLS
+from tests.unit.clients.kube.apiserver import POD_KEY, FakeApiServer, Handler, make_error_response, stall
+from tests.unit.clients.kube.conftest import WITH_TLS, ConnectionFactory
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success
-from zktui.core.kube.objects import PodKey
 
-ConnectionFactory = Callable[..., ClusterConnection]
-POD_KEY = PodKey("zoo", "zk-0", "uid-0")
 EXEC_PATH = "/api/v1/namespaces/zoo/pods/zk-0/exec"
 SUCCESS_STATUS: dict[str, Any] = {"metadata": {}, "status": "Success"}
 
@@ -165,7 +161,7 @@ async def test_connection_reset_is_no_response(server: FakeApiServer, make_conne
     assert "cut" in reply.error
 
 
-@pytest.mark.parametrize("upgraded", [False, True], ids=["no handshake", "no end"])
+@pytest.mark.parametrize("upgraded", [False, True], ids=["handshake hangs", "command hangs"])
 async def test_exec_honors_timeout(
     server: FakeApiServer, make_connection: ConnectionFactory, socket_timeouts: list[float], upgraded: bool
 ) -> None:

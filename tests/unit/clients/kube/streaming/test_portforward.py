@@ -8,22 +8,19 @@ import select
 import socket
 import threading
 import time
-from collections.abc import Callable
 
 import pytest
 from aiohttp import WSMsgType, web
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import FakeApiServer, make_error_response, stall
-from tests.unit.clients.kube.conftest import WITH_TLS
+from tests.unit.clients.kube.apiserver import POD_KEY, FakeApiServer, make_error_response, stall
+from tests.unit.clients.kube.conftest import WITH_TLS, ConnectionFactory
 from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.streaming.websocket import BINARY, FrameError, FrameReader
 from zktui.core.interfaces import DialError
 from zktui.core.interfaces.zookeeper import AckingSocket, TrackingDialer, TunnelLostError
 from zktui.core.kube.objects import PodKey
 
-ConnectionFactory = Callable[..., ClusterConnection]
-POD_KEY = PodKey("zoo", "zk-0", "uid-0")
 PORT_FORWARD_PATH = "/api/v1/namespaces/zoo/pods/zk-0/portforward"
 
 

@@ -11,8 +11,9 @@ import pytest
 from aiohttp import web
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.kube.apiserver import FakeApiServer
-from tests.unit.clients.kube.streaming.test_portforward import POD_KEY, PORT_FORWARD_PATH, ConnectionFactory, read_all
+from tests.unit.clients.kube.apiserver import POD_KEY, FakeApiServer
+from tests.unit.clients.kube.conftest import ConnectionFactory
+from tests.unit.clients.kube.streaming.test_portforward import PORT_FORWARD_PATH, read_all
 from tests.unit.clients.kube.streaming.test_upgrade import NGINX
 from zktui.clients.kube.streaming import portforward
 from zktui.core.interfaces import DialError
@@ -22,7 +23,9 @@ from zktui.demo.apiserver.portforward import SPDY_PROTOCOL
 Script = Callable[[spdy.SpdyStream, spdy.SpdyStream], Awaitable[object]]
 
 
-def dial(server: FakeApiServer, open_to: ConnectionFactory, script: Script, *, hang_up: bool = False) -> socket.socket:
+def dial(
+    server: FakeApiServer, make_connection: ConnectionFactory, script: Script, *, hang_up: bool = False
+) -> socket.socket:
     """Connect over bare SPDY to a runtime that runs `script` on the data stream and the error stream."""
 
     async def runtime(request: web.Request) -> web.StreamResponse:
@@ -41,7 +44,7 @@ def dial(server: FakeApiServer, open_to: ConnectionFactory, script: Script, *, h
 
     server.on("GET", PORT_FORWARD_PATH, NGINX)
     server.on("POST", PORT_FORWARD_PATH, runtime)
-    sock = open_to().dialer.dial(POD_KEY, 2181, DEADLINE)
+    sock = make_connection().dialer.dial(POD_KEY, 2181, DEADLINE)
     sock.settimeout(DEADLINE)
     return sock
 
@@ -67,7 +70,7 @@ def test_refusal_before_send_raises_dial_error_not_broken_pipe(
     server: FakeApiServer, make_connection: ConnectionFactory
 ) -> None:
     with dial(server, make_connection, lambda _, error: error.write(b"connect: connection refused")) as sock:
-        assert select.select([sock], [], [], DEADLINE)[0], "the pump has closed its end"
+        assert select.select([sock], [], [], DEADLINE)[0], "the pump should have closed its end"
         with pytest.raises(DialError, match="connection refused"):
             sock.sendall(b"srvr")
 

@@ -12,7 +12,7 @@ import queue
 import random
 import socket
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from types import SimpleNamespace
 from typing import Any
@@ -23,17 +23,19 @@ from aiohttp import web
 from tests.deadline import DEADLINE
 from tests.scenarios.cluster import wait_for
 from tests.unit.clients.kube.apiserver import (
+    POD_KEY,
     FakeApiServer,
     Handler,
     in_sequence,
     make_error_response,
     make_status,
     reset_connection,
+    unauthorized,
 )
+from tests.unit.clients.kube.conftest import ConnectionFactory
 from tests.unit.clients.kube.streaming.test_pod_exec import EXEC_PATH
-from tests.unit.clients.kube.streaming.test_portforward import POD_KEY, PORT_FORWARD_PATH
+from tests.unit.clients.kube.streaming.test_portforward import PORT_FORWARD_PATH
 from tests.unit.demo.conftest import FakeRuntime, make_member_pod
-from zktui.clients.kube.connect import ClusterConnection
 from zktui.clients.kube.streaming import upgrade
 from zktui.clients.kube.streaming.channels import WebSocketChannels
 from zktui.clients.kube.streaming.spdy_channels import SpdyChannels, TunneledSpdyChannels
@@ -42,8 +44,6 @@ from zktui.core.interfaces import DialError, Rejection, Success
 from zktui.demo.apiserver.pod_exec import serve_exec
 from zktui.demo.apiserver.portforward import TUNNEL_PROTOCOL, serve_portforward
 from zktui.util import spdy
-
-ConnectionFactory = Callable[..., ClusterConnection]
 
 
 def make_pod_handler(serve: Any) -> Handler:
@@ -101,8 +101,8 @@ GATEWAYS = {
     "no upgrade": respond_with_text(200, "welcome"),
     "bad gateway": respond_with_text(502, ""),
     "headers dropped": upgrade_required,
-    "cuts": reset_connection,
-    "no get": forbid("get", "pods/portforward"),
+    "connection reset": reset_connection,
+    "get forbidden": forbid("get", "pods/portforward"),
 }
 
 
@@ -150,7 +150,7 @@ def test_port_forward_falls_back_to_allowed_protocol_and_keeps_it(
             assert sock.get_ack_time() is not None
     tried = [get_protocol(request) for request in server.received]
     attempts = ["WebSocket", "tunnel"] if allowed == "tunnel" else ["WebSocket", "tunnel", "SPDY"]
-    assert tried == [*attempts, allowed], "and it is kept to"
+    assert tried == [*attempts, allowed], "the second dial reuses the working protocol"
 
 
 @pytest.mark.parametrize("allowed", ["tunnel", "SPDY"])
@@ -200,7 +200,7 @@ def test_fallback_progresses_across_timed_out_dials(
             dialer.dial(POD_KEY, echo_port, 0.35).close()
             break
     else:
-        pytest.fail("it begins with the same protocols for ever")
+        pytest.fail("every dial started again with the rejected protocols")
 
 
 def test_server_restart_does_not_change_protocol(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
@@ -329,7 +329,7 @@ def test_error_names_component_that_rejects_all_protocols(
     request_count = len(server.received)
     with pytest.raises(DialError):
         dialer.dial(POD_KEY, 2181, 3.0)
-    assert len(server.received) == request_count + 1, "a broken pod is not asked three times each second"
+    assert len(server.received) == request_count + 1, "the next dial tries only one protocol"
 
 
 async def test_chunked_status_is_attributed_to_api_server(
@@ -376,9 +376,6 @@ async def test_error_unrelated_to_protocol_is_not_retried(
 def test_dial_is_retried_with_renewed_credentials_after_401(
     server: FakeApiServer, make_connection: ConnectionFactory, echo_port: int
 ) -> None:
-    async def unauthorized(_: web.Request) -> web.StreamResponse:
-        return make_error_response(401, "Unauthorized", "Unauthorized")
-
     server.on("GET", PORT_FORWARD_PATH, in_sequence(unauthorized, make_pod_handler(serve_portforward)))
     connection = make_connection()
     connection._endpoint._attempted_at = float("-inf")  # as if the last renewal were long ago

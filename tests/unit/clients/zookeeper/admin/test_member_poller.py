@@ -7,12 +7,17 @@ from __future__ import annotations
 
 import socket
 import time
-from collections.abc import Callable, Iterator
-from pathlib import Path
+from collections.abc import Iterator
 
 import pytest
 
-from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ScriptedServer, make_pod
+from tests.unit.clients.zookeeper.servers import (
+    REPLIES_DIR,
+    LoopbackDialer,
+    OffsetClock,
+    ServerFactory,
+    make_pod,
+)
 from zktui.clients.zookeeper.admin import member_poller
 from zktui.clients.zookeeper.admin.member_poller import MemberPoller
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
@@ -21,18 +26,8 @@ from zktui.core.interfaces.zookeeper import TunnelLostError
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, ServerMode
 
-SRVR = (Path(__file__).parents[1] / "replies" / "srvr-3.9.4-leader.txt").read_bytes()
+SRVR = (REPLIES_DIR / "srvr-3.9.4-leader.txt").read_bytes()
 POD_KEY = make_pod("zk-0").key
-ServerFactory = Callable[[Callable[[bytes, socket.socket], bytes | None]], ScriptedServer]
-
-
-class OffsetClock(RealClock):
-    """A real clock with an offset that each dial advances."""
-
-    offset = 0.0
-
-    def now(self) -> float:
-        return super().now() + self.offset
 
 
 class SlowDialer(LoopbackDialer):

@@ -9,12 +9,17 @@ import queue
 import socket
 import time
 from collections.abc import Callable
-from pathlib import Path
 
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.unit.clients.zookeeper.servers import LoopbackDialer, ScriptedServer, make_pod
+from tests.unit.clients.zookeeper.servers import (
+    REPLIES_DIR,
+    LoopbackDialer,
+    ServerFactory,
+    load_reply,
+    make_pod,
+)
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, send_word
 from zktui.clients.zookeeper.admin.parsers import (
     ConfigParseError,
@@ -33,13 +38,7 @@ from zktui.core.interfaces import DialError
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import MemberDetail, Server, ServerMode, ServerRole
 
-REPLIES_DIR = Path(__file__).parents[1] / "replies"
 RELEASES = ("3.4.14", "3.5.10", "3.6.4", "3.9.4")
-ServerFactory = Callable[[Callable[[bytes, socket.socket], bytes | None]], ScriptedServer]
-
-
-def load_reply(name: str) -> str:
-    return (REPLIES_DIR / f"{name}.txt").read_text()
 
 
 @pytest.mark.parametrize("release", RELEASES)
@@ -251,7 +250,7 @@ def test_reply_without_terminator_ends_after_quiet_period(
 
     dialer = LoopbackDialer({"zk-0": make_server(send_and_hold).address})
     assert send_word(dialer, make_pod("zk-0").key, 2181, word, 3600) == text
-    assert socket_timeouts[-1] < 10, "the last read waits for a short silence, not for the whole timeout"
+    assert socket_timeouts[-1] < 10, "the last read waits for the quiet period, not the whole timeout"
 
 
 def test_conf_reply_ends_at_version_zero(make_server: ServerFactory, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -313,7 +312,7 @@ def test_has_all_mntr_keys_requires_leader_only_keys() -> None:
     last = next(index for index, line in enumerate(lines) if line.startswith("zk_quorum_size"))
     assert not has_all_mntr_keys("\n".join(lines[:last]))
     assert has_all_mntr_keys("\n".join(lines[: last + 1]))
-    assert not has_all_mntr_keys(load_reply("mntr-3.4.14-leader")), "older releases are waited for: they tell less"
+    assert not has_all_mntr_keys(load_reply("mntr-3.4.14-leader")), "older releases report fewer keys"
 
 
 def _hold_open(word: bytes, sock: socket.socket) -> bytes | None:

@@ -11,15 +11,16 @@ from collections.abc import AsyncIterator, Sequence
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.clients.zookeeper.fake_admin import (
-    VOTERS,
-    FakePortDialer,
+from tests.unit.clients.zookeeper.fake_admin import VOTERS, FakePortDialer, make_admin_handler, make_server_stats
+from tests.unit.clients.zookeeper.servers import (
+    RealClock,
+    ScriptedServer,
     ServerFactory,
-    make_admin_handler,
-    make_server_stats,
+    load_reply,
+    make_ensemble,
+    make_pod,
 )
-from tests.unit.clients.zookeeper.servers import RealClock, ScriptedServer, make_ensemble, make_pod
-from tests.unit.clients.zookeeper.status.test_member_client import load_reply, reply_with
+from tests.unit.clients.zookeeper.status.test_member_client import reply_with
 from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import random
 import socket
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from typing import Any
 from unittest.mock import Mock
 
@@ -13,8 +13,15 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.clients.zookeeper.admin.test_zoo_cfg import FakeExecutor
-from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ScriptedServer, make_ensemble, make_pod
-from tests.unit.clients.zookeeper.status.test_member_client import load_reply, make_disabled_reply, reply_with
+from tests.unit.clients.zookeeper.servers import (
+    LoopbackDialer,
+    RealClock,
+    ServerFactory,
+    load_reply,
+    make_ensemble,
+    make_pod,
+)
+from tests.unit.clients.zookeeper.status.test_member_client import make_disabled_reply, reply_with
 from zktui.clients.zookeeper.admin.server_id import ServerIdentity, identity_from_session, parse_configuration
 from zktui.clients.zookeeper.membership import voters
 from zktui.clients.zookeeper.protocol.types import RequestRejectedError, SessionLostError
@@ -22,7 +29,6 @@ from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import Success
 from zktui.core.zookeeper.types import EnsembleConfig, Server
 
-ServerFactory = Callable[[Callable[[bytes, socket.socket], bytes | None]], ScriptedServer]
 NAMES = ("zk-0", "zk-1", "zk-2")
 CONFIG_TEMPLATE = (
     "server.{0}=0.0.0.0:2888:3888\nserver.{1}=zk-b-svc:2888:3888\nserver.{2}=zk-c-svc:2888:3888\nversion={3}"
@@ -90,9 +96,7 @@ async def test_server_id_is_derived_from_session_id(harness: Harness) -> None:
     """Every member returns the leader's copy of the membership, so the 0.0.0.0 line is the leader's, not its own."""
     assert await harness.read_server_ids() == [1, 2, 3]
     assert sorted(harness.opened) == list(NAMES)
-    assert set(harness.dialer.dialed) == set(NAMES) and len(harness.dialer.dialed) == 3, (
-        "conf alone was asked beside it"
-    )
+    assert sorted(harness.dialer.dialed) == list(NAMES), "each member is dialed once, for conf"
     assert [server.host for server in (await harness.read_config()).servers] == ["zk-0", "zk-b-svc", "zk-c-svc"]
 
 
@@ -105,7 +109,7 @@ async def test_server_id_is_cached_until_restart_even_without_quorum(harness: Ha
     config = await harness.read_config()
     assert config.server_ids == {"uid-zk-0": 1, "uid-zk-1": 2, "uid-zk-9": 9}
     assert config.find_server(harness.pods[2], harness.pods) == config.servers[2], (
-        "its seat is the third's until it tells"
+        "matched to server 3 until its ID is known"
     )
 
 
@@ -134,7 +138,7 @@ async def test_myid_file_resolves_ambiguous_low_byte(harness: Harness) -> None:
     harness.executor.myids = {name: f"{myid}\n" for name, myid in harness.ids.items()}
     assert await harness.read_server_ids() == [1, 257, 3]
     myid_readers = sorted(command[0] for command in harness.executor.commands if command[2:] == ("cat", "/data/myid"))
-    assert myid_readers == ["zk-0", "zk-1"], "the third is known by its session"
+    assert myid_readers == ["zk-0", "zk-1"], "zk-2 is identified by its session ID"
 
 
 async def test_adminserver_provides_id_when_sessions_are_rejected(harness: Harness, make_server: ServerFactory) -> None:
@@ -152,7 +156,7 @@ async def test_adminserver_provides_id_when_sessions_are_rejected(harness: Harne
     harness.enable_conf("zk-0", 1)
     for _ in range(3):
         assert (await harness.read_config()).server_ids == {"uid-zk-0": 1, "uid-zk-2": 3}
-    assert commands.count(b"configuration") == 1, "an id does not change while its server runs"
+    assert commands.count(b"configuration") == 1, "the ID is cached while the server runs"
 
 
 def test_high_byte_of_session_id_identifies_server() -> None:

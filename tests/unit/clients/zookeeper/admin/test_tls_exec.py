@@ -12,8 +12,7 @@ import pytest
 
 from tests.unit.clients.zookeeper.connection.test_endpoints import FakeTlsServer
 from tests.unit.clients.zookeeper.fake_admin import FakePortDialer
-from tests.unit.clients.zookeeper.servers import RealClock, make_ensemble, make_pod
-from tests.unit.clients.zookeeper.status.test_member_client import load_reply
+from tests.unit.clients.zookeeper.servers import RealClock, load_reply, make_ensemble, make_pod
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Reply, Success
 from zktui.core.kube.objects import PodKey
@@ -97,9 +96,8 @@ async def test_server_is_polled_with_its_own_certificate(
         "passwordPath": f"passwordPath={password_file}",
     }[variant]
     quorum_setting = "ssl.quorum.keyStore.location=/none"
-    conf.write_text(
-        f"{quorum_setting}\n ssl.keyStore.location = {write_key_store(tmp_path, authority, variant)}\nssl.keyStore.{password_setting}\n"
-    )
+    key_store = write_key_store(tmp_path, authority, variant)
+    conf.write_text(f"{quorum_setting}\n ssl.keyStore.location = {key_store}\nssl.keyStore.{password_setting}\n")
     for report in (await poll_repeatedly(server, conf))[0]:
         assert (report.mode, report.source, str(report.zxid)) == (ServerMode.LEADER, "srvr", "1:00000000")
         assert report.note == "clients are served by TLS only, on port 2181"
@@ -110,4 +108,4 @@ async def test_member_stays_unknown_when_own_certificate_is_rejected(server: Fak
     conf.write_text(f"ssl.keyStore.location={write_key_store(tmp_path, CertificateAuthority(), 'PEM')}\n")
     reports, executor = await poll_repeatedly(server, conf, 3)
     assert [report.mode for report in reports] == [ServerMode.UNKNOWN] * 3
-    assert executor.shell_runs == 1, "and is not asked so again at each look"
+    assert executor.shell_runs == 1, "the failed exec is not repeated at every poll"

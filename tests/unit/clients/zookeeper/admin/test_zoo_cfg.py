@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
-import socket
-from collections.abc import AsyncIterator, Callable, Sequence
+from collections.abc import AsyncIterator, Sequence
 
 import pytest
 
-from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ScriptedServer, make_ensemble, make_pod
-from tests.unit.clients.zookeeper.status.test_member_client import load_reply, reply_with
+from tests.unit.clients.zookeeper.servers import (
+    LoopbackDialer,
+    RealClock,
+    ServerFactory,
+    load_reply,
+    make_ensemble,
+    make_pod,
+)
+from tests.unit.clients.zookeeper.status.test_member_client import reply_with
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import ExecResult, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleConfig
-
-ServerFactory = Callable[[Callable[[bytes, socket.socket], bytes | None]], ScriptedServer]
 
 PS_OUTPUT = (
     "UID          PID    PPID  C STIME TTY          TIME CMD\n"
@@ -96,7 +100,7 @@ async def test_membership_is_read_from_zoo_cfg_once(harness: Harness) -> None:
     harness.executor.commands.clear()
     again = await harness.read_config()
     assert isinstance(again, Success)
-    assert harness.executor.commands == [], "what a server was started with does not change"
+    assert harness.executor.commands == [], "zoo.cfg is cached until the server restarts"
 
 
 async def test_zoo_cfg_modified_after_start_is_not_trusted(harness: Harness) -> None:
@@ -115,7 +119,7 @@ async def test_each_voter_view_comes_from_own_zoo_cfg(harness: Harness) -> None:
     assert isinstance(reply, Success), reply
     views = reply.value.voter_views or {}
     assert [sorted(views[pod.uid].voters) for pod in harness.pods] == [[1, 2], [1, 2], [1, 2, 3]]
-    assert [s.myid for s in reply.value.voters] == [1, 2, 3], "whoever is a voter for one of them is one"
+    assert [s.myid for s in reply.value.voters] == [1, 2, 3], "a voter in any view counts as a voter"
 
 
 async def test_one_unreadable_zoo_cfg_does_not_fail_read(harness: Harness) -> None:

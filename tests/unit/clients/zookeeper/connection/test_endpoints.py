@@ -18,12 +18,18 @@ from tests.unit.clients.zookeeper.fake_admin import (
     NOT_SERVING,
     VOTERS,
     FakePortDialer,
-    ServerFactory,
     make_admin_handler,
     make_server_stats,
 )
-from tests.unit.clients.zookeeper.servers import RealClock, ScriptedServer, make_ensemble, make_pod
-from tests.unit.clients.zookeeper.status.test_member_client import load_reply, make_disabled_reply, reply_with
+from tests.unit.clients.zookeeper.servers import (
+    RealClock,
+    ScriptedServer,
+    ServerFactory,
+    load_reply,
+    make_ensemble,
+    make_pod,
+)
+from tests.unit.clients.zookeeper.status.test_member_client import make_disabled_reply, reply_with
 from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import LogBatch, NoResponse, Reply, Success
@@ -59,9 +65,8 @@ class Harness:
             "server_stats": make_server_stats(ROLES[name]),
             **overrides,
         }
-        self.dialer.addresses[name, 8080] = self.make_server(
-            make_admin_handler(replies, self.admin_commands[name])
-        ).address
+        handler = make_admin_handler(replies, self.admin_commands[name])
+        self.dialer.addresses[name, 8080] = self.make_server(handler).address
 
     async def poll(self, pod: Pod) -> MemberReport:
         return (await self.members.poll_for_display(self.ensemble, pod, detail=False)).report
@@ -113,7 +118,7 @@ async def test_non_zookeeper_server_is_queried_once_per_start(harness: Harness) 
     with pytest.raises(UnusablePortError):
         harness.members.session_dialer.dial(harness.pods[0].key, 2181, 1.0)
     assert server.received == [b"srvr"]
-    assert set(harness.dialer.dialed) == {("zk-0", 2181)}, "nor is its port 8080 tried"
+    assert set(harness.dialer.dialed) == {("zk-0", 2181)}, "AdminServer is not tried"
     restarted = replace(harness.pods[0], restarts=1)
     harness.serve("zk-0", 2181, {b"srvr": load_reply("srvr-3.9.4-leader")})
     assert (await harness.poll(restarted)).mode is ServerMode.LEADER
@@ -135,7 +140,7 @@ async def test_adminserver_is_used_when_client_port_needs_tls(make_server: Serve
         assert {port for _, port in harness.dialer.dialed} == {8080}
         ps_commands = [command for command in executor.commands if command[2] == "ps"]
         await harness.read_config()
-        assert [command for command in executor.commands if command[2] == "ps"] == ps_commands, "a file is read once"
+        assert [command for command in executor.commands if command[2] == "ps"] == ps_commands, "zoo.cfg is cached"
 
 
 async def test_removal_is_blocked_when_weights_are_unknown(make_server: ServerFactory) -> None:
@@ -204,9 +209,8 @@ async def test_port_detected_as_tls_is_polled_over_tls(harness: Harness, needs_c
         second = await harness.poll(harness.pods[0])
     finally:
         server.close()
-    assert (
-        server.began_with_tls[:2] == [False, True] and server.began_with_tls.count(False) <= 1 + needs_client_cert * 2
-    )
+    assert server.began_with_tls[:2] == [False, True]
+    assert server.began_with_tls.count(False) <= 1 + needs_client_cert * 2
     for report in (first, second):
         if needs_client_cert:
             assert (report.mode, report.note) == (ServerMode.UNKNOWN, "")

@@ -8,7 +8,7 @@ import select
 import socket
 import threading
 import time
-from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from typing import cast
 
 import pytest
@@ -23,10 +23,13 @@ from tests.unit.clients.zookeeper.servers import (
     LoopbackDialer,
     RealClock,
     ScriptedServer,
+    ServerFactory,
+    load_reply,
     make_ensemble,
     make_pod,
+    wait_until,
 )
-from tests.unit.clients.zookeeper.status.test_member_client import ServerFactory, load_reply, reply_with
+from tests.unit.clients.zookeeper.status.test_member_client import reply_with
 from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.connection.counted_socket import LINGER_CUT
 from zktui.clients.zookeeper.connection.limiter import CountedExecutor
@@ -59,13 +62,6 @@ def make_member(limit: int | None, name: str = "zk-0", *, exec_probes: bool = Fa
     env = () if limit is None else (("ZOO_MAX_CLIENT_CNXNS", str(limit)),)
     server = Container("zookeeper", "zookeeper:3.9", env=env, has_exec_probe=exec_probes)
     return replace(make_pod(name, started=998.0), spec=PodSpec((server,)))
-
-
-async def wait_until(is_done: Callable[[], object]) -> None:
-    deadline = time.monotonic() + DEADLINE
-    while not is_done():
-        assert time.monotonic() < deadline
-        await asyncio.sleep(0.01)
 
 
 @pytest.mark.parametrize(
@@ -164,9 +160,8 @@ async def test_limit_from_server_overrides_pod_spec(harness: Harness, make_serve
     conf = "clientPort=2181\nmaxClientCnxns=2\n" if source == "conf" else CONF_DISABLED
     harness.dialer.addresses["zk-0"] = make_server(ConcurrencyRecorder(conf).reply).address
     if source == "AdminServer":
-        harness.dialer.admin_addresses["zk-0"] = make_server(
-            make_admin_handler({"configuration": {"max_client_cnxns": 2}}, [])
-        ).address
+        handler = make_admin_handler({"configuration": {"max_client_cnxns": 2}}, [])
+        harness.dialer.admin_addresses["zk-0"] = make_server(handler).address
     if source == "zoo.cfg":
         harness.executor.files["zk-0"] += "maxClientCnxns=2\n"
     assert (await harness.members.poll(ENSEMBLE, pod, detail=False)).note == ""

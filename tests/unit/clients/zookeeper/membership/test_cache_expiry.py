@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
 from typing import Any
 from unittest.mock import Mock
 
 import pytest
 
-from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ScriptedServer, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import (
+    LoopbackDialer,
+    RealClock,
+    ServerFactory,
+    make_ensemble,
+    make_pod,
+)
 from zktui.clients.zookeeper.membership import voters
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
 from zktui.core.interfaces import Success
@@ -20,7 +25,7 @@ DYNAMIC_CONFIG = b"server.1=zk-0:2888:3888:participant;2181\nversion=100000000"
 
 
 async def test_deleted_pod_expires_and_its_session_is_closed(
-    make_server: Callable[[Callable[..., bytes | None]], ScriptedServer], monkeypatch: pytest.MonkeyPatch
+    make_server: ServerFactory, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     sessions: dict[str, list[Any]] = {"zk-0": [], "zk-1": []}
 

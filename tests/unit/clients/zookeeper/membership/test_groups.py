@@ -4,14 +4,19 @@ from __future__ import annotations
 
 import json
 import socket
-from collections.abc import Callable
 from typing import Any
 from unittest.mock import Mock
 
 import pytest
 
 from tests.unit.clients.zookeeper.admin.test_zoo_cfg import FakeExecutor
-from tests.unit.clients.zookeeper.servers import LoopbackDialer, RealClock, ScriptedServer, make_ensemble, make_pod
+from tests.unit.clients.zookeeper.servers import (
+    LoopbackDialer,
+    RealClock,
+    ServerFactory,
+    make_ensemble,
+    make_pod,
+)
 from zktui.clients.zookeeper.admin.parsers import ConfigParseError, parse_config
 from zktui.clients.zookeeper.membership import voters
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
@@ -68,7 +73,7 @@ VOTING_VIEW = {"current_config": {str(n): {"server_addresses": [f"zk-{n - 1}:288
     ],
 )
 async def test_adminserver_voting_view_is_not_used_for_weighted_ensemble(
-    make_server: Callable[..., ScriptedServer],
+    make_server: ServerFactory,
     monkeypatch: pytest.MonkeyPatch,
     znode_text: str,
     zoo_cfg: str | None,

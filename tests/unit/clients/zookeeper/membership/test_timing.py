@@ -49,7 +49,7 @@ async def test_unreadable_zoo_cfg_is_not_retried_immediately(files: FakeZooCfgFi
     files.result = "pods/exec is forbidden"
     for _ in range(2):
         assert await files.reader.read(make_ensemble(), [make_pod("zk-0")], ZNODE_CONFIG) is None
-    assert files.reads == ["zk-0"], "not again at once"
+    assert files.reads == ["zk-0"]
 
 
 async def test_timing_from_membership_source_is_reused(files: FakeZooCfgFiles) -> None:

@@ -30,7 +30,7 @@ def servers(
     distribution: zk_distribution.ZooKeeperDistribution, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[LocalEnsemble]:
     """Three servers that were restarted at the same time."""
-    folder = tmp_path_factory.mktemp("counting")
+    folder = tmp_path_factory.mktemp("voters")
     servers = LocalEnsemble(distribution, folder, 3, "srvr", admin=True)
     try:
         asyncio.run(_wait_for_all_serving(servers))
@@ -58,7 +58,7 @@ async def _read_with_leader_that_never_followed(servers: LocalEnsemble) -> Snaps
         if not (config.voter_views or {})[leader.pod.uid].servers:
             return members, config, at
         _restart_all(servers)
-    raise AssertionError("whoever led had followed before")
+    raise AssertionError("every elected leader had been a follower first")
 
 
 async def _wait_for_all_serving(servers: LocalEnsemble) -> dict[str, MemberReport]:
@@ -70,11 +70,8 @@ async def _wait_for_all_serving(servers: LocalEnsemble) -> dict[str, MemberRepor
             polls = (members.poll(ENSEMBLE, make_pod(name), 4.0) for name in servers.hosts)
             reports = {report.pod.uid: report for report in await asyncio.gather(*polls)}
             at = max(report.at for report in reports.values())
-            if sorted(r.mode for r in reports.values() if r.is_fresh(at)) == [
-                ServerMode.FOLLOWER,
-                ServerMode.FOLLOWER,
-                ServerMode.LEADER,
-            ]:
+            modes = sorted(r.mode for r in reports.values() if r.is_fresh(at))
+            if modes == [ServerMode.FOLLOWER, ServerMode.FOLLOWER, ServerMode.LEADER]:
                 return reports
             assert time.monotonic() < deadline, reports
             await asyncio.sleep(0.1)
@@ -102,7 +99,7 @@ async def _read_snapshot(servers: LocalEnsemble, *, admin: bool) -> Snapshot:
         members.close(1.0)
     reports = await _wait_for_all_serving(servers)
     at = max(report.at for report in reports.values())
-    assert not any(reply.value.find_ids_naming(pod) for pod in pods), "the lines name addresses that no pod has"
+    assert not any(reply.value.find_ids_naming(pod) for pod in pods), "no server line should match a pod by its address"
     return assemble_members(pods, reports, reply.value), reply.value, at
 
 

@@ -24,6 +24,7 @@ from tests.unit.clients.zookeeper.servers import (
     find_leaked_threads,
     make_ensemble,
     make_pod,
+    wait_until,
 )
 from zktui.clients.zookeeper.client_probe import SessionProbe
 from zktui.clients.zookeeper.status.member_client import PodMemberClient
@@ -282,7 +283,9 @@ async def test_frozen_member_blocks_neither_browser_reads_nor_close(
         async with asyncio.timeout(DEADLINE):
             await stuck.close()
             await browser.close()
-        assert [call.args[1] < 1.0 for call in close_in_thread.call_args_list] == [True, True], "each waits under 1 s"
+        assert [call.args[1] < 1.0 for call in close_in_thread.call_args_list] == [True, True], (
+            "each close waits under 1 s"
+        )
     finally:
         harness.servers.thaw(first)
     await harness.wait_for_all_serving()
@@ -309,14 +312,14 @@ async def test_probe_records_failures_only_for_killed_member(harness: Harness) -
     started = time.monotonic()
     probe = SessionProbe(harness.dialer, RealClock())
     probe.start(ENSEMBLE, harness.pods)
-    await _wait_until(lambda: probe.summarize().operations > 30)
+    await wait_until(lambda: probe.summarize().operations > 30)
     baseline = probe.summarize()
     assert (baseline.failures, set(baseline.by_member)) == (0, set(harness.servers.hosts))
     harness.servers.kill(victim)
     try:
-        await _wait_until(lambda: probe.summarize().failures > 0)
+        await wait_until(lambda: probe.summarize().failures > 0)
         operations = probe.summarize().operations
-        await _wait_until(lambda: probe.summarize().operations > operations + 30)
+        await wait_until(lambda: probe.summarize().operations > operations + 30)
         summary = await asyncio.wait_for(probe.stop(), DEADLINE)
         duration = time.monotonic() - started
     finally:
@@ -327,13 +330,6 @@ async def test_probe_records_failures_only_for_killed_member(harness: Harness) -
     assert {session.home: session.failures for session in summary.sessions if session.failures}.keys() == {victim}
     assert 1 <= summary.failures <= 5
     assert 0 < summary.by_member[victim] <= summary.longest_gap <= duration
-
-
-async def _wait_until(condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + DEADLINE
-    while not condition():
-        assert time.monotonic() < deadline
-        await asyncio.sleep(0.05)
 
 
 async def test_close_leaks_no_threads_or_files_and_prints_nothing(
@@ -377,7 +373,7 @@ async def test_read_sessions_reports_timeouts_and_ephemerals(harness: Harness) -
         assert sessions.shortest_timeout == client._session_timeout  # the negotiated timeout, in milliseconds
         assert sessions.ephemerals == 3
         other = await harness.members.read_sessions(ENSEMBLE, harness.get_pod("zk-2"), 5.0)
-        assert other.ephemerals == 0, "those are of sessions through another member"
+        assert other.ephemerals == 0, "the ephemerals belong to a session on another member"
     finally:
         client.stop()
         client.close()

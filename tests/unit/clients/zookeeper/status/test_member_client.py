@@ -8,7 +8,6 @@ import socket
 import threading
 import time
 from collections.abc import AsyncIterator, Callable
-from pathlib import Path
 
 import pytest
 
@@ -16,8 +15,9 @@ from tests.deadline import DEADLINE
 from tests.unit.clients.zookeeper.servers import (
     LoopbackDialer,
     RealClock,
-    ScriptedServer,
+    ServerFactory,
     find_leaked_threads,
+    load_reply,
     make_ensemble,
     make_pod,
 )
@@ -27,8 +27,6 @@ from zktui.core.interfaces import DialError, NoResponse, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import ServerMode
 
-REPLIES_DIR = Path(__file__).parents[1] / "replies"
-ServerFactory = Callable[[Callable[[bytes, socket.socket], bytes | None]], ScriptedServer]
 Replies = dict[bytes, str]
 
 
@@ -40,10 +38,6 @@ def reply_with(replies: Replies) -> Callable[[bytes, socket.socket], bytes | Non
         return text.encode() if text is not None else None
 
     return reply
-
-
-def load_reply(name: str) -> str:
-    return (REPLIES_DIR / f"{name}.txt").read_text()
 
 
 def make_disabled_reply(word: str) -> str:
@@ -239,7 +233,7 @@ async def test_conf_suffices_when_all_sessions_hang(
     assert isinstance(reply, Success), reply
     assert (reply.value.source, len(reply.value.voters)) == ("conf", 3)
     views = reply.value.voter_views or {}
-    assert [len(views[f"uid-zk-{n}"].voters) for n in range(3)] == [0, 3, 3], "what a silent one counts is not known"
+    assert [len(views[f"uid-zk-{n}"].voters) for n in range(3)] == [0, 3, 3], "a hung member's voter view is unknown"
 
 
 async def test_config_failure_lists_reason_per_member(

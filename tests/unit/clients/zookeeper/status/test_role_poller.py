@@ -6,17 +6,17 @@ import asyncio
 import json
 import socket
 import threading
-import time
 from collections.abc import AsyncIterator, Iterator
 from contextlib import suppress
-from pathlib import Path
 
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
 from tests.unit.clients.zookeeper.servers import (
+    REPLIES_DIR,
     LocalEnsemble,
     LoopbackDialer,
+    OffsetClock,
     ScriptedServer,
     find_leaked_threads,
     make_ensemble,
@@ -28,24 +28,7 @@ from zktui.core.discovery.client_ports import DEFAULT_ADMIN_PORT
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, MemberReport, ServerMode
 from zktui.demo.kubelet import zk_distribution
 
-REPLIES_DIR = Path(__file__).parents[1] / "replies"
 ENSEMBLE, POD = make_ensemble(), make_pod("zk-0")
-
-
-class OffsetClock:
-    """A real clock with an offset that the test advances."""
-
-    def __init__(self) -> None:
-        self.offset = 0.0
-
-    def now(self) -> float:
-        return time.monotonic() + self.offset
-
-    def timestamp(self) -> float:
-        return time.time()
-
-    async def sleep(self, seconds: float) -> None:
-        await asyncio.sleep(seconds)
 
 
 class FakeAdminServer:
@@ -134,7 +117,7 @@ async def test_idle_member_is_polled_over_one_connection_with_fresh_reports(
         report = await member.poll()
         assert (report.mode, report.znodes, report.source) == (ServerMode.LEADER, 5, "srvr")
         assert report.at >= started
-        assert report.metrics_age == STATS_MAX_AGE, "only its role was asked for"
+        assert report.metrics_age == STATS_MAX_AGE, "only the role was polled"
     assert member.srvr_count == srvr_count
     assert len(member.admin.connections) == 1
 
@@ -148,7 +131,7 @@ async def test_stats_are_refreshed_periodically_by_srvr(member: FakeMember) -> N
     assert (report.znodes, report.metrics_age) == (6, 0.0)
     assert member.srvr_count == srvr_count + 1
     assert (await member.poll()).znodes == 6
-    assert member.srvr_count == srvr_count + 2, "what changes is asked for each time"
+    assert member.srvr_count == srvr_count + 2, "changing stats are read at every poll"
 
 
 @pytest.mark.parametrize(
@@ -158,7 +141,7 @@ async def test_stats_are_refreshed_periodically_by_srvr(member: FakeMember) -> N
         {"command": "leader", "error": "This ZooKeeper instance is not currently serving requests"},
         None,
     ],
-    ids=["another role", "not serving", "silent"],
+    ids=["role changed", "not serving", "no reply"],
 )
 async def test_unexpected_adminserver_reply_triggers_srvr_immediately(
     member: FakeMember, reply: dict[str, object] | None
@@ -229,7 +212,7 @@ def test_parse_leader_reply_handles_partial_and_invalid_responses(reply: bytes, 
 def servers(
     distribution: zk_distribution.ZooKeeperDistribution, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[LocalEnsemble]:
-    servers = LocalEnsemble(distribution, tmp_path_factory.mktemp("standing"), 3, admin=True)
+    servers = LocalEnsemble(distribution, tmp_path_factory.mktemp("role-poller"), 3, admin=True)
     try:
         yield servers
     finally:
@@ -251,7 +234,6 @@ async def test_real_servers_report_leader_over_one_connection(servers: LocalEnse
     leader_id = modes.index(ServerMode.LEADER) + 1
     for host, mode in zip(servers.hosts.values(), modes, strict=True):
         _, connection = await asyncio.get_running_loop().create_connection(AdminConnection, host, DEFAULT_ADMIN_PORT)
-        assert [await connection.query_leader(10) for _ in range(3)] == [
-            LeaderReply(mode is ServerMode.LEADER, leader_id)
-        ] * 3
+        replies = [await connection.query_leader(10) for _ in range(3)]
+        assert replies == [LeaderReply(mode is ServerMode.LEADER, leader_id)] * 3
         connection.close()

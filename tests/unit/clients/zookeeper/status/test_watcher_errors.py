@@ -42,7 +42,7 @@ async def test_internal_error_in_poll_affects_only_that_member(
     assert {(r.mode, r.error) for r in reports if r.pod.name == "zk-1"} == {
         (ServerMode.UNKNOWN, INTERNAL_ERROR_MESSAGE)
     }
-    assert len([r for r in reports if r.pod.name == "zk-1"]) >= 3, "it is asked again"
+    assert len([r for r in reports if r.pod.name == "zk-1"]) >= 3, "the member is still polled"
     assert {r.mode for r in reports if r.pod.name == "zk-2"} == {ServerMode.LEADER}
     assert all(context[HANDLED_KEY] for context in loop_errors)
     assert loop_errors
@@ -53,10 +53,10 @@ async def test_internal_error_in_config_read_is_reported(
 ) -> None:
     async with run_watcher() as harness:
 
-        async def config(*_: object) -> Any:
+        async def fail_config_read(*_: object) -> Any:
             raise LookupError("a configuration like no other")
 
-        monkeypatch.setattr(harness.members, "read_config", config)
+        monkeypatch.setattr(harness.members, "read_config", fail_config_read)
         await harness.clock.advance(1.0)
         (update,) = harness.get_deltas(ConfigUpdate)
     assert isinstance(update, ConfigUpdate)

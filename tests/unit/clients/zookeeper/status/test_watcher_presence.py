@@ -70,7 +70,7 @@ async def test_ensemble_without_running_pods_is_reported_once_then_idle() -> Non
         harness.pods = [replace(pod, node="") for pod in harness.pods]
         harness.members.config_reply = None
         await harness.clock.advance(1.0)
-        assert harness.get_deltas(ConfigUpdate), "that its configuration can't be read is told, too"
+        assert harness.get_deltas(ConfigUpdate), "the failed config read is reported too"
         batch_count = len(harness.batches)
         await harness.clock.advance(60.0)
         assert len(harness.batches) == batch_count
