@@ -186,9 +186,7 @@ TRIAL_RESULTS: dict[str, str] = {
         "By another state folder after SIGKILL: not free before 40 s of silence, and not without the run's id."
     ),
 }
-"""The results on the real cluster, by rule text. A rule that has no entry and is not `observed` rests on its tests
-alone.
-"""
+"""The results on the real cluster, by rule text. A rule with no entry and no `observed` has only its tests."""
 
 SECTIONS = (
     ("What counts as evidence", EVIDENCE_RULES),

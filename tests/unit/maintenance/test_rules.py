@@ -25,7 +25,7 @@ def _list_test_names(path: Path) -> frozenset[str]:
 
 @pytest.mark.parametrize("rule", RULES, ids=lambda rule: re.sub(r"\W+", "-", rule.text)[:60])
 def test_each_rule_names_existing_tests(rule: SafetyRule) -> None:
-    assert rule.tests, "no rule goes without a test"
+    assert rule.tests
     for name in rule.tests:
         file, _, test = name.partition("::")
         path = TESTS_DIR / file.removeprefix("/") if file.startswith("/") else TESTS_DIR / "unit" / file

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.engine.helpers import uncordon_externally
 from tests.unit.maintenance.engine.test_state_machine import (
     FAST_OPTIONS,
     Scenario,
@@ -85,7 +86,7 @@ def test_node_is_cordoned_ahead_first_and_uncordoned_after_its_own_hold() -> Non
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
     cordon_messages = [e.text.partition(",")[0] for e in scenario.first_engine.journal if e.kind == "cordon"]
     assert cordon_messages == ["cordon ahead node-2", "cordon node-4"]
-    assert set(cordoned_in_hold[0]) == {"node-2", "node-4"}, "both are named while they are cordoned"
+    assert set(cordoned_in_hold[0]) == {"node-2", "node-4"}
     assert cordoned_in_hold[-1] == ("node-2",)
     assert not any(node.unschedulable for node in scenario.world.nodes.values())
     assert count_cordons(scenario, "node-2") == 1
@@ -120,7 +121,7 @@ def test_lost_cordon_reply_is_resolved_by_run_id_annotation(name: str) -> None:
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
     assert scenario.has_logged(f"{name} is cordoned, by this run")
-    assert count_cordons(scenario, name) == 1, "it is not sent again"
+    assert count_cordons(scenario, name) == 1, "the cordon was sent again"
     assert not scenario.world.nodes[name].unschedulable
     assert RUN_KEY not in scenario.world.nodes[name].annotations
 
@@ -145,17 +146,13 @@ def test_external_cordon_is_not_claimed_after_lost_reply(name: str) -> None:
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
     assert scenario.has_logged(f"{name} is cordoned, by someone else")
-    assert scenario.world.nodes[name].unschedulable, "someone else's cordon is never undone"
+    assert scenario.world.nodes[name].unschedulable, "an external cordon was undone"
     assert scenario.state.run.cordoned == ()
 
 
 def test_cordon_ahead_undone_externally_is_not_repeated_until_node_is_drained() -> None:
-    def uncordon_externally(s: Scenario) -> None:
-        node = s.world.nodes["node-2"]
-        node.unschedulable, node.cordoned_by_engine, node.version = False, False, node.version + 1
-
     scenario = make_cordon_ahead_scenario(
-        trigger_once(lambda s: s.has_logged("cordon node-4: done"), uncordon_externally)
+        trigger_once(lambda s: s.has_logged("cordon node-4: done"), lambda s: uncordon_externally(s, "node-2"))
     ).run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
     assert scenario.has_logged("node-2, cordoned ahead, was uncordoned by someone else")
@@ -250,11 +247,7 @@ def test_format_uncordon_commands() -> None:
 def test_annotations_are_removed_after_external_uncordon(recordon: bool) -> None:
     """If the node was also cordoned again externally, that cordon remains."""
 
-    def uncordon_externally(s: Scenario) -> None:
-        node = s.world.nodes["node-4"]
-        node.unschedulable, node.cordoned_by_engine, node.version = False, False, node.version + 1
-
-    first = trigger_once(at_step(NodeStep.HOLD), uncordon_externally)
+    first = trigger_once(at_step(NodeStep.HOLD), lambda s: uncordon_externally(s, "node-4"))
     second = trigger_once(
         lambda s: recordon and s.has_logged("node-4 was uncordoned by someone else"),
         lambda s: cordon_externally(s, "node-4"),
@@ -275,7 +268,7 @@ def test_external_cordon_is_noted_and_pauses_once_on_member_node() -> None:
         combine_hooks(trigger_once(at_step(NodeStep.DRAIN), lambda s: cordon_externally(s, "node-4")), auto_resume()),
     )
     scenario.run()
-    assert scenario.has_logged("note      node-4 was cordoned by someone else"), "it carries nobody"
+    assert scenario.has_logged("note      node-4 was cordoned by someone else"), "node-4 hosts no member"
     assert not scenario.has_logged("pause     node-4")
     scenario = make_scenario(
         ("node-1",),

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.engine.helpers import delete_first_member
 from tests.unit.maintenance.engine.test_state_machine import (
     FAST_OPTIONS,
     Scenario,
@@ -29,9 +30,7 @@ WEBHOOK_MESSAGE = 'admission webhook "keeper.example" denied the request: the op
 
 
 def reject_evictions(scenario: Scenario, name: str, make_rejection: Callable[[], Rejection], times: int) -> list[float]:
-    """Make the API server reject the pod's first `times` evictions. Return the list that collects each attempt's
-    time.
-    """
+    """Make the API server reject the pod's first `times` evictions. Return a live list of the attempts' times."""
     apply_change, attempts = scenario.first_engine.apply_change, list[float]()
 
     def apply_or_reject(change: Change) -> Reply[Any]:
@@ -72,29 +71,21 @@ def test_snapshot_is_fresh_before_each_eviction_and_retry() -> None:
 def test_webhook_denial_is_reported_and_externally_moved_pod_counts_as_done() -> None:
     """Strimzi's drain cleaner denies the eviction, and its operator recreates the pod elsewhere."""
 
-    def delete_member(s: Scenario) -> None:
-        pod = s.world.find_pod("zk-0")
-        assert pod is not None
-        s.world.delete_pod(pod)
-
     scenario = make_scenario(
-        ("node-1",), trigger_once(lambda s: s.has_logged("denied by keeper.example"), delete_member)
+        ("node-1",), trigger_once(lambda s: s.has_logged("denied by keeper.example"), delete_first_member)
     )
     attempts = reject_evictions(scenario, "zk-0", lambda: Rejection(403, "Forbidden", WEBHOOK_MESSAGE, 0.0), 99)
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    assert len(attempts) == 1, "denied once, and not asked again for a pod that goes"
+    assert len(attempts) == 1, "the eviction of a terminating pod was retried"
     assert scenario.world.nodes["node-1"].unschedulable is False
 
 
 def test_terminating_namespace_is_reported_and_pod_deletion_is_awaited() -> None:
-    def delete_member(s: Scenario) -> None:
-        pod = s.world.find_pod("zk-0")
-        assert pod is not None
-        s.world.delete_pod(pod)
-
     cause = StatusCause("NamespaceTerminating", "namespace default is being terminated")
-    scenario = make_scenario(("node-1",), trigger_once(lambda s: s.has_logged("is being terminated"), delete_member))
+    scenario = make_scenario(
+        ("node-1",), trigger_once(lambda s: s.has_logged("is being terminated"), delete_first_member)
+    )
     attempts = reject_evictions(scenario, "zk-0", lambda: Rejection(403, "Forbidden", "forbidden", 0.0, (cause,)), 99)
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE and len(attempts) == 1
@@ -161,5 +152,5 @@ def test_lost_eviction_is_not_retried_after_node_is_skipped() -> None:
     )
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    assert len(lost) == 1, "nothing more is evicted"
+    assert len(lost) == 1, "the eviction was retried"
     assert scenario.state.run.cordoned == ()

@@ -5,8 +5,9 @@ import math
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.test_runner import FAST_OPTIONS, start_run, wait_for_run_end
-from tests.unit.maintenance.engine.test_uncordon import at_step, break_quorum, start_held_run
+from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wait_for_run_end
+from tests.unit.maintenance.engine.test_uncordon import break_quorum, start_held_run
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.cli.handlers.maintain import get_exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
@@ -21,7 +22,7 @@ async def power_off_during_hold(state_dir, options=OPTIONS):
     harness = make_harness(state_dir)
     harness.world.heartbeat_interval = 10.0
     engine = await start_run(harness, ("node-4", "node-2"), options)
-    await harness.clock.advance_until(at_step(engine, NodeStep.HOLD))
+    await harness.clock.advance_until(engine_at_step(engine, NodeStep.HOLD))
     await harness.run_until_complete(harness.clock.sleep(12))
     harness.world.nodes["node-4"].powered_off_at = harness.clock.now()
     return harness, engine

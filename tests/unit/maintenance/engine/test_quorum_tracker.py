@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Pod
@@ -15,18 +16,11 @@ from zktui.maintenance.engine.quorum_tracker import describe_quorum
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.run import Hold, HoldKind, JournalEvent, Options, RunStatus
 
-FAST_OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 5.0))
-
-
-async def start_run(harness: Harness, *nodes: str) -> Engine:
-    plan = await harness.run_until_complete(harness.service.review(nodes, FAST_OPTIONS))
-    assert plan.can_start, plan.stops
-    return harness.service.start(plan)
+OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 5.0))
 
 
 async def wait_for_success(harness: Harness) -> None:
-    assert harness.service.task is not None
-    run = await harness.run_until_complete(harness.service.task)
+    run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE, run.message
 
 
@@ -59,7 +53,7 @@ def find_follower_node(harness: Harness) -> str:
 
 async def test_degraded_since_is_set_from_eviction_until_all_voters_serve(tmp_path: Path) -> None:
     harness = make_harness(tmp_path)
-    engine = await start_run(harness, find_follower_node(harness))
+    engine = await start_run(harness, (find_follower_node(harness),), OPTIONS)
     await harness.clock.advance_until(lambda: engine.run.spare is not None)
     assert (engine.run.spare, engine.run.degraded_since) == (1, None)
     await harness.clock.advance_until(lambda: engine.run.degraded_since is not None)
@@ -74,7 +68,7 @@ async def test_degraded_since_is_set_from_eviction_until_all_voters_serve(tmp_pa
 
 async def test_external_failure_reduces_spare_without_setting_degraded_since(tmp_path: Path) -> None:
     harness = make_harness(tmp_path)
-    engine = await start_run(harness, "node-4")
+    engine = await start_run(harness, ("node-4",), OPTIONS)
     await harness.clock.advance_until(lambda: engine.run.spare == 1)
     victim = next(p for p in harness.world.list_members() if p.uid != harness.world.leader)
     harness.world.freeze(victim, 3.0)
@@ -85,7 +79,7 @@ async def test_external_failure_reduces_spare_without_setting_degraded_since(tmp
 
 async def test_spare_is_negative_without_leader(tmp_path: Path) -> None:
     harness = make_harness(tmp_path)
-    engine = await start_run(harness, harness.world.pods[harness.world.leader].node)
+    engine = await start_run(harness, (harness.world.pods[harness.world.leader].node,), OPTIONS)
     await harness.clock.advance_until(lambda: engine.run.spare is not None and engine.run.spare < 0)
     await harness.clock.advance_until(lambda: engine.run.spare == 1)
     await wait_for_success(harness)
@@ -96,7 +90,7 @@ async def test_spare_is_negative_without_leader(tmp_path: Path) -> None:
 
 async def test_spare_is_unknown_while_pods_cannot_be_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     harness = make_harness(tmp_path)
-    engine = await start_run(harness, "node-4")
+    engine = await start_run(harness, ("node-4",), OPTIONS)
     await harness.clock.advance_until(lambda: engine.run.spare == 1)
 
     async def fail_list_pods(
@@ -108,7 +102,7 @@ async def test_spare_is_unknown_while_pods_cannot_be_read(tmp_path: Path, monkey
     with monkeypatch.context() as patch:
         patch.setattr(harness.cluster, "list_pods", fail_list_pods)
         await harness.clock.advance_until(lambda: engine.run.spare is None)
-        assert engine.run.degraded_since is None, "nothing of ours is away"
+        assert engine.run.degraded_since is None, "the run has evicted no member"
     await harness.clock.advance_until(lambda: engine.run.spare == 1)
     await wait_for_success(harness)
     assert "unknown" in [event.data["health"] for event in list_quorum_events(engine)]
@@ -116,15 +110,15 @@ async def test_spare_is_unknown_while_pods_cannot_be_read(tmp_path: Path, monkey
 
 async def test_journal_records_each_quorum_change_with_read_times(tmp_path: Path) -> None:
     harness = make_harness(tmp_path)
-    engine = await start_run(harness, find_follower_node(harness))
+    engine = await start_run(harness, (find_follower_node(harness),), OPTIONS)
     await wait_for_success(harness)
     events = list_quorum_events(engine)
     states = [(e.data["health"], e.data["serving"], e.data["leader"]) for e in events]
-    assert all(a != b for a, b in pairwise(states)), "only what has changed is told"
+    assert all(a != b for a, b in pairwise(states)), "an unchanged state was journaled"
     assert events[0].data["before"] is None
     for event in events[1:]:
         read_times, previous_times = event.data["reading"], event.data["before"]
         assert isinstance(read_times, list) and isinstance(previous_times, list)
         times = [float(str(t)) for t in (*previous_times, *read_times)]
         assert times == sorted(times)
-        assert times[2] - times[1] <= 2.1, "and it was looked at least as often as the run promises"
+        assert times[2] - times[1] <= 2.1, "the gap between two reads exceeds the poll interval"

@@ -11,21 +11,21 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
+from tests.unit.maintenance.plan_helpers import ALL_NODES
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.interfaces import EventSpec, ProbeGap, ProbeSession, ProbeSummary, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.run import CommandKind, Hold, HoldKind, Options, Run, RunCommand, RunStatus
+from zktui.maintenance.model.run import CommandKind, Hold, RunCommand, RunStatus
 from zktui.maintenance.report.archive import find_runs, list_runs
 from zktui.maintenance.report.as_json import to_document, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport, build_report
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS
 from zktui.maintenance.service import MaintenanceService
-
-FAST_OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 1.0))
-ALL_NODES = ("node-1", "node-2", "node-3", "node-4")
 
 
 @dataclass
@@ -100,19 +100,6 @@ def make_recording_harness(state_dir: Path, seed: int = 1) -> RecordingHarness:
     return RecordingHarness(make_harness(state_dir, seed).world, state_dir)
 
 
-async def start_run(
-    harness: RecordingHarness, nodes: tuple[str, ...], options: Options = FAST_OPTIONS, note: str = ""
-) -> Engine:
-    plan = await harness.run_until_complete(harness.service.review(nodes, options))
-    assert plan.can_start, plan.stops
-    return harness.service.start(plan, note)
-
-
-async def wait_for_run_end(harness: RecordingHarness) -> Run:
-    assert harness.service.task is not None
-    return await harness.run_until_complete(harness.service.task)
-
-
 def make_report(engine: Engine) -> RunReport:
     return build_report(engine.journal.events)
 
@@ -152,9 +139,7 @@ async def test_report_of_rolling_maintenance_matches_simulated_cluster(tmp_path:
     downtime = 0.25 * sum(not serving for _, serving in quorum_samples)
     min_outage, max_outage = report.sum_outage_seconds(LEADERLESS)
     assert max_outage is not None
-    assert min_outage - 0.25 <= downtime <= max_outage + 0.25, (
-        "the servers' own account lies between what the report says"
-    )
+    assert min_outage - 0.25 <= downtime <= max_outage + 0.25, "the true downtime is outside the reported bounds"
     assert report.sum_outage_seconds(BELOW_MAJORITY)[1] is not None
     assert report.poll_count > 10 and 0 < report.max_poll_interval < 5
     assert {node.name for node in report.nodes} == set(ALL_NODES)

@@ -32,6 +32,5 @@ async def test_member_is_not_discarded_while_another_is_disrupted(
         await harness.run_until_complete(harness.service.remediate(action, action.confirmation))
     assert not any(call.startswith("delete") for call in harness.cluster.calls)
     harness.world.disruption_targets.clear()
-    assert (await harness.run_until_complete(harness.service.remediate(action, action.confirmation))).startswith(
-        "Done: delete claim"
-    )
+    message = await harness.run_until_complete(harness.service.remediate(action, action.confirmation))
+    assert message.startswith("Done: delete claim")

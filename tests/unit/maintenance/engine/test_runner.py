@@ -11,12 +11,14 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
+from tests.unit.maintenance.plan_helpers import ALL_NODES
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.cluster import NAMESPACE
-from tests.unit.maintenance.sim.fakes import Harness, make_harness
+from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, StatusCause
 from zktui.core.kube.objects import Lease, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
-from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import PlanBlockedError, ReadOnlyError, RunInProgressError
 from zktui.maintenance.model.run import (
     CommandKind,
@@ -25,9 +27,7 @@ from zktui.maintenance.model.run import (
     Hold,
     HoldKind,
     NodeStep,
-    Options,
     PodStep,
-    Run,
     RunCommand,
     RunStatus,
 )
@@ -35,31 +35,17 @@ from zktui.maintenance.snapshot.collect import discover_ensembles, read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.journal import read_journal
 
-FAST_OPTIONS = Options(ignore_daemonsets=True, dwell=2.0, hold=Hold(HoldKind.SECONDS, 1.0))
-ALL_NODES = ("node-1", "node-2", "node-3", "node-4")
-
-
-async def start_run(harness: Harness, nodes: tuple[str, ...], options: Options = FAST_OPTIONS) -> Engine:
-    plan = await harness.run_until_complete(harness.service.review(nodes, options))
-    assert plan.can_start, plan.stops
-    return harness.service.start(plan)
-
-
-async def wait_for_run_end(harness: Harness, timeout: float = 600) -> Run:
-    assert harness.service.task is not None
-    return await harness.run_until_complete(harness.service.task, timeout)
-
 
 async def test_maintaining_all_nodes_takes_three_evictions_and_one_election(tmp_path: Path) -> None:
     harness = make_harness(tmp_path)
     engine = await start_run(harness, ALL_NODES)
     run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE, run.message
-    assert [c for c in harness.cluster.calls if c.startswith("evict zk")].__len__() == 3
+    assert len([c for c in harness.cluster.calls if c.startswith("evict zk")]) == 3
     assert harness.world.elections == 1
     assert not any(node.unschedulable for node in harness.world.nodes.values())
     assert all(node.step is NodeStep.VERIFIED for node in run.nodes)
-    assert harness.world.leases[NAMESPACE].holder == "", "the lease is released"
+    assert harness.world.leases[NAMESPACE].holder == "", "the Lease was not released"
     assert engine.timeline and {s.allowed for s in engine.timeline} == {0, 1}
     assert {m.pod.name for m in engine.members} == {"zk-0", "zk-1", "zk-2"}
 
@@ -119,7 +105,7 @@ async def test_pause_is_acknowledged_at_once_and_reports_change_in_flight(tmp_pa
     assert any(e.kind == "reply" and "evict zk-0: 201" in e.text for e in engine.journal.events)
     calls = list(harness.cluster.calls)
     await harness.clock.advance_until(lambda: harness.clock.now() > 60)
-    assert harness.cluster.calls == calls, "nothing is changed while paused"
+    assert harness.cluster.calls == calls, "a change was sent while paused"
     engine.send_command(RunCommand(CommandKind.RESUME))
     assert engine.run.status is RunStatus.RUNNING
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
@@ -136,7 +122,7 @@ async def test_abort_awaits_change_in_flight_and_reports_cordoned_nodes(tmp_path
     assert run.status is RunStatus.ABORTED
     assert run.cordoned == ("node-1",)
     assert run.message.endswith("Not back yet: zk-0."), run.message
-    assert harness.world.nodes["node-1"].unschedulable, "an abort undoes nothing"
+    assert harness.world.nodes["node-1"].unschedulable, "the abort undid the cordon"
     assert harness.world.leases[NAMESPACE].holder == ""
 
 
@@ -148,7 +134,7 @@ async def test_ask_hold_waits_for_user(tmp_path: Path) -> None:
     await harness.clock.advance_until(lambda: harness.clock.now() > held_at + 120)
     assert engine.run.nodes[0].step is NodeStep.HOLD
     assert harness.world.leases[NAMESPACE].renewed_at is not None
-    assert not harness.world.leases[NAMESPACE].is_expired(harness.clock.timestamp()), "the lease is kept while holding"
+    assert not harness.world.leases[NAMESPACE].is_expired(harness.clock.timestamp()), "the Lease expired in the hold"
     engine.send_command(RunCommand(CommandKind.UNCORDON))
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
@@ -188,9 +174,9 @@ async def test_blocked_quorum_gate_offers_uncordon_that_opens_it(tmp_path: Path)
     gate = next(g for g in engine.run.blocked_gates if g.name is GateName.QUORUM)
     assert gate.action is not None and gate.action.target == "node-2"
     assert "so that zk-1 can schedule" in gate.action.text
-    assert not any(c.startswith("cordon") for c in harness.cluster.calls), "no cordon before the first gate has passed"
+    assert not any(c.startswith("cordon") for c in harness.cluster.calls), "cordoned before the gates opened"
     engine.send_command(RunCommand(CommandKind.UNCORDON, node="node-2"))
-    assert "type its name" in engine.run.message, "someone else's cordon is not undone by a key alone"
+    assert "type its name" in engine.run.message, "undoing an external cordon requires a confirmation"
     engine.send_command(RunCommand(CommandKind.UNCORDON, node="node-2", confirmation="node-2"))
     run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE
@@ -209,7 +195,7 @@ async def test_lease_of_another_run_blocks_and_names_holder(tmp_path: Path) -> N
     assert alone.status is GateStatus.BLOCKED and "bob@desk" in alone.evidence
     assert harness.cluster.calls == []
     await harness.clock.advance_until(lambda: bool(harness.cluster.calls), 200)
-    assert harness.clock.now() > 30, "an expired lease is taken, once it was also seen unchanged for its duration"
+    assert harness.clock.now() > 30, "the Lease was taken before it was observed unchanged for its duration"
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
@@ -232,7 +218,7 @@ async def test_pdb_rejection_shows_server_message_and_retries_on_pdb_change(tmp_
     )
     harness.world.budget_version += 1
     await harness.clock.advance_until(lambda: len(rejected_at) == 2)
-    assert rejected_at[1] - rejected_at[0] < 3, "woken by the budget's change, not by the hint of 10 s"
+    assert rejected_at[1] - rejected_at[0] < 3, "the retry waited for Retry-After instead of the PDB change"
     await wait_for_run_end(harness)
 
 
@@ -310,7 +296,7 @@ async def test_one_leader_timeout_does_not_block_plan(
     timeouts_left = 9
     blocked_plan = await harness.run_until_complete(harness.service.review(("node-1",), FAST_OPTIONS))
     assert [f.code for f in blocked_plan.stops] == [stop_code]
-    assert timeouts_left == 7, "nor is it asked for ever"
+    assert timeouts_left == 7, "the review must poll the leader exactly twice"
 
 
 async def test_review_retries_pending_voter_list_read(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -369,7 +355,7 @@ async def test_subscribers_are_notified_and_can_unsubscribe(tmp_path: Path) -> N
     engine = await start_run(harness, ("node-1",))
     async with engine.subscribe() as event:
         await harness.clock.advance_until(event.is_set)
-    assert (await wait_for_run_end(harness)).status is RunStatus.DONE, "a run does not depend on its readers"
+    assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
 
 async def test_cancelled_run_task_awaits_change_in_flight(tmp_path: Path) -> None:
@@ -396,7 +382,7 @@ async def test_frozen_leader_blocks_cordons_and_evictions(tmp_path: Path) -> Non
     quorum = next(g for g in engine.run.gates if g.name is GateName.QUORUM)
     assert quorum.status is GateStatus.WAITING
     modes = {harness.world.get_mode(p) for p in harness.world.list_members() if p is not leader}
-    assert modes == {ServerMode.FOLLOWER}, "they still claim to follow"
+    assert modes == {ServerMode.FOLLOWER}
     assert not any(c.startswith(("evict", "cordon")) for c in harness.cluster.calls)
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 

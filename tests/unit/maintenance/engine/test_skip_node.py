@@ -99,7 +99,7 @@ def test_skip_during_eviction_awaits_its_outcome_and_rejoin() -> None:
     uncordoned = next(i for i, line in enumerate(schedule.log) if "uncordon node-1" in line)
     rejoined = next(i for i, line in enumerate(schedule.log) if "zk-0 is Ready" in line)
     next_node = next(i for i, line in enumerate(schedule.log) if "node-2 is next" in line)
-    assert uncordoned < rejoined < next_node, "it is given back, its member is awaited, then the next one's turn comes"
+    assert uncordoned < rejoined < next_node
 
 
 def test_skip_during_hold_uncordons_node() -> None:
@@ -145,7 +145,7 @@ def test_skip_in_paused_run_takes_effect_on_resume() -> None:
     assert messages[1].startswith("Skipping node-1 once the run is resumed")
     paused_at = next(float(line.split()[0]) for line in schedule.log if "pauses the run" in line)
     uncordoned_at = next(float(line.split()[0]) for line in schedule.log if " uncordon  uncordon node-1" in line)
-    assert uncordoned_at - paused_at >= 5, "nothing is changed while paused"
+    assert uncordoned_at - paused_at >= 5, "the node was uncordoned while paused"
 
 
 def test_run_killed_during_skip_completes_after_resume() -> None:

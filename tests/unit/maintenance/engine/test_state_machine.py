@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.schedules.runner import HOLDER, FaultProfile, Schedule, read_snapshot
+from tests.unit.maintenance.engine.helpers import delete_first_member, uncordon_externally
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, FaultProfile, Schedule, read_snapshot
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import NAMESPACE, SimPod
 from zktui.core.interfaces import Rejection, Reply
@@ -42,8 +43,6 @@ from zktui.maintenance.state.effects import (
     SnapshotInput,
     UpdateLease,
 )
-
-FAST_OPTIONS = Options(ignore_daemonsets=True, hold=Hold(HoldKind.SECONDS, 1.0), dwell=2.0)
 
 
 class Scenario(Schedule):
@@ -224,7 +223,7 @@ def test_timeout_fails_run_and_reports_cordoned_nodes() -> None:
     run = scenario.state.run
     assert run.status is RunStatus.FAILED and "did not come back" in run.message
     assert "kubectl uncordon node-1" in describe_leftovers(run) and "kubectl" not in run.message
-    assert scenario.world.nodes["node-1"].unschedulable, "nothing is undone after a failure"
+    assert scenario.world.nodes["node-1"].unschedulable, "the failed run undid its cordon"
 
 
 @pytest.mark.parametrize("step", [NodeStep.PENDING, NodeStep.DRAIN])
@@ -249,12 +248,7 @@ def test_wait_for_unreadable_node_is_limited_by_timeout(step: NodeStep) -> None:
 
 
 def test_terminating_pod_is_not_evicted() -> None:
-    def delete_member(s: Scenario) -> None:
-        pod = s.world.find_pod("zk-0")
-        assert pod is not None
-        s.world.delete_pod(pod)
-
-    scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.CORDON), delete_member)).run()
+    scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.CORDON), delete_first_member)).run()
     assert scenario.state.run.status is RunStatus.DONE
     assert all(k.name != "zk-0" for k in scenario.world.evicted)
     assert scenario.has_logged("zk-0 is terminating: no eviction is needed") or scenario.has_logged(
@@ -321,7 +315,7 @@ def test_uid_conflict_replans_without_evicting_successor() -> None:
         or scenario.has_logged("evict zk-0: 201, ")
         or scenario.has_logged("evict zk-0: 404")
     )
-    assert all(key.name != "zk-0" for key in scenario.world.evicted), "the reborn pod was not evicted"
+    assert all(key.name != "zk-0" for key in scenario.world.evicted), "the successor was evicted"
 
 
 def test_nodes_are_reordered_when_leader_changes() -> None:
@@ -332,26 +326,24 @@ def test_nodes_are_reordered_when_leader_changes() -> None:
         s.world.leader = target.uid
         assert old_leader != target.uid
 
-    scenario = make_scenario(("node-4", "node-2", "node-3"))
-    scenario.world.leader = next(p.uid for p in scenario.world.list_members() if p.name == "zk-2")
     scenario = make_scenario(("node-4", "node-2", "node-3"), trigger_once(at_step(NodeStep.HOLD), elect))
     assert scenario.plan.nodes[0].name == "node-4"
     scenario.run()
     order = [n.name for n in scenario.state.run.nodes]
-    assert order == ["node-4", "node-3", "node-2"], "zk-1 on node-2 leads now"
+    assert order == ["node-4", "node-3", "node-2"], "node-2 hosts the new leader and must be last"
 
 
-@pytest.mark.parametrize("leader_case", ["moves", "was not heard"])
+@pytest.mark.parametrize("leader_case", ["changed", "unresponsive"])
 def test_node_found_to_host_leader_while_gated_is_moved_last(leader_case: str) -> None:
     """Otherwise the leader is evicted first and its successor must be evicted too, which costs an extra election."""
     scenario = make_scenario(("node-1", "node-2", "node-3"))
-    initial_leader = "zk-2" if leader_case == "moves" else "zk-0"
+    initial_leader = "zk-2" if leader_case == "changed" else "zk-0"
     scenario.world.leader = next(p.uid for p in scenario.world.list_members() if p.name == initial_leader)
     get_report = scenario.world.get_report
 
     def get_patched_report(pod: SimPod) -> MemberReport:
         report = get_report(pod)
-        unresponsive = pod.name == ("zk-1" if leader_case == "moves" else "zk-0") and scenario.now < 6
+        unresponsive = pod.name == ("zk-1" if leader_case == "changed" else "zk-0") and scenario.now < 6
         return replace(report, mode=ServerMode.UNREACHABLE) if unresponsive else report
 
     def elect(s: Scenario) -> None:
@@ -368,7 +360,7 @@ def test_node_found_to_host_leader_while_gated_is_moved_last(leader_case: str) -
     assert [key.name for key in scenario.world.evicted if key.name.startswith("zk-")][-1] == "zk-0"
     assert scenario.state.run.nodes[-1].name == "node-1"
     assert sum(event.kind == "cordon" for event in scenario.first_engine.journal) == 3, (
-        "nothing was cordoned before it could go"
+        "a node was cordoned before its gates opened"
     )
 
 
@@ -410,15 +402,15 @@ def test_lease_loss_fails_run() -> None:
     scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.DRAIN), lambda s: s.steal_lease())).run()
     assert scenario.state.run.status is RunStatus.FAILED
     assert "was lost to bob" in scenario.state.run.message
-    assert scenario.world.leases[NAMESPACE].holder == "bob", "another's lease is not released"
+    assert scenario.world.leases[NAMESPACE].holder == "bob", "the run released another holder's Lease"
 
 
 def test_external_uncordon_during_drain_pauses_run() -> None:
-    def uncordon_externally(s: Scenario) -> None:
+    def uncordon(s: Scenario) -> None:
         s.world.nodes["node-1"].unschedulable = False
         s.world.nodes["node-1"].version += 1
 
-    scenario = make_scenario(("node-1",), trigger_once(lambda s: is_evicting(s, "web"), uncordon_externally))
+    scenario = make_scenario(("node-1",), trigger_once(lambda s: is_evicting(s, "web"), uncordon))
     scenario.horizon = 30
     scenario.run()
     assert scenario.has_logged("someone uncordoned node-1")
@@ -474,23 +466,14 @@ def test_cordoned_replacement_node_is_not_uncordoned() -> None:
 
 
 def test_external_cordon_after_external_uncordon_is_left_in_place() -> None:
-    def uncordon_externally(s: Scenario) -> None:
-        node = s.world.nodes["node-1"]
-        node.unschedulable, node.cordoned_by_engine, node.version = False, False, node.version + 1
-
     def cordon_externally(s: Scenario) -> None:
         node = s.world.nodes["node-1"]
         node.unschedulable, node.version = True, node.version + 1
 
-    first, second = (
-        trigger_once(at_step(NodeStep.HOLD), uncordon_externally),
+    hook = combine_hooks(
+        trigger_once(at_step(NodeStep.HOLD), lambda s: uncordon_externally(s, "node-1")),
         trigger_once(lambda s: s.has_logged("uncordoned by someone else"), cordon_externally),
     )
-
-    def hook(s: Scenario) -> None:
-        first(s)
-        second(s)
-
     scenario = make_scenario(("node-1",), hook, replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 10))).run()
     assert scenario.state.run.status is RunStatus.DONE
     assert scenario.world.nodes["node-1"].unschedulable
@@ -513,9 +496,7 @@ def test_member_rejoins_only_after_stabilization_period() -> None:
 
 
 def test_member_rejoins_only_once_caught_up() -> None:
-    """The member follows, but its zxid stays behind the leader's in the same epoch. Ready and serving are not
-    enough.
-    """
+    """The member is Ready and serving, but its zxid stays behind the leader's in the same epoch."""
     scenario = make_scenario(("node-1",))
     scenario.world.leader = next(p.uid for p in scenario.world.list_members() if p.name == "zk-2")
     get_report = scenario.world.get_report
@@ -609,13 +590,13 @@ def test_one_snapshot_between_rejoin_and_next_cordon() -> None:
 
     def hook(s: Scenario) -> None:
         if s.has_logged("zk-0 is Ready"):
-            snapshot_counts.setdefault("back", s.snapshot_count)
+            snapshot_counts.setdefault("rejoin", s.snapshot_count)
         if isinstance(s.state.pending_effect, CordonNode) and s.state.pending_effect.node.name == "node-2":
             snapshot_counts.setdefault("next", s.snapshot_count)
 
     scenario = make_scenario(("node-1", "node-2"), hook, replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 0.0))).run()
     assert scenario.state.run.status is RunStatus.DONE
-    assert snapshot_counts["next"] - snapshot_counts["back"] == 1
+    assert snapshot_counts["next"] - snapshot_counts["rejoin"] == 1
 
 
 @pytest.mark.parametrize("age", [0.5, 1.7, 9.0])
@@ -686,7 +667,7 @@ def test_finished_run_keeps_reading_until_quorum_is_observed() -> None:
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE
     quorum_events = [event for event in scenario.first_engine.journal if event.kind == "quorum"]
-    assert any(event.data["health"] != "quorum" for event in quorum_events), "it was seen"
+    assert any(event.data["health"] != "quorum" for event in quorum_events), "the outage was not observed"
     assert quorum_events[-1].data["health"] == "quorum"
     assert not [outage for outage in build_report(scenario.first_engine.journal).outages if not outage.has_ended]
 

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.engine.helpers import engine_at_step
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness, make_harness
 from zktui.core.interfaces import NoResponse, Reply
@@ -54,12 +55,8 @@ async def start_held_run(state_dir: Path, options: Options = OPTIONS) -> tuple[H
     plan = await harness.run_until_complete(harness.service.review(("node-2",), options))
     assert plan.can_start, plan.stops
     engine = harness.service.start(plan)
-    await harness.clock.advance_until(at_step(engine, NodeStep.HOLD))
+    await harness.clock.advance_until(engine_at_step(engine, NodeStep.HOLD))
     return harness, engine
-
-
-def at_step(engine: Engine, step: NodeStep) -> Callable[[], bool]:
-    return lambda: engine.run.node is not None and engine.run.node.step is step
 
 
 def break_quorum(harness: Harness, seconds: float = 600.0) -> None:
@@ -125,7 +122,7 @@ async def test_user_can_uncordon_other_node_without_quorum(tmp_path: Path) -> No
     await harness.clock.advance_until(lambda: engine.run.spare is None or engine.run.spare < 0)
     engine.send_command(RunCommand(CommandKind.UNCORDON, node="node-3", confirmation="node-3"))
     await wait_for_uncordon(harness, "node-3", 2 * UNCORDON_TIMEOUT)
-    assert harness.world.nodes["node-2"].unschedulable, "that one is held"
+    assert harness.world.nodes["node-2"].unschedulable, "the held node was uncordoned too"
 
 
 async def test_run_takes_dead_node_out_of_service_without_quorum(tmp_path: Path) -> None:
@@ -157,7 +154,7 @@ async def test_service_takes_dead_node_out_of_service_without_quorum(tmp_path: P
     assert harness.cluster.calls == ["taint node-2 node.kubernetes.io/out-of-service"]
 
 
-@pytest.mark.parametrize("hold_stored", [True, False], ids=["lease says hold", "lease says drain"])
+@pytest.mark.parametrize("hold_stored", [True, False], ids=["hold stored", "drain stored"])
 async def test_resumed_run_uncordons_held_node_without_quorum(tmp_path: Path, *, hold_stored: bool) -> None:
     harness, _ = await start_held_run(tmp_path)
     if hold_stored:

@@ -1,6 +1,4 @@
-"""Tests of ZooKeeper servers of no known ensemble, which block a plan until acknowledged and are evicted one at a
-time.
-"""
+"""Tests that servers of no known ensemble block a plan until acknowledged, and are evicted one at a time."""
 
 from __future__ import annotations
 
@@ -9,7 +7,9 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.test_runner import ALL_NODES, FAST_OPTIONS, start_run, wait_for_run_end
+from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
+from tests.unit.maintenance.plan_helpers import ALL_NODES
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.custom_workloads import (
     CustomWorkload,
     get_acknowledgement_codes,
@@ -69,7 +69,7 @@ async def test_each_unknown_server_blocks_plan_until_acknowledged_despite_force(
 
     partly_acknowledged = replace(options, acknowledged=frozenset({"unknown-zookeeper:podset/my-zk-0"}))
     plan = await harness.run_until_complete(harness.service.review(("node-4",), partly_acknowledged))
-    assert [stop.code for stop in plan.stops] == ["unknown-zookeeper:podset/my-zk-1"], "each by its own name"
+    assert [stop.code for stop in plan.stops] == ["unknown-zookeeper:podset/my-zk-1"]
 
 
 async def test_pod_annotated_as_not_zookeeper_only_warns(tmp_path: Path) -> None:
@@ -97,9 +97,9 @@ async def test_unknown_servers_are_evicted_one_at_a_time_across_nodes(
     run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE, run.message
     assert len(workload.evicted) >= 3
-    assert len(workload.list_serving()) == 3, "the last one is awaited too"
+    assert len(workload.list_serving()) == 3, "the run ended before the last successor was serving"
     assert ("can't be asked" in get_journal_text(harness)) is not reachable, (
-        "the operator is told when Ready is all there is to see"
+        "the journal must say when readiness is the only evidence"
     )
 
 
@@ -175,7 +175,7 @@ async def test_successor_that_stops_serving_blocks_next_eviction(tmp_path: Path)
     times = sorted(p.evicted_at or 0.0 for n in run.nodes for p in n.pods if p.unknown_server is not None)
     assert len(times) >= 3 and times[1] > down_until
     requested = [event.pod for event in engine.journal.events if event.kind == "evict" and "zoo" in event.pod]
-    assert requested == workload.evicted, "one was to go while another was away"
+    assert requested == workload.evicted, "an eviction was requested while another server was down"
 
 
 def _list_rejoined_uids(run: Run) -> list[str]:
@@ -199,7 +199,7 @@ async def test_eviction_after_bare_pod_requires_override_with_pod_name(tmp_path:
     engine.send_command(RunCommand(CommandKind.OVERRIDE, GateName.SETTLED, "one"))
     started_at = harness.clock.now()
     await harness.clock.advance_until(lambda: harness.clock.now() > started_at + 30)
-    assert workload.evicted == ["one"], "another pod's name opens nothing"
+    assert workload.evicted == ["one"], "another pod's name opened the gate"
     engine.send_command(RunCommand(CommandKind.OVERRIDE, GateName.SETTLED, "two"))
     run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE and workload.evicted == ["one", "two"]
@@ -214,7 +214,7 @@ async def test_manually_recreated_bare_pod_unblocks_next_eviction(tmp_path: Path
         harness, ("node-4", "node-1"), replace(FORCE_OPTIONS, acknowledged=get_acknowledgement_codes(workload))
     )
     await harness.clock.advance_until(lambda: bool(engine.run.blocked_gates))
-    assert not harness.world.nodes["node-1"].unschedulable, "it could not be drained: it is not cordoned"
+    assert not harness.world.nodes["node-1"].unschedulable, "a node that cannot be drained was cordoned"
     workload.recreate_pod(first_pod)
     run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE and workload.evicted == ["one", "two"]

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncGenerator, Callable
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
 from msgspec.structs import replace
 
+from tests.unit.maintenance.engine.helpers import engine_at_step
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.cache.view import ClusterView
 from zktui.core.zookeeper.types import EnsembleKey
@@ -63,7 +64,7 @@ async def test_watch_store_wakes_only_on_relevant_changes(tmp_path: Path) -> Non
         task = asyncio.create_task(watch_store(store_watch, keys, lambda: wakeups.append("")))
         await yield_to_loop()
         await store.publish(replace(view, revision=2, at=view.at + 1))
-        assert not wakeups, "nothing has changed but its age"
+        assert not wakeups, "woken although only the view's age changed"
         await store.publish(with_changed_pod(view, ready=False))
         await store.publish(with_changed_pod(view, ready=False, phase="Failed"))
         await store.publish(view)
@@ -74,12 +75,8 @@ async def test_watch_store_wakes_only_on_relevant_changes(tmp_path: Path) -> Non
 async def start_held_run(harness: Harness) -> Engine:
     plan = await harness.run_until_complete(harness.service.review(("node-1",), HOLD_OPTIONS))
     engine = harness.service.start(plan)
-    await harness.clock.advance_until(_at_step(engine, NodeStep.HOLD))
+    await harness.clock.advance_until(engine_at_step(engine, NodeStep.HOLD))
     return engine
-
-
-def _at_step(engine: Engine, step: NodeStep) -> Callable[[], bool]:
-    return lambda: engine.run.node is not None and engine.run.node.step is step
 
 
 def _is_reading(engine: Engine) -> bool:
@@ -103,9 +100,7 @@ async def test_idle_run_reads_at_once_on_watched_change(tmp_path: Path) -> None:
     assert _is_reading(engine) and harness.clock.now() == before
     change_calls = [call for call in harness.cluster.calls if call.startswith(("evict", "cordon", "uncordon"))]
     await harness.clock.advance_until(lambda: not _is_reading(engine))
-    assert [c for c in harness.cluster.calls if c.startswith(("evict", "cordon", "uncordon"))] == change_calls, (
-        "it only reads"
-    )
+    assert [c for c in harness.cluster.calls if c.startswith(("evict", "cordon", "uncordon"))] == change_calls
     engine.send_command(RunCommand(CommandKind.UNCORDON))
     assert harness.service.task is not None
     assert (await harness.run_until_complete(harness.service.task)).status is RunStatus.DONE
@@ -122,7 +117,7 @@ async def test_change_during_read_triggers_next_read_early(tmp_path: Path) -> No
     await harness.clock.advance_until(lambda: _is_idle(engine))
     before = harness.clock.now()
     await harness.clock.advance_until(lambda: _is_reading(engine))
-    assert harness.clock.now() - before < 0.2, "in Hold it would be 2 s"
+    assert harness.clock.now() - before < 0.2, "the run waited for the hold's poll interval of 2 s"
     engine.send_command(RunCommand(CommandKind.ABORT))
     assert harness.service.task is not None
     await harness.run_until_complete(harness.service.task)

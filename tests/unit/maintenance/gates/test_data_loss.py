@@ -1,14 +1,13 @@
-"""Tests that the only copy of the data is never discarded without its own acknowledgment, and that a loss is
-reported.
-"""
+"""Tests that discarding the only copy of the data needs its own acknowledgment, and that a loss is reported."""
 
 import random
 
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.engine.test_runner import FAST_OPTIONS, start_run, wait_for_run_end
+from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, edit_members, make_drain_plan, make_world
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.cluster import POD_SPEC, SimWorld
 from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness
 from tests.unit.maintenance.sim.snapshots import read_snapshot
@@ -65,7 +64,7 @@ def test_data_loss_on_only_voter_blocks_plan_until_acknowledged(spec, dirs, reas
 def test_data_that_follows_pod_does_not_block_plan():
     assert make_plan_with_storage(make_world(replicas=1), PVC_SPEC, ALL_ON_VOLUME).can_start
     assert make_plan_with_storage(make_world(replicas=1, spare_nodes=0), HOST_PATH_SPEC, ALL_ON_VOLUME).can_start, (
-        "it can only come back to the same node"
+        "without a spare node, the pod returns to its hostPath"
     )
 
 
@@ -80,7 +79,7 @@ def test_losing_one_replica_requires_all_other_voters_up():
     world.remove_pod(world.find_pod("zk-4"))
     gate = get_placement_gate(make_plan_with_storage(world, PVC_SPEC, LOG_OFF_VOLUME))
     assert not gate.is_open
-    assert "zk-4" in gate.remedy, "a voter without a pod is not up"
+    assert "zk-4" in gate.remedy, "a voter without a pod must count as down"
 
 
 def test_standalone_member_of_ensemble_blocks_plan():
@@ -126,8 +125,9 @@ def test_compare_watermarks(before, after, loss, warning):
 
 
 def make_single_server_harness(state_dir, zxid, znodes):
-    """Return a harness whose server has 55 persistent and 3 ephemeral znodes, and whose successor has the given
-    values.
+    """Return a harness with one server that has 55 persistent and 3 ephemeral znodes.
+
+    Its successor reports `zxid` and `znodes`.
     """
     harness = Harness(SimWorld(random.Random(1), 1), state_dir)
     original_uid = harness.world.find_pod("zk-0").uid

@@ -71,11 +71,9 @@ class GateCase:
 
         self.edit = edit
 
-    def set_config(self, set_config: EnsembleConfig | None, reason: str = "") -> None:
+    def set_config(self, config: EnsembleConfig | None, reason: str = "") -> None:
         def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
-            return replace(
-                snapshot, configs={self.world.get_ensemble().key: Observation(snapshot.at, set_config, reason)}
-            )
+            return replace(snapshot, configs={self.world.get_ensemble().key: Observation(snapshot.at, config, reason)})
 
         self.edit = edit
 
@@ -198,10 +196,10 @@ def test_unreachable_but_ready_member_is_not_treated_as_down() -> None:
     case.set_report("zk-0", ServerMode.UNREACHABLE)
     assert case.evaluate(GateName.QUORUM).status is not OK
     case.get_pod("zk-0").unready_until = case.world.now + 9
-    assert case.evaluate(GateName.QUORUM).status is OK, "it is broken, and costs nothing"
+    assert case.evaluate(GateName.QUORUM).status is OK, "evicting an unready member costs no voter"
     case.get_pod("zk-0").unready_until = 0
     case.set_report("zk-0", ServerMode.LOOKING)
-    assert case.evaluate(GateName.QUORUM).status is OK, "it says itself that it does not serve"
+    assert case.evaluate(GateName.QUORUM).status is OK, "the member reports that it is not serving"
 
 
 def test_five_voters_require_one_spare() -> None:
@@ -210,7 +208,7 @@ def test_five_voters_require_one_spare() -> None:
     case.set_report("zk-4", ServerMode.UNREACHABLE)
     gate = case.evaluate(GateName.QUORUM)
     assert gate.status is WAITING and "3 of 5 serve without zk-0, majority is 3 and 1 to spare" in gate.evidence
-    assert case.evaluate(GateName.QUORUM, "zk-4").status is OK, "four others serve"
+    assert case.evaluate(GateName.QUORUM, "zk-4").status is OK, "four other voters are serving"
     case.options = replace(case.options, spare=0)
     assert case.evaluate(GateName.QUORUM).status is OK
 

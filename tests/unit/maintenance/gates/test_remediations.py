@@ -137,11 +137,9 @@ def test_node_dying_during_drain_blocks_until_taken_out_of_service() -> None:
     revive_hook = trigger_once(lambda s: s.has_logged("Waiting for node-1 to become Ready"), revive_node)
     scenario = make_scenario(("node-1",), combine_hooks(kill_hook, remediate_hook, revive_hook, auto_resume())).run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    assert not scenario.world.nodes["node-1"].taints, "the node is back in service, although its hold was over"
+    assert not scenario.world.nodes["node-1"].taints, "the taint must be removed even after the hold has ended"
     assert scenario.has_logged("act       taint node-1 with node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
-    assert not scenario.has_logged("pause     node-1 carries the taint"), (
-        "what we have done ourselves is no stranger's doing"
-    )
+    assert not scenario.has_logged("pause     node-1 carries the taint"), "the run paused for its own taint"
 
 
 def test_nothing_is_evicted_after_node_becomes_not_ready() -> None:
@@ -172,7 +170,7 @@ def test_stranded_member_can_be_discarded_while_all_others_serve() -> None:
     assert action.confirmation == "zk-1"
     changes = plan_remediation(action, "zk-1", snapshot, (world.get_ensemble(),), world.now)
     assert [type(change) for change in changes] == [DeleteClaim, DeletePod], (
-        "the pod goes last: it makes its claim anew"
+        "the pod must be deleted last, so that its PVC is recreated"
     )
     plan = build_plan(snapshot, ("node-1",), PLAN_OPTIONS, EPOCH, (world.get_ensemble(),))
     assert "lost-volume" in get_finding_codes(plan, FindingLevel.WARN)
@@ -290,7 +288,7 @@ async def test_service_rejects_remediation_with_reason_and_changes_nothing(tmp_p
         )
 
 
-@pytest.mark.parametrize("skew", [0.0, 600.0], ids=["one clock", "our clock runs ahead"])
+@pytest.mark.parametrize("skew", [0.0, 600.0], ids=["no skew", "local clock ahead"])
 async def test_remediation_is_rejected_while_another_run_renews_lease(tmp_path: Path, skew: float) -> None:
     """If the local clock runs ahead, the Lease of a live run appears to have expired long ago."""
     harness = make_harness(tmp_path)
@@ -309,7 +307,7 @@ async def test_remediation_is_rejected_while_another_run_renews_lease(tmp_path: 
     assert harness.cluster.calls == []
     await harness.run_until_complete(renewal_task)
     await harness.run_until_complete(harness.service.remediate(build_out_of_service_action("node-2"), POWERED_OFF))
-    assert "taint node-2 node.kubernetes.io/out-of-service" in harness.cluster.calls, "nobody renews it any more"
+    assert "taint node-2 node.kubernetes.io/out-of-service" in harness.cluster.calls, "the Lease is no longer renewed"
 
 
 def test_run_rejects_action_that_it_did_not_offer() -> None:

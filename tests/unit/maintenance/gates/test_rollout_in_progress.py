@@ -139,4 +139,4 @@ def test_recovery_gate_waits_for_member_that_is_not_yet_available() -> None:
     case.edit = edit
     gate = case.evaluate(GateName.RECOVERY)
     assert gate.status is WAITING and gate.evidence.startswith("zk-2 not available yet: Ready for less than")
-    assert case.evaluate(GateName.RECOVERY, "zk-2").status is OK, "it is the one that goes"
+    assert case.evaluate(GateName.RECOVERY, "zk-2").status is OK, "the evicted member itself need not be available"

@@ -1,6 +1,4 @@
-"""Tests of how the successor of an unknown ZooKeeper server is identified, and that the Lease record stores its
-tracker.
-"""
+"""Tests of identifying an unknown ZooKeeper server's successor, and of storing its tracker in the Lease."""
 
 from __future__ import annotations
 

@@ -49,7 +49,7 @@ class Coverage:
     def record_step(self, engine: SimEngine, before: MachineState, event: Input) -> None:
         """Record one step of a state machine."""
         node = before.run.node
-        step_name = node.step.value if node is not None else "over"
+        step_name = node.step.value if node is not None else "ended"
         self.hits["input", step_name, _label_input(event)] += 1
         if isinstance(event, ReplyInput):
             self._record_reply(event)
@@ -86,10 +86,6 @@ class Coverage:
                     if gate.overridden:
                         self.hits["overridden", gate.name.value] += 1
 
-    def add(self, other: Coverage) -> None:
-        self.hits.update(other.hits)
-        self.final_statuses.update(other.final_statuses)
-
     def list_missing(self) -> list[CoveragePoint]:
         """Return the required coverage points that were not reached."""
         return [point for point in iter_required_points() if point not in self.hits]
@@ -106,7 +102,7 @@ def _label_input(event: Input) -> str:
 
 
 def _label_reply(reply: Reply[Any]) -> str:
-    return "done" if isinstance(reply, Success) else "refused" if isinstance(reply, Rejection) else "unanswered"
+    return "succeeded" if isinstance(reply, Success) else "rejected" if isinstance(reply, Rejection) else "no response"
 
 
 def iter_required_points() -> Iterable[CoveragePoint]:
@@ -117,11 +113,12 @@ def iter_required_points() -> Iterable[CoveragePoint]:
         yield "input", step.value, SnapshotInput.__name__
         yield "input", step.value, JournalFailureInput.__name__
         yield from (
-            ("input", step.value, f"UpdateLease {reply_label}") for reply_label in ("done", "refused", "unanswered")
+            ("input", step.value, f"UpdateLease {reply_label}")
+            for reply_label in ("succeeded", "rejected", "no response")
         )
     for outcome in EvictionOutcome:
         yield "evicted", outcome.value
-    for reply_label in ("done", "unanswered", "403", "404", "409", "429", "500"):
+    for reply_label in ("succeeded", "no response", "403", "404", "409", "429", "500"):
         yield "cordoned", reply_label
         yield "uncordoned", reply_label
     for gate in GateName:

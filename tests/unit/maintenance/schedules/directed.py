@@ -109,9 +109,7 @@ class AutoscalerTaint(DirectedSchedule):
 
 @dataclass
 class ProcessSuspension(DirectedSchedule):
-    """A schedule that suspends the engine with a snapshot that allows an eviction, and meanwhile freezes another
-    member.
-    """
+    """A schedule that suspends the engine just before an eviction, and meanwhile freezes another member."""
 
     def pick_nodes(self, count: int) -> list[str]:
         return [f"node-{self.rng.randrange(3) + 1}"]
@@ -120,7 +118,7 @@ class ProcessSuspension(DirectedSchedule):
         evicted_uid = self._predict_eviction(engine, event)
         if not self.triggered and evicted_uid:
             self.triggered = True
-            self.write_log("-- it stands still, and another member freezes")
+            self.write_log("-- the engine is suspended, and another member freezes")
             engine.suspended_until = self.now + self.rng.uniform(2.5, 20)
             others = [pod for pod in self.world.list_members() if pod.uid != evicted_uid]
             self.world.freeze(self.rng.choice(others), 90)

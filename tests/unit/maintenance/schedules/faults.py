@@ -303,7 +303,7 @@ def send_remediation(schedule: Schedule) -> None:
     before = engine.state.requested_action
     engine.send_command(CommandKind.REMEDIATE, action=action, confirmation=confirmation)
     assert confirmation == action.confirmation or engine.state.requested_action == before, (
-        f"{confirmation!r} was enough for: {action.text}"
+        f"wrong confirmation {confirmation!r} was accepted for: {action.text}"
     )
 
 
@@ -327,7 +327,7 @@ def _override_when_blocked(schedule: Schedule, gate_name: GateName) -> None:
     before = engine.state.overrides
     engine.send_command(CommandKind.OVERRIDE, gate=gate_name, confirmation=confirmation)
     assert confirmation == blocked_pod.name or engine.state.overrides == before, (
-        f"{confirmation!r} opened the gate {gate_name} of {blocked_pod.name}"
+        f"wrong confirmation {confirmation!r} opened the {gate_name} gate of {blocked_pod.name}"
     )
 
 
@@ -347,7 +347,7 @@ def trigger_targeted_fault(schedule: Schedule, engine: SimEngine) -> None:
 def _inject_targeted_fault(schedule: Schedule, engine: SimEngine, kind: str) -> None:
     if engine.is_finished:
         return
-    schedule.write_log(f"-- {kind}, aimed")
+    schedule.write_log(f"-- {kind} (targeted)")
     match kind:
         case "disk-full":
             engine.disk_full = True

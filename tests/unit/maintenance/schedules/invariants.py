@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from tests.unit.maintenance.schedules.unknown_server_invariants import UnknownServerChecker
 from tests.unit.maintenance.sim.cluster import TICK, SimWorld
-from tests.unit.maintenance.sim.controllers import SimNode
+from tests.unit.maintenance.sim.controllers import SimNode, parse_uid_serial
 from tests.unit.maintenance.sim.servers import SimPod
 from zktui.core.interfaces import NoResponse, Rejection, Reply, Success
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, parse_ordinal
@@ -89,9 +89,7 @@ class InvariantChecker:
     node_observations: dict[tuple[str, str], tuple[float, bool]] = field(
         default_factory=dict[tuple[str, str], tuple[float, bool]]
     )
-    """The request time of a node's last read, and whether it was cordoned and had the planned UID, by run ID and
-    node.
-    """
+    """By run ID and node: when the last read was sent, and whether it showed a cordon and the planned UID."""
     cordon_replied_at: dict[tuple[str, str], float] = field(default_factory=dict[tuple[str, str], float])
     """When the last cordon or uncordon was answered or timed out, by run ID and node."""
     uncertain_cordons: set[tuple[str, str]] = field(default_factory=set[tuple[str, str]])
@@ -126,7 +124,7 @@ class InvariantChecker:
             engine.state.pending_effect, ReadSnapshot | CreateLease | UpdateLease
         )
         assert bool(run.in_flight) == in_flight, (
-            f"in flight is {run.in_flight!r}, under way is {engine.state.pending_effect}"
+            f"in_flight is {run.in_flight!r}, but the pending effect is {engine.state.pending_effect}"
         )
         self.on_step(engine, before, event)
 
@@ -163,7 +161,7 @@ class InvariantChecker:
         if engine.state.closing is not None:
             return  # the final message is written; the run only checks for a Lease to release
         planned_uids = {node.name: node.uid for node in engine.state.run.nodes}
-        observed_nodes = {**{n.name: (snapshot.nodes.at, n) for n in snapshot.nodes.value or ()}}
+        observed_nodes = {n.name: (snapshot.nodes.at, n) for n in snapshot.nodes.value or ()}
         for name, observation in snapshot.target_nodes.items():
             if observation.absent:
                 self.node_observations[engine.run_id, name] = (observation.at - engine.clock_offset, False)
@@ -176,13 +174,13 @@ class InvariantChecker:
             )
 
     def check_orphaned(self, dead: SimEngine, record: LeaseRecord | None) -> None:
-        """Assert that a killed run that cannot be resumed is on record for each of its cordons, on the node or in its
-        Lease.
-        """
+        """Assert that the node or the Lease records each cordon of a killed run that cannot be resumed."""
         for name in self.get_cordoned_nodes(dead.run_id):
             node = self.world.nodes[name]
             in_record = record is not None and any(n.name == name and n.cordoned_by_us for n in record.nodes)
-            assert node.annotations.get(RUN_ANNOTATION) == dead.run_id or in_record, f"{name} stays cordoned unnamed"
+            assert node.annotations.get(RUN_ANNOTATION) == dead.run_id or in_record, (
+                f"the cordon of {name} is not recorded"
+            )
 
     def on_resumed(self, successor: SimEngine) -> None:
         """Clear the pause and the abort that were sent to the previous engine."""
@@ -198,18 +196,18 @@ class InvariantChecker:
         if engine.is_finished:
             return
         assert state.pending_effect is not None or engine.timer_token is not None, (
-            f"nothing follows: {state.run.message}"
+            f"the run has no pending effect and no timer: {state.run.message}"
         )
         assert isinstance(state.pending_effect, ReadSnapshot) or state.pending_effect is engine.pending_change, (
-            "a change is under way that was not sent"
+            "the pending change was never sent"
         )
 
     # -- changes --
 
     def check_change(self, engine: SimEngine, change: Change, record: AppendEvent | None) -> None:
         """Assert that the engine is allowed to send the change."""
-        assert engine.pending_change is None, f"{change} while {engine.pending_change} is not answered"
-        assert record is not None, f"{change} was not in the journal before"
+        assert engine.pending_change is None, f"{change} was sent while {engine.pending_change} is in flight"
+        assert record is not None, f"{change} was sent before it was journaled"
         event = record.event
         if isinstance(change, EvictPod):
             assert (event.kind, event.uid, event.data["uid"]) == ("evict", change.pod.uid, change.pod.uid), event
@@ -228,14 +226,14 @@ class InvariantChecker:
 
     def _check_preconditions(self, engine: SimEngine, change: Change) -> None:
         commands = self.get_commands(engine)
-        assert not commands.paused, f"{change} while paused"
-        assert not commands.aborted, f"{change} after an abort"
-        assert engine.state.closing is None, f"{change} while it ends"
+        assert not commands.paused, f"{change} was sent while paused"
+        assert not commands.aborted, f"{change} was sent after an abort"
+        assert engine.state.closing is None, f"{change} was sent while the run is closing"
         for namespace in engine.state.namespaces:
             lease = self.world.leases.get(namespace)
             recently_stolen = self.now - self.lease_stolen_at.get(namespace, -99) <= MAX_RENEWAL_AGE + EVIDENCE_WINDOW
             held = lease is not None and lease.holder == engine.holder
-            assert held or recently_stolen, f"{change} without the lease of {namespace}"
+            assert held or recently_stolen, f"{change} was sent without the Lease in {namespace}"
         primary_lease = self.world.leases.get(engine.state.primary_namespace)
         if (
             primary_lease is not None
@@ -244,11 +242,11 @@ class InvariantChecker:
         ):
             intent = decode_record(primary_lease.annotations[STATE_ANNOTATION]).intent
             target = change.pod.uid if isinstance(change, EvictPod) else change.node.name
-            assert intent is not None and intent[1] == target, f"the lease says {intent} before {change}"
+            assert intent is not None and intent[1] == target, f"the Lease records {intent}, not {change}"
 
     def _check_cordon(self, engine: SimEngine, change: CordonNode) -> None:
         names = {node.name for node in engine.plan.nodes}
-        assert change.node.name in names, f"{change.node.name} is not of the plan"
+        assert change.node.name in names, f"{change.node.name} is not in the plan"
 
     def _check_uncordon(self, engine: SimEngine, change: CordonNode) -> None:
         node = self.world.nodes.get(change.node.name)
@@ -260,30 +258,30 @@ class InvariantChecker:
 
     def _check_eviction(self, engine: SimEngine, change: EvictPod) -> None:
         uid, name = change.pod.uid, change.pod.name
-        assert (engine.run_id, uid) not in self.unresolved_evictions, f"{name} evicted again blindly"
-        assert uid not in self.granted, f"{name} evicted again after 201"
+        assert (engine.run_id, uid) not in self.unresolved_evictions, f"{name} is evicted again without a fresh read"
+        assert uid not in self.granted, f"{name} is evicted again after a 201"
         may_still_arrive = any(
             dead.run_id == engine.run_id and uid in dead.evictions_in_flight for dead in self.killed_engines
         )
-        assert not may_still_arrive, f"{name} evicted again, and what was sent before the death may still arrive"
+        assert not may_still_arrive, f"{name} is evicted again while the killed engine's request may still arrive"
         pod = self.world.pods.get(uid)
         planned_uids = {m.pod.uid for n in engine.plan.nodes for m in n.members}
         planned_uids |= {o.pod.uid for n in engine.plan.nodes for o in n.others if o.action == "evict"}
         announced = any(event.uid == uid or name in event.text for event in engine.journal[:-1])
-        assert uid in planned_uids or announced, f"{name} was neither planned nor told before"
+        assert uid in planned_uids or announced, f"{name} was neither planned nor announced"
         if pod is None:
             return
         current_node = engine.state.run.node
         assert current_node is not None and pod.node == current_node.name, (
-            f"{name} is on {pod.node}, not on the node at work"
+            f"{name} is on {pod.node}, not on the current node"
         )
-        assert not pod.is_daemon, f"{name} is a DaemonSet's"
+        assert not pod.is_daemon, f"{name} is a DaemonSet pod"
         assert pod.deletion_timestamp is None or self.now - pod.deleting_at <= EVIDENCE_WINDOW, (
-            f"{name} was terminating already"
+            f"{name} was already terminating"
         )
         node = self.world.nodes.get(pod.node)
         just_uncordoned = self.now - self.uncordoned_at.get(pod.node, -99) <= EVIDENCE_WINDOW
-        assert node is None or node.unschedulable or just_uncordoned, f"{name} leaves {pod.node}, which is not cordoned"
+        assert node is None or node.unschedulable or just_uncordoned, f"{name} is evicted from uncordoned {pod.node}"
         if pod.unknown_group is not None:
             overridden = self._is_overridden(engine, pod, GateName.SETTLED)
             self.unknown_servers.check_eviction(
@@ -301,13 +299,13 @@ class InvariantChecker:
         world, options = self.world.get_owner_world(pod), engine.plan.options
         if self._is_overridden(engine, pod, GateName.QUORUM) or (world.voter_count <= 2 and options.accept_outage):
             return
-        assert world.voter_count > 2, f"{pod.name} of {world.voter_count} voters goes, and no outage was accepted"
+        assert world.voter_count > 2, f"evicting {pod.name} of {world.voter_count} voters needs --accept-outage"
         spare = options.spare if options.spare is not None else (1 if world.voter_count >= 5 else 0)
         reduces_quorum = world.is_voter(pod) and pod.serving_since < self.now - EVIDENCE_WINDOW
         required = world.majority + (spare if reduces_quorum else 0)
         others = [p for p in world.list_members() if p.uid != pod.uid and world.is_voter(p) and self._was_serving(p)]
         assert len(others) >= required, (
-            f"{pod.name} goes, and only {len(others)} other voters serve; {required} are needed"
+            f"{pod.name} is evicted with {len(others)} other voters serving, but {required} are required"
         )
 
     def _was_serving(self, pod: SimPod) -> bool:
@@ -327,9 +325,9 @@ class InvariantChecker:
                     if engine.plan.options.dwell is not None
                     else world.get_ensemble().stabilization_period
                 )
-                status = f"serves since {rejoined_at}" if rejoined_at is not None else "is not back"
+                status = f"rejoined only at {rejoined_at}" if rejoined_at is not None else "has not rejoined"
                 assert rejoined_at is not None and rejoined_at <= self.now - stabilization_period + TICK, (
-                    f"{pod.name} goes, and {name} {status}"
+                    f"{pod.name} is evicted, but {name} {status}"
                 )
 
     def find_rejoin_time(self, world: SimWorld, name: str, uid: str) -> float | None:
@@ -337,7 +335,7 @@ class InvariantChecker:
         times = (
             at
             for served_uid, (served_name, at) in world.first_served.items()
-            if served_name == name and _parse_uid_serial(served_uid) > _parse_uid_serial(uid)
+            if served_name == name and parse_uid_serial(served_uid) > parse_uid_serial(uid)
         )
         return min(times, default=None)
 
@@ -349,9 +347,9 @@ class InvariantChecker:
         ):
             return
         all_present = len(world.list_members()) == world.desired_replicas
-        assert not (all_present and world.get_statefulset().is_updating), f"{pod.name} goes in a rolling update"
+        assert not (all_present and world.get_statefulset().is_updating), f"{pod.name} is evicted during a rollout"
         next_revision = world.get_next_revision(parse_ordinal(pod.name))
-        assert pod.revision == next_revision, f"{pod.name} goes as {pod.revision} and comes back as {next_revision}"
+        assert pod.revision == next_revision, f"{pod.name} would change from {pod.revision} to {next_revision}"
 
     def on_reply(self, engine: SimEngine, change: Change, reply: Reply[object]) -> None:
         """Record the reply as the engine receives it."""
@@ -397,17 +395,16 @@ class InvariantChecker:
         assert run.status.has_ended and not run.in_flight
         still_cordoned = self.get_cordoned_nodes(engine.run_id)
         reported = still_cordoned if "where this run continues" in run.message else set(run.cordoned)
-        assert still_cordoned <= reported, f"{still_cordoned} stays cordoned, {run.cordoned} is named"
+        assert still_cordoned <= reported, f"still cordoned: {still_cordoned}, reported: {run.cordoned}"
         assert all(name in run.message for name in run.cordoned), run.message
         for name in set(run.cordoned) - still_cordoned:
-            requested_at, cordoned = self.node_observations.get((engine.run_id, name), (-1.0, True))
-            certain = (engine.run_id, name) not in self.uncertain_cordons and requested_at > self.cordon_replied_at.get(
-                (engine.run_id, name), -1.0
-            )
-            assert cordoned or not certain, f"{name} is named as cordoned, though it was read and was not"
+            key = (engine.run_id, name)
+            requested_at, cordoned = self.node_observations.get(key, (-1.0, True))
+            certain = key not in self.uncertain_cordons and requested_at > self.cordon_replied_at.get(key, -1.0)
+            assert cordoned or not certain, f"{name} is reported as cordoned, but was read as uncordoned"
         self._assert_down_members_reported(engine)
         leases = [lease for lease in self.world.leases.values() if lease.holder == engine.holder]
-        assert not leases or engine.release_failed, "a lease was not released"
+        assert not leases or engine.release_failed, "a Lease was not released"
 
     def _assert_down_members_reported(self, engine: SimEngine) -> None:
         run = engine.state.run
@@ -420,11 +417,7 @@ class InvariantChecker:
                 if self.find_rejoin_time(world, name, uid) is not None:
                     continue
                 awaits_uncordon = left_cordoned and engine.plan.options.hold.kind is HoldKind.LEAVE
-                assert run.status is not RunStatus.DONE or awaits_uncordon, f"done, and {name} is not back"
+                assert run.status is not RunStatus.DONE or awaits_uncordon, f"the run is done, but {name} is down"
                 assert name in run.message.partition(NOT_REJOINED_MARKER)[2], (
-                    f"{name} is not back, and not named: {run.message}"
+                    f"{name} has not rejoined and is not reported: {run.message}"
                 )
-
-
-def _parse_uid_serial(uid: str) -> int:
-    return int(uid.rpartition("-")[2])

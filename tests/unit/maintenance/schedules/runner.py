@@ -294,7 +294,7 @@ class Schedule:
             action()
             if self.now > self.horizon:
                 self.abort_all()
-            assert self.now < self.horizon + ABORT_TIMEOUT, f"no end: {self.state.run.message}"
+            assert self.now < self.horizon + ABORT_TIMEOUT, f"the run did not end: {self.state.run.message}"
         unfinished = [engine.state.run.message for engine in self.engines if not engine.is_finished]
         assert not unfinished, unfinished
         return self

@@ -137,7 +137,7 @@ class SimEngine:
         before = self.state
         self.state, effects = step(before, event, self.now)
         if self.schedule.rng.random() < 0.01:
-            assert step(before, event, self.now) == (self.state, effects), "the machine is not pure"
+            assert step(before, event, self.now) == (self.state, effects), "the state machine is not deterministic"
         self.schedule.checker.check_step(self, before, event)
         record: AppendEvent | None = None
         for effect in effects:

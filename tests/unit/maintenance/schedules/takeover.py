@@ -7,11 +7,10 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
-from tests.unit.maintenance.sim.snapshots import SnapshotReader
+from tests.unit.maintenance.sim.snapshots import read_snapshot
 from zktui.maintenance.model.run import RUN_ANNOTATION, STATE_ANNOTATION, JournalEvent
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.journal import EvictionStatus, find_last_holder, get_eviction_status
 from zktui.maintenance.state.lease import LEASE_SECONDS
@@ -64,7 +63,7 @@ def resume_run(schedule: Schedule, killed: SimEngine, *, same_machine: bool, aba
     successor.plan = successor.state.run.plan
     schedule.engines.append(successor)
     schedule.checker.on_resumed(successor)
-    schedule.write_log(f"-- {record.run_id} is taken up by {successor.holder}{' to be ended' if abandoning else ''}")
+    schedule.write_log(f"-- {record.run_id} is resumed by {successor.holder}{' to be abandoned' if abandoning else ''}")
     successor.start()
 
 
@@ -72,9 +71,8 @@ def _build_resume_input(
     schedule: Schedule, record: LeaseRecord, successor: SimEngine, *, same_machine: bool, abandoning: bool
 ) -> ResumeInput:
     names = tuple(name for name in list_remaining_nodes(record) if name in schedule.world.nodes)
-    snapshot = read_engine_snapshot(
-        schedule, SnapshotScope(schedule.ensembles, names, for_gates=True, for_drain_filters=True), successor
-    )
+    scope = SnapshotScope(schedule.ensembles, names, for_gates=True, for_drain_filters=True)
+    snapshot = read_snapshot(schedule.world, scope, clock_offset=successor.clock_offset, timestamp=successor.timestamp)
     leases = schedule.world.leases.items()
     takeover_versions = {
         n: lease.resource_version for n, lease in leases if lease.annotations.get(RUN_ANNOTATION) == record.run_id
@@ -93,21 +91,10 @@ def _build_resume_input(
     )
 
 
-def read_engine_snapshot(schedule: Schedule, scope: SnapshotScope, engine: SimEngine) -> ClusterSnapshot:
-    """Return the snapshot that the engine's machine would read if reads took no time."""
-    reader = SnapshotReader(schedule.world, scope, engine.clock_offset, engine.timestamp)
-    for requests in reader.iter_rounds():
-        for request in requests:
-            reader.complete(request)
-    return reader.snapshot
-
-
 def _get_eviction_lookup(
     schedule: Schedule, record: LeaseRecord, successor: SimEngine
 ) -> Callable[[str], EvictionStatus]:
-    """Return a lookup of eviction statuses. It uses this machine's journals only if they are the last Lease
-    holder's.
-    """
+    """Return a lookup of eviction statuses. It uses local journals only if the last Lease holder wrote them."""
     local_engines = [
         engine for engine in schedule.engines if engine.host == successor.host and engine.run_id == record.run_id
     ]

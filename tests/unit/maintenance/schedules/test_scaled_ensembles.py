@@ -1,6 +1,4 @@
-"""Random schedules for ensembles with differing voter lists or weights, and tests that they detect a wrong quorum
-rule.
-"""
+"""Random schedules with differing voter lists or weights, and tests that they detect a wrong quorum rule."""
 
 from __future__ import annotations
 
@@ -107,4 +105,4 @@ def test_schedules_detect_one_voter_list_assumed_for_all_members(monkeypatch: py
         except AssertionError as error:
             assert "counts" in str(error)
             return
-    pytest.fail("one member's count was taken for everybody's, and no schedule found it")
+    pytest.fail("no schedule detected that one voter list was assumed for all members")

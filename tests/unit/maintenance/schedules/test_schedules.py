@@ -23,6 +23,7 @@ from tests.unit.maintenance.schedules.directed import (
     DiskFullInRejoin,
     NoCapacity,
 )
+from tests.unit.maintenance.schedules.helpers import SCHEDULE_MULTIPLIER, make_stub
 from tests.unit.maintenance.schedules.runner import FaultProfile, Schedule
 from zktui.core.zookeeper import types
 from zktui.maintenance.engine import commands, cordon_ahead, finish, lease_renewal, node_steps, observe, state_machine
@@ -32,7 +33,6 @@ from zktui.maintenance.snapshot import cluster_snapshot
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 
 SEED = os.environ.get("SEED", "")
-SCHEDULE_MULTIPLIER = float(os.environ.get("SCHEDULES", "1"))
 FIXED_SEEDS = range(20)
 MAX_SEARCH_SEEDS = 2000
 """The number of seeds to search when the recorded seeds no longer reach their target."""
@@ -72,9 +72,7 @@ def make_schedule(mix: str, seed: int) -> Schedule:
 
 
 def run_schedule(mix: str, seed: int, coverage: Coverage) -> Schedule:
-    """Run one schedule. On failure, raise AssertionError with the end of the log and the command that replays the
-    seed.
-    """
+    """Run one schedule. On failure, raise AssertionError with the end of the log and a replay command."""
     schedule = make_schedule(mix, seed)
     schedule.checker.on_step = coverage.record_step
     try:
@@ -82,7 +80,7 @@ def run_schedule(mix: str, seed: int, coverage: Coverage) -> Schedule:
     except Exception as error:
         tail = "\n".join(schedule.log[-60:])
         replay_command = f"SEED={mix}:{seed} .venv/bin/pytest {os.path.relpath(__file__)} -k replayed -s"
-        raise AssertionError(f"{type(error).__name__}: {error}\n{tail}\nAgain: {replay_command}") from error
+        raise AssertionError(f"{type(error).__name__}: {error}\n{tail}\nReplay: {replay_command}") from error
     return schedule
 
 
@@ -93,12 +91,12 @@ def test_invariants_hold_for_fixed_seeds(mix: str) -> None:
     for seed in FIXED_SEEDS:
         run_schedule(mix, seed, coverage)
     assert coverage.final_statuses[RunStatus.DONE] >= len(FIXED_SEEDS) // 20, (
-        f"hardly any run came to its end: {coverage.final_statuses}"
+        f"too few runs completed: {coverage.final_statuses}"
     )
     if mix == DIRECTED:
         for point, schedule_name in DIRECTED_TARGETS.items():
             count = coverage.hits[point]
-            assert count >= len(FIXED_SEEDS) // 10, f"{schedule_name} leads to {point} only {count} times"
+            assert count >= len(FIXED_SEEDS) // 10, f"{schedule_name} reached {point} only {count} times"
 
 
 @pytest.mark.explore
@@ -162,69 +160,58 @@ def test_schedules_cover_every_input_gate_status_and_reply(
         if missing - set(coverage.list_missing()):
             new_seeds.append(f"{mix}:{seed}")
     if new_seeds:  # the generator changed, so different seeds reach some of the points
-        record_property("summary", f"REACHING can have {' '.join(new_seeds)} too: looking for them takes long")
+        record_property("summary", f"add {' '.join(new_seeds)} to COVERING_SEEDS to avoid a slow search")
 
 
 # -- mutation tests: the checker detects a broken rule -----------------------------------------------------------------
 
 
-def _stub_open_gate(name: GateName) -> Callable[..., Gate]:
+def _make_open_gate_stub(name: GateName) -> Callable[..., Gate]:
     def gate(snapshot: ClusterSnapshot, *_: Any, **__: Any) -> Gate:
         return Gate(name, GateStatus.OK, "broken for this test", snapshot.at)
 
     return gate
 
 
-def _stub_returning(result: Any) -> Callable[..., Any]:
-    def stub(*_: Any, **__: Any) -> Any:
-        return result
-
-    return stub
-
-
 def _make_mutations() -> dict[str, list[tuple[Any, str, Any]]]:
     """Return the patches that break each rule, as tuples of module, attribute and replacement."""
     return {
-        "quorum": [(evaluate, "evaluate_quorum_gate", _stub_open_gate(GateName.QUORUM))],
-        "settled": [(evaluate, "evaluate_settled_gate", _stub_open_gate(GateName.SETTLED))],
-        "return": [(evaluate, "evaluate_recovery_gate", _stub_open_gate(GateName.RECOVERY))],
-        "old evidence": [(module, "EVIDENCE_MAX_AGE", 1e9) for module in (cluster_snapshot, types)],
-        "lease": [(lease_renewal, "announce_intent", _stub_returning(True))],
-        "abort": [(commands, "_abort", _stub_returning(None))],
-        "cordon of a gateway": [(node_steps, "is_outcome_unknown", _stub_returning(False))],
-        "another node of the name": [
-            (module, "is_node_gone", _stub_returning(False)) for module in (observe, node_steps)
-        ],
-        "whose cordon": [
-            (module, "get_cordon_run_id", _stub_returning("run-1")) for module in (cordon_ahead, node_steps)
-        ],
-        "what is left at the end": [(finish, "describe_leftovers", _stub_returning(""))],
-        "what is left without a journal": [(state_machine, "describe_current_leftovers", _stub_returning(""))],
+        "quorum": [(evaluate, "evaluate_quorum_gate", _make_open_gate_stub(GateName.QUORUM))],
+        "settled": [(evaluate, "evaluate_settled_gate", _make_open_gate_stub(GateName.SETTLED))],
+        "recovery": [(evaluate, "evaluate_recovery_gate", _make_open_gate_stub(GateName.RECOVERY))],
+        "stale evidence": [(module, "EVIDENCE_MAX_AGE", 1e9) for module in (cluster_snapshot, types)],
+        "lease": [(lease_renewal, "announce_intent", make_stub(True))],
+        "abort": [(commands, "_abort", make_stub(None))],
+        "unknown cordon outcome": [(node_steps, "is_outcome_unknown", make_stub(False))],
+        "replaced node": [(module, "is_node_gone", make_stub(False)) for module in (observe, node_steps)],
+        "cordon owner": [(module, "get_cordon_run_id", make_stub("run-1")) for module in (cordon_ahead, node_steps)],
+        "leftovers at end": [(finish, "describe_leftovers", make_stub(""))],
+        "leftovers after journal failure": [(state_machine, "describe_current_leftovers", make_stub(""))],
     }
 
 
 DETECTING_SEEDS = {
     "quorum": 27,
     "settled": 17,
-    "return": 6,
-    "old evidence": 89,
+    "recovery": 6,
+    "stale evidence": 89,
     "lease": 0,
     "abort": 4,
-    "cordon of a gateway": 74,
-    "another node of the name": 37,
-    "whose cordon": 44,
-    "what is left at the end": 2,
-    "what is left without a journal": 0,
+    "unknown cordon outcome": 74,
+    "replaced node": 37,
+    "cordon owner": 44,
+    "leftovers at end": 2,
+    "leftovers after journal failure": 0,
 }
 """The seed that is tried first for each mutation."""
 
 DETECTING_FAULTS = {
     "quorum": FaultProfile(events=6, kinds=("freeze", "freeze-long")),
-    "return": FaultProfile(events=4, kinds=("roll",)),
-    "another node of the name": FaultProfile(events=3, kinds=("node-replaced",)),
-    "whose cordon": FaultProfile(loss_rate=0.5, events=30, kinds=("cordon-other",)),
-    "what is left at the end": FaultProfile(events=2, kinds=("abort",)),
-    "what is left without a journal": FaultProfile(journal_error_rate=0.02),
+    "recovery": FaultProfile(events=4, kinds=("roll",)),
+    "replaced node": FaultProfile(events=3, kinds=("node-replaced",)),
+    "cordon owner": FaultProfile(loss_rate=0.5, events=30, kinds=("cordon-other",)),
+    "leftovers at end": FaultProfile(events=2, kinds=("abort",)),
+    "leftovers after journal failure": FaultProfile(journal_error_rate=0.02),
 }
 """The faults of the schedules that detect each mutation. Mutations without an entry cycle through all mixes."""
 
@@ -247,6 +234,6 @@ def test_schedules_detect_broken_rule(
             _make_detecting_schedule(rule, seed).run()
         except AssertionError:
             if seed != DETECTING_SEEDS[rule]:
-                record_property("summary", f"FOUND_BY can have {seed} for {rule!r}: looking for it takes long")
+                record_property("summary", f"set DETECTING_SEEDS[{rule!r}] to {seed} to avoid a slow search")
             return
-    pytest.fail(f"{MAX_SEARCH_SEEDS} schedules did not find that the rule is broken: {rule}")
+    pytest.fail(f"none of {MAX_SEARCH_SEEDS} schedules detected the broken rule: {rule}")

@@ -2,18 +2,16 @@
 
 from __future__ import annotations
 
-import os
-from collections.abc import Callable
 from typing import Any
 
 import pytest
 
+from tests.unit.maintenance.schedules.helpers import SCHEDULE_MULTIPLIER, make_stub
 from tests.unit.maintenance.schedules.runner import Schedule
 from tests.unit.maintenance.schedules.test_schedules import MIXES
 from zktui.maintenance.engine import unknown_servers
 from zktui.maintenance.snapshot import drain_filters
 
-SCHEDULE_MULTIPLIER = float(os.environ.get("SCHEDULES", "1"))
 SCHEDULE_COUNT = round(60 * SCHEDULE_MULTIPLIER)
 
 
@@ -39,21 +37,17 @@ def test_unknown_servers_are_evicted_only_if_acknowledged_and_one_at_a_time() ->
             (pod.unknown_group.kind, pod.unknown_group.reachable) for pod in evicted if pod.unknown_group is not None
         }
         declined_count += not schedule.accepts_unknown_servers and not evicted
-    assert {kind for kind, _ in kinds} == {"ReplicaSet", "StrimziPodSet", ""}, f"evicted were only {kinds}"
+    assert {kind for kind, _ in kinds} == {"ReplicaSet", "StrimziPodSet", ""}, f"only these kinds were evicted: {kinds}"
     assert {reachable for _, reachable in kinds} == {True, False}
-    assert declined_count > SCHEDULE_COUNT // 10, "somebody always accepts them"
-
-
-def _stub_returning(result: Any) -> Callable[..., Any]:
-    return lambda *_, **__: result
+    assert declined_count > SCHEDULE_COUNT // 10, "too few schedules declined the acknowledgment"
 
 
 MUTATIONS: dict[str, tuple[Any, str, Any, str]] = {
-    "their word": (drain_filters, "find_server_evidence", _stub_returning(()), "accepted"),
-    "one at a time": (unknown_servers, "check_gate", _stub_returning(None), "goes, and"),
-    "a successor": (unknown_servers, "_find_shortfall", _stub_returning(None), "is not replaced"),
-    "that serves": (unknown_servers, "_not_serving_reason", _stub_returning(""), "goes, and"),
-    "that is Ready for long": (unknown_servers, "MIN_READY_SECONDS", 0.0, "is not replaced"),
+    "acknowledgment": (drain_filters, "find_server_evidence", make_stub(()), "accepted"),
+    "one at a time": (unknown_servers, "check_gate", make_stub(None), "goes, and"),
+    "successor exists": (unknown_servers, "_find_shortfall", make_stub(None), "is not replaced"),
+    "successor is serving": (unknown_servers, "_not_serving_reason", make_stub(""), "goes, and"),
+    "successor is Ready long enough": (unknown_servers, "MIN_READY_SECONDS", 0.0, "is not replaced"),
 }
 """The module, attribute and replacement that break each rule, and the text expected in the checker's error."""
 
@@ -72,4 +66,4 @@ def test_schedules_detect_broken_unknown_server_rule(rule: str, monkeypatch: pyt
         except AssertionError as error:
             assert expected_message in str(error)
             return
-    pytest.fail(f"400 schedules did not find that the rule is broken: {rule}")
+    pytest.fail(f"none of 400 schedules detected the broken rule: {rule}")

@@ -1,6 +1,4 @@
-"""The invariants for ZooKeeper servers of no known ensemble, checked against the true state of the simulated
-cluster.
-"""
+"""The invariants for ZooKeeper servers of no known ensemble, checked against the simulated cluster's state."""
 
 from __future__ import annotations
 
@@ -8,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 
 from tests.unit.maintenance.sim.cluster import SimWorld
+from tests.unit.maintenance.sim.controllers import parse_uid_serial
 from tests.unit.maintenance.sim.servers import SimPod
 from tests.unit.maintenance.sim.unknown_servers import UnknownServerGroup
 from zktui.maintenance.model.run import Plan
@@ -22,9 +21,7 @@ def format_finding_code(group: UnknownServerGroup, name: str) -> str:
 
 @dataclass
 class UnknownServerChecker:
-    """Checks evictions of unknown servers. A state may have been observed for up to `window` seconds after it was
-    true.
-    """
+    """Checks evictions of unknown servers. An observation may be up to `window` seconds out of date."""
 
     world: SimWorld
     window: float
@@ -38,7 +35,7 @@ class UnknownServerChecker:
                 affected = pod.node in names and pod.deletion_timestamp is None
                 accepted = format_finding_code(group, pod.name) in plan.options.acknowledged
                 assert not affected or accepted or not plan.can_start, (
-                    f"go, and nobody has accepted that {pod.name} goes"
+                    f"the plan can start, but the eviction of {pod.name} was not accepted"
                 )
 
     def on_evicted(self, run_id: str, pod: SimPod) -> None:
@@ -65,9 +62,7 @@ class UnknownServerChecker:
         if format_finding_code(group, pod.name) in accepted:
             return True
         older_pods = [
-            (uid, name)
-            for uid, name in group.names_by_uid.items()
-            if _parse_uid_serial(uid) < _parse_uid_serial(pod.uid)
+            (uid, name) for uid, name in group.names_by_uid.items() if parse_uid_serial(uid) < parse_uid_serial(pod.uid)
         ]
         return any(
             format_finding_code(group, name) in accepted and uid not in self.world.pods for uid, name in older_pods
@@ -77,7 +72,7 @@ class UnknownServerChecker:
         """Return whether the pod is deleted and a newer pod of its group is serving or has been Ready long enough."""
         if evicted_pod.uid in self.world.pods:
             return False
-        newer_pods = [pod for pod in group.pods if _parse_uid_serial(pod.uid) > _parse_uid_serial(evicted_pod.uid)]
+        newer_pods = [pod for pod in group.pods if parse_uid_serial(pod.uid) > parse_uid_serial(evicted_pod.uid)]
         return any(self._is_available(group, pod, MIN_READY_SECONDS) for pod in newer_pods)
 
     def _is_available(self, group: UnknownServerGroup, pod: SimPod, min_ready_seconds: float = 0.0) -> bool:
@@ -87,7 +82,3 @@ class UnknownServerChecker:
         if group.reachable:
             return pod.last_serving_at >= window_start
         return group.first_ready_at.get(pod.uid, float("inf")) <= self.world.now - min_ready_seconds + self.window
-
-
-def _parse_uid_serial(uid: str) -> int:
-    return int(uid.rpartition("-")[2])

@@ -184,7 +184,8 @@ class SimWorld(SimControllers):
                 429, "TooManyRequests", PDB_VIOLATION_MESSAGE, self.now, (StatusCause("DisruptionBudget", text),), 10.0
             )
         if self.disruptions_allowed < 1:
-            text = f"The disruption budget zk-pdb needs {self.desired_healthy} healthy pods and has {self.current_healthy} currently"
+            desired, current = self.desired_healthy, self.current_healthy
+            text = f"The disruption budget zk-pdb needs {desired} healthy pods and has {current} currently"
             return Rejection(
                 429, "TooManyRequests", PDB_VIOLATION_MESSAGE, self.now, (StatusCause("DisruptionBudget", text),)
             )
@@ -280,16 +281,16 @@ class SimWorld(SimControllers):
 
     # -- conversion to API objects --
 
-    def to_api_node(self, to_api_node: SimNode) -> Node:
+    def to_api_node(self, node: SimNode) -> Node:
         return Node(
-            to_api_node.name,
-            to_api_node.uid,
-            str(to_api_node.version),
-            to_api_node.unschedulable,
-            to_api_node.ready,
-            labels={HOSTNAME_TOPOLOGY: to_api_node.name},
-            annotations=dict(to_api_node.annotations),
-            taints=to_api_node.taints,
+            node.name,
+            node.uid,
+            str(node.version),
+            node.unschedulable,
+            node.ready,
+            labels={HOSTNAME_TOPOLOGY: node.name},
+            annotations=dict(node.annotations),
+            taints=node.taints,
             pod_limit=110,
         )
 
@@ -347,14 +348,10 @@ class SimWorld(SimControllers):
                 volumes.append(PersistentVolume(f"volume-{name}", f"volume-{name}", node_affinity))
         return tuple(volumes)
 
-    def to_api_pod(self, to_api_pod: SimPod) -> Pod:
-        if to_api_pod.unknown_group is not None:
-            return to_api_pod.unknown_group.to_api_pod(to_api_pod)
-        return (
-            self.get_owner_world(to_api_pod)._build_member_pod(to_api_pod)
-            if to_api_pod.is_member
-            else self._build_other_pod(to_api_pod)
-        )
+    def to_api_pod(self, pod: SimPod) -> Pod:
+        if pod.unknown_group is not None:
+            return pod.unknown_group.to_api_pod(pod)
+        return self.get_owner_world(pod)._build_member_pod(pod) if pod.is_member else self._build_other_pod(pod)
 
     def _build_other_pod(self, pod: SimPod) -> Pod:
         kind = "DaemonSet" if pod.is_daemon else self.web_owner_kind

@@ -20,6 +20,11 @@ DISRUPTED_POD_TIMEOUT = 120.0
 """The seconds for which the disruption controller counts a granted eviction whose pod still exists."""
 
 
+def parse_uid_serial(uid: str) -> int:
+    """Return the serial number in a UID from `SimControllers.new_uid`. Newer objects have higher numbers."""
+    return int(uid.rpartition("-")[2])
+
+
 @dataclass
 class SimNode:
     name: str

@@ -24,13 +24,12 @@ TERMINATION_DELAY, RECREATION_DELAY, READY_DELAY, JOIN_DELAY = 1.0, 1.5, 1.0, 4.
 
 @dataclass
 class CustomWorkload:
-    """A set of such pods, with the time at which each starts serving. `reachable` is whether the client port
-    responds.
-    """
+    """A set of ZooKeeper pods without a StatefulSet, with the time at which each starts serving."""
 
     now: Callable[[], float]
     list_schedulable_nodes: Callable[[], list[str]]
     reachable: bool = True
+    """Whether the client port responds."""
     join_delay: float = JOIN_DELAY
     """The seconds from Ready until a server is serving."""
     closed_until_serving: bool = False
@@ -72,7 +71,7 @@ class CustomWorkload:
         if key.uid not in {pod.uid for pod in self.list_pods()}:
             return None
         not_serving = {p.name for p in self.pods.values()} - set(self.list_serving())
-        assert not not_serving, f"{key.name} is evicted while {not_serving} are away"
+        assert not not_serving, f"{key.name} is evicted while {not_serving} are not serving"
         pod = self.pods[key.uid]
         self.evicted.append(key.name)
         self.pods[key.uid] = replace(pod, deleting_since=self.now())

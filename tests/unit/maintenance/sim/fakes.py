@@ -1,6 +1,4 @@
-"""Async fakes of the clients, backed by the simulated cluster. They run in virtual time, without threads or real
-waits.
-"""
+"""Async fakes of the clients, backed by the simulated cluster. They run in virtual time, without threads."""
 
 from __future__ import annotations
 
@@ -63,12 +61,12 @@ class VirtualClock:
                 await asyncio.sleep(0)
             if condition():
                 return
-            assert self._sleepers, "everybody waits for ever"
+            assert self._sleepers, "deadlock: all tasks are waiting and none is sleeping"
             at, _, future = heapq.heappop(self._sleepers)
             if future.done():
                 continue
             self._now = max(self._now, at)
-            assert self._now < deadline, f"not within {timeout} virtual seconds"
+            assert self._now < deadline, f"condition not met within {timeout} virtual seconds"
             self.world.advance(self._now)
             future.set_result(None)
 
@@ -108,7 +106,7 @@ class FakeKubeClient:
     async def list_pods(
         self, namespace: str, selector: str = "", *, allow_cached: bool = False
     ) -> Reply[tuple[Pod, ...]]:
-        assert (namespace, selector) == (NAMESPACE, "app=zk"), "only the ensemble's pods are listed"
+        assert (namespace, selector) == (NAMESPACE, "app=zk"), "only the ensemble's pods may be listed"
         return await self._reply(lambda: tuple(self.world.to_api_pod(p) for p in self.world.list_members()))
 
     async def list_pods_on_node(self, node: str) -> Reply[tuple[Pod, ...]]:

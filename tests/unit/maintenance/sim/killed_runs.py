@@ -8,36 +8,20 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
 
-from msgspec.structs import replace
-
 from tests.unit.maintenance.schedules.invariants import InvariantChecker
-from tests.unit.maintenance.schedules.runner import HOLDER, FaultProfile, Schedule
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, FaultProfile, Schedule
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
-from tests.unit.maintenance.sim.snapshots import SnapshotReader, read_snapshot
+from tests.unit.maintenance.sim.snapshots import read_snapshot
 from zktui.core.kube.objects import Lease
 from zktui.maintenance.engine.state_machine import create_state
-from zktui.maintenance.model.run import STATE_ANNOTATION, Hold, HoldKind, JournalEvent, NodeStep, Options, PodStep
+from zktui.maintenance.model.run import STATE_ANNOTATION, JournalEvent, NodeStep, PodStep
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import Change, CordonNode, EvictPod, Input, StartInput
 from zktui.maintenance.state.journal import EvictionStatus, find_last_holder, get_eviction_status
 from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
-
-FAST_OPTIONS = Options(ignore_daemonsets=True, hold=Hold(HoldKind.SECONDS, 1.0), dwell=2.0)
-
-
-def read_snapshot_with_clocks(
-    world: SimWorld, scope: SnapshotScope, clock_offset: float, timestamp: float
-) -> ClusterSnapshot:
-    """Return the snapshot that a machine with these clocks would read if reads took no time."""
-    reader = SnapshotReader(world, scope, clock_offset, timestamp)
-    for requests in reader.iter_rounds():
-        for request in requests:
-            reader.complete(request)
-    return reader.snapshot
 
 
 def get_unknown_status(uid: str) -> EvictionStatus:
@@ -135,12 +119,8 @@ class KillSchedule(Schedule):
         uid = change.pod.uid
         if engine is self.first_engine:
             self.change_inputs.append(self.input_count + 1)
-        assert not self.evictions_in_flight.get(uid), (
-            f"{change.pod.name} is evicted again while the first try may still arrive"
-        )
-        assert not self.granted_evictions.get(uid), (
-            f"{change.pod.name} is evicted again after the server has granted it"
-        )
+        assert not self.evictions_in_flight.get(uid), f"{change.pod.name} is evicted again with an attempt in flight"
+        assert not self.granted_evictions.get(uid), f"{change.pod.name} is evicted again after a granted eviction"
         if engine.delivery == "late":
             self.evictions_in_flight[uid] = 1
 
@@ -227,7 +207,7 @@ class KillSchedule(Schedule):
     def _build_resume_input(self, record: LeaseRecord, successor: SimEngine) -> ResumeInput:
         names = tuple(name for name in list_remaining_nodes(record) if name in self.world.nodes)
         scope = SnapshotScope(self.ensembles, names, for_gates=True, for_drain_filters=True)
-        snapshot = read_snapshot_with_clocks(self.world, scope, successor.clock_offset, successor.timestamp)
+        snapshot = read_snapshot(self.world, scope, clock_offset=successor.clock_offset, timestamp=successor.timestamp)
         plan = build_plan(snapshot, names, record.options, snapshot.timestamp, self.ensembles)
         return ResumeInput(
             self.ensembles,
@@ -242,9 +222,7 @@ class KillSchedule(Schedule):
         )
 
     def _get_eviction_lookup(self, record: LeaseRecord) -> Any:
-        """Return a lookup of eviction statuses. It uses this machine's journals only if they are the last Lease
-        holder's.
-        """
+        """Return a lookup of eviction statuses. It uses local journals only if the last Lease holder wrote them."""
         events: list[JournalEvent] = [event for engine in self.engines for event in engine.journal]
         if self.same_machine and find_last_holder(events) == record.holder:
             return partial(get_eviction_status, events)
@@ -259,7 +237,7 @@ class KillSchedule(Schedule):
             return  # killed before it had a Lease: `resume_run` checked that nothing changed
         assert last.state.run.status == "done", last.state.run.message
         cordoned = [node.name for node in self.world.nodes.values() if node.unschedulable]
-        assert not cordoned, f"{cordoned} stay cordoned"
+        assert not cordoned, f"still cordoned: {cordoned}"
         assert all(count == 1 for count in self.granted_evictions.values()), self.granted_evictions
         unverified = [node for node in last.state.run.nodes if node.step is not NodeStep.VERIFIED]
         assert not unverified, unverified
@@ -292,9 +270,9 @@ def run_schedule(schedule: KillSchedule) -> KillSchedule:
         schedule.run()
     except AssertionError as error:
         tail = "\n".join(schedule.log[-40:])
-        params = f"kill_at={schedule.kill_at} wire={schedule.delivery!r} here={schedule.same_machine}"
+        params = f"kill_at={schedule.kill_at} delivery={schedule.delivery!r} same_machine={schedule.same_machine}"
         raise AssertionError(f"{params}: {error}\n{tail}") from error
     return schedule
 
 
-__all__ = ["FAST_OPTIONS", "KillSchedule", "KillableEngine", "make_kill_schedule", "replace", "run_schedule"]
+__all__ = ["FAST_OPTIONS", "KillSchedule", "KillableEngine", "make_kill_schedule", "run_schedule"]

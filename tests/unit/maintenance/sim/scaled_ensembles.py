@@ -74,13 +74,13 @@ class VoterViewChecker(InvariantChecker):
         if self._is_overridden(engine, pod, GateName.QUORUM):
             return
         remaining = [p for p in world.list_members() if p.uid != pod.uid and world.is_voter(p) and self._was_serving(p)]
-        assert remaining, f"{pod.name} goes, and nobody stays"
+        assert remaining, f"{pod.name} is evicted, but no other voter is serving"
         ids = {parse_ordinal(p.name) for p in remaining}
         for other in remaining:
             voter_ids = world.get_voter_ordinals(other)
             serving_count = len(voter_ids & ids)
             assert serving_count >= majority_size(len(voter_ids)), (
-                f"{pod.name} goes: {other.name} counts {len(voter_ids)}, {serving_count} serve"
+                f"{pod.name} is evicted, but {other.name} counts {len(voter_ids)} voters, {serving_count} serving"
             )
 
     def _assert_weight_remains(self, engine: SimEngine, world: SimWorld, pod: SimPod) -> None:

@@ -274,9 +274,19 @@ class SnapshotReader:
         return Success(True, 0.0) if succeeds else NoResponse("timed out", 0.0)
 
 
-def read_snapshot(world: SimWorld, scope: SnapshotScope, failing: frozenset[str] = frozenset()) -> ClusterSnapshot:
-    """Return the snapshot that would be read if reads took no time. `failing` names the requests that fail."""
-    reader = SnapshotReader(world, scope)
+def read_snapshot(
+    world: SimWorld,
+    scope: SnapshotScope,
+    failing: frozenset[str] = frozenset(),
+    *,
+    clock_offset: float = 0.0,
+    timestamp: float | None = None,
+) -> ClusterSnapshot:
+    """Return the snapshot that would be read if reads took no time.
+
+    `failing` names the requests that fail. `clock_offset` and `timestamp` set the clocks of the machine that reads.
+    """
+    reader = SnapshotReader(world, scope, clock_offset, timestamp)
     for requests in reader.iter_rounds():
         for request in requests:
             fault = NoResponse(f"{request.name}: timed out", 0.0) if request.name in failing else None

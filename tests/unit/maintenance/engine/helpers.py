@@ -1,0 +1,41 @@
+"""Helpers for engine tests: starting and awaiting runs, and changing the cluster from outside a run."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, Schedule
+from tests.unit.maintenance.sim.fakes import Harness
+from zktui.maintenance.engine.runner import Engine
+from zktui.maintenance.model.run import NodeStep, Options, Run
+
+
+async def start_run(
+    harness: Harness, nodes: tuple[str, ...], options: Options = FAST_OPTIONS, note: str = ""
+) -> Engine:
+    plan = await harness.run_until_complete(harness.service.review(nodes, options))
+    assert plan.can_start, plan.stops
+    return harness.service.start(plan, note)
+
+
+async def wait_for_run_end(harness: Harness, timeout: float = 600) -> Run:
+    assert harness.service.task is not None
+    return await harness.run_until_complete(harness.service.task, timeout)
+
+
+def engine_at_step(engine: Engine, step: NodeStep) -> Callable[[], bool]:
+    """Return a condition that holds while the run's current node is at the step."""
+    return lambda: engine.run.node is not None and engine.run.node.step is step
+
+
+def delete_first_member(schedule: Schedule) -> None:
+    """Simulate `kubectl delete pod zk-0`."""
+    pod = schedule.world.find_pod("zk-0")
+    assert pod is not None
+    schedule.world.delete_pod(pod)
+
+
+def uncordon_externally(schedule: Schedule, name: str) -> None:
+    """Simulate `kubectl uncordon`."""
+    node = schedule.world.nodes[name]
+    node.unschedulable, node.cordoned_by_engine, node.version = False, False, node.version + 1
