@@ -129,7 +129,7 @@ class TrackedWrite:
     """
 
     write: WriteRequest
-    run: str
+    run_id: str
     request: web.Request
     abandoned: bool = False
 
@@ -139,9 +139,9 @@ class TrackedWrite:
         return not self.abandoned and self.request.transport is not None
 
 
-READ_TIME_KEY = web.RequestKey("read", float)
+READ_TIME_KEY = web.RequestKey("read_time", float)
 """The request key for the monotonic arrival time of a read of pods."""
-WRITE_KEY = web.RequestKey("change", TrackedWrite)
+WRITE_KEY = web.RequestKey("write", TrackedWrite)
 
 
 @dataclass
@@ -177,8 +177,8 @@ class JournalFile:
 
     def mentions(self, write: WriteRequest) -> bool:
         """Return whether an entry other than an eviction mentions the write's pod."""
-        earlier = [line for line in self.lines if line["kind"] != "evict"]
-        return any(line.get("uid") == write.subject or write.name in line["text"] for line in earlier)
+        entries = [line for line in self.lines if line["kind"] != "evict"]
+        return any(line.get("uid") == write.subject or write.name in line["text"] for line in entries)
 
 
 def read_journals(state_dirs: Iterable[Path], since: float = 0.0) -> Iterator[JournalFile]:
@@ -255,14 +255,13 @@ class Audit:
         write = await _parse_write(info, request)
         if write is None:
             return
-        journal = next(
-            (journal for journal in read_journals(self.state_dirs, self.since) if journal.announces(write)), None
-        )
+        journals = read_journals(self.state_dirs, self.since)
+        journal = next((journal for journal in journals if journal.announces(write)), None)
         if journal is not None and self.expected_nodes and not self.requested_nodes:
             self.register_run(journal.run_id, self.expected_nodes)
         tracked = request[WRITE_KEY] = TrackedWrite(write, journal.run_id if journal is not None else "", request)
         if journal is None:
-            self._add_violation(write, "is in no journal")
+            self._add_violation(write, "is not announced in any journal")
         elif write.resource != LEASES:
             others = [pending for pending in self._pending if pending.is_awaited]
             self._pending = [*others, tracked]
@@ -291,7 +290,7 @@ class Audit:
             if delivered:
                 self.granted.add(write.subject)
         elif write.unschedulable:
-            self.cordoned[write.name] = tracked.run
+            self.cordoned[write.name] = tracked.run_id
         elif write.unschedulable is False:
             self.cordoned.pop(write.name, None)
 
@@ -321,35 +320,35 @@ class Audit:
         lease = self.cluster.store.find(*LEASE_KEY)
         holder = (lease["spec"].get("holderIdentity") or "") if lease is not None else ""
         if lease is None or f"({journal.name})" not in holder:
-            self._add_violation(write, f"of {journal.name}, and the lease is {holder or 'nobody'}'s")
+            self._add_violation(write, f"was sent by {journal.name} while the Lease is held by {holder or 'nobody'}")
         elif write.resource == EVICTIONS or write.unschedulable is not None:
-            doing = json.loads(lease["metadata"]["annotations"]["zktui/state"]).get("doing")
-            if doing is None or doing[1] != write.subject:
-                self._add_violation(write, f"and its lease says {doing}")
+            announced = json.loads(lease["metadata"]["annotations"]["zktui/state"]).get("doing")
+            if announced is None or announced[1] != write.subject:
+                self._add_violation(write, f"is not announced on the Lease, which has {announced}")
         if write.unschedulable and write.name not in self.requested_nodes.get(journal.run_id, ()):
-            self._add_violation(write, "which nobody asked for")
+            self._add_violation(write, "cordons a node that was not requested")
 
     async def _check_eviction(self, write: WriteRequest, journal: JournalFile) -> None:
         if not write.subject:
-            self._add_violation(write, "names no UID")
+            self._add_violation(write, "has no UID precondition")
         if write.subject in self.granted:
             self._add_violation(write, "again after 201")
         if write.subject in self.unknown_outcomes:
             self._add_violation(write, "again, and nothing was read since the answer was lost")
         if write.subject not in self.planned_uids.get(journal.run_id, ()) and not journal.mentions(write):
-            self._add_violation(write, "was neither planned nor told before")
+            self._add_violation(write, "was neither planned nor mentioned in the journal")
         pod = self.cluster.store.find("pods", "default", write.name)
         if pod is None or pod["metadata"]["uid"] != write.subject:
             return  # the pod was deleted meanwhile, so the server rejects the eviction
         node = pod["spec"]["nodeName"]
         if node not in self.requested_nodes.get(journal.run_id, ()):
-            self._add_violation(write, f"is on {node}, which nobody asked for")
+            self._add_violation(write, f"evicts from {node}, which was not requested")
         others = {pod["metadata"]["name"] for pod in self.poller.list_pods()} - {write.name}
         since = journal.written_at - MAX_EVIDENCE_AGE - POLL_SLACK
         unconfirmed = others - self.poller.serving_since(since)
         not_serving = [name for name in unconfirmed if not await self.poller.is_serving_now(name)]
         if len(others) - len(not_serving) < MAJORITY and write.name not in self.quorum_overrides:
-            self._add_violation(write, f"goes, and of {sorted(others)} do not serve: {not_serving}")
+            self._add_violation(write, f"breaks the quorum: of {sorted(others)}, {not_serving} are not serving")
 
     def _add_violation(self, write: WriteRequest, problem: str) -> None:
         self.violations.append(f"{write.verb} {write.resource} {write.name} {problem}")

@@ -36,10 +36,8 @@ DELIVERY_FAULTS = ("lost", "reply lost", "late", "gateway", "slow")
 WRITE_FAULTS = ("500", "503", "throttled", "conflict", *DELIVERY_FAULTS)
 """The faults that can hit any write without ending the run."""
 EVICTION_FAULTS = (*STATUS_ERRORS, *DELIVERY_FAULTS, "reborn")
-"""The faults that can hit an eviction. `reborn` recreates the pod under its name just before the eviction is
-applied.
-"""
-FAULT_KEY = web.RequestKey("fate", str)
+"""The faults that can hit an eviction. `reborn` recreates the pod under its name just before the eviction."""
+FAULT_KEY = web.RequestKey("fault", str)
 RECREATE_TIMEOUT = 20.0
 """The seconds within which a deleted member's pod is recreated."""
 
@@ -53,10 +51,8 @@ class FaultInjector:
     audit: Audit
     log: Callable[[str], None]
     script: dict[str, list[str]] = field(default_factory=lambda: defaultdict[str, list[str]](list))
-    """The faults for the next writes to EVICTIONS, NODES or LEASES. Once a list is empty, writes are applied
-    normally.
-    """
-    unread: float = 0.0
+    """The faults for the next writes to EVICTIONS, NODES or LEASES. Writes beyond the list are applied normally."""
+    read_error_rate: float = 0.0
     """The probability that a read is rejected."""
     triggers: dict[tuple[str, int], Callable[[], None]] = field(
         default_factory=dict[tuple[str, int], Callable[[], None]]
@@ -74,7 +70,7 @@ class FaultInjector:
 
     async def on_request(self, info: RequestInfo, request: web.Request) -> None:
         """Inject a request's fault before the request is applied."""
-        if info.verb in READ_VERBS and not info.subresource and self.rng.random() < self.unread:
+        if info.verb in READ_VERBS and not info.subresource and self.rng.random() < self.read_error_rate:
             raise STATUS_ERRORS[self.rng.choice(("500", "503", "throttled"))]
         if info.verb not in ("create", "update", "patch") or info.rbac_resource not in (EVICTIONS, NODES, LEASES):
             return
@@ -97,7 +93,7 @@ class FaultInjector:
             self.audit.mark_abandoned(request)
         if fault == "lost":
             self.audit.on_response(request, 500, delivered=False)
-            raise ApiError(500, "InternalError", "nobody hears this")
+            raise ApiError(500, "InternalError", "the client has already disconnected")
         if fault in ("late", "slow"):
             await self._delay(request, self.rng.uniform(0.5, 2))
         if fault == "reborn":
@@ -172,7 +168,7 @@ class FaultInjector:
 
     # -- changes by other users --
 
-    def cordon(self) -> None:
+    def cordon_node(self) -> None:
         """Cordon a node like `kubectl cordon`.
 
         Nodes with zktui's annotations are skipped, because the cordon would count as zktui's.
@@ -182,19 +178,19 @@ class FaultInjector:
         if names:
             self._set_unschedulable(self.rng.choice(names), True)
 
-    def uncordon(self) -> None:
+    def uncordon_node(self) -> None:
         """Uncordon a node like `kubectl uncordon`, which leaves the annotations."""
         cordoned = [node["metadata"]["name"] for node in self._list_nodes() if node["spec"].get("unschedulable")]
         if cordoned:
             self._set_unschedulable(self.rng.choice(cordoned), False)
 
-    def delete(self) -> None:
+    def delete_random_pod(self) -> None:
         """Delete a member's pod like `kubectl delete pod`."""
         names = sorted(pod["metadata"]["name"] for pod in self._list_active_pods())
         if names:
             self._delete_pod(self.rng.choice(names))
 
-    def roll(self) -> None:
+    def restart_rollout(self) -> None:
         """Restart the StatefulSet like `kubectl rollout restart`."""
 
         def restart(owner: JsonObject) -> None:
@@ -203,27 +199,27 @@ class FaultInjector:
 
         self.cluster.store.modify("statefulsets.apps", "default", "zk", restart)
 
-    def budget(self) -> None:
+    def exhaust_pdb(self) -> None:
         """Make the PDB allow no disruptions for a few seconds."""
         self._set_max_unavailable(0)
         asyncio.get_running_loop().call_later(self.rng.uniform(2, 5), self._set_max_unavailable, 1)
 
-    def misread(self) -> None:
+    def fail_reads(self) -> None:
         """Reject half of all reads for a few seconds."""
-        self.unread = 0.5
-        asyncio.get_running_loop().call_later(self.rng.uniform(2, 4), setattr, self, "unread", 0.0)
+        self.read_error_rate = 0.5
+        asyncio.get_running_loop().call_later(self.rng.uniform(2, 4), setattr, self, "read_error_rate", 0.0)
 
     # -- cleanup --
 
     async def wait_for_delayed(self) -> None:
         """Wait until all delayed writes have been applied."""
-        await wait_until("what was held at the API server", lambda: not self._delayed, DEADLINE)
+        await wait_until("the delayed writes to be applied", lambda: not self._delayed, DEADLINE)
 
     def clear(self) -> None:
         """Remove all faults, resume frozen processes, uncordon all nodes, restore the PDB and delete the Lease."""
         self.script.clear()
         self.triggers.clear()
-        self.unread = 0.0
+        self.read_error_rate = 0.0
         for pid in list(self._frozen):
             self._thaw(pid)
         for node in self._list_nodes():
@@ -240,9 +236,8 @@ class FaultInjector:
         return [pod for pod in self.audit.poller.list_pods() if "deletionTimestamp" not in pod["metadata"]]
 
     def _get_uid(self, name: str) -> str:
-        return next(
-            (pod["metadata"]["uid"] for pod in self.audit.poller.list_pods() if pod["metadata"]["name"] == name), ""
-        )
+        pods = self.audit.poller.list_pods()
+        return next((pod["metadata"]["uid"] for pod in pods if pod["metadata"]["name"] == name), "")
 
     def _list_nodes(self) -> list[JsonObject]:
         return self.cluster.store.list("nodes")[0]
@@ -252,7 +247,9 @@ class FaultInjector:
             self.cluster.store.delete("pods", "default", name)
 
     def _set_max_unavailable(self, count: int) -> None:
-        change: Callable[[JsonObject], None] = lambda budget: budget["spec"].update({"maxUnavailable": count})  # noqa: E731
+        def change(budget: JsonObject) -> None:
+            budget["spec"]["maxUnavailable"] = count
+
         self.cluster.store.modify("poddisruptionbudgets.policy", "default", "zk-pdb", change)
 
     def _set_unschedulable(self, name: str, unschedulable: bool) -> None:

@@ -71,7 +71,6 @@ class Schedule:
         self.concurrent_runs = seed % 4 == 3 and not self.fault_free
         self.injector = FaultInjector(self.rng, env.cluster, env.audit, self.record)
         self.log: list[str] = []
-        self.final_statuses: list[RunStatus] = []
         self.started_at = time.monotonic()
         self.abort_at = 0.0
         self.triggered = False
@@ -189,8 +188,20 @@ class Schedule:
             case "pause" | "override":
                 for engine in self._engines:
                     self._send_command(engine, CommandKind(kind))
+            case "delete":
+                injector.delete_random_pod()
+            case "roll":
+                injector.restart_rollout()
+            case "budget":
+                injector.exhaust_pdb()
+            case "cordon":
+                injector.cordon_node()
+            case "uncordon":
+                injector.uncordon_node()
+            case "misread":
+                injector.fail_reads()
             case _:
-                getattr(injector, kind)()
+                raise AssertionError(f"unknown fault: {kind}")
 
     def _send_command(self, engine: Engine, kind: CommandKind) -> None:
         pods = [pod.pod.name for node in engine.run.nodes for pod in node.pods]
@@ -200,7 +211,7 @@ class Schedule:
             self.audit.quorum_overrides.add(confirmation)
         engine.send_command(RunCommand(kind, gate, confirmation))
         paused = engine.run.status is not RunStatus.RUNNING or engine.run.pausing
-        assert kind is not CommandKind.PAUSE or paused, "a pause was not acknowledged at once"
+        assert kind is not CommandKind.PAUSE or paused, "a pause was not acknowledged immediately"
 
     # -- a run in this process --
 
@@ -233,7 +244,7 @@ class Schedule:
         engine = session.maintenance.start(plan)
         self.audit.register_run(engine.run.id, nodes)
         self._engines.append(engine)
-        self.record(f"operator {operator}: {engine.run.id} takes {nodes}, {options.hold.kind}")
+        self.record(f"operator {operator}: {engine.run.id} starts on {nodes}, hold {options.hold.kind}")
         return await self._supervise(engine, session.maintenance.task, self.env.clocks[operator])
 
     async def _review_plan(
@@ -250,8 +261,8 @@ class Schedule:
             if plan.can_start and not codes:
                 return plan
             if not plan.can_start and (not must_start or time.monotonic() > deadline):
-                assert not must_start, f"the review of a calm cluster says stop: {plan.stops}"
-                self.record(f"stop: {plan.stops[0].text}")
+                assert not must_start, f"the review blocks a run on a healthy cluster: {plan.stops}"
+                self.record(f"the review blocks the run: {plan.stops[0].text}")
                 return None
             options = replace(options, acknowledged=options.acknowledged | codes)
 
@@ -268,17 +279,16 @@ class Schedule:
                 aborted_at = time.monotonic()
                 self.record(f"{run.id} is aborted: {run.message}")
                 engine.send_command(RunCommand(CommandKind.ABORT))
-                assert engine.run.aborting or engine.run.status.has_ended, "an abort was not acknowledged at once"
+                assert engine.run.aborting or engine.run.status.has_ended, "an abort was not acknowledged immediately"
             elif run.status is RunStatus.PAUSED and self.rng.random() < 0.3:
                 engine.send_command(RunCommand(CommandKind.RESUME))
             elif run.node is not None and run.node.step is NodeStep.HOLD and self.rng.random() < 0.3:
                 engine.send_command(RunCommand(CommandKind.UNCORDON))
             overdue = aborted_at and time.monotonic() > aborted_at + ABORT_TIMEOUT
-            assert not overdue, f"{run.id} does not end: {run.message}"
+            assert not overdue, f"{run.id} did not end after the abort: {run.message}"
         run = task.result()
         await self.injector.wait_for_delayed()
         self.record(f"{run.id} {run.status}: {run.message}")
-        self.final_statuses.append(run.status)
         self._assert_report_is_accurate(run)
         return run
 
@@ -298,17 +308,15 @@ class Schedule:
         assert "A defect in zktui" not in run.message, run.message
         still_cordoned = {node for node, run_id in self.audit.cordoned.items() if run_id == run.id}
         assert still_cordoned <= set(run.cordoned), (
-            f"{still_cordoned} stay cordoned by {run.id}, and {run.cordoned} are named"
+            f"{run.id} left {still_cordoned} cordoned, but reports {run.cordoned}"
         )
         assert all(name in run.message for name in run.cordoned), run.message
         if run.status is RunStatus.DONE:
             left_cordoned = any(node.step is NodeStep.LEFT_CORDONED for node in run.nodes)
-            served = {
-                name
-                for name, _ in (self.env.poller.last_serving.get(uid, ("", 0)) for uid in self._successor_uids(run))
-            }
+            last_serving = self.env.poller.last_serving
+            served = {last_serving.get(uid, ("", 0))[0] for uid in self._successor_uids(run)}
             moved = {pod.pod.name for node in run.nodes for pod in node.pods if pod.successor is not None}
-            assert left_cordoned or moved <= served, f"done, and of {moved} only {served} have served since"
+            assert left_cordoned or moved <= served, f"the run is done, but of {moved} only {served} have served again"
 
     @staticmethod
     def _successor_uids(run: Run) -> list[str]:
@@ -323,12 +331,12 @@ class Schedule:
         try:
             with contextlib.suppress(AssertionError):  # if the run never writes, kill it wherever it is
                 await wait_until(
-                    "what happens", lambda: self.triggered or process.returncode is not None, STALL_TIMEOUT
+                    "the faults to trigger", lambda: self.triggered or process.returncode is not None, STALL_TIMEOUT
                 )
             await asyncio.sleep(self.rng.choice((0.0, 0.05, self.rng.uniform(0, 4))))
         finally:
             code = await _kill(process)
-        self.record(f"{run_id} is killed" if code == -signal.SIGKILL else f"{run_id} has ended with {code}")
+        self.record(f"{run_id} is killed" if code == -signal.SIGKILL else f"{run_id} exited with {code}")
         if code == -signal.SIGKILL:
             self.injector.injected["killed"] += 1
             await self._take_over(run_id)
@@ -355,37 +363,31 @@ class Schedule:
             )
 
             def has_started_or_exited(process: asyncio.subprocess.Process = process) -> bool:
-                run_ids.update(
-                    journal.run_id
-                    for journal in read_journals(self.audit.state_dirs, self.audit.since)
-                    if journal.lines
-                )
+                journals = read_journals(self.audit.state_dirs, self.audit.since)
+                run_ids.update(journal.run_id for journal in journals if journal.lines)
                 return bool(run_ids) or process.returncode is not None
 
             try:
-                await wait_until("its journal", has_started_or_exited, CLUSTER_DEADLINE)
+                await wait_until("the run's journal", has_started_or_exited, CLUSTER_DEADLINE)
             except BaseException:
                 await _kill(process)
                 raise
             if run_ids:
                 return process, run_ids.pop()
-            assert time.monotonic() < deadline, f"it ended with {process.returncode} before it began"
+            assert time.monotonic() < deadline, f"zktui exited with {process.returncode} before the run started"
 
     async def _take_over(self, run_id: str) -> None:
-        """Resume or abandon the killed run on the same machine, where its journal proves that the process has
-        exited.
-        """
+        """Resume or abandon the killed run on the same machine, where the journal proves that its process is dead."""
         self.abort_at = time.monotonic() + RUN_WINDOW
         service = self.env.sessions[0].maintenance
         matches: list[UnfinishedRun] = []
 
         async def is_free() -> bool:
             matches[:] = [candidate for candidate in await service.list_unfinished() if candidate.run_id == run_id]
-            return any(
-                candidate.free and not candidate.blocking_reason for candidate in matches
-            ) or self._has_no_leftovers(run_id)
+            free = any(candidate.free and not candidate.blocking_reason for candidate in matches)
+            return free or self._has_no_leftovers(run_id)
 
-        await wait_until_async("it to be free", is_free)
+        await wait_until_async("the killed run's Lease to be free", is_free)
         if not matches:
             return
         unfinished = matches[0]
@@ -395,13 +397,13 @@ class Schedule:
             try:
                 await take_over(unfinished, unfinished.confirmation)
             except RunStartError as exc:
-                self.record(f"not yet: {exc}")
+                self.record(f"takeover failed: {exc}")
                 return self._has_no_leftovers(run_id)
             return True
 
-        await wait_until_async(f"{run_id} to be taken up", try_take_over)
+        await wait_until_async(f"{run_id} to be taken over", try_take_over)
         if service.engine is not None and service.engine.run.id == run_id:
-            self.injector.injected["taken up"] += 1
+            self.injector.injected["taken over"] += 1
             self._engines.append(service.engine)
             await self._supervise(service.engine, service.task, self.env.clocks[0])
 

@@ -38,7 +38,7 @@ class AdjustableClock(SystemClock):
         return super().timestamp() + self.timestamp_offset
 
 
-CURRENT_CLOCK: ContextVar[AdjustableClock] = ContextVar("CLOCK")
+CURRENT_CLOCK: ContextVar[AdjustableClock] = ContextVar("CURRENT_CLOCK")
 """The clock of the machine whose session is being opened."""
 
 
@@ -69,7 +69,7 @@ async def wait_until(description: str, predicate: Callable[[], bool], timeout: f
     """Poll `predicate` ten times a second, and fail after `timeout` seconds."""
     deadline = time.monotonic() + timeout
     while not predicate():
-        assert time.monotonic() < deadline, f"waited {timeout:.0f} s in vain for: {description}"
+        assert time.monotonic() < deadline, f"timed out after {timeout:.0f} s waiting for {description}"
         await asyncio.sleep(0.1)
 
 
@@ -80,9 +80,8 @@ async def open_env(directory: Path) -> AsyncGenerator[ScheduleEnv]:
         await cluster.wait_ready()
         cluster.write_kubeconfig(directory / "kubeconfig")
         poller = MemberPoller(cluster)
-        env = ScheduleEnv(
-            cluster, directory, poller, Audit(cluster, poller, [directory / f"home-{n}/zktui" for n in (0, 1)])
-        )
+        state_dirs = [directory / f"home-{n}/zktui" for n in (0, 1)]
+        env = ScheduleEnv(cluster, directory, poller, Audit(cluster, poller, state_dirs))
         stack.push_async_callback(_cancel_task, asyncio.create_task(poller.run()))
         for state_dir in env.audit.state_dirs:
             clock = AdjustableClock()
@@ -122,5 +121,5 @@ async def wait_until_async(
     """Wait like `wait_until`, but for an asynchronous predicate."""
     deadline = time.monotonic() + timeout
     while not await predicate():
-        assert time.monotonic() < deadline, f"waited {timeout:.0f} s in vain for: {description}"
+        assert time.monotonic() < deadline, f"timed out after {timeout:.0f} s waiting for {description}"
         await asyncio.sleep(0.3)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Generator
-from pathlib import Path
 
 import pytest
 
@@ -12,13 +11,6 @@ from tests.deadline import DEADLINE
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, wait_for
 from tests.scenarios.waits import PODS_PATH, index_members, kubectl, require_kubectl, wait_for_healthy
-from zktui.demo.kubelet.zk_distribution import find_java
-
-SLEEPER_SOURCE = """
-public class Beside {
-    public static void main(String[] words) throws Exception { Thread.sleep(600000); }
-}
-"""
 
 
 def run_break(cluster: ScenarioCluster, fault: str, code: int = 0) -> str:
@@ -39,11 +31,15 @@ def read_role(cluster: ScenarioCluster, pod: str) -> str:
     return index_members(cluster.read_ensemble())[pod]["role"]
 
 
+def read_restart_count(cluster: ScenarioCluster, pod: str) -> int:
+    return index_members(cluster.read_ensemble())[pod]["restarts"]
+
+
 @pytest.mark.sample
 def test_killed_leader_restarts(cluster: ScenarioCluster) -> None:
     leader = cluster.find_member("leader")["pod"]
     assert run_break(cluster, "kill-member=leader") == f"{leader} is killed"
-    wait_for("its restart", lambda: index_members(cluster.read_ensemble())[leader]["restarts"] >= 1, DEADLINE)
+    wait_for("the leader to restart", lambda: read_restart_count(cluster, leader) >= 1, DEADLINE)
 
 
 def test_frozen_leader_is_replaced(cluster: ScenarioCluster) -> None:
@@ -58,8 +54,8 @@ def test_frozen_leader_is_replaced(cluster: ScenarioCluster) -> None:
 def test_partitioned_member_stops_serving(cluster: ScenarioCluster) -> None:
     follower = cluster.find_member("follower")["pod"]
     assert run_break(cluster, f"cut-member={follower}") == f"{follower} is cut off"
-    wait_for("it not to serve", lambda: read_role(cluster, follower) not in ("leader", "follower"))
-    wait_for("two to be left", lambda: cluster.read_ensemble()["quorum"]["serving"] == 2)
+    wait_for("the follower to stop serving", lambda: read_role(cluster, follower) not in ("leader", "follower"))
+    wait_for("only two members to be serving", lambda: cluster.read_ensemble()["quorum"]["serving"] == 2)
     assert run_break(cluster, f"join-member={follower}") == f"{follower} is joined again"
 
 
@@ -67,7 +63,7 @@ def test_stopped_node_stops_its_member_and_restarts_same_pod(cluster: ScenarioCl
     member = cluster.find_member("follower")
     pod, node = member["pod"], member["node"]
     assert f"{node} is stopped" in run_break(cluster, f"stop-node={node}")
-    wait_for("two to be left", lambda: cluster.read_ensemble()["quorum"]["serving"] == 2)
+    wait_for("only two members to be serving", lambda: cluster.read_ensemble()["quorum"]["serving"] == 2)
 
     def read_ready_status() -> str:
         conditions = api.get(f"/api/v1/nodes/{node}")["status"]["conditions"]
@@ -77,7 +73,7 @@ def test_stopped_node_stops_its_member_and_restarts_same_pod(cluster: ScenarioCl
     uid = api.get(f"{PODS_PATH}/{pod}")["metadata"]["uid"]
     assert f"{node} is started" in run_break(cluster, f"start-node={node}")
     wait_for("the node to be Ready", lambda: read_ready_status() == "True")
-    assert api.get(f"{PODS_PATH}/{pod}")["metadata"]["uid"] == uid, "the same pod, started again"
+    assert api.get(f"{PODS_PATH}/{pod}")["metadata"]["uid"] == uid, "the pod must be restarted, not recreated"
 
 
 def test_api_server_failure_and_restart(cluster: ScenarioCluster) -> None:
@@ -85,31 +81,22 @@ def test_api_server_failure_and_restart(cluster: ScenarioCluster) -> None:
     assert cluster.zktui("status").code != 0
     assert run_break(cluster, "nothing") == "all is whole again"
     run_break(cluster, "restart-api=1")
-    wait_for("the API server to be back", lambda: cluster.zktui("status").code == 0, DEADLINE)
+    wait_for("the API server to recover", lambda: cluster.zktui("status").code == 0, DEADLINE)
 
 
 def test_unknown_fault_is_rejected(cluster: ScenarioCluster) -> None:
     assert "nonsense is no fault of the rehearsal" in run_break(cluster, "nonsense", code=2)
 
 
-def test_pkill_in_pod_kills_only_its_server(cluster: ScenarioCluster, tmp_path: Path) -> None:
+def test_pkill_in_pod_kills_only_its_server(cluster: ScenarioCluster, host_jvm: subprocess.Popen[bytes]) -> None:
     require_kubectl()
-    java = find_java()
-    (tmp_path / "Beside.java").write_text(SLEEPER_SOURCE)
-    host_jvm = subprocess.Popen(
-        [java, "-Xmx32m", "-XX:+UseSerialGC", str(tmp_path / "Beside.java")], stdin=subprocess.DEVNULL
-    )
-    try:
-        before = {pod: member["restarts"] for pod, member in index_members(cluster.read_ensemble()).items()}
-        assert kubectl(cluster, "exec", "zk-1", "--", "pkill", "java") == ""
-        wait_for("zk-1's restart", lambda: index_members(cluster.read_ensemble())["zk-1"]["restarts"] > before["zk-1"])
-        assert kubectl(cluster, "exec", "zk-1", "--", "sh", "-c", "pkill java") == ""
-        wait_for("its second", lambda: index_members(cluster.read_ensemble())["zk-1"]["restarts"] > before["zk-1"] + 1)
-        after = {pod: member["restarts"] for pod, member in index_members(wait_for_healthy(cluster)).items()}
-        assert {pod: after[pod] - before[pod] for pod in before} == {"zk-0": 0, "zk-1": 2, "zk-2": 0}
-        assert host_jvm.poll() is None, "a Java of the user's was ended"
-        # The host's JVM is also invisible from inside the pod.
-        assert "Beside" not in kubectl(cluster, "exec", "zk-1", "--", "ps", "-ef")
-    finally:
-        host_jvm.kill()
-        host_jvm.wait()
+    before = {pod: member["restarts"] for pod, member in index_members(cluster.read_ensemble()).items()}
+    assert kubectl(cluster, "exec", "zk-1", "--", "pkill", "java") == ""
+    wait_for("zk-1 to restart", lambda: read_restart_count(cluster, "zk-1") > before["zk-1"])
+    assert kubectl(cluster, "exec", "zk-1", "--", "sh", "-c", "pkill java") == ""
+    wait_for("zk-1 to restart again", lambda: read_restart_count(cluster, "zk-1") > before["zk-1"] + 1)
+    after = {pod: member["restarts"] for pod, member in index_members(wait_for_healthy(cluster)).items()}
+    assert {pod: after[pod] - before[pod] for pod in before} == {"zk-0": 0, "zk-1": 2, "zk-2": 0}
+    assert host_jvm.poll() is None, "a JVM outside the cluster was killed"
+    # The host's JVM is also invisible from inside the pod.
+    assert "HostSleeper" not in kubectl(cluster, "exec", "zk-1", "--", "ps", "-ef")

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import subprocess
-from collections.abc import AsyncGenerator, Callable, Generator
+from collections.abc import AsyncGenerator
 from pathlib import Path
 
 import pytest
 import pytest_asyncio
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
-from tests.embedded.test_demo_break import SLEEPER_SOURCE
+from tests.embedded.schedule_env import wait_until
 from zktui.demo.cluster import DemoCluster, IsolationError
 from zktui.demo.kubelet.runtime import ExecProcess
-from zktui.demo.kubelet.zk_distribution import find_java
 from zktui.demo.storage.unstructured import JsonObject, is_ready
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
@@ -33,17 +32,6 @@ async def cluster(request: pytest.FixtureRequest) -> AsyncGenerator[DemoCluster]
         yield cluster
     finally:
         await cluster.stop()
-
-
-@pytest.fixture
-def host_jvm(tmp_path: Path) -> Generator[subprocess.Popen[bytes]]:
-    """Provide a JVM that runs outside the cluster."""
-    (tmp_path / "Beside.java").write_text(SLEEPER_SOURCE)
-    command = [find_java(), "-Xmx32m", "-XX:+UseSerialGC", str(tmp_path / "Beside.java")]
-    process = subprocess.Popen(command, stdin=subprocess.DEVNULL)
-    yield process
-    process.kill()
-    process.wait()
 
 
 async def exec_in_pod(cluster: DemoCluster, pod: str, *command: str) -> tuple[str, int]:
@@ -77,13 +65,13 @@ async def test_client_in_pod_reaches_its_server(cluster: DemoCluster) -> None:
 async def test_freeze_and_kill_faults_reach_server(cluster: DemoCluster) -> None:
     pid, before = cluster.kubelet.get_pid("default", "zk-1"), get_restart_count(cluster, "zk-1")
     assert await cluster.faults.inject("freeze-member", "zk-1") == "zk-1 is frozen"
-    await wait_until(lambda: "\nState:\tT" in Path(f"/proc/{pid}/status").read_text())
+    await wait_until("the server to freeze", lambda: "\nState:\tT" in Path(f"/proc/{pid}/status").read_text(), DEADLINE)
     assert await cluster.faults.inject("thaw-member", "zk-1") == "zk-1 goes on"
-    await wait_until(lambda: "\nState:\tS" in Path(f"/proc/{pid}/status").read_text())
+    await wait_until("the server to resume", lambda: "\nState:\tS" in Path(f"/proc/{pid}/status").read_text(), DEADLINE)
     assert await cluster.faults.inject("kill-member", "zk-1") == "zk-1 is killed"
     terminated = (await wait_for_restart(cluster, "zk-1", before + 1))["lastState"]["terminated"]
     assert terminated["exitCode"] == 137
-    await wait_until(lambda: not Path(f"/proc/{pid}").exists())
+    await wait_until("the server to exit", lambda: not Path(f"/proc/{pid}").exists(), DEADLINE)
 
 
 @pytest.mark.sample
@@ -99,19 +87,13 @@ async def test_pod_can_kill_only_its_own_server(cluster: DemoCluster, host_jvm: 
     assert await exec_in_pod(cluster, "zk-0", "pkill", "java") == ("", 0)
     terminated = (await wait_for_restart(cluster, "zk-0", 1))["lastState"]["terminated"]
     assert (terminated["exitCode"], terminated["reason"]) == (143, "Error")
-    assert await exec_in_pod(cluster, "zk-0", "kill", str(host_jvm.pid)) == ("", 1), "a number of another process"
+    assert await exec_in_pod(cluster, "zk-0", "kill", str(host_jvm.pid)) == ("", 1), "a host PID must be unknown"
     assert await exec_in_pod(cluster, "zk-0", "kill", "1") == ("", 0)
 
     def has_exited_again() -> bool:
         status = cluster.store.get("pods", "default", "zk-0")["status"]["containerStatuses"][0]
         return "waiting" in status["state"] and status["lastState"]["terminated"]["exitCode"] == 143
 
-    await wait_until(has_exited_again)
-    assert host_jvm.poll() is None, "a Java of the user's was ended"
-    assert cluster.kubelet.get_pid("default", "zk-1") == other_pid, "another pod's server was ended"
-
-
-async def wait_until(predicate: Callable[[], bool]) -> None:
-    async with asyncio.timeout(DEADLINE):
-        while not predicate():  # noqa: ASYNC110 - process state can only be polled
-            await asyncio.sleep(0.02)
+    await wait_until("the server to exit again", has_exited_again, DEADLINE)
+    assert host_jvm.poll() is None, "a JVM outside the cluster was killed"
+    assert cluster.kubelet.get_pid("default", "zk-1") == other_pid, "another pod's server was killed"

@@ -27,7 +27,7 @@ def get_log(cluster: DemoCluster, name: str) -> ContainerLog:
     return log
 
 
-async def crash_until_back_off(cluster: DemoCluster, api: RawApiClient, name: str) -> None:
+async def crash_until_backoff(cluster: DemoCluster, api: RawApiClient, name: str) -> None:
     """Kill the server twice. Its second container logs one slow fsync."""
     await cluster.faults.inject("kill-member", name)
 
@@ -43,7 +43,9 @@ async def crash_until_back_off(cluster: DemoCluster, api: RawApiClient, name: st
     )
 
 
-async def test_incomplete_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_incident_and_logs_handle_backoff_rotation_and_removed_logs(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr("zktui.demo.kubelet.container_runner.INITIAL_BACKOFF", 300.0)
     kubeconfig = tmp_path / "kubeconfig"
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig)}
@@ -57,7 +59,7 @@ async def test_incomplete_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
         cluster.write_kubeconfig(kubeconfig)
         api = RawApiClient(kubeconfig)
         try:
-            await crash_until_back_off(cluster, api, "zk-0")
+            await crash_until_backoff(cluster, api, "zk-0")
         finally:
             api.close()
         result = await run("incident", "-o", "json")
@@ -65,7 +67,7 @@ async def test_incomplete_logs(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) 
         lines = [line["text"] for event in result.json()["events"] for line in event["lines"]]
         assert sum("987654ms" in line for line in lines) == 1
 
-        await asyncio.to_thread(wait_for, "the start to be long ago", lambda: time.time() > after_grace)
+        await asyncio.to_thread(wait_for, "START_GRACE to pass", lambda: time.time() > after_grace)
         get_log(cluster, "zk-1").rotate()
         get_log(cluster, "zk-1").append(b"the first line of the new file")
         get_log(cluster, "zk-0").delete()

@@ -75,7 +75,8 @@ def prepare_held_update(cluster: WitnessedCluster) -> Generator[None]:
     def patch(spec: object) -> None:
         generation = cluster.api.patch(STATEFUL_SET_PATH, {"spec": spec})["metadata"]["generation"]
         wait_for(
-            "the controller", lambda: cluster.api.get(STATEFUL_SET_PATH)["status"]["observedGeneration"] >= generation
+            "the controller to observe the patch",
+            lambda: cluster.api.get(STATEFUL_SET_PATH)["status"]["observedGeneration"] >= generation,
         )
 
     patch({"updateStrategy": {"rollingUpdate": {"partition": 3}}})

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from tests.deadline import DEADLINE
-from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
+from tests.embedded.helpers import run_kubectl, start_empty_cluster
+from tests.scenarios.cluster import ScenarioCluster, wait_for
 
 VOTERS = ("zoo1", "zoo2", "zoo3")
 PORTS = "2888:3888"
@@ -67,20 +67,8 @@ def make_manifest() -> list[Any]:
 
 @pytest.fixture
 def empty_cluster(tmp_path: Path) -> Generator[ScenarioCluster]:
-    if find_kubectl() is None:
-        pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
-    cluster = ScenarioCluster(tmp_path, 4, 0)
-    try:
-        wait_for("the kubeconfig", cluster.kubeconfig.exists, DEADLINE)
+    with start_empty_cluster(tmp_path, nodes=4) as cluster:
         yield cluster
-    finally:
-        cluster.stop()
-
-
-def run_kubectl(cluster: ScenarioCluster, *args: str) -> str:
-    result = cluster.kubectl(*args)
-    assert result.code == 0, result
-    return result.out
 
 
 def get_pods_by_server(cluster: ScenarioCluster) -> dict[str, Any]:
@@ -105,12 +93,8 @@ def drain_server(cluster: ScenarioCluster, server: str) -> tuple[Any, Any]:
     run_kubectl(cluster, "exec", before["metadata"]["name"], "--", "touch", "/data/mark")
     node = before["spec"]["nodeName"]
     run_kubectl(cluster, "drain", node, f"--pod-selector=server={server}", "--delete-emptydir-data")
-    assert wait_for("all four to serve again", lambda: read_modes(cluster)) == [
-        "follower",
-        "follower",
-        "leader",
-        "observer",
-    ]
+    modes = wait_for("all four to serve again", lambda: read_modes(cluster))
+    assert modes == ["follower", "follower", "leader", "observer"]
     run_kubectl(cluster, "uncordon", node)
     after = get_pods_by_server(cluster)[server]
     assert after["metadata"]["uid"] != before["metadata"]["uid"]
@@ -124,14 +108,13 @@ def test_pods_of_any_owner_serve_and_rejoin_after_drain(empty_cluster: ScenarioC
     run_kubectl(empty_cluster, "apply", "-f", str(path))
     assert wait_for("a quorum", lambda: read_modes(empty_cluster)) == ["follower", "follower", "leader", "observer"]
     for server in VOTERS:
-        assert f'deployment "{server}" successfully rolled out' in run_kubectl(
-            empty_cluster, "rollout", "status", f"deploy/{server}"
-        )
+        output = run_kubectl(empty_cluster, "rollout", "status", f"deploy/{server}")
+        assert f'deployment "{server}" successfully rolled out' in output
 
     before, after = drain_server(empty_cluster, "zoo1")
     assert after["metadata"]["name"] != before["metadata"]["name"]
     files = run_kubectl(empty_cluster, "exec", after["metadata"]["name"], "--", "ls", "/data").split()
-    assert {"mark", "myid", "version-2"} <= {*files}, "the claim's disk came along"
+    assert {"mark", "myid", "version-2"} <= {*files}, "the PVC's data must survive the drain"
 
     before, after = drain_server(empty_cluster, "seer")
     assert after["metadata"]["name"] == before["metadata"]["name"] == "seer-0"

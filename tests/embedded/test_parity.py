@@ -1,6 +1,4 @@
-"""Tests that `kubectl drain` and `zktui maintain` behave on the embedded cluster as they must on a real one
-(tests/e2e).
-"""
+"""Tests that `kubectl drain` and `zktui maintain` meet the expectations of tests/e2e on the embedded cluster."""
 
 from __future__ import annotations
 
@@ -13,7 +11,8 @@ from tests.e2e import gobuild
 from tests.e2e.parity import CASES, ParityCase
 from tests.e2e.parity_rig import ParityRig
 from tests.e2e.parity_runner import assert_parity
-from tests.scenarios.cluster import ScenarioCluster, find_kubectl
+from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.waits import require_kubectl
 
 
 class ParityCluster(ScenarioCluster):
@@ -26,9 +25,8 @@ class ParityCluster(ScenarioCluster):
 
 @pytest.fixture(scope="module")
 def rig(tmp_path_factory: pytest.TempPathFactory) -> Generator[ParityRig]:
-    if find_kubectl() is None:
-        pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
-    cluster = ParityCluster(tmp_path_factory.mktemp("compared"))
+    require_kubectl()
+    cluster = ParityCluster(tmp_path_factory.mktemp("parity"))
     try:
         yield ParityRig(cluster.wait_for_quorum())
     finally:

@@ -1,7 +1,7 @@
 """Random fault schedules run through all of zktui: real clients, the real engine, real ZooKeeper servers, real time.
 
-audit.py checks each schedule from outside. `SCHEDULES=100 pytest …` explores that many new seeds. `ZKTUI_SEED=17 pytest
-…` replays one seed, with the same faults in the same order but not at exactly the same times.
+audit.py checks each schedule from outside. `SCHEDULES=100 pytest …` explores that many new seeds.
+`ZKTUI_SEED=17 pytest …` replays one seed, with the same faults in the same order but not at exactly the same times.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ SEED = os.environ.get("ZKTUI_SEED", "")
 NEW_SEED_COUNT = int(os.environ.get("SCHEDULES", "3"))
 CLUSTER_COUNT = 3
 """The number of concurrent clusters. A schedule spends most of its time waiting for its members."""
-REQUIRED_FAULTS = {*CLUSTER_FAULTS, *REQUEST_FAULTS, "killed", "taken up"}
+REQUIRED_FAULTS = {*CLUSTER_FAULTS, *REQUEST_FAULTS, "killed", "taken over"}
 """Faults that the schedules must cause between them. A schedule in which nothing goes wrong proves nothing."""
 MAX_ROUNDS = 4
 """On a busy machine some runs do not get far, so a fault may need another round of seeds to occur."""
@@ -65,7 +65,7 @@ async def run_schedule(env: ScheduleEnv, seed: int, results: ScheduleResults) ->
         frames = "".join(traceback.format_tb(error.__traceback__)[-2:])
         replay = f"ZKTUI_SEED={seed} .venv/bin/pytest tests/embedded/test_schedules.py"
         log = "\n".join([*schedule.log, *schedule.audit.violations])
-        results.failures.append(f"seed {seed}: {type(error).__name__}: {error}\n{frames}{log}\nAgain: {replay}")
+        results.failures.append(f"seed {seed}: {type(error).__name__}: {error}\n{frames}{log}\nReplay with: {replay}")
     results.faults.update(schedule.injector.injected)
 
 
@@ -94,4 +94,4 @@ async def test_guarantees_hold_for_every_fault_and_new_seeds(
     record_property("summary", f"random schedules on clusters: seeds {results.seeds}")
     assert not results.failures, "\n\n".join(results.failures)
     missing = REQUIRED_FAULTS - results.faults.keys()
-    assert not missing, f"never happened: {missing}"
+    assert not missing, f"faults that never occurred: {missing}"

@@ -13,7 +13,8 @@ from typing import Any
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE
-from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
+from tests.embedded.helpers import run_kubectl, start_empty_cluster
+from tests.scenarios.cluster import ScenarioCluster, wait_for
 from zktui.demo.kubelet import zk_distribution
 
 MEMBER_COUNT = 3
@@ -67,20 +68,8 @@ def make_manifest() -> list[Any]:
 
 @pytest.fixture
 def empty_cluster(tmp_path: Path) -> Generator[ScenarioCluster]:
-    if find_kubectl() is None:
-        pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
-    cluster = ScenarioCluster(tmp_path, 3, 0)
-    try:
-        wait_for("the kubeconfig", cluster.kubeconfig.exists)
+    with start_empty_cluster(tmp_path, nodes=3) as cluster:
         yield cluster
-    finally:
-        cluster.stop()
-
-
-def run_kubectl(cluster: ScenarioCluster, *args: str) -> str:
-    result = cluster.kubectl(*args)
-    assert result.code == 0, result
-    return result.out
 
 
 def read_mode(address: str, context: ssl.SSLContext) -> str:
@@ -119,9 +108,8 @@ def test_ensemble_requires_client_certificate_and_password(empty_cluster: Scenar
     addresses = wait_for("running pods", list_running_ips)
     # As on a real cluster, a server's key store also works as a client certificate.
     (tmp_path / "key").write_text(run_kubectl(empty_cluster, "exec", "zoo-0", "--", "cat", "/tls/key.p12"))
-    with_cert = ssl.create_default_context(
-        cadata=run_kubectl(empty_cluster, "exec", "zoo-1", "--", "cat", "/tls/trust.p12")
-    )
+    trust_store = run_kubectl(empty_cluster, "exec", "zoo-1", "--", "cat", "/tls/trust.p12")
+    with_cert = ssl.create_default_context(cadata=trust_store)
     with_cert.check_hostname = False
     with_cert.load_cert_chain(tmp_path / "key")
 
@@ -130,9 +118,7 @@ def test_ensemble_requires_client_certificate_and_password(empty_cluster: Scenar
         return modes if all(modes) else []
 
     assert wait_for("a quorum", read_modes) == ["follower", "follower", "leader"]
-    without_cert = ssl.create_default_context(
-        cadata=run_kubectl(empty_cluster, "exec", "zoo-1", "--", "cat", "/tls/trust.p12")
-    )
+    without_cert = ssl.create_default_context(cadata=trust_store)
     without_cert.check_hostname = False
     with pytest.raises(ssl.SSLError, match="bad certificate"):
         read_mode(addresses[0], without_cert)

@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
+from tests.embedded.helpers import start_empty_cluster
 from tests.scenarios.cluster import ScenarioCluster, find_kubectl, wait_for
 
 MANIFEST = Path(__file__).with_name("tutorial.yaml")
@@ -51,7 +52,7 @@ class TutorialKubectl:
             result = self.cluster.kubectl("exec", pod, "--", "zkCli.sh", *args)
             return result.out + result.err if result.code == 0 else None
 
-        return wait_for(f"{pod} to answer {args}", try_command).splitlines()
+        return wait_for(f"zkCli.sh {args} to succeed in {pod}", try_command).splitlines()
 
     def spawn(self, *args: str) -> subprocess.Popen[str]:
         """Start a long-running kubectl command. Terminate it to read its output."""
@@ -71,15 +72,10 @@ class TutorialKubectl:
 
 @pytest.fixture(scope="module")
 def kubectl(tmp_path_factory: pytest.TempPathFactory) -> Generator[TutorialKubectl]:
-    program = find_kubectl()
-    if program is None:
-        pytest.skip("kubectl is not on the PATH, and not built yet (make e2e)")
-    cluster = ScenarioCluster(tmp_path_factory.mktemp("tutorial"), 4, 0)
-    try:
-        wait_for("the kubeconfig", cluster.kubeconfig.exists, DEADLINE)
+    with start_empty_cluster(tmp_path_factory.mktemp("tutorial"), nodes=4) as cluster:
+        program = find_kubectl()
+        assert program is not None
         yield TutorialKubectl(cluster, program)
-    finally:
-        cluster.stop()
 
 
 def parse_pod_states(output: str) -> list[tuple[str, str, str]]:
@@ -97,7 +93,7 @@ def is_subsequence(expected: list[tuple[str, str, str]], states: list[tuple[str,
     return all(state in remaining for state in expected)
 
 
-# -- Creating an ensemble ----------------------------------------------------------------------------------
+# -- Creating an ensemble --
 
 
 @pytest.mark.sample
@@ -110,7 +106,7 @@ def test_create_ensemble(kubectl: TutorialKubectl) -> None:
             "poddisruptionbudget.policy/zk-pdb created",
             "statefulset.apps/zk created",
         ]
-        wait_for("three members", kubectl.are_ready)
+        wait_for("three ready members", kubectl.are_ready)
     finally:
         watch.terminate()
     states = parse_pod_states(watch.communicate(timeout=DEADLINE)[0])
@@ -129,7 +125,7 @@ def test_create_ensemble(kubectl: TutorialKubectl) -> None:
     assert kubectl("get", "sts,pdb", "-o", "jsonpath={.items[*].metadata.generation}") == "1 1"
 
 
-# -- Identity, consensus, sanity ---------------------------------------------------------------------------
+# -- Identity, consensus, sanity --
 
 
 @pytest.mark.sample
@@ -180,13 +176,13 @@ def test_sanity(kubectl: TutorialKubectl) -> None:
         assert "exec [POD] [COMMAND] is not supported" in result.err
 
 
-# -- Storage -----------------------------------------------------------------------------------------------
+# -- Storage --
 
 
 def test_storage(kubectl: TutorialKubectl) -> None:
     # Newer kubectl versions append "from default namespace".
     assert kubectl("delete", "statefulset", "zk").startswith('statefulset.apps "zk" deleted')
-    wait_for("the members to be gone", lambda: kubectl("get", "pods").startswith("No resources found"))
+    wait_for("the pods to be deleted", lambda: kubectl("get", "pods").startswith("No resources found"))
     applied = kubectl("apply", "-f", str(MANIFEST)).splitlines()
     assert applied == [
         "service/zk-hs unchanged",
@@ -194,7 +190,7 @@ def test_storage(kubectl: TutorialKubectl) -> None:
         "poddisruptionbudget.policy/zk-pdb configured",
         "statefulset.apps/zk created",
     ]
-    wait_for("three members", kubectl.are_ready)
+    wait_for("three ready members", kubectl.are_ready)
     assert kubectl.run_zk_cli("zk-2", "get", "/hello")[-1] == "world"
     claims = kubectl.get_rows("get", "pvc", "-l", "app=zk")
     assert [[row[0], row[1], *row[3:5]] for row in claims] == [
@@ -202,7 +198,7 @@ def test_storage(kubectl: TutorialKubectl) -> None:
     ]
 
 
-# -- Configuration, logging, non-root ----------------------------------------------------------------------
+# -- Configuration, logging, non-root --
 
 
 def test_configuration(kubectl: TutorialKubectl) -> None:
@@ -286,7 +282,7 @@ def test_rollout_undo(kubectl: TutorialKubectl) -> None:
     assert kubectl.run_zk_cli("zk-0", "get", "/hello")[-1] == "world"
 
 
-# -- Failure ---------------------------------------------------------------------------------------------------
+# -- Failure --
 
 
 def test_process_failure(kubectl: TutorialKubectl) -> None:
@@ -301,9 +297,8 @@ def test_process_failure(kubectl: TutorialKubectl) -> None:
     finally:
         watch.terminate()
     states = parse_pod_states(watch.communicate(timeout=DEADLINE)[0])
-    assert is_subsequence([("zk-0", "0/1", "Error"), ("zk-0", "0/1", "Running"), ("zk-0", "1/1", "Running")], states), (
-        states
-    )
+    restart_states = [("zk-0", "0/1", "Error"), ("zk-0", "0/1", "Running"), ("zk-0", "1/1", "Running")]
+    assert is_subsequence(restart_states, states), states
     restarts = {row[0]: row[3].split()[0] for row in kubectl.get_rows("get", "pods", "-l", "app=zk")}
     assert restarts == {"zk-0": "1", "zk-1": "0", "zk-2": "0"}
 
@@ -323,14 +318,13 @@ def test_probe_failure(kubectl: TutorialKubectl) -> None:
 def test_node_failure(kubectl: TutorialKubectl) -> None:
     nodes = {pod: kubectl("get", "pod", pod, "--template", "{{.spec.nodeName}}") for pod in MEMBERS}
     assert len(set(nodes.values())) == 3
-    terms = json.loads(kubectl("get", "sts", "zk", "-o", "jsonpath={.spec.template.spec.affinity.podAntiAffinity}"))[
-        "requiredDuringSchedulingIgnoredDuringExecution"
-    ]
+    anti_affinity = kubectl("get", "sts", "zk", "-o", "jsonpath={.spec.template.spec.affinity.podAntiAffinity}")
+    terms = json.loads(anti_affinity)["requiredDuringSchedulingIgnoredDuringExecution"]
     assert [term["topologyKey"] for term in terms] == ["kubernetes.io/hostname"]
     kubectl.initial_nodes = nodes
 
 
-# -- Maintenance -----------------------------------------------------------------------------------------------
+# -- Maintenance --
 
 
 def test_nodes_and_pdb_before_maintenance(kubectl: TutorialKubectl) -> None:
@@ -386,10 +380,10 @@ def test_uncordon_lets_third_drain_complete(kubectl: TutorialKubectl) -> None:
     assert kubectl("uncordon", first) == f"node/{first} uncordoned\n"
     wait_for("zk-1 to be ready again", kubectl.are_ready)
     assert get_node_name(kubectl, "zk-1") == first
-    wait_for("the budget to allow one", lambda: kubectl.get_rows("get", "pdb", "zk-pdb")[0][3] == "1", DEADLINE)
+    wait_for("the PDB to allow a disruption", lambda: kubectl.get_rows("get", "pdb", "zk-pdb")[0][3] == "1", DEADLINE)
     assert f"pod/zk-2 evicted\nnode/{third} drained\n" in drain(kubectl, third)
     second = kubectl.initial_nodes["zk-1"]
     assert kubectl("uncordon", second, third) == f"node/{second} uncordoned\nnode/{third} uncordoned\n"
-    wait_for("all three again", kubectl.are_ready)
+    wait_for("all three members to be ready again", kubectl.are_ready)
     assert [row[:2] for row in kubectl.get_rows("get", "nodes")] == [[name, "Ready"] for name in NODES]
     assert kubectl.run_zk_cli("zk-2", "get", "/hello")[-1] == "world"

@@ -1,6 +1,6 @@
-# The objects of the Kubernetes tutorial "Running ZooKeeper, A Distributed System Coordinator", but for the grace
-# (its shell passes no SIGTERM on, so that every member would take 30 s to go) and for how often, and from when on, its
-# probes ask: every start would take 10 s more.
+# The objects of the Kubernetes tutorial "Running ZooKeeper, A Distributed System Coordinator", with two changes:
+# - The grace period is shorter. The tutorial's shell does not forward SIGTERM, so each member would take 30 s to stop.
+# - The probes start earlier and run more often. Otherwise each start would take 10 s longer.
 apiVersion: v1
 kind: Service
 metadata:

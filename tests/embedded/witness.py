@@ -45,7 +45,7 @@ class WitnessedCluster:
         self.zookeeper = zookeeper
         self.writes: list[str] = []
         self._should_reject: Callable[[str], bool] = lambda _: False
-        self._stalls_at = ""
+        self._stall_at = ""
         self._environment = {
             "PATH": os.environ.get("PATH", os.defpath),
             "HOME": str(folder),
@@ -59,7 +59,7 @@ class WitnessedCluster:
             return
         write = f"{info.verb} {info.rbac_resource}"
         self.writes.append(write)
-        if write == self._stalls_at:
+        if write == self._stall_at:
             await asyncio.Event().wait()  # The server cancels this when the client disconnects.
         if self._should_reject(write):
             raise ApiError(403, "Forbidden", "this test refuses every write")
@@ -76,7 +76,7 @@ class WitnessedCluster:
     def kill_at(self, write: str, argv: Sequence[str]) -> None:
         """Run a command, and kill it when it sends `write`, such as "patch nodes". That write is never applied."""
         self.writes.clear()
-        self._stalls_at = write
+        self._stall_at = write
         command = [sys.executable, "-m", "zktui", *argv]
         with subprocess.Popen(command, env=self._environment, stdin=subprocess.DEVNULL) as process:
             try:
@@ -84,7 +84,7 @@ class WitnessedCluster:
                 assert process.poll() is None, f"{argv} exited before it sent {write}"
             finally:
                 process.kill()
-                self._stalls_at = ""
+                self._stall_at = ""
 
     def dump_znodes(self) -> dict[str, Any]:
         """Return the data, ACL and stat of every znode. A parent's cversion reveals a child that came and went."""

@@ -12,13 +12,16 @@ from typing import Any
 import aiohttp
 import pytest
 
+from tests.deadline import DEADLINE
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.certificates import KeyPair
 from zktui.demo.kubelet.runtime import ExecProcess, PodLogOptions
+from zktui.demo.kubelet.zk_distribution import ProgressCallback, ZooKeeperDistribution
 from zktui.demo.storage.errors import new_bad_request
 from zktui.demo.storage.store import ObjectStore
 
 Object = dict[str, Any]
+ApiCall = Callable[..., Awaitable[tuple[int, Object]]]
 PDB = "poddisruptionbudgets.policy"
 
 
@@ -178,7 +181,7 @@ def kubeconfig(server: ApiServer, tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def api_call(http: aiohttp.ClientSession) -> Callable[..., Awaitable[tuple[int, Object]]]:
+def api_call(http: aiohttp.ClientSession) -> ApiCall:
     """Provide `await api_call(method, path, body=None, **headers)`, which returns the status code and decoded JSON."""
 
     async def api_call(method: str, path: str, body: Any = None, **headers: str) -> tuple[int, Object]:
@@ -191,3 +194,14 @@ def api_call(http: aiohttp.ClientSession) -> Callable[..., Awaitable[tuple[int, 
 def create_client_context(certificate: KeyPair) -> ssl.SSLContext:
     """Create a TLS context that trusts this certificate and no other."""
     return ssl.create_default_context(cadata=certificate.certificate)
+
+
+def find_stub_distribution(_progress: ProgressCallback) -> ZooKeeperDistribution:
+    """Replace `find_distribution` in tests that start a cluster without members, so that they need no Java."""
+    return ZooKeeperDistribution(Path("/bin/false"), "", "3.9.4")
+
+
+async def wait_until(predicate: Callable[[], object]) -> None:
+    async with asyncio.timeout(DEADLINE):
+        while not predicate():  # noqa: ASYNC110 - the state can only be polled
+            await asyncio.sleep(0.01)

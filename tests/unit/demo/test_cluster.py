@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import signal
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
 import pytest
 import yaml
 
 from tests.deadline import DEADLINE
+from tests.unit.demo.conftest import find_stub_distribution, wait_until
 from zktui.cli import bootstrap, main, parser
 from zktui.cli.demo_launcher import launch_demo
 from zktui.demo import __main__ as demo_main
@@ -22,7 +22,6 @@ from zktui.demo.apiserver.eviction import evict
 from zktui.demo.apiserver.request_info import DeleteOptions
 from zktui.demo.cluster import DemoCluster, load_manifest
 from zktui.demo.kubelet import zk_distribution
-from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
 from zktui.demo.state_dir import NotWritableError
 from zktui.demo.storage.resources import RESOURCES_BY_KIND
 from zktui.demo.storage.unstructured import is_ready
@@ -33,10 +32,7 @@ SLEEP_POD_SPEC = {"containers": [{"name": "c", "image": "busybox:1", "command": 
 
 @pytest.fixture(autouse=True)
 def stub_distribution(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    def find_distribution(_progress: zk_distribution.ProgressCallback) -> ZooKeeperDistribution:
-        return ZooKeeperDistribution(Path("/bin/false"), "", "3.9.4")
-
-    monkeypatch.setattr(zk_distribution, "find_distribution", find_distribution)
+    monkeypatch.setattr(zk_distribution, "find_distribution", find_stub_distribution)
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
 
 
@@ -53,7 +49,7 @@ async def test_cluster_serves_inside_context_and_cleans_up_on_exit(tmp_path: Pat
         assert len(_list_state_dirs(tmp_path)) == 1
         written = yaml.safe_load(kubeconfig.read_text())
         assert kubeconfig.stat().st_mode & 0o777 == 0o600
-    assert not kubeconfig.exists(), "it would lead nowhere"
+    assert not kubeconfig.exists()
     assert written["current-context"] == "zktui-demo"
     assert written["contexts"][0]["context"]["namespace"] == "default"
     assert any(line.startswith("Kubernetes API on https://127.0.0.1:") for line in messages)
@@ -108,19 +104,14 @@ async def test_fake_pods_are_ready_evictable_and_on_separate_nodes():
         pods = cluster.store.list("pods", "sleeping")[0]
         assert len(pods) == 1000 and all(map(is_ready, pods))
         pods_per_node = Counter(pod["spec"]["nodeName"] for pod in pods)
-        assert pods_per_node == {f"node-{number}": 100 for number in range(251, 261)}, "where no real pod would go"
+        # Fake pods fill the last nodes, which real pods do not use.
+        assert pods_per_node == {f"node-{number}": 100 for number in range(251, 261)}
         name, node = pods[0]["metadata"]["name"], pods[0]["spec"]["nodeName"]
         evict(cluster.store, "sleeping", name, DeleteOptions())
         await wait_until(lambda: cluster.store.find("pods", "sleeping", name) is None)
         cluster.store.create("pods", {"metadata": {"name": "real"}, "spec": SLEEP_POD_SPEC})
         await wait_until(lambda: cluster.store.get("pods", "default", "real")["spec"].get("nodeName"))
         assert cluster.store.get("pods", "default", "real")["spec"]["nodeName"] != node
-
-
-async def wait_until(predicate: Callable[[], object]) -> None:
-    async with asyncio.timeout(DEADLINE):
-        while not predicate():  # noqa: ASYNC110 - the test can only poll
-            await asyncio.sleep(0.01)
 
 
 def _list_state_dirs(directory: Path) -> list[Path]:
@@ -157,7 +148,7 @@ def test_signal_stops_demo_with_matching_exit_code(tmp_path: Path, signum: signa
         process.send_signal(signum)
         assert "nothing is left running" in process.stdout.read()
         assert process.wait(DEADLINE) == code
-    assert not kubeconfig.exists(), "it would lead nowhere"
+    assert not kubeconfig.exists()
     assert _list_state_dirs(tmp_path) == []
 
 
@@ -211,12 +202,8 @@ def test_invalid_option_prints_one_line_and_exits_2(capsys: pytest.CaptureFixtur
 
 
 def test_zktui_demo_accepts_and_forwards_demo_module_options(monkeypatch: pytest.MonkeyPatch):
-    demo_options = {action.dest for action in demo_main.build_parser()._actions} - {
-        "help",
-        "until_eof",
-        "jsonl",
-        "prepare",
-    }
+    not_forwarded = {"help", "until_eof", "jsonl", "prepare"}
+    demo_options = {action.dest for action in demo_main.build_parser()._actions} - not_forwarded
     args = parser.build_parser().parse_args(["demo", "--contain", "emulation"])
     assert demo_options <= set(vars(args))
     forwarded: list[str] = []

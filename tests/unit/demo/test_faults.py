@@ -37,22 +37,20 @@ from zktui.util.errors import ZktuiError
 
 CLIENT_SCRIPT = """
 import socket, sys, time
-held = [socket.create_connection(("127.0.0.1", int(port))) for port in sys.argv[1:]]
+connections = [socket.create_connection(("127.0.0.1", int(port))) for port in sys.argv[1:]]
 print("connected", flush=True)
 time.sleep(60)
 """
 SERVER_SCRIPT = """
 import socket
-listening = socket.create_server(("127.0.0.1", 0))
-print(listening.getsockname()[1], flush=True)
-connection, _ = listening.accept()
+listener = socket.create_server(("127.0.0.1", 0))
+print(listener.getsockname()[1], flush=True)
+connection, _ = listener.accept()
 print("cut" if connection.recv(1) == b"" else "data", flush=True)
 """
 
 
-@pytest.mark.skipif(
-    not network_partition.is_supported(), reason="only Linux 5.6 and later lets us have a child's sockets"
-)
+@pytest.mark.skipif(not network_partition.is_supported(), reason="access to a child's sockets needs Linux 5.6")
 async def test_cut_connections_closes_all_except_those_to_this_process() -> None:
     supervisor = ProcessSupervisor()
     listener = socket.create_server(("127.0.0.1", 0))
@@ -68,9 +66,8 @@ async def test_cut_connections_closes_all_except_those_to_this_process() -> None
         own_connection.setblocking(False)
         with pytest.raises(BlockingIOError):
             own_connection.recv(1)
-        assert network_partition.cut_connections(client.pid) in (0, 1), (
-            "what is shut already counts no more once it is gone"
-        )
+        # A connection that was already cut is counted only until it is fully closed.
+        assert network_partition.cut_connections(client.pid) in (0, 1)
         own_connection.close()
     finally:
         listener.close()
@@ -128,7 +125,7 @@ async def test_node_with_stale_lease_is_unknown_and_its_pods_are_unready(
     assert get_taints(store) == {("node.kubernetes.io/unreachable", effect) for effect in ("NoSchedule", "NoExecute")}
     assert get_ready_status(store, "pods", "default", "zk-0") == "False"
     assert get_ready_status(store, "pods", "default", "zk-1") == "True"
-    assert "deletionTimestamp" not in store.get("pods", "default", "zk-0")["metadata"], "it may stay for five minutes"
+    assert "deletionTimestamp" not in store.get("pods", "default", "zk-0")["metadata"], "tolerated for five minutes"
     renew_lease(store, 1)
     node_lifecycle.reconcile()
     assert get_ready_status(store, "nodes", "", "node-1") == "True"
@@ -152,17 +149,13 @@ async def test_unreachable_node_pods_terminate_after_five_minutes(
     reasons = [event["reason"] for event in store.list("events", "default")[0]]
     assert reasons.count("TaintManagerEviction") == 1
     # The out-of-service taint declares that the machine is off, so the pod is removed without its kubelet.
-    store.modify(
-        "nodes",
-        "",
-        "node-1",
-        lambda node: node["spec"]["taints"].append({"key": OUT_OF_SERVICE_TAINT, "value": "x", "effect": "NoExecute"}),
-    )
+    out_of_service = {"key": OUT_OF_SERVICE_TAINT, "value": "x", "effect": "NoExecute"}
+    store.modify("nodes", "", "node-1", lambda node: node["spec"]["taints"].append(out_of_service))
     node_lifecycle.reconcile()
     assert store.find("pods", "default", "zk-0") is None
 
 
-# -- the API server --------------------------------------------------------------------------------------------
+# -- the API server --
 
 
 class FakeKubelet:
@@ -272,7 +265,7 @@ async def test_fault_client_connects_through_kubeconfig(
         fault_client.call_fault_api(other)
     assert os.environ.get("KUBECONFIG") != str(other)
     monkeypatch.setenv("KUBECONFIG", f"{kubeconfig}{os.pathsep}{other}")
-    assert await asyncio.to_thread(demo_main.main, ["--break", "list"]) == 0, "the first of several files"
+    assert await asyncio.to_thread(demo_main.main, ["--break", "list"]) == 0, "the first kubeconfig must be used"
 
 
 async def test_fault_injector_lists_and_applies_choices(faults: FaultManager, kubeconfig: Path) -> None:
@@ -280,7 +273,7 @@ async def test_fault_injector_lists_and_applies_choices(faults: FaultManager, ku
     choices, active_faults = await injector.list_choices()
     assert active_faults == ""
     assert {choice.name for choice in choices} >= {"nothing", "stop-node", "kill-member", "restart-api"}
-    assert "start-node" not in {choice.name for choice in choices}, "none is stopped"
+    assert "start-node" not in {choice.name for choice in choices}, "no node is stopped"
     stop_node = next(choice for choice in choices if (choice.name, choice.target) == ("stop-node", "node-1"))
     assert (await injector.apply(stop_node)).startswith("node-1 is stopped")
     choices, active_faults = await injector.list_choices()

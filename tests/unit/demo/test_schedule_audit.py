@@ -104,7 +104,7 @@ async def test_retry_after_unknown_outcome_requires_a_read(fake_run: FakeRun, fa
 async def test_concurrent_writes_are_a_violation_unless_first_client_left(fake_run: FakeRun, disconnects: bool) -> None:
     fake_run.injector.script[EVICTIONS] = ["slow", "500"]
     first = asyncio.create_task(fake_run.evict("zk-0"))
-    await wait_until("the first", lambda: len(fake_run.injector.script[EVICTIONS]) < 2, DEADLINE)
+    await wait_until("the first eviction to arrive", lambda: len(fake_run.injector.script[EVICTIONS]) < 2, DEADLINE)
     if disconnects:
         first.cancel()
     await fake_run.evict("zk-1")
@@ -112,4 +112,4 @@ async def test_concurrent_writes_are_a_violation_unless_first_client_left(fake_r
     await fake_run.injector.wait_for_delayed()
     overlap = "create pods/eviction zk-1 while pods/eviction zk-0 is under way"
     assert fake_run.audit.violations == ([] if disconnects else [overlap])
-    assert fake_run.is_terminating("zk-0"), "the server goes on with it"
+    assert fake_run.is_terminating("zk-0"), "the server must still apply the first eviction"

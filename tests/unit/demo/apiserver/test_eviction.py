@@ -8,11 +8,10 @@ from typing import Any
 import aiohttp
 import pytest
 
+from tests.unit.demo.conftest import PDB, Object
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.storage.store import ObjectStore
 
-Object = dict[str, Any]
-PDB = "poddisruptionbudgets.policy"
 PDB_VIOLATION_MESSAGE = "Cannot evict pod as it would violate the pod's disruption budget."
 Evict = Callable[..., Awaitable[tuple[int, Object, str | None]]]
 

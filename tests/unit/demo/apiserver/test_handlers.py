@@ -3,21 +3,18 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Callable
 from typing import Any
 
 import aiohttp
 import pytest
 from aiohttp import web
 
-from tests.unit.demo.conftest import create_client_context
+from tests.unit.demo.conftest import ApiCall, Object, create_client_context
 from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.store import ObjectStore
 
-Object = dict[str, Any]
-Call = Callable[..., Awaitable[tuple[int, Object]]]
 PODS = "/api/v1/namespaces/default/pods"
 STATEFUL_SETS = "/apis/apps/v1/namespaces/default/statefulsets"
 ACCEPT_TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
@@ -83,7 +80,7 @@ async def test_certificate_is_valid_for_localhost_and_not_trusted_by_default(
             pass
 
 
-async def test_legacy_discovery(api_call: Call) -> None:
+async def test_legacy_discovery(api_call: ApiCall) -> None:
     _, core = await api_call("GET", "/api/v1")
     eviction = next(entry for entry in core["resources"] if entry["name"] == "pods/eviction")
     assert (eviction["kind"], eviction["group"], eviction["version"]) == ("Eviction", "policy", "v1")
@@ -104,7 +101,7 @@ async def test_aggregated_discovery(http: aiohttp.ClientSession) -> None:
     assert {sub["subresource"] for sub in stateful_sets["subresources"]} == {"scale", "status"}
 
 
-async def test_openapi_lists_patch_parameters(api_call: Call) -> None:
+async def test_openapi_lists_patch_parameters(api_call: ApiCall) -> None:
     _, index = await api_call("GET", "/openapi/v3")
     assert "apis/apps/v1" in index["paths"]
     _, document = await api_call("GET", "/openapi/v3/apis/apps/v1")
@@ -112,7 +109,9 @@ async def test_openapi_lists_patch_parameters(api_call: Call) -> None:
     assert "fieldValidation" in {parameter["name"] for parameter in patch["parameters"]}
 
 
-async def test_unsupported_path_method_and_media_type_are_rejected(http: aiohttp.ClientSession, api_call: Call) -> None:
+async def test_unsupported_path_method_and_media_type_are_rejected(
+    http: aiohttp.ClientSession, api_call: ApiCall
+) -> None:
     async with http.get("/apis/batch/v1/jobs") as reply:
         assert (reply.status, await reply.text()) == (404, "404 page not found\n")
     code, body = await api_call("POST", "/api/v1/pods", {"kind": "Pod"})
@@ -121,7 +120,7 @@ async def test_unsupported_path_method_and_media_type_are_rejected(http: aiohttp
     assert (code, body["reason"]) == (406, "NotAcceptable")
 
 
-async def test_paginated_list_is_consistent(api_call: Call, store: ObjectStore) -> None:
+async def test_paginated_list_is_consistent(api_call: ApiCall, store: ObjectStore) -> None:
     _, first = await api_call("GET", f"{PODS}?limit=2")
     assert item_names(first) == ["zk-0", "zk-1"]
     assert first["metadata"]["remainingItemCount"] == 1
@@ -132,7 +131,7 @@ async def test_paginated_list_is_consistent(api_call: Call, store: ObjectStore) 
     assert "continue" not in second["metadata"]
 
 
-async def test_expired_continue_token_returns_fresh_token(api_call: Call, store: ObjectStore) -> None:
+async def test_expired_continue_token_returns_fresh_token(api_call: ApiCall, store: ObjectStore) -> None:
     _, first = await api_call("GET", f"{PODS}?limit=2")
     store.delete("pods", "default", "zk-2", grace_seconds=0)
     store.history.compact()
@@ -143,7 +142,7 @@ async def test_expired_continue_token_returns_fresh_token(api_call: Call, store:
     assert (code, item_names(rest)) == (200, [])
 
 
-async def test_exact_list_serves_old_version_until_compaction(api_call: Call, store: ObjectStore) -> None:
+async def test_exact_list_serves_old_version_until_compaction(api_call: ApiCall, store: ObjectStore) -> None:
     old_version = store.version
     store.delete("pods", "default", "zk-2", grace_seconds=0)
     exact = f"{PODS}?resourceVersionMatch=Exact&resourceVersion={old_version}"
@@ -153,13 +152,13 @@ async def test_exact_list_serves_old_version_until_compaction(api_call: Call, st
     assert (code, body["reason"]) == (410, "Expired")
 
 
-async def test_future_resource_version_returns_504(api_call: Call, store: ObjectStore) -> None:
+async def test_future_resource_version_returns_504(api_call: ApiCall, store: ObjectStore) -> None:
     code, body = await api_call("GET", f"{PODS}?resourceVersion={store.version + 10}")
     assert (code, body["reason"]) == (504, "Timeout")
     assert body["details"]["causes"][0]["reason"] == "ResourceVersionTooLarge"
 
 
-async def test_selectors(api_call: Call) -> None:
+async def test_selectors(api_call: ApiCall) -> None:
     path = "/api/v1/pods?labelSelector=app%3Dzk&fieldSelector=spec.nodeName%3Dnode-2"
     assert item_names((await api_call("GET", path))[1]) == ["zk-1"]
     code, body = await api_call("GET", f"{PODS}?fieldSelector=spec.hostIP%3D1")
@@ -168,7 +167,7 @@ async def test_selectors(api_call: Call) -> None:
     assert (code, body["reason"]) == (400, "BadRequest")
 
 
-async def test_table_response(api_call: Call, store: ObjectStore) -> None:
+async def test_table_response(api_call: ApiCall, store: ObjectStore) -> None:
     store.modify("nodes", "", "node-1", lambda node: node["spec"].update(unschedulable=True))
     _, table = await api_call("GET", "/api/v1/nodes", Accept=ACCEPT_TABLE)
     assert table["kind"] == "Table"
@@ -180,14 +179,14 @@ async def test_table_response(api_call: Call, store: ObjectStore) -> None:
     assert single["rows"][0]["object"]["kind"] == "Pod"
 
 
-async def test_partial_object_metadata_list(api_call: Call) -> None:
+async def test_partial_object_metadata_list(api_call: ApiCall) -> None:
     accept = "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"
     _, body = await api_call("GET", PODS, Accept=accept)
     assert body["kind"] == "PartialObjectMetadataList"
     assert set(body["items"][0]) == {"kind", "apiVersion", "metadata"}
 
 
-async def test_create_update_conflict_delete(api_call: Call) -> None:
+async def test_create_update_conflict_delete(api_call: ApiCall) -> None:
     code, created = await api_call("POST", STATEFUL_SETS, make_stateful_set() | {"status": {"replicas": 9}})
     assert (code, created["status"]["replicas"]) == (201, 0)
     code, duplicate = await api_call("POST", STATEFUL_SETS, make_stateful_set())
@@ -202,7 +201,7 @@ async def test_create_update_conflict_delete(api_call: Call) -> None:
     assert (code, deleted["status"], deleted["details"]["uid"]) == (200, "Success", created["metadata"]["uid"])
 
 
-async def test_body_must_match_kind_and_namespace_of_url(api_call: Call) -> None:
+async def test_body_must_match_kind_and_namespace_of_url(api_call: ApiCall) -> None:
     code, body = await api_call("POST", STATEFUL_SETS, make_stateful_set() | {"kind": "Deployment"})
     assert (code, body["reason"]) == (400, "BadRequest")
     other = make_stateful_set()
@@ -216,7 +215,7 @@ async def test_body_must_match_kind_and_namespace_of_url(api_call: Call) -> None
 
 @pytest.mark.parametrize(("field", "value"), [("spec", "x"), ("metadata", []), ("status", 1)])
 async def test_top_level_field_of_wrong_type_is_bad_request(
-    http: aiohttp.ClientSession, api_call: Call, store: ObjectStore, field: str, value: Any
+    http: aiohttp.ClientSession, api_call: ApiCall, store: ObjectStore, field: str, value: Any
 ) -> None:
     code, body = await api_call("POST", STATEFUL_SETS, make_stateful_set() | {field: value})
     assert (code, body["reason"]) == (400, "BadRequest")
@@ -227,12 +226,12 @@ async def test_top_level_field_of_wrong_type_is_bad_request(
     assert store.version == before
 
 
-async def test_default_namespace_cannot_be_deleted(api_call: Call) -> None:
+async def test_default_namespace_cannot_be_deleted(api_call: ApiCall) -> None:
     code, body = await api_call("DELETE", "/api/v1/namespaces/default")
     assert (code, body["message"]) == (403, 'namespaces "default" is forbidden: this namespace may not be deleted')
 
 
-async def test_invalid_name_returns_422(api_call: Call) -> None:
+async def test_invalid_name_returns_422(api_call: ApiCall) -> None:
     code, body = await api_call("POST", STATEFUL_SETS, make_stateful_set("Not_A_Name"))
     assert (code, body["reason"]) == (422, "Invalid")
     assert body["message"].startswith('StatefulSet.apps "Not_A_Name" is invalid: metadata.name: Invalid value')
@@ -280,7 +279,7 @@ async def test_apply_creates_or_merges(http: aiohttp.ClientSession) -> None:
         assert (reply.status, (await reply.json())["data"]) == (200, {"a": "2"})
 
 
-async def test_lease_update_with_stale_version_conflicts(api_call: Call) -> None:
+async def test_lease_update_with_stale_version_conflicts(api_call: ApiCall) -> None:
     path = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
     body = {"kind": "Lease", "metadata": {"name": "run"}, "spec": {"holderIdentity": "a"}}
     code, lease = await api_call("POST", path, body)
@@ -292,7 +291,7 @@ async def test_lease_update_with_stale_version_conflicts(api_call: Call) -> None
     assert (code, status["reason"]) == (409, "Conflict")
 
 
-async def test_pod_deletion_checks_options_and_returns_pod(api_call: Call, store: ObjectStore) -> None:
+async def test_pod_deletion_checks_options_and_returns_pod(api_call: ApiCall, store: ObjectStore) -> None:
     uid = store.get("pods", "default", "zk-0")["metadata"]["uid"]
     code, status = await api_call("DELETE", f"{PODS}/zk-0", {"preconditions": {"uid": "other"}})
     assert (code, status["reason"]) == (409, "Conflict")
@@ -302,13 +301,13 @@ async def test_pod_deletion_checks_options_and_returns_pod(api_call: Call, store
     assert (code, status["reason"]) == (422, "Invalid")
 
 
-async def test_delete_collection(api_call: Call, store: ObjectStore) -> None:
+async def test_delete_collection(api_call: ApiCall, store: ObjectStore) -> None:
     code, body = await api_call("DELETE", f"{PODS}?fieldSelector=spec.nodeName%3Dnode-1&gracePeriodSeconds=0")
     assert (code, item_names(body)) == (200, ["zk-0"])
     assert len(store.list("pods")[0]) == 2
 
 
-async def test_scale(api_call: Call, http: aiohttp.ClientSession) -> None:
+async def test_scale(api_call: ApiCall, http: aiohttp.ClientSession) -> None:
     await api_call("POST", STATEFUL_SETS, make_stateful_set())
     _, scale = await api_call("GET", f"{STATEFUL_SETS}/zk/scale")
     assert (scale["kind"], scale["spec"]["replicas"], scale["status"]["selector"]) == ("Scale", 3, "app=zk")
@@ -320,7 +319,7 @@ async def test_scale(api_call: Call, http: aiohttp.ClientSession) -> None:
     assert (await api_call("GET", f"{STATEFUL_SETS}/zk"))[1]["spec"]["replicas"] == 4
 
 
-async def test_access_reviews_reflect_denied_permissions(api_call: Call, server: ApiServer) -> None:
+async def test_access_reviews_reflect_denied_permissions(api_call: ApiCall, server: ApiServer) -> None:
     path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
     async def is_allowed(verb: str, resource: str, subresource: str = "") -> bool:
@@ -345,7 +344,7 @@ async def test_access_reviews_reflect_denied_permissions(api_call: Call, server:
     assert body["status"]["userInfo"]["username"] == "zktui-demo"
 
 
-async def test_request_hook_can_fail_or_abort_request(api_call: Call, server: ApiServer) -> None:
+async def test_request_hook_can_fail_or_abort_request(api_call: ApiCall, server: ApiServer) -> None:
     async def inject_failure(info: RequestInfo, request: web.Request) -> None:
         if info.resource.plural == "nodes":
             raise ApiError(503, "ServiceUnavailable", "apiserver is shutting down")
@@ -360,7 +359,7 @@ async def test_request_hook_can_fail_or_abort_request(api_call: Call, server: Ap
     assert (await api_call("GET", PODS))[0] == 200
 
 
-async def test_response_hook_sees_results_and_can_drop_response(api_call: Call, server: ApiServer) -> None:
+async def test_response_hook_sees_results_and_can_drop_response(api_call: ApiCall, server: ApiServer) -> None:
     responses: list[tuple[str, str, int]] = []
 
     async def record_and_drop_create(info: RequestInfo, request: web.Request, code: int) -> None:
@@ -372,7 +371,7 @@ async def test_response_hook_sees_results_and_can_drop_response(api_call: Call, 
     server.response_hooks.append(record_and_drop_create)
     with pytest.raises(aiohttp.ClientConnectionError):
         await api_call("POST", "/api/v1/namespaces", {"metadata": {"name": "lost"}})
-    assert (await api_call("GET", "/api/v1/namespaces/lost"))[0] == 200, "its reply was lost, and it was carried out"
+    assert (await api_call("GET", "/api/v1/namespaces/lost"))[0] == 200, "the write must be applied anyway"
     assert (await api_call("GET", "/api/v1/namespaces/never"))[0] == 404
     assert responses == [("create", "", 201), ("get", "lost", 200), ("get", "never", 404)]
 
@@ -391,7 +390,7 @@ async def test_second_server_is_independent_and_stop_is_idempotent(
         await asyncio.open_connection("127.0.0.1", int(url.rpartition(":")[2]))
 
 
-async def test_stop_closes_connection_during_tls_handshake(server: ApiServer, api_call: Call) -> None:
+async def test_stop_closes_connection_during_tls_handshake(server: ApiServer, api_call: ApiCall) -> None:
     reader, writer = await asyncio.open_connection("127.0.0.1", int(server.url.rpartition(":")[2]))
     try:
         await api_call("GET", "/version")  # connections are accepted in order, so the first one is accepted by now

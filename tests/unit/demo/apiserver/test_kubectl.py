@@ -139,10 +139,7 @@ async def test_delete_with_cascade_orphan_keeps_pods(kubectl: Kubectl, store: Ob
     reference = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "zk", "uid": owner["metadata"]["uid"]}
     store.modify("pods", "default", "zk-0", lambda pod: pod["metadata"].update(ownerReferences=[reference]))
     assert "deleted" in await kubectl("delete", "sts", "zk", "--cascade=orphan")
-    assert (
-        "ownerReferences" not in store.get("pods", "default", "zk-0")["metadata"]
-        or not (store.get("pods", "default", "zk-0")["metadata"]["ownerReferences"])
-    )
+    assert not store.get("pods", "default", "zk-0")["metadata"].get("ownerReferences")
 
 
 async def test_apply_list(kubectl: Kubectl) -> None:
@@ -189,9 +186,8 @@ async def test_field_validation(kubectl: Kubectl) -> None:
     output = await kubectl("apply", "-f", "-", stdin=invalid_manifest, code=1)
     assert 'strict decoding error: unknown field "spec.nonsense"' in output
     assert "created" in await kubectl("apply", "--validate=warn", "-f", "-", stdin=invalid_manifest)
-    type_error = await kubectl(
-        "apply", "-f", "-", stdin=STATEFUL_SET_YAML.replace("replicas: 3", "replicas: three"), code=1
-    )
+    mistyped_manifest = STATEFUL_SET_YAML.replace("replicas: 3", "replicas: three")
+    type_error = await kubectl("apply", "-f", "-", stdin=mistyped_manifest, code=1)
     assert "cannot unmarshal string into Go struct field StatefulSetSpec.spec.replicas of type int32" in type_error
 
 
@@ -204,10 +200,8 @@ async def test_server_side_apply_and_diff(kubectl: Kubectl) -> None:
     assert 'conflict with "kubectl" with subresource "scale" using apps/v1: .spec.replicas' in output
     diff = await kubectl("diff", "--server-side", "--force-conflicts", "-f", "-", stdin=STATEFUL_SET_YAML, code=1)
     assert {"-  replicas: 5", "+  replicas: 3"} <= set(diff.splitlines())
-    assert (
-        await kubectl(*apply, "--force-conflicts", stdin=STATEFUL_SET_YAML)
-        == "statefulset.apps/zk serverside-applied\n"
-    )
+    output = await kubectl(*apply, "--force-conflicts", stdin=STATEFUL_SET_YAML)
+    assert output == "statefulset.apps/zk serverside-applied\n"
     # Migrate an object from client-side to server-side apply, and then change it.
     other = STATEFUL_SET_YAML.replace("name: zk}", "name: zoo}")
     await kubectl("apply", "-f", "-", stdin=other)
@@ -217,10 +211,9 @@ async def test_server_side_apply_and_diff(kubectl: Kubectl) -> None:
 
 
 async def test_json_patch_from_tutorial(kubectl: Kubectl, store: ObjectStore) -> None:
-    resources = '{name: zookeeper, image: "zookeeper:3.9", resources: {requests: {cpu: "0.5"}}}'
-    await kubectl(
-        "apply", "-f", "-", stdin=STATEFUL_SET_YAML.replace('{name: zookeeper, image: "zookeeper:3.9"}', resources)
-    )
+    container = '{name: zookeeper, image: "zookeeper:3.9", resources: {requests: {cpu: "0.5"}}}'
+    manifest = STATEFUL_SET_YAML.replace('{name: zookeeper, image: "zookeeper:3.9"}', container)
+    await kubectl("apply", "-f", "-", stdin=manifest)
     path = "/spec/template/spec/containers/0/resources/requests/cpu"
     patch = json.dumps([{"op": "replace", "path": path, "value": "0.3"}])
     assert await kubectl("patch", "sts", "zk", "--type=json", f"-p={patch}") == "statefulset.apps/zk patched\n"
@@ -253,7 +246,7 @@ async def test_exec_over_spdy(kubectl: Kubectl) -> None:
     assert {"out", "err", "command terminated with exit code 3"} == set(output.splitlines())
 
 
-@pytest.mark.parametrize("protocol_env", [{}, SPDY_ENV], ids=["within-a-websocket", "bare"])
+@pytest.mark.parametrize("protocol_env", [{}, SPDY_ENV], ids=["spdy-over-websocket", "plain-spdy"])
 async def test_port_forward(kubeconfig: Path, tmp_path: Path, protocol_env: dict[str, str]) -> None:
     assert KUBECTL is not None
 

@@ -70,9 +70,8 @@ def test_decodes_pdb_created_by_kubectl(raw: bytes, key: str, amount: int | str)
 
 
 def test_decodes_config_map_created_by_kubectl() -> None:
-    raw = encode_field(1, encode_field(1, b"zk-dns")) + encode_field(
-        2, encode_field(1, b"dns.security") + encode_field(2, b"a.b=0")
-    )
+    entry = encode_field(1, b"dns.security") + encode_field(2, b"a.b=0")
+    raw = encode_field(1, encode_field(1, b"zk-dns")) + encode_field(2, entry)
     config_map = decode(make_body(b"ConfigMap", raw))
     assert (config_map["metadata"], config_map["data"]) == ({"name": "zk-dns"}, {"dns.security": "a.b=0"})
 

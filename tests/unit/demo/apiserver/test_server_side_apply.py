@@ -1,6 +1,4 @@
-"""Tests of server-side apply: field ownership, conflicts, force, and the removal of fields that lose their last
-owner.
-"""
+"""Tests of server-side apply: field ownership, conflicts, force, and the removal of fields without an owner."""
 
 from __future__ import annotations
 
@@ -10,9 +8,9 @@ from typing import Any
 import aiohttp
 import pytest
 
+from tests.unit.demo.conftest import Object
 from zktui.demo.storage.store import ObjectStore
 
-Object = dict[str, Any]
 STATEFUL_SETS = "/apis/apps/v1/namespaces/default/statefulsets"
 APPLY_PATCH = "application/apply-patch+yaml"
 MERGE_PATCH = "application/merge-patch+json"
@@ -137,7 +135,7 @@ async def test_field_is_removed_when_last_owner_drops_it(client: StatefulSetClie
     applied = await client.apply(make_stateful_set(ZK_CONTAINER), "deploy")
     assert container_names(applied) == ["zookeeper"]
     assert "args" not in applied["spec"]["template"]["spec"]["containers"][0]
-    assert applied["spec"]["replicas"] == 1, "the default again"
+    assert applied["spec"]["replicas"] == 1, "the field must revert to its default"
 
 
 async def test_list_item_remains_while_any_manager_owns_part_of_it(client: StatefulSetClient) -> None:
@@ -258,8 +256,9 @@ async def test_yaml_apply_conflicts_with_update_by_same_manager(http: aiohttp.Cl
     body = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: cm}\ndata: {a: '1'}\n"
     async with http.patch(path, data=body, headers={"Content-Type": APPLY_PATCH}) as reply:
         assert (reply.status, (await reply.json())["data"]) == (201, {"a": "1"})
+    # The same manager name with another operation counts as another owner.
     async with http.patch(path, json={"data": {"a": "3"}}, headers={"Content-Type": MERGE_PATCH}) as reply:
-        assert reply.status == 200, "one name, but another operation: another owner"
+        assert reply.status == 200
     async with http.patch(path, data=body, headers={"Content-Type": APPLY_PATCH}) as reply:
         status = await reply.json()
         assert status["message"] == 'Apply failed with 1 conflict: conflict with "us" using v1: .data.a'

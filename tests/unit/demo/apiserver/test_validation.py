@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import copy
-from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +11,7 @@ import aiohttp
 import pytest
 
 from tests.deadline import DEADLINE
+from tests.unit.demo.conftest import ApiCall, Object
 from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.node_heartbeat import NodeController, register_node
 from zktui.demo.controllers.pv_binder import PersistentVolumeController
@@ -19,8 +19,6 @@ from zktui.demo.kubelet.network import ClusterNetwork
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.store import ObjectStore, deep_copy
 
-Object = dict[str, Any]
-Call = Callable[..., Awaitable[tuple[int, Object]]]
 PODS = "/api/v1/namespaces/default/pods"
 STATEFUL_SETS = "/apis/apps/v1/namespaces/default/statefulsets"
 LEASES = "/apis/coordination.k8s.io/v1/namespaces/default/leases"
@@ -72,7 +70,7 @@ def make_containers_with_mount(volume: str) -> list[Object]:
     ],
 )
 async def test_invalid_spec_is_rejected_with_field_cause(
-    api_call: Call, path: str, obj: Object, field: str, message: str
+    api_call: ApiCall, path: str, obj: Object, field: str, message: str
 ) -> None:
     code, status = await api_call("POST", path, obj)
     assert (code, status["reason"]) == (422, "Invalid")
@@ -80,7 +78,7 @@ async def test_invalid_spec_is_rejected_with_field_cause(
     assert message in causes[field]
 
 
-async def test_volume_mount_may_name_volume_claim_template(api_call: Call) -> None:
+async def test_volume_mount_may_name_volume_claim_template(api_call: ApiCall) -> None:
     obj = make_stateful_set(volumeClaimTemplates=[{"metadata": {"name": "data"}, "spec": {}}])
     obj["spec"]["template"]["spec"]["containers"] = make_containers_with_mount("data")
     assert (await api_call("POST", STATEFUL_SETS, obj))[0] == 201
@@ -99,21 +97,21 @@ async def test_volume_mount_may_name_volume_claim_template(api_call: Call) -> No
         ),
     ],
 )
-async def test_undecodable_value_is_bad_request(api_call: Call, path: str, obj: Object, message: str) -> None:
+async def test_undecodable_value_is_bad_request(api_call: ApiCall, path: str, obj: Object, message: str) -> None:
     code, status = await api_call("POST", path, obj)
     assert (code, status["reason"]) == (400, "BadRequest")
     assert message in status["message"]
 
 
 @pytest.mark.parametrize("body", [{"preconditions": "x"}, {"gracePeriodSeconds": "now"}, [], {"dryRun": 1}])
-async def test_malformed_delete_options_are_rejected(api_call: Call, store: ObjectStore, body: Any) -> None:
+async def test_malformed_delete_options_are_rejected(api_call: ApiCall, store: ObjectStore, body: Any) -> None:
     code, status = await api_call("DELETE", f"{PODS}/zk-0", body or ["x"])
     assert (code, status["reason"]) == (400, "BadRequest")
     assert "deletionTimestamp" not in store.get("pods", "default", "zk-0")["metadata"]
 
 
 @pytest.mark.parametrize(("body", "code"), [({"target": "node-1"}, 400), ({"target": {}}, 422), ({}, 422)])
-async def test_binding_without_valid_target_is_rejected(api_call: Call, body: Object, code: int) -> None:
+async def test_binding_without_valid_target_is_rejected(api_call: ApiCall, body: Object, code: int) -> None:
     await api_call("POST", PODS, make_pod())
     actual_code, status = await api_call("POST", f"{PODS}/odd/binding", {"metadata": {"name": "odd"}, **body})
     assert (actual_code, status["kind"]) == (code, "Status")
@@ -134,7 +132,7 @@ async def test_patch_that_yields_invalid_object_is_bad_request(
         assert (reply.status, (await reply.json())["reason"]) == (400, "BadRequest")
 
 
-async def test_negative_list_limit_means_no_limit(api_call: Call) -> None:
+async def test_negative_list_limit_means_no_limit(api_call: ApiCall) -> None:
     code, pod_list = await api_call("GET", f"{PODS}?limit=-1")
     assert (code, len(pod_list["items"])) == (200, 3)
 
@@ -152,7 +150,7 @@ async def test_status_patch_fills_in_required_fields(http: aiohttp.ClientSession
         assert reply.status == 200
 
 
-async def test_impersonation_is_forbidden(api_call: Call) -> None:
+async def test_impersonation_is_forbidden(api_call: ApiCall) -> None:
     code, status = await api_call("GET", PODS, **{"Impersonate-User": "bob", "Impersonate-Group": "a"})
     assert code == 403
     assert status["message"] == (
@@ -221,7 +219,7 @@ def test_reclaiming_user_created_volume_deletes_no_directory(
         store.create(VOLUMES, {"metadata": {"name": name}, "spec": {**copy.deepcopy(spec), "claimRef": reference}})
     controller.reconcile()
     assert all(directory.is_dir() for directory in directories)
-    assert store.find(VOLUMES, "", "waiting") is not None, "it was never bound"
+    assert store.find(VOLUMES, "", "waiting") is not None, "a volume that was never bound must not be reclaimed"
 
 
 def test_pvc_with_missing_volume_name_stays_pending(store: ObjectStore, tmp_path: Path) -> None:

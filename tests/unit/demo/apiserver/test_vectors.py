@@ -128,4 +128,4 @@ async def assert_matches_recording(server: EmbeddedServer, case: str) -> None:
     diffs = find_differences(catalogue.load_exchanges(case), exchanges, case)
     assert not find_unexpected(diffs), "\n".join(map(str, find_unexpected(diffs)))
     unused = {allowance for allowance in ALLOWED_DIFFERENCES if allowance.case == case} - find_used_allowances(diffs)
-    assert not unused, f"these differences are no more: {unused}"
+    assert not unused, f"allowed differences that no longer occur: {unused}"

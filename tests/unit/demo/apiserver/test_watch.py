@@ -7,15 +7,14 @@ import json
 import logging
 from collections.abc import AsyncGenerator, Callable
 from contextlib import aclosing
-from typing import Any
 
 import aiohttp
 import pytest
 
 from tests.deadline import DEADLINE
+from tests.unit.demo.conftest import Object
 from zktui.demo.storage.store import ObjectStore
 
-Object = dict[str, Any]
 PODS = "/api/v1/namespaces/default/pods"
 EventStream = AsyncGenerator[Object, None]
 OpenWatch = Callable[..., EventStream]
@@ -61,9 +60,8 @@ async def test_watch_starts_after_resource_version(open_watch: OpenWatch, store:
 
 async def test_watch_without_version_starts_with_current_state(open_watch: OpenWatch, store: ObjectStore) -> None:
     async with aclosing(open_watch(PODS)) as stream:
-        assert [type_and_name(await anext(stream)) for _ in range(3)] == [
-            ("ADDED", f"zk-{number}") for number in range(3)
-        ]
+        initial_events = [type_and_name(await anext(stream)) for _ in range(3)]
+        assert initial_events == [("ADDED", f"zk-{number}") for number in range(3)]
         set_labels(store, "zk-2", a="1")
         assert type_and_name(await anext(stream)) == ("MODIFIED", "zk-2")
 
@@ -98,10 +96,8 @@ async def test_bookmarks_are_sent_only_on_request(open_watch: OpenWatch, store: 
         bookmark = await anext(stream)
         assert bookmark["type"] == "BOOKMARK"
         assert bookmark["object"]["metadata"]["resourceVersion"] == str(store.version)
-    without_bookmarks = [
-        event async for event in open_watch(PODS, f"&resourceVersion={store.version}&timeoutSeconds=1")
-    ]
-    assert without_bookmarks == []
+    without_bookmarks = open_watch(PODS, f"&resourceVersion={store.version}&timeoutSeconds=1")
+    assert [event async for event in without_bookmarks] == []
 
 
 async def test_watch_list_ends_initial_events_with_bookmark(open_watch: OpenWatch, store: ObjectStore) -> None:

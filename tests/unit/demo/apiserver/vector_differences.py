@@ -21,33 +21,29 @@ class AllowedDifference(NamedTuple):
         return all(fnmatchcase(text, pattern.replace("[", "[[]")) for pattern, text in pairs)
 
 
-PARSER_MESSAGE_REASON = "a parser's own words for what it could not read; the beginning is the same"
+PARSER_MESSAGE_REASON = "the message starts the same, but ends with the parser's own error text"
 ALLOWED_DIFFERENCES = (
-    AllowedDifference("*", "*", "*columnDefinitions[*].description", "documentation that kubectl shows nowhere"),
+    AllowedDifference("*", "*", "*columnDefinitions[*].description", "kubectl never shows column descriptions"),
     AllowedDifference("*", "no JSON", "body.message", PARSER_MESSAGE_REASON),
     AllowedDifference("malformed", "a list for a merge", "body.message", PARSER_MESSAGE_REASON),
     AllowedDifference("malformed", "an object for a JSON patch", "body.message", PARSER_MESSAGE_REASON),
-    AllowedDifference(
-        "malformed", "another version", "body.message", f"{PARSER_MESSAGE_REASON}: then comes a line of its own source"
-    ),
+    AllowedDifference("malformed", "another version", "body.message", f"{PARSER_MESSAGE_REASON} and a source location"),
     AllowedDifference("reading-pages", "no token", "body.message", PARSER_MESSAGE_REASON),
     AllowedDifference("reading-selectors", "a label selector that is none", "body.message", PARSER_MESSAGE_REASON),
-    AllowedDifference(
-        "reading-objects", "not as XML", "body.message", "only JSON is written here, and only that is offered"
-    ),
+    AllowedDifference("reading-objects", "not as XML", "body.message", "the demo serves and offers only JSON"),
     AllowedDifference(
         "watch-bookmarked-kinds",
         "of daemonsets",
         "events[0].object.metadata.annotations.deprecated.daemonset.template.generation",
-        "what is left of a field that no client reads any more",
+        "a remnant of a deprecated field that no client reads",
+    ),
+    AllowedDifference("kubelet-started", "a closed port", "messages[2][1]", "a demo pod has no network namespace"),
+    AllowedDifference(
+        "cordons", "not a truth value", "body.*message", "the node is dumped with its fields in another order"
     ),
     AllowedDifference(
-        "kubelet-started", "a closed port", "messages[2][1]", "a pod has no network namespace of its own here"
+        "invalid", "a pod to be moved", "body.*message", "the real message ends with a Go dump of both pods"
     ),
-    AllowedDifference(
-        "cordons", "not a truth value", "body.*message", "a dump of the node, its fields in another order"
-    ),
-    AllowedDifference("invalid", "a pod to be moved", "body.*message", "then comes a dump of both pods, in Go's form"),
 )
 
 

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
+from tests.unit.demo.conftest import PDB
 from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.disruption import DisruptionController
 from zktui.demo.controllers.endpoints import EndpointsController
@@ -22,8 +23,6 @@ from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.quantity import resolve_percentage
 from zktui.demo.storage.store import ObjectStore
 from zktui.demo.storage.unstructured import get_meta, is_ready
-
-BUDGETS = "poddisruptionbudgets.policy"
 
 
 @pytest.fixture
@@ -68,13 +67,13 @@ def create_pod(
 
 def create_pdb(store: ObjectStore, **spec: Any) -> None:
     body = {"selector": {"matchLabels": {"app": "zk"}}, **spec}
-    store.create(BUDGETS, {"metadata": {"name": "zk-pdb"}, "spec": body})
+    store.create(PDB, {"metadata": {"name": "zk-pdb"}, "spec": body})
 
 
 def get_pdb_counts(store: ObjectStore) -> tuple[int, int, int, int]:
     """Return the PDB's expected, desired and healthy pod counts, and its allowed disruptions."""
-    status = store.get(BUDGETS, "default", "zk-pdb")["status"]
-    assert status["observedGeneration"] == store.get(BUDGETS, "default", "zk-pdb")["metadata"]["generation"]
+    status = store.get(PDB, "default", "zk-pdb")["status"]
+    assert status["observedGeneration"] == store.get(PDB, "default", "zk-pdb")["metadata"]["generation"]
     names = ("expectedPods", "desiredHealthy", "currentHealthy", "disruptionsAllowed")
     return tuple(status[name] for name in names)  # type: ignore[return-value] # four names above
 
@@ -136,7 +135,7 @@ def test_disrupted_pod_counts_until_deleted_or_two_minutes_pass(store: ObjectSto
     def disrupt(seconds_ago: float) -> None:
         timestamp = (datetime.now(UTC) - timedelta(seconds=seconds_ago)).strftime("%Y-%m-%dT%H:%M:%SZ")
         change = {"disruptedPods": {"zk-2": timestamp}}
-        store.modify(BUDGETS, "default", "zk-pdb", lambda obj: obj["status"].update(change), status=True)
+        store.modify(PDB, "default", "zk-pdb", lambda obj: obj["status"].update(change), status=True)
 
     disrupt(5)
     requeue_after = controller.reconcile()
@@ -145,12 +144,12 @@ def test_disrupted_pod_counts_until_deleted_or_two_minutes_pass(store: ObjectSto
     disrupt(121)
     assert controller.reconcile() is None
     assert get_pdb_counts(store) == (3, 2, 3, 1)
-    assert "disruptedPods" not in store.get(BUDGETS, "default", "zk-pdb")["status"]
+    assert "disruptedPods" not in store.get(PDB, "default", "zk-pdb")["status"]
     assert store.list("events", field_selector="reason=NotDeleted")[0]
     disrupt(5)
     store.delete("pods", "default", "zk-2")
     controller.reconcile()
-    assert "disruptedPods" not in store.get(BUDGETS, "default", "zk-pdb")["status"]
+    assert "disruptedPods" not in store.get(PDB, "default", "zk-pdb")["status"]
     assert get_pdb_counts(store) == (3, 2, 2, 0)
 
 
@@ -167,10 +166,10 @@ def test_pdb_with_unknown_scale_allows_no_disruptions_and_stays_stale(store: Obj
     controller.reconcile()
     assert get_pdb_counts(store) == (1, 0, 1, 1)
     spec = {"minAvailable": None, "maxUnavailable": 1}
-    store.modify(BUDGETS, "default", "zk-pdb", lambda obj: obj["spec"].update(spec))
+    store.modify(PDB, "default", "zk-pdb", lambda obj: obj["spec"].update(spec))
     controller.reconcile()
     controller.reconcile()
-    pdb = store.get(BUDGETS, "default", "zk-pdb")
+    pdb = store.get(PDB, "default", "zk-pdb")
     assert (pdb["status"]["currentHealthy"], pdb["status"]["disruptionsAllowed"]) == (1, 0)
     assert (pdb["metadata"]["generation"], pdb["status"]["observedGeneration"]) == (2, 1)
     (condition,) = pdb["status"]["conditions"]
@@ -183,7 +182,7 @@ def test_percentages_round_up(value: Any, total: int, expected: int):
     assert resolve_percentage(value, total) == expected
 
 
-# -- endpoints ---------------------------------------------------------------------------------------------
+# -- endpoints --
 
 
 @pytest.mark.parametrize(("publish", "names"), [(True, ["zk-0", "zk-1"]), (False, ["zk-0"])])
@@ -241,7 +240,7 @@ def test_pvc_is_provisioned_protected_while_in_use_and_reclaimed(
     store.delete("persistentvolumes", "", volume["metadata"]["name"])
     controller.reconcile()
     terminating_volume = store.get("persistentvolumes", "", volume["metadata"]["name"])
-    assert "deletionTimestamp" in terminating_volume["metadata"], "it goes with its claim and not before"
+    assert "deletionTimestamp" in terminating_volume["metadata"], "a bound volume must remain until its PVC is deleted"
     assert disk.is_dir()
     volumes = [{"name": "d", "persistentVolumeClaim": {"claimName": "datadir-zk-0"}}]
     containers = [{"name": "c", "image": "x:1"}]

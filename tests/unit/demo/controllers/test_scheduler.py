@@ -73,7 +73,7 @@ def test_unconstrained_pod_goes_to_least_loaded_node():
     cluster.add_pod("b", cpu="1")
     assert [cluster.schedule(name) for name in "ab"] == ["node-1", "node-2"]
     cluster.add_pod("c")
-    assert cluster.schedule("c") == "node-1", "as many pods on both, but less cpu in use"
+    assert cluster.schedule("c") == "node-1", "with equal pod counts, the node with less requested CPU wins"
 
 
 def test_unschedulable_member_reports_reason_and_schedules_after_uncordon():

@@ -42,8 +42,8 @@ class StatefulSetHarness:
             self.controller.reconcile()
         return [pod["metadata"]["name"] for pod in self.store.list("pods")[0]]
 
-    def set_ready(self, *ordinals: int, set_ready: bool = True) -> list[str]:
-        condition = {"type": "Ready", "status": "True" if set_ready else "False"}
+    def set_ready(self, *ordinals: int, ready: bool = True) -> list[str]:
+        condition = {"type": "Ready", "status": "True" if ready else "False"}
         status = {"phase": "Running", "conditions": [condition]}
         for ordinal in ordinals:
             name = f"zk-{ordinal}"
@@ -66,8 +66,8 @@ class StatefulSetHarness:
         self.store.modify("statefulsets.apps", "default", "zk", lambda obj: obj["spec"].update(spec))
         return self.sync()
 
-    def set_image(self, set_image: str) -> list[str]:
-        template = {"metadata": {"labels": {"app": "zk"}}, "spec": {"containers": [{"name": "c", "image": set_image}]}}
+    def set_image(self, image: str) -> list[str]:
+        template = {"metadata": {"labels": {"app": "zk"}}, "spec": {"containers": [{"name": "c", "image": image}]}}
         return self.update_spec(template=template)
 
     @property
@@ -108,7 +108,7 @@ def test_deleted_pod_is_recreated_with_new_uid_and_same_pvc():
     uid, claims = get_meta(sts.get_pod(1))["uid"], sts.store.list("persistentvolumeclaims")[0]
     sts.store.delete("pods", "default", "zk-1")
     sts.sync()
-    assert get_meta(sts.get_pod(1))["uid"] == uid, "the leaving pod keeps its name"
+    assert get_meta(sts.get_pod(1))["uid"] == uid, "a terminating pod must not be replaced yet"
     assert sts.finish_deletion(1) == ["zk-0", "zk-1", "zk-2"]
     assert get_meta(sts.get_pod(1))["uid"] != uid
     assert sts.store.list("persistentvolumeclaims")[0] == claims
@@ -118,7 +118,7 @@ def test_ordered_ready_recreation_waits_for_unready_lower_ordinal():
     sts = StatefulSetHarness()
     for ordinal in range(3):
         sts.set_ready(ordinal)
-    sts.set_ready(0, set_ready=False)
+    sts.set_ready(0, ready=False)
     sts.store.delete("pods", "default", "zk-2")
     assert sts.finish_deletion(2) == ["zk-0", "zk-1"]
     assert sts.set_ready(0) == ["zk-0", "zk-1", "zk-2"]
@@ -193,9 +193,8 @@ def test_rolling_update_replaces_pods_one_at_a_time_from_highest():
     sts.set_ready(0)
     assert sts.terminating_pods() == []
     assert sts.status["currentRevision"] == sts.status["updateRevision"] != old_revision
-    assert {get_labels(sts.get_pod(ordinal))[REVISION_HASH_LABEL] for ordinal in range(3)} == {
-        sts.status["updateRevision"]
-    }
+    pod_revisions = {get_labels(sts.get_pod(ordinal))[REVISION_HASH_LABEL] for ordinal in range(3)}
+    assert pod_revisions == {sts.status["updateRevision"]}
 
 
 def test_parallel_update_deletes_all_unavailable_old_pods_at_once():
@@ -204,18 +203,18 @@ def test_parallel_update_deletes_all_unavailable_old_pods_at_once():
     sts.set_ready(0, 1, 2)
     sts.set_image("zk:2")
     assert sts.terminating_pods() == ["zk-2"]
-    sts.set_ready(0, set_ready=False)
+    sts.set_ready(0, ready=False)
     assert sts.terminating_pods() == ["zk-0", "zk-2"]
     sts.finish_deletion(2)
     sts.set_ready(2)
-    assert sts.terminating_pods() == ["zk-0"], "zk-1 is available and waits for its turn"
+    assert sts.terminating_pods() == ["zk-0"], "zk-1 is available, so maxUnavailable protects it"
 
 
 def test_ordered_ready_update_waits_for_unavailable_pod():
     sts = StatefulSetHarness()
     for ordinal in range(3):
         sts.set_ready(ordinal)
-    sts.set_ready(0, set_ready=False)
+    sts.set_ready(0, ready=False)
     sts.set_image("zk:2")
     assert sts.terminating_pods() == []
     sts.set_ready(0)

@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from tests.unit.demo.conftest import PDB
 from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.custom_sets import CustomSetController
 from zktui.demo.controllers.deployment import TEMPLATE_HASH_LABEL, DeploymentController
@@ -23,7 +24,7 @@ from zktui.demo.storage.unstructured import (
     is_ready,
 )
 
-DEPLOYMENTS, REPLICA_SETS, BUDGETS = "deployments.apps", "replicasets.apps", "poddisruptionbudgets.policy"
+DEPLOYMENTS, REPLICA_SETS = "deployments.apps", "replicasets.apps"
 LABELS = {"app": "zoo"}
 
 
@@ -84,9 +85,9 @@ class WorkloadHarness:
     def create_pdb(self, **spec: Any) -> JsonObject:
         """Create a PDB over all pods, and return the status that the controller computes."""
         body = {"metadata": {"name": "b"}, "spec": {"selector": {"matchLabels": LABELS}, **spec}}
-        self.store.create(BUDGETS, body)
+        self.store.create(PDB, body)
         self.sync()
-        return self.store.get(BUDGETS, "default", "b")["status"]
+        return self.store.get(PDB, "default", "b")["status"]
 
 
 @pytest.fixture
@@ -132,14 +133,13 @@ def test_rolling_update_respects_max_surge_and_max_unavailable(cluster: Workload
     assert (min_ready, max_pods) == (3, 5)
     assert list_images(cluster.list_pods()) == ["zoo:2"] * 4
     assert cluster.get_status()["updatedReplicas"] == 4
-    assert [get_map(replica_set, "spec")["replicas"] for replica_set in cluster.store.list(REPLICA_SETS)[0]].count(
-        0
-    ) == 1
+    replicas = [get_map(replica_set, "spec")["replicas"] for replica_set in cluster.store.list(REPLICA_SETS)[0]]
+    assert replicas.count(0) == 1
 
     old = {"metadata": {"labels": LABELS, "creationTimestamp": None}}  # as `kubectl rollout undo` writes it
     container = {"name": "c", "image": "zoo:1", "resources": {}}
     cluster.deploy(4, template={**old, "spec": {"containers": [container]}})
-    assert len(cluster.store.list(REPLICA_SETS)[0]) == 2, "a template that was there before has its set"
+    assert len(cluster.store.list(REPLICA_SETS)[0]) == 2, "an earlier template must reuse its ReplicaSet"
     annotations = get_meta(cluster.store.get(DEPLOYMENTS, "default", "zoo"))["annotations"]
     assert annotations == {"deployment.kubernetes.io/revision": "3"}
 
@@ -170,7 +170,7 @@ def test_pdb_counts_deployment_once_during_rollout(cluster: WorkloadHarness):
     assert cluster.create_pdb(maxUnavailable="50%")["expectedPods"] == 4
 
 
-# -- custom sets -------------------------------------------------------------------------------------------
+# -- custom sets --
 
 
 def create_custom_set_pod(cluster: WorkloadHarness, name: str) -> JsonObject:
@@ -188,9 +188,8 @@ def test_custom_set_pod_is_recreated_under_same_name(cluster: WorkloadHarness):
     for name in ("set-0", "bare"):
         cluster.store.delete("pods", "default", name)
     cluster.sync()
-    assert get_meta(cluster.store.get("pods", "default", "set-0"))["uid"] == get_meta(before)["uid"], (
-        "it has not gone yet"
-    )
+    terminating = cluster.store.get("pods", "default", "set-0")
+    assert get_meta(terminating)["uid"] == get_meta(before)["uid"], "a terminating pod must not be replaced yet"
     cluster.finish_deletions()
     (after,) = cluster.list_pods()
     assert (get_name(after), get_meta(after)["ownerReferences"]) == ("set-0", get_meta(before)["ownerReferences"])
@@ -225,9 +224,9 @@ def test_pdb_over_custom_set_supports_only_integer_min_available(cluster: Worklo
     status = cluster.create_pdb(minAvailable=2)
     assert (status["expectedPods"], status["disruptionsAllowed"]) == (3, 1)
     for spec in ({"minAvailable": "50%"}, {"minAvailable": None, "maxUnavailable": 1}):
-        cluster.store.modify(BUDGETS, "default", "b", lambda obj, spec=spec: obj["spec"].update(spec))
+        cluster.store.modify(PDB, "default", "b", lambda obj, spec=spec: obj["spec"].update(spec))
         cluster.sync()
-        status = cluster.store.get(BUDGETS, "default", "b")["status"]
+        status = cluster.store.get(PDB, "default", "b")["status"]
         (condition,) = status["conditions"]
         assert (status["disruptionsAllowed"], condition["reason"]) == (0, "SyncFailed")
         assert condition["message"] == 'no matches for kind "StrimziPodSet" in version "core.strimzi.io/v1beta2"'

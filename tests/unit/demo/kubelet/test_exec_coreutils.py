@@ -10,9 +10,9 @@ from typing import Any, cast
 
 import pytest
 
+from tests.unit.demo.kubelet.helpers import run_command
 from zktui.demo.cluster import load_manifest
 from zktui.demo.kubelet.container import RunningContainer
-from zktui.demo.kubelet.exec_commands import start_command
 from zktui.demo.kubelet.volumes import PodFileSystem
 from zktui.demo.kubelet.zk_start_script import get_container_argv, parse_start_command
 from zktui.demo.storage.store import ObjectStore
@@ -59,13 +59,6 @@ def make_container(directory: Path, **security: int) -> RunningContainer:
         distribution=cast("Any", None),
         supervisor=cast("Any", None),
     )
-
-
-async def run_command(container: RunningContainer, *argv: str) -> tuple[str, str, int]:
-    process = await start_command(container, list(argv))
-    out = b"".join([chunk async for chunk in process.stdout])
-    err = b"".join([chunk async for chunk in process.stderr])
-    return out.decode(), err.decode(), await process.wait()
 
 
 @pytest.mark.parametrize(

@@ -36,9 +36,8 @@ def test_zookeeper_classes_are_loaded_from_archive(distribution: zk_distribution
     if zk_distribution.read_java_release(distribution.java) < 13:
         assert distribution.cds_flags == ()
         return
-    assert f"{jvm_class_archive.MAIN_CLASS} source: shared objects file (top)" in read_class_load_log(
-        distribution, distribution.classpath
-    )
+    text = read_class_load_log(distribution, distribution.classpath)
+    assert f"{jvm_class_archive.MAIN_CLASS} source: shared objects file (top)" in text
 
 
 def test_different_classpath_works_without_warning(distribution: zk_distribution.ZooKeeperDistribution, tmp_path: Path):

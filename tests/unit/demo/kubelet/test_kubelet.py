@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
+from tests.unit.demo.kubelet.helpers import run_command
 from zktui.demo.cluster import load_manifest
 from zktui.demo.controllers.node_heartbeat import register_node
 from zktui.demo.kubelet import prober
@@ -130,12 +131,8 @@ async def test_pod_runs_and_is_cleaned_up_after_deletion(node: NodeHarness, tmp_
     await node.wait_for_deletion()
     with pytest.raises(ProcessLookupError):
         os.kill(pid, 0)
-    assert [reason for reason in node.event_reasons() if reason != "Scheduled"] == [
-        "Pulled",
-        "Created",
-        "Started",
-        "Killing",
-    ]
+    reasons = [reason for reason in node.event_reasons() if reason != "Scheduled"]
+    assert reasons == ["Pulled", "Created", "Started", "Killing"]
     assert not list((tmp_path / "pods").iterdir())
 
 
@@ -205,7 +202,7 @@ async def test_pod_with_same_name_starts_after_old_pod_is_cleaned_up(
         return real_allocate(network, number)
 
     def delete_files(files: PodFileSystem) -> None:
-        steps.append("let go")
+        steps.append("clean up")
         real_delete(files)
 
     monkeypatch.setattr(ClusterNetwork, "allocate_pod_ip", allocate_pod_ip)
@@ -217,7 +214,7 @@ async def test_pod_with_same_name_starts_after_old_pod_is_cleaned_up(
     uid = node.create_pod()["metadata"]["uid"]
     pod = await node.wait_for_pod(is_ready)
     assert pod["metadata"]["uid"] == uid
-    assert steps == ["start", "let go", "start"]
+    assert steps == ["start", "clean up", "start"]
     with pytest.raises(ProcessLookupError):
         os.kill(old_pid, 0)
 
@@ -268,7 +265,7 @@ async def test_failed_hosts_file_write_is_retried(node: NodeHarness, monkeypatch
     await asyncio.wait_for(written.wait(), DEADLINE)
 
 
-@pytest.mark.skipif(not Path("/dev/full").exists(), reason="there is no disk that is always full")
+@pytest.mark.skipif(not Path("/dev/full").exists(), reason="/dev/full does not exist")
 def test_log_on_full_disk_drops_lines_without_raising():
     log = ContainerLog(Path("/dev/full"))
     log.append(b"lost")
@@ -349,7 +346,7 @@ def test_compute_pod_phase(restart_policy: str, codes: list[int], phase: str):
     assert compute_pod_phase(restart_policy, [{"state": {"waiting": {}}, "lastState": {}}]) == "Pending"
 
 
-# -- names and addresses -----------------------------------------------------------------------------------
+# -- names and addresses --
 
 
 def test_networks_allocate_distinct_addresses_and_wrap_around(tmp_path: Path):
@@ -399,7 +396,7 @@ def test_short_name_resolves_only_in_own_namespace(node: NodeHarness):
     assert addresses == {"zk-1.zk-hs": ["127.9.2.2"], "zk-1.zk-hs.there.svc": ["127.9.3.2"]}
 
 
-# -- commands ----------------------------------------------------------------------------------------------
+# -- commands --
 
 
 @pytest.fixture
@@ -429,13 +426,6 @@ async def member(node: NodeHarness, tmp_path: Path) -> RunningContainer:
         distribution=node.deps.distribution,
         supervisor=node.supervisor,
     )
-
-
-async def run_command(member: RunningContainer, *argv: str) -> tuple[str, str, int]:
-    process = await start_command(member, list(argv))
-    out = b"".join([chunk async for chunk in process.stdout])
-    err = b"".join([chunk async for chunk in process.stderr])
-    return out.decode(), err.decode(), await process.wait()
 
 
 @pytest.mark.parametrize(
@@ -519,7 +509,7 @@ async def test_pkill_signals_only_container_process(member: RunningContainer, no
     assert await run_command(member, "pkill", "python") == ("", "", 1)
     assert member.main_process.is_running
     assert await run_command(member, "pkill", "-9", "java") == ("", "", 0)
-    assert member.main_process.is_running, "a process 1 is not killed from within its container"
+    assert member.main_process.is_running, "PID 1 cannot be killed from inside its container"
     assert await run_command(member, "pkill", "java") == ("", "", 0)
     assert await member.main_process.wait() == 143
     assert other.is_running
@@ -580,9 +570,8 @@ async def test_manifest_probe_script_matches_emulation(
         writer.close()
 
     script = tmp_path / "zookeeper-ready"
-    script.write_text(
-        next(entry for entry in load_manifest() if entry["kind"] == "ConfigMap")["data"]["zookeeper-ready"]
-    )
+    config_map = next(entry for entry in load_manifest() if entry["kind"] == "ConfigMap")
+    script.write_text(config_map["data"]["zookeeper-ready"])
     async with await asyncio.start_server(serve, "127.0.0.1", 0) as listener:
         port = str(listener.sockets[0].getsockname()[1])
         process = await member.supervisor.spawn(["bash", str(script), port, *mode])

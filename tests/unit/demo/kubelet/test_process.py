@@ -31,7 +31,7 @@ def is_alive(pid: int) -> bool:
 def wait_for_exit(pid: int) -> None:
     deadline = time.monotonic() + DEADLINE
     while is_alive(pid):
-        assert time.monotonic() < deadline, f"{pid} still runs"
+        assert time.monotonic() < deadline, f"process {pid} is still running"
         time.sleep(0.02)
 
 
@@ -46,7 +46,7 @@ asyncio.run(main())
 """
 
 
-@pytest.mark.skipif(not process.IS_LINUX, reason="the kernel's own way is Linux's")
+@pytest.mark.skipif(not process.IS_LINUX, reason="only Linux has a parent-death signal")
 @pytest.mark.parametrize("signum", [signal.SIGKILL, signal.SIGTERM])
 def test_children_die_when_parent_is_killed(signum: signal.Signals):
     with subprocess.Popen([sys.executable, "-c", PARENT_SCRIPT], stdout=subprocess.PIPE, text=True) as parent:
@@ -64,7 +64,7 @@ def test_watchdog_kills_registered_children_when_pipe_closes():
     commands = f"+{children[0].pid}\n+{children[1].pid}\n-{children[1].pid}\n"
     watchdog.communicate(commands, timeout=DEADLINE)
     assert children[0].wait(DEADLINE) == -signal.SIGKILL
-    assert children[1].poll() is None, "one that was taken off the list is left alone"
+    assert children[1].poll() is None, "an unregistered child must not be killed"
     children[1].kill()
     children[1].wait()
 
@@ -124,11 +124,11 @@ async def test_iter_lines_splits_only_at_newlines_or_length_limit():
     await supervisor.close()
 
 
-# -- logs --------------------------------------------------------------------------------------------------
+# -- logs --
 
 
 async def read_log(log: ContainerLog, **options: object) -> list[bytes]:
-    return [chunk async for chunk in log.read(PodLogOptions(**options))]  # type: ignore[arg-type] # as given
+    return [chunk async for chunk in log.read(PodLogOptions(**options))]  # type: ignore[arg-type] # the caller passes valid options
 
 
 @pytest.fixture
@@ -181,7 +181,6 @@ def _file_sizes(directory: Path) -> list[int]:
 async def test_log_size_is_bounded_and_follow_survives_rotation(tmp_path: Path):
     log = ContainerLog(tmp_path / "0.log", max_bytes=2000)
     chunks: list[bytes] = []
-    task: asyncio.Task[None] | None = None
 
     async def follow() -> None:
         async for chunk in log.read(PodLogOptions(follow=True)):

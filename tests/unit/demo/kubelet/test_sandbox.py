@@ -2,36 +2,34 @@
 
 from __future__ import annotations
 
-import asyncio
 import os
 import re
 import signal
 import subprocess
 import sys
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator
 from pathlib import Path
 from typing import Any, cast
 
 import pytest
 
 from tests.deadline import DEADLINE
+from tests.unit.demo.conftest import find_stub_distribution, wait_until
 from zktui.demo.cluster import DemoCluster, IsolationError
-from zktui.demo.kubelet import sandbox as namespaces
 from zktui.demo.kubelet import zk_distribution
 from zktui.demo.kubelet.container import RunningContainer
 from zktui.demo.kubelet.process import ChildProcess, ProcessSupervisor, list_child_pids
 from zktui.demo.kubelet.runtime import ExecStartError
-from zktui.demo.kubelet.sandbox import NamespaceSandbox
-from zktui.demo.kubelet.zk_distribution import ZooKeeperDistribution
+from zktui.demo.kubelet.sandbox import CONTAINER_ENV, NamespaceSandbox, detect_sandbox
 
 SIGTERM_HANDLER_SCRIPT = """
 import signal, sys, time
-def end(*_):
+def on_sigterm(*_):
     signal.signal(signal.SIGTERM, signal.SIG_IGN)
-    time.sleep(1)  # whoever sent this ends before us: with process 1 all go
+    time.sleep(1)  # let the sender exit first, because all processes die with PID 1
     sys.exit(143)
-signal.signal(signal.SIGTERM, end)
+signal.signal(signal.SIGTERM, on_sigterm)
 print("ready", flush=True)
 time.sleep(600)
 """
@@ -46,7 +44,7 @@ async def supervisor() -> AsyncIterator[ProcessSupervisor]:
 
 @pytest.fixture
 async def sandbox(supervisor: ProcessSupervisor, tmp_path: Path) -> NamespaceSandbox:
-    result = await namespaces.detect_sandbox(supervisor, tmp_path, [Path(sys.executable)])
+    result = await detect_sandbox(supervisor, tmp_path, [Path(sys.executable)])
     if isinstance(result, str):
         pytest.skip(f"no namespaces here: {result}")
     return result
@@ -60,7 +58,7 @@ async def exec_in_container(
     supervisor: ProcessSupervisor, sandbox: NamespaceSandbox, child: ChildProcess, *command: str
 ) -> tuple[str, int]:
     assert child.init_pid is not None
-    process = await supervisor.spawn(sandbox.wrap_exec(child.init_pid, command), env=namespaces.CONTAINER_ENV)
+    process = await supervisor.spawn(sandbox.wrap_exec(child.init_pid, command), env=CONTAINER_ENV)
     out = b"\n".join([line async for line in process.iter_lines()]).decode()
     return out, await process.wait()
 
@@ -72,12 +70,6 @@ def read_process_state(pid: int) -> str:
     except OSError:
         return ""
     return "" if match is None or match[1] in "ZX" else match[1]
-
-
-async def wait_until(predicate: Callable[[], bool]) -> None:
-    async with asyncio.timeout(DEADLINE):
-        while not predicate():  # noqa: ASYNC110 - process state can only be polled
-            await asyncio.sleep(0.02)
 
 
 async def wait_for_exit(*pids: int) -> None:
@@ -108,9 +100,8 @@ async def test_signals_reach_only_own_container(supervisor: ProcessSupervisor, s
     ]
     for child in children:
         assert await anext(child.iter_lines()) == b"ready"
-    assert (await exec_in_container(supervisor, sandbox, children[0], "kill", str(host_process.pid)))[1] == 1, (
-        "it is not to be seen there"
-    )
+    _, code = await exec_in_container(supervisor, sandbox, children[0], "kill", str(host_process.pid))
+    assert code == 1, "a host process must be invisible in the container"
     assert (await exec_in_container(supervisor, sandbox, children[0], "pkill", "sleep"))[1] == 0
     assert await children[0].wait() == 7
     assert children[1].is_running and host_process.is_running
@@ -122,7 +113,7 @@ async def test_pid_1_receives_only_signals_it_handles(supervisor: ProcessSupervi
     with_handler = await spawn_container(supervisor, sandbox, sys.executable, "-c", SIGTERM_HANDLER_SCRIPT)
     assert await anext(with_handler.iter_lines()) == b"ready"
     assert (await exec_in_container(supervisor, sandbox, with_handler, "kill", "-9", "1"))[1] == 0
-    assert with_handler.is_running, "the kernel keeps a process 1 from its own SIGKILL"
+    assert with_handler.is_running, "the kernel ignores a SIGKILL sent to PID 1 from its own namespace"
     assert (await exec_in_container(supervisor, sandbox, with_handler, "kill", "1"))[1] == 0
     assert await with_handler.wait() == 143
 
@@ -220,7 +211,7 @@ async def test_ps_shows_server_command_line_of_image(
     # The kernel chooses the name of a script's process. A real JVM would show the title.
     assert server_command.endswith(f"{java} @{tmp_path}/java.args")
     await exec_in_container(supervisor, sandbox, child, "pkill", "sleep")
-    assert await child.wait() == 143, "the shell ends as its server did"
+    assert await child.wait() == 143, "the shell must exit with the server's exit code"
 
 
 PARENT_SCRIPT = """
@@ -244,7 +235,7 @@ asyncio.run(main())
 
 async def test_containers_die_when_parent_is_killed(sandbox: NamespaceSandbox):
     command = [sys.executable, "-c", PARENT_SCRIPT, sandbox.unshare, sandbox.nsenter, str(sandbox.passwd)]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as parent:  # noqa: ASYNC220 - nothing waits
+    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as parent:  # noqa: ASYNC220 - blocking is fine
         assert parent.stdout is not None
         pids = [int(word) for word in parent.stdout.readline().split()]
         assert len(pids) == 4 and all(map(read_process_state, pids))
@@ -265,15 +256,12 @@ def forbidden_unshare(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tools / "unshare").chmod(0o755)
     monkeypatch.setenv("PATH", f"{tools}:{os.environ['PATH']}")
 
-    def find_distribution(_progress: zk_distribution.ProgressCallback) -> ZooKeeperDistribution:
-        return ZooKeeperDistribution(Path("/bin/false"), "", "3.9.4")
-
-    monkeypatch.setattr(zk_distribution, "find_distribution", find_distribution)
+    monkeypatch.setattr(zk_distribution, "find_distribution", find_stub_distribution)
 
 
 @pytest.mark.usefixtures("forbidden_unshare")
 async def test_detect_sandbox_returns_unshare_error(supervisor: ProcessSupervisor, tmp_path: Path):
-    reason = await namespaces.detect_sandbox(supervisor, tmp_path, [])
+    reason = await detect_sandbox(supervisor, tmp_path, [])
     assert reason == "unshare: unshare failed: Operation not permitted"
 
 
@@ -291,4 +279,4 @@ async def test_cluster_falls_back_to_emulation_unless_namespaces_are_required():
 @pytest.mark.usefixtures("sandbox")
 async def test_detect_sandbox_reports_unreadable_programs(supervisor: ProcessSupervisor, tmp_path: Path):
     missing = tmp_path / "missing.jar"
-    assert await namespaces.detect_sandbox(supervisor, tmp_path, [missing]) == f"its user could not read {missing}"
+    assert await detect_sandbox(supervisor, tmp_path, [missing]) == f"its user could not read {missing}"

@@ -1,6 +1,4 @@
-"""Tests of zoo.cfg from pod annotations: the configuration that the server reads, and the file visible in the
-container.
-"""
+"""Tests of zoo.cfg from pod annotations, both as the server reads it and as it appears in the container."""
 
 from __future__ import annotations
 
@@ -43,16 +41,13 @@ def make_pod(name: str = "zoo-1", prefix: str = "zktui.demo/", **annotations: st
 
 
 def prepare_launch(directory: Path, pod: dict[str, Any]) -> tuple[list[str], dict[str, str], str, int]:
-    """Return the JVM command, the effective configuration, the zoo.cfg visible in the container, and the client
-    port.
-    """
+    """Return the JVM command, the effective configuration, the container's zoo.cfg, and the client port."""
     spec, files = pod["spec"]["containers"][1], PodFileSystem(directory, pod)
     files.mount_volumes(ObjectStore())
     files.to_host_path(spec, "/etc/tls").mkdir(parents=True, exist_ok=True)
     files.to_host_path(spec, "/etc/tls/store").touch()
-    command, config = CustomLauncher(pod, spec, files, "127.1.2.3", directory / "hosts", AUTHORITY).prepare(
-        DISTRIBUTION
-    )
+    launcher = CustomLauncher(pod, spec, files, "127.1.2.3", directory / "hosts", AUTHORITY)
+    command, config = launcher.prepare(DISTRIBUTION)
     lines = Path(command[-1]).read_text().splitlines()
     effective = {key: value for key, _, value in (line.partition("=") for line in lines)}
     assert (Path(effective["dataDir"]) / "myid").read_text() == f"{config.myid}\n"
@@ -106,7 +101,7 @@ def test_missing_key_stores_are_generated(tmp_path: Path):
         assert Path(effective["ssl.trustStore.location"]).read_text().endswith(AUTHORITY.certificate)
         assert Path(effective["ssl.keyStore.location"]).read_text().count("-----BEGIN") == 2
         assert effective["secureClientPortAddress"] == "127.1.2.3"
-        assert Path(effective["ssl.quorum.keyStore.location"]).read_text() == "", "a file of the pod's own stays"
+        assert Path(effective["ssl.quorum.keyStore.location"]).read_text() == "", "an existing store must be kept"
         assert effective["ssl.quorum.keyStore.password"] == "x"
 
 

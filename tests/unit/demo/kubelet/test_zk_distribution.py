@@ -122,12 +122,8 @@ def test_cache_is_filled_through_maven_once(environ: dict[str, str], tmp_path: P
     assert len(calls.read_text().splitlines()) == 1
     # The fake java writes no class archive, and an empty archive file records that.
     archive, cache = sorted((tmp_path / "cache/zktui").iterdir())
-    assert (cache, archive.suffix, archive.stat().st_size, distribution.cds_flags) == (
-        get_cache_dir(environ),
-        ".jsa",
-        0,
-        (),
-    )
+    assert cache == get_cache_dir(environ)
+    assert (archive.suffix, archive.stat().st_size, distribution.cds_flags) == (".jsa", 0, ())
 
 
 def test_maven_failure_is_reported_and_leaves_no_partial_cache(environ: dict[str, str], tmp_path: Path):
@@ -147,12 +143,8 @@ def test_read_jar_version(tmp_path: Path):
     write_jar(tmp_path / "a.jar", "3.9.4")
     write_jar(tmp_path / "b.jar", "3.9.4", server=False)
     (tmp_path / "c.jar").write_text("no zip")
-    assert [read_jar_version(tmp_path / name) for name in ("a.jar", "b.jar", "c.jar", "d.jar")] == [
-        "3.9.4",
-        None,
-        None,
-        None,
-    ]
+    versions = [read_jar_version(tmp_path / name) for name in ("a.jar", "b.jar", "c.jar", "d.jar")]
+    assert versions == ["3.9.4", None, None, None]
 
 
 def test_pom_lists_zookeeper_and_its_dependencies():

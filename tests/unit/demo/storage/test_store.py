@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
+from tests.unit.demo.conftest import Object
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.store import ObjectStore, deep_copy
 from zktui.demo.storage.watch_history import StoreChange
 
-Object = dict[str, Any]
 STATEFUL_SETS = "statefulsets.apps"
 
 
