@@ -10,6 +10,7 @@ import socket
 import sys
 import tempfile
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 from unittest import mock
@@ -62,7 +63,7 @@ class ScreenshotDriver:
                 while not all(text in read_screen(self.pilot) for text in texts):
                     await self.pilot.pause(0.1)
         except TimeoutError:
-            raise AssertionError(f"waited in vain for {texts}:\n{read_screen(self.pilot)}") from None
+            raise AssertionError(f"timed out waiting for {texts}:\n{read_screen(self.pilot)}") from None
 
     async def press(self, *keys: str) -> None:
         await self.pilot.press(*keys)
@@ -323,39 +324,15 @@ def main() -> int:
                 save_gif(frames)
             if not selected or "maintain" in selected:
                 leader = cluster.find_member("leader")
-                asyncio.run(
-                    run_app(
-                        cluster, path, lambda driver, connection: capture_maintenance(driver, connection, leader), SIZE
-                    )
-                )
+                asyncio.run(run_app(cluster, path, partial(capture_maintenance, leader=leader), SIZE))
             if not selected or "unfinished" in selected:
                 node = cluster.find_member("follower")["node"]
-                hold = run_app(
-                    cluster,
-                    path,
-                    lambda driver, connection: capture_hold(driver, connection, node),
-                    SMALL_SIZE,
-                    detach=True,
-                )
-                asyncio.run(hold)
-                resume = run_app(
-                    cluster,
-                    path,
-                    lambda driver, connection: capture_unfinished_run(driver, connection, node),
-                    SIZE,
-                    initial_texts=("UNATTENDED",),
-                )
-                asyncio.run(resume)
+                asyncio.run(run_app(cluster, path, partial(capture_hold, node=node), SMALL_SIZE, detach=True))
+                resume = partial(capture_unfinished_run, node=node)
+                asyncio.run(run_app(cluster, path, resume, SIZE, initial_texts=("UNATTENDED",)))
             if not selected or "blocked" in selected:
                 ensemble = cluster.read_ensemble()
-                asyncio.run(
-                    run_app(
-                        cluster,
-                        path,
-                        lambda driver, connection: capture_blocked_run(driver, connection, ensemble),
-                        SIZE,
-                    )
-                )
+                asyncio.run(run_app(cluster, path, partial(capture_blocked_run, ensemble=ensemble), SIZE))
         finally:
             cluster.stop()
     return 0

@@ -1,5 +1,6 @@
-"""Tests `zktui serve` in a real browser over TLS: the page shows the ensemble, takes keys and contacts no other
-host.
+"""Tests `zktui serve` in a real browser over TLS.
+
+The page must show the ensemble, accept keys and contact no other host.
 """
 
 from __future__ import annotations
@@ -43,10 +44,8 @@ def run_chromium(folder):
     with subprocess.Popen([program, *CHROMIUM_FLAGS, *flags, "about:blank"], stderr=subprocess.DEVNULL) as browser:
         try:
             port_file = folder / "DevToolsActivePort"
-            yield (
-                "http://127.0.0.1:"
-                + wait_for("its port", lambda: port_file.exists() and port_file.read_text()).split()[0]
-            )
+            port = wait_for("the DevTools port", lambda: port_file.exists() and port_file.read_text()).split()[0]
+            yield f"http://127.0.0.1:{port}"
         finally:
             browser.terminate()
 

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Generator
 from pathlib import Path
 
 import pytest
@@ -36,3 +37,12 @@ async def world() -> FakeWorld:
 @pytest.fixture
 def session(world: FakeWorld, tmp_path: Path) -> Session:
     return world.make_session(tmp_path)
+
+
+@pytest.fixture
+def utc_timezone(monkeypatch: pytest.MonkeyPatch) -> Generator[None]:
+    monkeypatch.setenv("TZ", "UTC")
+    time.tzset()
+    yield
+    monkeypatch.undo()
+    time.tzset()

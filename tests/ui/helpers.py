@@ -1,17 +1,19 @@
-"""Helpers that read the screen of a running app and wait for a condition instead of a fixed time."""
+"""Helpers that inspect a running app and wait for a condition instead of a fixed time."""
 
 from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import cast
 
+import pytest
 from textual.pilot import Pilot
 
 from tests.deadline import DEADLINE
 from zktui.tui.app import ZktuiApp
 from zktui.tui.screens.main import MainScreen
+from zktui.tui.widgets.page import PageRow
 
 POLL_INTERVAL = 0.05
 """Seconds between two checks of a condition."""
@@ -37,11 +39,8 @@ async def wait_until(pilot: Pilot[None], condition: Callable[[], bool]) -> None:
     """Let the app run until `condition` is true, and fail after `DEADLINE` seconds."""
     deadline = time.monotonic() + DEADLINE
     while not condition():
-        assert time.monotonic() < deadline, (
-            f"the expected state was not reached; the screen shows:\n{read_screen(pilot)}"
-        )
-        # Without a delay, `pause` waits up to a second for the app to be idle. An app that keeps painting is never
-        # idle.
+        assert time.monotonic() < deadline, f"timed out; the screen shows:\n{read_screen(pilot)}"
+        # Without a delay, `pause` waits up to a second for the app to be idle, which a painting app never is.
         await pilot.pause(POLL_INTERVAL)
 
 
@@ -50,3 +49,20 @@ def read_screen(pilot: Pilot[None]) -> str:
     size = pilot.app.size
     strips = pilot.app.screen._compositor.render_strips(size)  # pyright: ignore[reportPrivateUsage]  # no public way
     return "\n".join(strip.text.rstrip() for strip in strips)
+
+
+def join_rows(rows: Sequence[PageRow]) -> str:
+    """Return the rows of a page as plain text, one per line."""
+    return "\n".join(row.head.plain + row.body.plain for row in rows)
+
+
+def list_notifications(pilot: Pilot[None]) -> list[str]:
+    notifications = pilot.app._notifications  # pyright: ignore[reportPrivateUsage]  # no public way
+    return [notification.message for notification in notifications]
+
+
+def record_exits(pilot: Pilot[None], monkeypatch: pytest.MonkeyPatch) -> list[bool]:
+    """Stub the app's `exit`, and return a list that gains an entry for each call."""
+    exit_calls: list[bool] = []
+    monkeypatch.setattr(pilot.app, "exit", lambda: exit_calls.append(True))
+    return exit_calls

@@ -1,4 +1,4 @@
-"""A single-pane app and helpers shared by the tests of the log pane and the znode browser."""
+"""A single-pane app and helpers for tests of one pane or widget."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ async def wait_until(condition: Callable[[], object], description: str = "the co
     """Wait until `condition` is true, and fail after `DEADLINE` seconds."""
     deadline = time.monotonic() + DEADLINE
     while not condition():
-        assert time.monotonic() < deadline, f"{description} did not come true in {DEADLINE} s"
+        assert time.monotonic() < deadline, f"timed out after {DEADLINE} s waiting for {description}"
         await asyncio.sleep(0.005)
 
 

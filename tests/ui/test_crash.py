@@ -21,19 +21,19 @@ from zktui.tui.app import ZktuiApp
 from zktui.util.concurrency import spawn_task
 
 AppAction = Callable[[ZktuiApp], object]
-WORDS = "nobody [expected] this"
+ERROR_MESSAGE = "nobody [expected] this"
 
 
 async def fail() -> None:
-    raise LookupError(WORDS)
+    raise LookupError(ERROR_MESSAGE)
 
 
 CRASH_TRIGGERS: dict[str, AppAction] = {
-    "a worker": lambda app: app.run_worker(fail()),
-    "a handler": lambda app: app.call_later(fail),
-    "a timer": lambda app: app.set_timer(0.01, fail),
-    "a stream": lambda app: spawn_task(fail(), "a stream"),
-    "the end": lambda app: (app.exit(), spawn_task(fail(), "a stream")),
+    "worker": lambda app: app.run_worker(fail()),
+    "handler": lambda app: app.call_later(fail),
+    "timer": lambda app: app.set_timer(0.01, fail),
+    "background task": lambda app: spawn_task(fail(), "a stream"),
+    "during shutdown": lambda app: (app.exit(), spawn_task(fail(), "a stream")),
 }
 
 
@@ -81,9 +81,9 @@ def test_crash_prints_one_line_and_writes_report(
 ) -> None:
     assert run_headless(session, monkeypatch, CRASH_TRIGGERS[trigger]) == 1
     (file,) = session.settings.state_dir.glob("fault-*.txt")
-    expected = f"zktui: a fault of zktui's own: LookupError: {WORDS}. Its details: {file}\n"
+    expected = f"zktui: a fault of zktui's own: LookupError: {ERROR_MESSAGE}. Its details: {file}\n"
     assert capfd.readouterr() == ("", expected)
-    assert "raise LookupError(WORDS)" in file.read_text()
+    assert "raise LookupError(ERROR_MESSAGE)" in file.read_text()
 
 
 def test_run_continues_in_terminal_after_crash(
@@ -101,7 +101,7 @@ def test_run_continues_in_terminal_after_crash(
     def exit_with_failing_shutdown(app: ZktuiApp) -> None:
         async def shutdown() -> None:
             await real_shutdown()
-            raise LookupError(WORDS)
+            raise LookupError(ERROR_MESSAGE)
 
         real_shutdown = app._shutdown  # pyright: ignore[reportPrivateUsage]  # there is no other way to break it
         monkeypatch.setattr(app, "_shutdown", shutdown)
@@ -111,4 +111,4 @@ def test_run_continues_in_terminal_after_crash(
     assert run_headless(session, monkeypatch, exit_with_failing_shutdown) == 1
     ((attached_engine, stderr),) = attach_calls
     assert attached_engine is engine
-    assert stderr.startswith(f"zktui: a fault of zktui's own: LookupError: {WORDS}")
+    assert stderr.startswith(f"zktui: a fault of zktui's own: LookupError: {ERROR_MESSAGE}")

@@ -48,7 +48,9 @@ IDENTITY = (
             "not permitted: pods/exec",
         ],
         advice="A server with another's myid, or one that no line of the configuration names, never joins the quorum.",
-        manual_command='for i in 0 1 2; do echo "myid zk-$i"; kubectl exec zk-$i -- cat /var/lib/zookeeper/data/myid; done',
+        manual_command=(
+            'for i in 0 1 2; do echo "myid zk-$i"; kubectl exec zk-$i -- cat /var/lib/zookeeper/data/myid; done'
+        ),
     ),
 )
 DISCOVERY = (

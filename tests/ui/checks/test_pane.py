@@ -82,7 +82,7 @@ async def test_every_result_has_symbol_and_label(world: FakeWorld, session: Sess
         assert rows["discovery.publish-not-ready"][0] == "! warn"
         assert rows["logging.level"][0] == "? unknown"
         assert rows["sanity.write"][0] == "– skipped"
-        assert rows["chapter 2"][:2] == ["✗ fail", "2 Identity"], "the worst of its checks"
+        assert rows["chapter 2"][:2] == ["✗ fail", "2 Identity"], "a chapter shows its worst result"
         assert rows["chapter 1"][0] == "– none"
         title = next(line for line in read_screen(pilot).splitlines() if "Checks  ✗ 1" in line)
         assert "✗ 1 fail  ? 1 unknown  ! 1 warn  ✓ 3 pass" in title or "✗ 1  ? 1  ! 1  ✓ 3" in title
@@ -129,8 +129,8 @@ async def test_running_checks_show_elapsed_time_and_do_not_block_keys(world: Fak
         await pilot.press("r")
         await wait_until(pilot, lambda: "… looking, every chapter: 0s" in read_screen(pilot))
         await pilot.press("r", "c", "down", "down")
-        assert get_pane(pilot).query_one(ChecksGrid).cursor_uid == "chapter 3", "the cursor moves meanwhile"
-        assert world.inspector.requests == [()], "one look at a time"
+        assert get_pane(pilot).query_one(ChecksGrid).cursor_uid == "chapter 3"
+        assert world.inspector.requests == [()], "only one inspection runs at a time"
         world.clock.advance(7)
         get_app(pilot).painter.paint(world.store.rebuild_view())
         await pilot.pause()
@@ -158,7 +158,7 @@ async def test_single_chapter_runs_alone_and_has_own_age(world: FakeWorld, sessi
         assert world.inspector.requests[1] == (Chapter.DISCOVERY,)
         ages = {row.uid: row.cells[2].text for row in get_pane(pilot).query_one(ChecksGrid).rows}
         assert (ages["chapter 2"], ages["chapter 3"]) == ("5m", "0s")
-        assert "identity.myid" in list_row_uids(pilot), "the others are kept"
+        assert "identity.myid" in list_row_uids(pilot), "results of other chapters are kept"
         assert "looked at 5m ago" in read_screen(pilot)
 
 
@@ -228,7 +228,9 @@ async def test_y_copies_patch_or_falls_back_to_manual_command(world: FakeWorld, 
         assert pilot.app.clipboard.startswith("for i in 0 1 2")
         await select_row(pilot, "storage.claims")
         await pilot.press("y")
-        assert pilot.app.clipboard.startswith("for i in 0 1 2"), "there is nothing to copy"
+        assert pilot.app.clipboard.startswith("for i in 0 1 2"), (
+            "a check without a command leaves the clipboard unchanged"
+        )
 
 
 async def test_enter_maximizes_details_and_escape_goes_back_one_level(world: FakeWorld, session: Session) -> None:

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Generator
-
 import pytest
 from msgspec.structs import replace
 
@@ -22,18 +19,11 @@ from zktui.tui.ensemble.health_bar import HealthLine
 from zktui.tui.ensemble.picker import EnsemblesScreen
 from zktui.tui.support.member_problems import OnsetTracker
 
+pytestmark = pytest.mark.usefixtures("utc_timezone")
+
 FOLLOWER, LEADER, UNREACHABLE = ServerMode.FOLLOWER, ServerMode.LEADER, ServerMode.UNREACHABLE
 LONG_DELAY = 5.0
 """Seconds after which every kind of problem is shown."""
-
-
-@pytest.fixture(autouse=True)
-def utc_timezone(monkeypatch: pytest.MonkeyPatch) -> Generator[None]:
-    monkeypatch.setenv("TZ", "UTC")
-    time.tzset()
-    yield
-    monkeypatch.undo()
-    time.tzset()
 
 
 def add_ensemble(world: FakeWorld, name: str = "zoo", namespace: str = "default") -> EnsembleKey:
@@ -103,7 +93,7 @@ async def test_quorum_loss_alerts_immediately_with_onset_time(world: FakeWorld) 
     assert alerts.describe() == "No quorum: all 3 members are silent | 14:13:30 | 2"
     world.clock.advance(100)
     world.poll(UNREACHABLE, FOLLOWER, UNREACHABLE)
-    assert alerts.describe() == "No quorum: zk-0 and zk-2 are silent | 14:13:30 | 2", "the time stands still"
+    assert alerts.describe() == "No quorum: zk-0 and zk-2 are silent | 14:13:30 | 2", "the onset time is unchanged"
 
 
 async def test_outage_that_predates_startup_is_marked_as_earlier(world: FakeWorld) -> None:
@@ -178,7 +168,7 @@ async def test_alert_for_member_evicted_by_run_suggests_opening_run(world: FakeW
     alerts.describe()
     world.clock.advance(LONG_DELAY)
     world.poll(FOLLOWER, LEADER, UNREACHABLE)
-    alerts.activity = RunActivity(run_states.STATES["gone"]())
+    alerts.activity = RunActivity(run_states.STATES["deleted"]())
     assert alerts.describe() == "zk-2 is out for maintenance: zk can lose none | 14:13:20 | m"
     alerts.activity = RunActivity(in_unfinished_run=("zk-2",))
     assert alerts.describe() == "zk-2 is out by an unfinished run: zk can lose none | 14:13:20 | u"
@@ -190,7 +180,7 @@ async def test_quorum_loss_in_other_ensemble_suggests_ensemble_list(world: FakeW
     world.poll(FOLLOWER, LEADER, FOLLOWER, UNREACHABLE, UNREACHABLE, UNREACHABLE)
     assert alerts.describe() == "zoo has no quorum: all 3 members are silent | 14:13:20 | e"
     world.poll(UNREACHABLE, UNREACHABLE, UNREACHABLE, UNREACHABLE, UNREACHABLE, UNREACHABLE)
-    assert alerts.describe().startswith("No quorum: all 3 members are silent"), "the one on the screen comes first"
+    assert alerts.describe().startswith("No quorum: all 3 members are silent"), "the selected ensemble takes priority"
 
 
 async def test_other_ensembles_without_quorum_share_one_alert(world: FakeWorld) -> None:
@@ -213,9 +203,8 @@ async def test_unreachable_api_server_raises_single_alert(world: FakeWorld) -> N
     for kind in API_SOURCES:
         world.fail_source(kind, "no answer in 2 s")
     world.poll(FOLLOWER, LEADER, FOLLOWER)
-    assert (
-        alerts.describe() == "The API server is unavailable: pods and nodes are old (no answer in 2 s) | 14:13:20 | -"
-    )
+    expected = "The API server is unavailable: pods and nodes are old (no answer in 2 s) | 14:13:20 | -"
+    assert alerts.describe() == expected
 
 
 async def test_single_failed_watch_is_not_reported_as_api_server_outage(world: FakeWorld) -> None:
@@ -292,9 +281,9 @@ async def test_banner_shows_quorum_loss_of_other_ensemble(
 
 
 @pytest.mark.parametrize(
-    "kinds", [API_SOURCES, (SourceKind.NODES,), (SourceKind.MEMBERS,)], ids=["all", "one list", "members"]
+    "kinds", [API_SOURCES, (SourceKind.NODES,), (SourceKind.MEMBERS,)], ids=["all API sources", "nodes", "members"]
 )
-async def test_login_error_is_shown_through_its_final_hint(world: FakeWorld, session: Session, kinds) -> None:
+async def test_long_login_error_keeps_its_trailing_hint(world: FakeWorld, session: Session, kinds) -> None:
     error = "The credential plugin /usr/local/bin/sso failed with exit code 255: the token of prod has expired. " * 2
     async with ZktuiApp(session).run_test(size=(80, 23)) as pilot:
         await wait_for_paint(pilot)

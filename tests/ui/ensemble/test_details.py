@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from datetime import UTC, datetime
 from typing import Any, cast
 
 from textual.pilot import Pilot
@@ -20,8 +21,6 @@ WIDE = (120, 60)
 
 
 def format_time_ago(seconds: float) -> str:
-    from datetime import UTC, datetime
-
     return datetime.fromtimestamp(TIMESTAMP - seconds, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 

@@ -10,7 +10,6 @@ import pytest
 from msgspec.structs import replace
 from textual.binding import Binding, BindingType
 from textual.pilot import Pilot
-from textual.widget import Widget
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
 from tests.ui.helpers import wait_for_paint
@@ -55,7 +54,7 @@ async def test_n_and_shift_n_cycle_through_search_matches(world: FakeWorld, sess
             driver, pilot, *(make_log_line(n, text=f"{'fsync' if n % 10 == 0 else 'other'} {n}") for n in range(60))
         )
         await type_in_prompt(pilot, "ctrl+f", "fsync", "enter")
-        assert len(driver.texts) == 66, "a search leaves out nothing"
+        assert len(driver.texts) == 66, "a search hides no lines"
         assert get_cursor_text(driver) == "fsync 50"
         assert "search fsync: 6 of 6" in driver.title
         await pilot.press("N", "N")
@@ -64,7 +63,7 @@ async def test_n_and_shift_n_cycle_through_search_matches(world: FakeWorld, sess
         assert get_cursor_text(driver) == "fsync 40"
         assert any("fsync 40" in row for row in read_lines(driver.pane.log_view))
         await pilot.press("n", "n")
-        assert get_cursor_text(driver) == "fsync 0", "behind the last comes the first"
+        assert get_cursor_text(driver) == "fsync 0", "the search wraps around"
         await pilot.press("escape")
         assert driver.pane.log_view.search_query is None
 
@@ -129,7 +128,7 @@ async def test_level_and_text_filters_keep_stack_traces_intact(world: FakeWorld,
         await pilot.pause()
         assert "WARN and worse" in driver.title
         await pilot.press("l")
-        assert driver.texts == [*texts[1:4], texts[4]], "an exception is an error, whatever its message was logged as"
+        assert driver.texts == [*texts[1:4], texts[4]], "an entry with an exception counts as an error"
         await pilot.press("l")
         assert len(driver.texts) == 11
         await type_in_prompt(pilot, "slash", "foo.java", "enter")
@@ -146,7 +145,7 @@ async def test_clearing_filter_keeps_scroll_position(world: FakeWorld, session: 
         await type_in_prompt(pilot, "slash", "odd")
         assert all("odd" in row for row in read_lines(driver.pane.log_view) if row)
         assert any(row.split()[-1] in before[0] + before[1] for row in read_lines(driver.pane.log_view)[:2]), (
-            "near where one was"
+            "the filtered view stays near the previous position"
         )
         await pilot.press("escape")
         await pilot.pause()
@@ -157,9 +156,7 @@ async def test_clearing_filter_keeps_scroll_position(world: FakeWorld, session: 
         top = read_lines(driver.pane.log_view)[0]
         await pilot.press("escape")
         await pilot.pause()
-        assert read_lines(driver.pane.log_view)[0] == top, (
-            "what was read under the filter is there, with what is around it"
-        )
+        assert read_lines(driver.pane.log_view)[0] == top
 
 
 async def test_g_jumps_to_time(world: FakeWorld, session: Session) -> None:
@@ -220,7 +217,7 @@ async def test_jump_far_back_in_long_history_shows_requested_time(world, session
 async def test_shift_p_loads_previous_container_log(world: FakeWorld, session: Session) -> None:
     async with open_log_pane(world, session) as (driver, pilot):
         await pilot.press("P")
-        assert not world.logs.read_calls, "nobody was restarted"
+        assert not world.logs.read_calls, "no container has restarted"
         pod = driver.view.members[1].pod
         world.upsert(SourceKind.PODS, replace(pod, restarts=1))
         driver.show()
@@ -364,4 +361,3 @@ async def test_random_input_never_breaks_rendering(seed: int) -> None:
 
 def test_marker_stamp_is_formatted_from_timestamp() -> None:
     assert format_log_stamp(TIMESTAMP) == "2026-09-21T14:13:20Z"
-    assert isinstance(LogView(), Widget)

@@ -197,12 +197,8 @@ async def test_replacement_pod_is_followed_automatically(world: FakeWorld, sessi
         await wait_until(lambda: "hello again" in driver.texts)
         assert "zk-1 has a new pod on node-4 (uid uid-seco)" in driver.texts
         await pilot.pause()
-        styles = {
-            driver.pane.log_view.get_pod_style("zk-1"),
-            driver.pane.log_view.get_pod_style("zk-0"),
-            driver.pane.log_view.get_pod_style("zk-2"),
-        }
-        assert len(styles) == 3, "each member has a colour of its own"
+        styles = {driver.pane.log_view.get_pod_style(pod) for pod in ("zk-1", "zk-0", "zk-2")}
+        assert len(styles) == 3, "each member has its own color"
 
 
 async def test_interrupted_stream_is_marked(world: FakeWorld, session: Session) -> None:

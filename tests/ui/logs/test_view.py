@@ -11,7 +11,7 @@ from textual.signal import Signal
 
 from tests.ui.pane_app import PaneApp, make_log_line, read_lines, wait_until
 from zktui.logs.query import SearchQuery
-from zktui.tui.logs import base_view as log_lines
+from zktui.tui.logs import base_view
 from zktui.tui.logs.line_renderer import TimestampFormat
 from zktui.tui.logs.view import LogView
 
@@ -46,7 +46,7 @@ async def test_scrolling_up_stops_following_and_end_resumes() -> None:
         assert not driver.view.follow
         driver.view.extend([make_log_line(n) for n in range(100, 105)])
         await pilot.pause()
-        assert driver.read_messages()[-1] == "line 97", "what is read stays where it is"
+        assert driver.read_messages()[-1] == "line 97", "the scroll position is kept"
         assert driver.view.unseen_count == 5
         await pilot.press("end")
         await pilot.pause()
@@ -72,7 +72,7 @@ async def test_scroll_position_is_kept_while_ring_drops_lines() -> None:
         assert driver.read_messages() == before
         driver.view.extend([make_log_line(n) for n in range(60, 90)])
         await pilot.pause()
-        assert driver.read_messages()[0] == "line 40", "its lines are gone: the oldest ones kept are shown"
+        assert driver.read_messages()[0] == "line 40", "the view moves to the oldest retained line"
 
 
 async def test_late_lines_are_inserted_in_time_order() -> None:
@@ -88,7 +88,7 @@ async def test_late_lines_are_inserted_in_time_order() -> None:
         before = driver.read_messages()
         driver.view.insert([make_log_line(n, "zk-2", f"third {n}") for n in range(40)])
         await pilot.pause()
-        assert driver.read_messages() == before, "what is read stays where it is"
+        assert driver.read_messages() == before, "the scroll position is kept"
 
 
 async def test_overflow_of_batch_larger_than_ring_is_counted_as_dropped() -> None:
@@ -127,21 +127,21 @@ async def test_filter_applies_to_existing_and_new_lines() -> None:
 
 
 async def test_filtering_many_lines_yields_to_event_loop(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(log_lines, "SCAN_BATCH_SIZE", 100)
+    monkeypatch.setattr(base_view, "SCAN_BATCH_SIZE", 100)
     driver = LogViewDriver(capacity=5000)
     async with driver.app.run_test(size=(WIDTH, HEIGHT)) as pilot:
         await focus_view(driver, pilot)
         driver.view.extend([make_log_line(n, text=f"number {n}") for n in range(5000)])
         driver.view.update_filter(SearchQuery("7"))
         assert driver.view.is_filtering
-        assert 0 < len(driver.view) <= 100, "the newest slice is there at once"
+        assert 0 < len(driver.view) <= 100, "the newest batch is filtered immediately"
         newest = driver.view.get_line(len(driver.view) - 1).text
         driver.view.extend([make_log_line(5000, text="number 7000")])
         iterations = 0
         while driver.view.is_filtering:
             await asyncio.sleep(0)
             iterations += 1
-        assert iterations >= 40, "others have had a turn between any two of the 50 slices"
+        assert iterations >= 40, "the scan yields between its 50 batches"
         rows = [driver.view.get_line(row).text for row in range(len(driver.view))]
         assert rows == [f"number {n}" for n in range(5000) if "7" in str(n)] + ["number 7000"]
         assert newest == rows[-2]
@@ -192,7 +192,7 @@ async def test_long_lines_scroll_horizontally() -> None:
         assert "begin" in read_lines(driver.view)[0]
         await pilot.press(*["right"] * 8)
         await pilot.pause()
-        assert "終わり" in read_lines(driver.view)[0], "the last wide character can be reached"
+        assert "終わり" in read_lines(driver.view)[0]
         assert "begin" not in read_lines(driver.view)[0]
         await pilot.press(*["left"] * 8)
         await pilot.pause()
@@ -238,7 +238,7 @@ async def test_appending_causes_no_layout_while_scrollbar_is_unchanged() -> None
             driver.view.extend([make_log_line(n) for n in range(start, start + 10)])
             await pilot.pause()
         assert driver.read_messages()[-1] == "line 199"
-        assert layouts <= 1, "one may still be due from the bar's coming; ten batches are ten"
+        assert layouts <= 1, "only the appearance of the scrollbar may cause a layout"
 
 
 @pytest.mark.parametrize(

@@ -289,9 +289,8 @@ def make_blocked_run(name: GateName) -> Run:
 
 def make_run_at_gate(closed_gate: Gate) -> Run:
     """Return a run whose member is held by `closed_gate`."""
-    return make_run_at_node_3(
-        NodeStep.DRAIN, (*make_drained_pods(), make_zk2_run(PodStep.GATE, gates=make_gates(closed_gate)))
-    )
+    member = make_zk2_run(PodStep.GATE, gates=make_gates(closed_gate))
+    return make_run_at_node_3(NodeStep.DRAIN, (*make_drained_pods(), member))
 
 
 def make_run_blocked_by_own_cordon() -> Run:
@@ -300,9 +299,7 @@ def make_run_blocked_by_own_cordon() -> Run:
     closed_gate = make_gate(
         GateName.PLACEMENT, GateStatus.BLOCKED, "no node can take zk-2", action=action, closed_since=NOW - 5
     )
-    run = make_run_at_node_3(
-        NodeStep.DRAIN, (*make_drained_pods(), make_zk2_run(PodStep.GATE, gates=make_gates(closed_gate)))
-    )
+    run = make_run_at_gate(closed_gate)
     nodes = list(run.nodes)
     nodes[2] = replace(nodes[2], cordoned_by_us=True)
     return replace(run, nodes=tuple(nodes))
@@ -313,9 +310,7 @@ def make_run_blocked_without_override() -> Run:
     closed_gate = make_gate(
         GateName.RECOVERY, GateStatus.BLOCKED, "its data is in an emptyDir, and zk-0 does not serve", final=True
     )
-    return make_run_at_node_3(
-        NodeStep.DRAIN, (*make_drained_pods(), make_zk2_run(PodStep.GATE, gates=make_gates(closed_gate)))
-    )
+    return make_run_at_gate(closed_gate)
 
 
 OUT_OF_SERVICE = Action(ActionKind.OUT_OF_SERVICE, "node-3", "taint node-3 as out of service", POWERED_OFF_CONFIRMATION)
@@ -348,9 +343,7 @@ def make_waiting_run() -> Run:
         progress=(4.2, 10.0),
         closed_since=NOW - 4.2,
     )
-    return make_run_at_node_3(
-        NodeStep.DRAIN, (*make_drained_pods(), make_zk2_run(PodStep.GATE, gates=make_gates(settled)))
-    )
+    return make_run_at_gate(settled)
 
 
 def make_member_down_run(step: PodStep, **changes: object) -> Run:
@@ -441,7 +434,7 @@ def make_ended_run(status: RunStatus) -> Run:
 
 
 STATES: dict[str, Callable[[], Run]] = {
-    "claim": lambda: make_run_at_node_3(NodeStep.ACQUIRE, cordoned=False),
+    "acquire": lambda: make_run_at_node_3(NodeStep.ACQUIRE, cordoned=False),
     "cordon": lambda: make_run_at_node_3(NodeStep.CORDON, (), in_flight="PATCH node-3: unschedulable"),
     "gates": lambda: make_run_at_node_3(NodeStep.DRAIN),
     "waiting": make_waiting_run,
@@ -450,14 +443,14 @@ STATES: dict[str, Callable[[], Run]] = {
         (*make_drained_pods(), make_zk2_run(PodStep.EVICT, attempts=1)),
         in_flight="POST eviction of zk-2 (uid-zk-2)",
     ),
-    "leaving": lambda: make_member_down_run(PodStep.TERMINATING),
+    "terminating": lambda: make_member_down_run(PodStep.TERMINATING),
     "stuck": make_stuck_run,
     "dead-node": make_dead_node_run,
-    "gone": lambda: make_member_down_run(PodStep.DELETED),
-    "placed": lambda: make_member_down_run(PodStep.SCHEDULED, note="Ready, looks for a leader"),
+    "deleted": lambda: make_member_down_run(PodStep.DELETED),
+    "scheduled": lambda: make_member_down_run(PodStep.SCHEDULED, note="Ready, looks for a leader"),
     "drained": lambda: make_run_at_node_3(NodeStep.DRAINED, (*make_drained_pods(), make_rejoined_pod())),
     "hold": make_hold_run,
-    "hold-waits": lambda: make_hold_run(unschedulable=True),
+    "hold-unschedulable": lambda: make_hold_run(unschedulable=True),
     "uncordon": lambda: make_run_at_node_3(NodeStep.UNCORDON, (*make_drained_pods(), make_rejoined_pod())),
     "rejoin": lambda: make_run_at_node_3(
         NodeStep.REJOIN, make_member_down_run(PodStep.SCHEDULED).nodes[1].pods, cordoned=False
@@ -535,18 +528,18 @@ def make_unfinished_run(**changes: object) -> UnfinishedRun:
 
 
 UNFINISHED: dict[str, Callable[[], UnfinishedRun]] = {
-    "mine": make_unfinished_run,
+    "own": make_unfinished_run,
     "held": lambda: make_unfinished_run(
         holder="bob@bastion/77", renewed=TIMESTAMP - 6, free=False, wait=9.0, has_local_journal=False, confirmation="w"
     ),
-    "at-work": lambda: make_unfinished_run(renewed=TIMESTAMP - 3, free=False, wait=None, confirmation="w"),
+    "renewing": lambda: make_unfinished_run(renewed=TIMESTAMP - 3, free=False, wait=None, confirmation="w"),
     "expired": lambda: make_unfinished_run(
         holder="bob@bastion/77", confirmation="20260921-141008-k7", has_local_journal=False
     ),
     "released": lambda: make_unfinished_run(
         holder="", status=RunStatus.FAILED, members_down=(), message="zk-2 did not come back", note=""
     ),
-    "refused": lambda: make_unfinished_run(
+    "not-resumable": lambda: make_unfinished_run(
         blocking_reason="its record was written by a newer zktui", nodes=(), next_step=""
     ),
 }

@@ -32,20 +32,20 @@ from zktui.tui.widgets.table import Grid
 class SimulatedWizardDriver(WizardDriver):
     """Drives the wizard on a simulated cluster. Virtual time passes only while a test waits for the engine."""
 
-    bench: Harness
+    harness: Harness
 
     @property
     def engine(self) -> Engine:
-        assert self.bench.service.engine is not None
-        return self.bench.service.engine
+        assert self.harness.service.engine is not None
+        return self.harness.service.engine
 
     @property
     def leader(self) -> SimPod:
-        return self.bench.world.pods[self.bench.world.leader]
+        return self.harness.world.pods[self.harness.world.leader]
 
     def sync_store(self) -> None:
         """Apply the simulated cluster's current state to the store, as the watches would."""
-        world, now = self.bench.world, self.bench.clock.now()
+        world, now = self.harness.world, self.harness.clock.now()
         key, pods = world.get_ensemble().key, world.list_members()
         reports = tuple(replace(world.get_report(pod), at=now) for pod in pods)
         self.app.session.store.apply(
@@ -85,7 +85,7 @@ class SimulatedWizardDriver(WizardDriver):
         screen = self.app.screen
         assert isinstance(screen, ReviewScreen)
         await self.wait_until(lambda: self.banner_label == "READING")
-        await self.bench.clock.advance_until(lambda: screen.plan is not None)
+        await self.harness.clock.advance_until(lambda: screen.plan is not None)
         await self.wait_until(lambda: self.banner_label != "READING")
 
     async def start_run(self) -> None:
@@ -97,35 +97,35 @@ class SimulatedWizardDriver(WizardDriver):
 
 @asynccontextmanager
 async def open_simulated_wizard(folder: Path, seed: int = 1) -> AsyncGenerator[SimulatedWizardDriver]:
-    simulation = make_harness(folder, seed)
-    store = Store(simulation.clock)
+    harness = make_harness(folder, seed)
+    store = Store(harness.clock)
     session = dataclasses.replace(
         fakes.FakeWorld().make_session(folder),
-        clock=simulation.clock,
+        clock=harness.clock,
         store=store,
-        cluster=simulation.cluster,
-        members=simulation.members,
-        make_maintenance=lambda: simulation.service,
+        cluster=harness.cluster,
+        members=harness.members,
+        make_maintenance=lambda: harness.service,
     )
     app = ZktuiApp(session)
     async with app.run_test(size=WIDE) as pilot:
         wizard = SimulatedWizardDriver(pilot, app)
-        wizard.bench = simulation
+        wizard.harness = harness
         wizard.sync_store()
-        open_wizard(app, session, simulation.world.get_ensemble().key)
+        open_wizard(app, session, harness.world.get_ensemble().key)
         await wizard.wait_for_screen(SelectNodesScreen)
         yield wizard
 
 
 async def test_leader_node_is_maintained_from_selection_to_done(tmp_path: Path) -> None:
     async with open_simulated_wizard(tmp_path) as wizard:
-        leader, world = wizard.leader, wizard.bench.world
+        leader, world = wizard.leader, wizard.harness.world
         node = leader.node
         await wizard.review_node(node)
         assert wizard.banner_label == "READY"
         assert f"{node} {leader.name} ★ leader node-4 1 → 0" in " ".join(wizard.read_page("plan").split())
         await wizard.start_run()
-        engine, clock = wizard.engine, wizard.bench.clock
+        engine, clock = wizard.engine, wizard.harness.clock
 
         def get_member_steps() -> set[PodStep]:
             return {pod.step for node_run in engine.run.nodes for pod in node_run.pods if pod.member}
@@ -155,7 +155,7 @@ async def test_leader_node_is_maintained_from_selection_to_done(tmp_path: Path) 
 
 async def test_run_is_paused_resumed_and_aborted_with_keys(tmp_path: Path) -> None:
     async with open_simulated_wizard(tmp_path, seed=2) as wizard:
-        node, clock = wizard.leader.node, wizard.bench.clock
+        node, clock = wizard.leader.node, wizard.harness.clock
         await wizard.review_node(node)
         await wizard.start_run()
         engine = wizard.engine
@@ -164,10 +164,10 @@ async def test_run_is_paused_resumed_and_aborted_with_keys(tmp_path: Path) -> No
         await clock.advance_until(lambda: engine.run.status is RunStatus.PAUSED)
         await wizard.wait_for_paint()
         assert wizard.banner_label == "PAUSED"
-        evicted = len(wizard.bench.world.evicted)
+        evicted = len(wizard.harness.world.evicted)
         later = clock.now() + 60
         await clock.advance_until(lambda: clock.now() > later)
-        assert len(wizard.bench.world.evicted) == evicted
+        assert len(wizard.harness.world.evicted) == evicted
         await wizard.wait_for_paint()
         await wizard.press("space")
         assert engine.run.status is RunStatus.RUNNING
@@ -179,12 +179,12 @@ async def test_run_is_paused_resumed_and_aborted_with_keys(tmp_path: Path) -> No
         await wizard.wait_for_paint()
         assert wizard.banner_label == "ABORTED"
         assert f"kubectl uncordon {node}" in wizard.read_page("now")
-        assert wizard.bench.world.nodes[node].unschedulable
+        assert wizard.harness.world.nodes[node].unschedulable
 
 
 async def test_unresponsive_member_blocks_run_until_it_is_serving(tmp_path: Path) -> None:
     async with open_simulated_wizard(tmp_path, seed=3) as wizard:
-        world, clock = wizard.bench.world, wizard.bench.clock
+        world, clock = wizard.harness.world, wizard.harness.clock
         target, frozen = [pod for pod in world.list_members() if pod.uid != world.leader]
         await wizard.review_node(target.node)
         world.freeze(frozen, math.inf)
@@ -212,7 +212,7 @@ async def test_closing_wizard_does_not_stop_run(tmp_path: Path) -> None:
         engine = wizard.engine
         await wizard.press("d")
         await wizard.wait_for_screen(MainScreen)
-        await wizard.bench.clock.advance_until(
+        await wizard.harness.clock.advance_until(
             lambda: engine.run.node is not None and engine.run.node.step is NodeStep.HOLD
         )
         wizard.sync_store()

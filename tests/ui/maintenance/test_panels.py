@@ -10,6 +10,7 @@ import pytest
 from msgspec.structs import fields, replace
 
 from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld
+from tests.ui.helpers import join_rows
 from tests.ui.maintenance import run_states
 from zktui.core.interfaces import ProbeSession, ProbeSummary
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, WeightedQuorum
@@ -33,18 +34,11 @@ from zktui.maintenance.model.run import (
 )
 from zktui.tui.maintenance import options, plan_view
 from zktui.tui.maintenance.panels import gates, journal, pdb, safety, status_banner, steps, summary
-from zktui.tui.maintenance.panels import pdb as pdb_chart
-from zktui.tui.maintenance.panels import status_banner as banner_stats
 from zktui.tui.maintenance.panels.safety import Severity
 from zktui.tui.support.format import format_duration, format_progress_bar, format_table
 from zktui.tui.support.text import Span, to_plain_text
-from zktui.tui.widgets.page import PageRow
 
 HEALTHY = QuorumStatus(QuorumHealth.QUORUM, 3, 3, "zk-1", 12)
-
-
-def join_rows(rows: Sequence[PageRow]) -> str:
-    return "\n".join(row.head.plain + row.body.plain for row in rows)
 
 
 @pytest.mark.parametrize(
@@ -67,15 +61,15 @@ def test_table_columns_are_as_wide_as_widest_cell() -> None:
 @pytest.mark.parametrize(
     ("state", "severity", "label"),
     [
-        ("claim", Severity.SAFE, "WORKING"),
+        ("acquire", Severity.SAFE, "WORKING"),
         ("gates", Severity.SAFE, "WORKING"),
         ("waiting", Severity.WAITING, "WAITING"),
         ("evict", Severity.WAITING, "WAITING"),
-        ("leaving", Severity.WAITING, "WAITING"),
-        ("placed", Severity.WAITING, "WAITING"),
+        ("terminating", Severity.WAITING, "WAITING"),
+        ("scheduled", Severity.WAITING, "WAITING"),
         ("drained", Severity.SAFE, "WORKING"),
         ("hold", Severity.SAFE, "YOURS"),
-        ("hold-waits", Severity.WAITING, "YOURS"),
+        ("hold-unschedulable", Severity.WAITING, "YOURS"),
         ("paused", Severity.WAITING, "PAUSED"),
         ("pausing", Severity.WAITING, "PAUSING"),
         ("aborting", Severity.WAITING, "STOPPING"),
@@ -109,12 +103,12 @@ def make_quorum(serving: int, voters: int = 3, health: QuorumHealth = QuorumHeal
         ("gates", make_quorum(3), Severity.SAFE, "SAFE", "1"),
         ("gates", make_quorum(5, 5), Severity.SAFE, "SAFE", "2"),
         ("blocked-landing", make_quorum(3), Severity.SAFE, "SAFE", "1"),
-        ("placed", make_quorum(2), Severity.WAITING, "EXPOSED", "0"),
-        ("hold-waits", make_quorum(2), Severity.WAITING, "EXPOSED", "0"),
+        ("scheduled", make_quorum(2), Severity.WAITING, "EXPOSED", "0"),
+        ("hold-unschedulable", make_quorum(2), Severity.WAITING, "EXPOSED", "0"),
         ("gates", make_quorum(2, 2), Severity.WAITING, "EXPOSED", "0"),
         ("gates", make_quorum(2), Severity.BLOCKED, "DANGER", "0"),
-        ("placed", make_quorum(3, 5), Severity.BLOCKED, "DANGER", "0"),
-        ("placed", make_quorum(1, 3, QuorumHealth.NO_QUORUM), Severity.BLOCKED, "NO QUORUM", "x"),
+        ("scheduled", make_quorum(3, 5), Severity.BLOCKED, "DANGER", "0"),
+        ("scheduled", make_quorum(1, 3, QuorumHealth.NO_QUORUM), Severity.BLOCKED, "NO QUORUM", "x"),
         ("gates", make_quorum(0, 3, QuorumHealth.UNKNOWN), Severity.WAITING, "UNKNOWN", "?"),
     ],
 )
@@ -156,14 +150,14 @@ def to_plain_lines(lines: Sequence[Sequence[Span]]) -> list[str]:
 
 
 def test_stats_show_quorum_budget_exposure_and_client_impact() -> None:
-    run = run_states.STATES["placed"]()
+    run = run_states.STATES["scheduled"]()
     probe = run_states.make_engine(run).probe
-    assert to_plain_lines(banner_stats.build_stats(run, make_quorum(2), make_sample(0, 0), probe, NOW)) == [
+    assert to_plain_lines(status_banner.build_stats(run, make_quorum(2), make_sample(0, 0), probe, NOW)) == [
         "quorum 2/3 · budget allows 0",
         "exposed 0:07",
         "writes lost 0 · longest gap 0.1 s",
     ]
-    assert to_plain_lines(banner_stats.build_stats(run_states.STATES["gates"](), None, None, None, NOW)) == [
+    assert to_plain_lines(status_banner.build_stats(run_states.STATES["gates"](), None, None, None, NOW)) == [
         "no member out"
     ]
 
@@ -177,7 +171,7 @@ def test_finished_node_keeps_its_members_after_resume() -> None:
     assert "node-4  no member" in text
 
 
-@pytest.mark.parametrize("state", ["placed", "hold-waits"])
+@pytest.mark.parametrize("state", ["scheduled", "hold-unschedulable"])
 def test_resumed_run_does_not_invent_unknown_times(state: str) -> None:
     run = run_states.STATES[state]()
     nodes = tuple(
@@ -185,13 +179,12 @@ def test_resumed_run_does_not_invent_unknown_times(state: str) -> None:
         for node_run in run.nodes
     )
     resumed = replace(run, nodes=nodes)
-    text = safety.build_run_headline(resumed, make_quorum(2), NOW).message + join_rows(
-        gates.build_pane(resumed, NOW)[1]
-    )
+    headline = safety.build_run_headline(resumed, make_quorum(2), NOW)
+    text = headline.message + join_rows(gates.build_pane(resumed, NOW)[1])
     assert " ago" not in text
     assert "away for" not in text
-    assert "asking the server" not in text, "that is over"
-    if state == "placed":
+    assert "asking the server" not in text, "the eviction request has completed"
+    if state == "scheduled":
         assert "zk-2 is not back yet: Ready, looks for a leader." in text
         assert "✓ evicted   at a time not known" in text
         assert "✓ gone      at a time not known" in text
@@ -206,7 +199,7 @@ def test_skipped_node_is_not_counted_as_done() -> None:
 
 
 def test_pause_is_mentioned_once() -> None:
-    run = replace(run_states.STATES["placed"](), status=RunStatus.PAUSED, message="Paused")
+    run = replace(run_states.STATES["scheduled"](), status=RunStatus.PAUSED, message="Paused")
     assert join_rows(gates.build_pane(run, NOW)[1]).count("Paused") == 1
 
 
@@ -214,22 +207,18 @@ def test_unknown_quorum_shows_question_mark_instead_of_count() -> None:
     """Voters without a recent report may still be serving, and "0/3" would indicate an outage."""
     run = run_states.STATES["gates"]()
     unknown = QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, reason="nothing new from zk-0, zk-2")
-    assert (
-        to_plain_lines(banner_stats.build_stats(run, unknown, make_sample(0, 1), None, NOW))[0]
-        == "quorum ?/3 · budget allows 1"
-    )
+    lines = to_plain_lines(status_banner.build_stats(run, unknown, make_sample(0, 1), None, NOW))
+    assert lines[0] == "quorum ?/3 · budget allows 1"
     no_config = QuorumStatus(QuorumHealth.UNKNOWN, 0, 0, reason="the running configuration has not been read")
-    assert (
-        to_plain_lines(banner_stats.build_stats(run, no_config, make_sample(0, 1), None, NOW))[0]
-        == "quorum ?/? · budget allows 1"
-    )
+    lines = to_plain_lines(status_banner.build_stats(run, no_config, make_sample(0, 1), None, NOW))
+    assert lines[0] == "quorum ?/? · budget allows 1"
 
 
 def test_short_stats_fit_on_one_line_of_80_columns() -> None:
-    run = replace(run_states.STATES["placed"](), degraded_since=NOW - 754)
+    run = replace(run_states.STATES["scheduled"](), degraded_since=NOW - 754)
     probe = ProbeSummary(5760, 3, 10.12, {}, (ProbeSession("default", "zk-0", "zk-0", 9, 0, 0.1, 0, 9, 1),))
     line = " · ".join(
-        to_plain_lines(banner_stats.build_stats(run, make_quorum(2), make_sample(0, 0), probe, NOW, short=True))
+        to_plain_lines(status_banner.build_stats(run, make_quorum(2), make_sample(0, 0), probe, NOW, short=True))
     )
     assert "exposed 12:34" in line
     assert "writes lost 1" in line
@@ -237,13 +226,11 @@ def test_short_stats_fit_on_one_line_of_80_columns() -> None:
 
 
 def test_read_only_probe_reports_no_write_stats() -> None:
-    assert (
-        to_plain_text(banner_stats.format_client_impact(ProbeSummary(500, 2, 0.7)))
-        == "reads failed 2 · longest gap 0.7 s"
-    )
+    impact = status_banner.format_client_impact(ProbeSummary(500, 2, 0.7))
+    assert to_plain_text(impact) == "reads failed 2 · longest gap 0.7 s"
 
 
-@pytest.mark.parametrize("state", ["claim", "gates", "drained", "hold", "uncordon"])
+@pytest.mark.parametrize("state", ["acquire", "gates", "drained", "hold", "uncordon"])
 def test_unknown_quorum_is_not_shown_as_safe(state: str) -> None:
     unknown = QuorumStatus(QuorumHealth.UNKNOWN, 3, 0, reason="the running configuration has not been read")
     headline = safety.build_run_headline(run_states.STATES[state](), unknown, NOW)
@@ -284,7 +271,7 @@ def test_remediation_is_offered_on_f_key() -> None:
     assert gates.find_remediation(run_states.make_blocked_run(GateName.PLACEMENT)) is None
 
 
-@pytest.mark.parametrize("state", ["gates", "hold", "blocked-quorum", "paused", "placed"])
+@pytest.mark.parametrize("state", ["gates", "hold", "blocked-quorum", "paused", "scheduled"])
 def test_note_is_shown_first(state: str) -> None:
     run = replace(run_states.STATES[state](), note="disk of node-3, ann")
     assert join_rows(gates.build_pane(run, NOW)[1]).startswith(" note  disk of node-3, ann")
@@ -350,7 +337,7 @@ def test_stale_evidence_shows_age_at_each_gate() -> None:
 
 
 def test_moving_member_shows_each_stage() -> None:
-    text = join_rows(gates.build_pane(run_states.STATES["placed"](), NOW)[1])
+    text = join_rows(gates.build_pane(run_states.STATES["scheduled"](), NOW)[1])
     assert "evicted   8.0 s ago" in text
     assert "placed    on node-4" in text
     assert "Ready, looks for a leader" in text
@@ -400,16 +387,16 @@ def make_sample(at: float, allowed: int) -> BudgetSample:
 
 def test_chart_draws_dip_shorter_than_one_column() -> None:
     samples = [make_sample(0, 1), make_sample(300.1, 0), make_sample(300.2, 1)]
-    assert pdb_chart.compute_column_minima(samples, 0, 600, 10) == [1, 1, 1, 1, 1, 0, 1, 1, 1, 1]
+    assert pdb.compute_column_minima(samples, 0, 600, 10) == [1, 1, 1, 1, 1, 0, 1, 1, 1, 1]
 
 
 def test_chart_is_empty_outside_sampled_period() -> None:
-    assert pdb_chart.compute_column_minima([make_sample(20, 1)], 0, 30, 6) == [None, None, 1, 1]
+    assert pdb.compute_column_minima([make_sample(20, 1)], 0, 30, 6) == [None, None, 1, 1]
 
 
 def test_chart_draws_steps_and_eviction_markers() -> None:
     samples = [make_sample(0, 1), make_sample(30, 0), make_sample(50, 1)]
-    rows = pdb_chart.build_chart_rows(samples, [(30.0, "▼")], start=0, end=59, start_timestamp=TIMESTAMP, width=18)
+    rows = pdb.build_chart_rows(samples, [(30.0, "▼")], start=0, end=59, start_timestamp=TIMESTAMP, width=18)
     lines = [row.head.plain for row in rows]
     assert lines[:3] == ["  1 ┤─────╮    ╭─", "    │     │    │ ", "  0 ┤     ╰────╯ "]
     assert lines[3].index("▼") == lines[2].index("─")
@@ -417,8 +404,8 @@ def test_chart_draws_steps_and_eviction_markers() -> None:
 
 def test_chart_scales_large_budget_and_reserves_bottom_line_for_zero() -> None:
     samples = [make_sample(0, 40), make_sample(20, 1), make_sample(40, 0)]
-    rows = pdb_chart.build_chart_rows(samples, [], start=0, end=59, start_timestamp=TIMESTAMP, width=18)
-    lines = [row.head.plain for row in rows][: pdb_chart.MAX_CHART_LEVELS + 1]
+    rows = pdb.build_chart_rows(samples, [], start=0, end=59, start_timestamp=TIMESTAMP, width=18)
+    lines = [row.head.plain for row in rows][: pdb.MAX_CHART_LEVELS + 1]
     assert lines[0].startswith(" 40 ┤─")
     assert lines[-1].startswith("  0 ┤")
     assert "─" in lines[-2]
@@ -630,7 +617,7 @@ def test_review_lists_every_non_default_option() -> None:
     assert not any(flag in default_text for flag in ("force", "probe", "spare", "dwell", "ahead", "skip"))
 
 
-OPTIONS_WITHOUT_EDITOR = {"selector": "by label, where nodes are chosen", "dry-run": "every review is one"}
+OPTIONS_WITHOUT_EDITOR = {"selector": "the label selector of the node selection", "dry-run": "the review"}
 """The options of kubectl drain that have no editor of their own, and where the wizard covers them."""
 
 

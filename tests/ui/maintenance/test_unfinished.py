@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Sequence
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import cast
@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from textual import events
 
 from tests.ui.fakes import NOW, TIMESTAMP, FakeWorld
-from tests.ui.helpers import get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import get_main_screen, join_rows, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
 from tests.ui.maintenance.driver import SMALL, WIDE, WizardDriver
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService
@@ -28,7 +28,6 @@ from zktui.tui.maintenance.select_nodes import SelectNodesScreen
 from zktui.tui.maintenance.unfinished import UnfinishedScreen
 from zktui.tui.screens.main import MainScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
-from zktui.tui.widgets.page import PageRow
 
 
 class UnfinishedRunDriver(WizardDriver):
@@ -54,10 +53,6 @@ async def start_app(
         if runs:
             await wizard.wait_for_screen(UnfinishedScreen)
         yield wizard
-
-
-def join_rows(rows: Sequence[PageRow]) -> str:
-    return "\n".join(row.head.plain + row.body.plain for row in rows)
 
 
 async def test_unfinished_run_is_shown_at_startup_with_holder_and_state(tmp_path: Path) -> None:
@@ -177,7 +172,7 @@ async def test_abort_ends_run_and_names_nodes_left_cordoned(tmp_path: Path) -> N
         await wizard.wait_until(lambda: wizard.banner_label == "ABORTED")
 
 
-@pytest.mark.parametrize("state", ["held", "at-work"])
+@pytest.mark.parametrize("state", ["held", "renewing"])
 async def test_held_run_cannot_be_resumed_or_aborted(tmp_path: Path, state: str) -> None:
     async with start_app(tmp_path, run_states.UNFINISHED[state]()) as wizard:
         assert wizard.banner_label == "HELD"
@@ -199,7 +194,7 @@ async def test_run_becomes_resumable_when_lease_expires(tmp_path: Path, monkeypa
 
 
 async def test_run_that_cannot_be_resumed_can_be_aborted(tmp_path: Path) -> None:
-    async with start_app(tmp_path, run_states.UNFINISHED["refused"]()) as wizard:
+    async with start_app(tmp_path, run_states.UNFINISHED["not-resumable"]()) as wizard:
         assert wizard.banner_label == "BY HAND"
         assert "Resume" not in wizard.enabled_hints
         assert "Abort" in wizard.enabled_hints
@@ -258,12 +253,12 @@ async def test_real_service_finds_no_run_without_lease(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("state", "severity", "label"),
     [
-        ("mine", Severity.WAITING, "UNATTENDED"),
+        ("own", Severity.WAITING, "UNATTENDED"),
         ("expired", Severity.WAITING, "UNATTENDED"),
         ("held", Severity.WAITING, "HELD"),
-        ("at-work", Severity.WAITING, "HELD"),
+        ("renewing", Severity.WAITING, "HELD"),
         ("released", Severity.WAITING, "LEFT BEHIND"),
-        ("refused", Severity.BLOCKED, "BY HAND"),
+        ("not-resumable", Severity.BLOCKED, "BY HAND"),
     ],
 )
 def test_unfinished_headline_label_and_severity_for_each_state(state: str, severity: Severity, label: str) -> None:

@@ -53,10 +53,10 @@ async def test_each_unknown_server_requires_its_typed_name(tmp_path: Path) -> No
             await wizard.wait_for_screen(ConfirmScreen)
             assert "never comes back" in read_screen(wizard.pilot)
             await wizard.press("y", "enter")
-            assert isinstance(wizard.app.screen, ConfirmScreen), "no single key lets it go"
+            assert isinstance(wizard.app.screen, ConfirmScreen), "a single key does not confirm the eviction"
             await wizard.press("backspace", *("minus" if key == "-" else key for key in pod.name), "enter")
             await wizard.wait_for_screen(ReviewScreen)
         await wizard.wait_until(lambda: wizard.banner_label == "READY")
         assert "acknowledged by you" in wizard.read_page("plan")
         assert "Acknowledge" not in wizard.enabled_hints
-        assert len(wizard.service.reviews) == 3, "everything is read again after each"
+        assert len(wizard.service.reviews) == 3, "each acknowledgment triggers a new review"

@@ -114,7 +114,9 @@ class FakeMaintenanceService:
         self.takeovers.append((action, run.run_id, confirmation))
         if self.action_error is not None:
             raise self.action_error
-        self.engine = run_states.make_engine(run_states.STATES["hold-waits" if action == "resume" else "aborted"]())
+        self.engine = run_states.make_engine(
+            run_states.STATES["hold-unschedulable" if action == "resume" else "aborted"]()
+        )
         return self.engine
 
     async def review(self, nodes: Sequence[str], options: Options) -> Plan:
@@ -127,7 +129,7 @@ class FakeMaintenanceService:
         if self.start_error is not None:
             raise self.start_error
         self.notes.append(note)
-        self.engine = run_states.make_engine(run_states.STATES["claim"]())
+        self.engine = run_states.make_engine(run_states.STATES["acquire"]())
         return self.engine
 
 
@@ -288,9 +290,8 @@ async def test_e_also_marks_empty_node_needed_for_placement(tmp_path: Path) -> N
         assert service.reviews[0][0] == ("node-1", "node-2", "node-3", "node-4")
         await wizard.press("escape")
         await wizard.wait_for_screen(SelectNodesScreen)
-        assert "node-4 is empty and has to take a member: no other node can." in wizard.read_page("selection").replace(
-            "\n", " "
-        )
+        selection = wizard.read_page("selection").replace("\n", " ")
+        assert "node-4 is empty and has to take a member: no other node can." in selection
 
 
 async def test_e_shows_read_error_before_review(tmp_path: Path) -> None:
@@ -619,7 +620,7 @@ async def test_note_from_review_is_kept_and_passed_to_run(tmp_path: Path) -> Non
         await wizard.press("enter")
         await wizard.wait_for_screen(ReviewScreen)
         assert "note  disk" in wizard.read_page("plan")
-        assert len(wizard.service.reviews) == 2, "a note is no reason to read again"
+        assert len(wizard.service.reviews) == 2, "a note does not trigger a new review"
         await wizard.press("s")
         await wizard.wait_for_screen(ConfirmScreen)
         assert "Note: disk" in read_screen(wizard.pilot)
@@ -630,7 +631,7 @@ async def test_note_from_review_is_kept_and_passed_to_run(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("size", [WIDE, SMALL])
 async def test_every_state_is_painted(tmp_path: Path, size: tuple[int, int]) -> None:
-    async with start_wizard(tmp_path, run_state="claim", size=size) as wizard:
+    async with start_wizard(tmp_path, run_state="acquire", size=size) as wizard:
         screen = cast(RunScreen, wizard.app.screen)
         for name, make_run in run_states.STATES.items():
             run = make_run()

@@ -93,10 +93,8 @@ async def test_size_mismatch_and_read_only_mode_block_deploy(session: Session, t
     assert "has 3 members, not 5" in preview.obstacles[0]
     read_only_session = FakeWorld().make_session(tmp_path / "closed", read_only=True)
     preview = await make_operation(with_simulator(read_only_session, FakeObjects())).prepare()
-    assert (preview.can_start, preview.obstacles) == (
-        False,
-        (read_only_session.settings.read_only_reason.removesuffix("."),),
-    )
+    reason = read_only_session.settings.read_only_reason.removesuffix(".")
+    assert (preview.can_start, preview.obstacles) == (False, (reason,))
 
 
 @pytest.mark.parametrize(
@@ -136,9 +134,8 @@ async def test_non_zookeeper_statefulset_blocks_deploy(session: Session) -> None
 
 
 async def test_palette_opens_deploy_form_then_preview(session: Session) -> None:
-    async with ZktuiApp(dataclasses.replace(session, objects=cast(Any, FakeObjects()))).run_test(
-        size=(120, 36)
-    ) as pilot:
+    session = dataclasses.replace(session, objects=cast(Any, FakeObjects()))
+    async with ZktuiApp(session).run_test(size=(120, 36)) as pilot:
         await wait_for_paint(pilot)
         commands = {c.title: c for c in get_main_screen(pilot).get_palette_commands()}
         commands["Deploy an ensemble"].callback()

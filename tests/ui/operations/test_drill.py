@@ -12,7 +12,15 @@ from textual.app import App
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP
-from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import (
+    get_app,
+    get_main_screen,
+    join_rows,
+    list_notifications,
+    read_screen,
+    wait_for_paint,
+    wait_until,
+)
 from tests.unit.core.builders import make_statefulset
 from zktui.core.zookeeper.processes import Process
 from zktui.core.zookeeper.types import Ensemble
@@ -30,7 +38,6 @@ from zktui.operations.drills.storage_recovery import DrillRecovery
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
 from zktui.tui.operations.drill import FinishDrillOperation, ProcessDrillOperation, StorageDrillOperation
-from zktui.tui.operations.operation import OperationPreview
 from zktui.tui.operations.operation_screen import OperationScreen
 from zktui.tui.operations.palette import iter_operation_commands
 from zktui.tui.widgets.confirm import ConfirmScreen
@@ -107,17 +114,13 @@ def make_storage_drill(drills: FakeDrillService, *, orphan: bool = True) -> Stor
     return StorageDrillOperation(cast(DrillService, drills), ENSEMBLE, orphan=orphan)
 
 
-def join_rows(preview: OperationPreview) -> str:
-    return "\n".join(row.head.plain + row.body.plain for row in preview.rows)
-
-
 async def test_process_drill_shows_preview_progress_and_result() -> None:
     drills, lines = FakeDrillService(), list[str]()
     operation = make_process_drill(drills)
     preview = await operation.prepare()
     assert (preview.confirmation, preview.can_start, preview.obstacles) == ("zk-0", True, ())
-    assert "It leads: an election follows." in join_rows(preview)
-    assert "✓ quorum  2 of 3 serve without zk-0" in join_rows(preview)
+    assert "It leads: an election follows." in join_rows(preview.rows)
+    assert "✓ quorum  2 of 3 serve without zk-0" in join_rows(preview.rows)
     assert not operation.can_stop
     result = await operation.execute("zk-0", lambda timestamp, text: lines.append(text))
     assert drills.confirmations == ["zk-0"]
@@ -164,8 +167,8 @@ async def test_storage_drill_with_and_without_orphaning_pods(orphan: bool) -> No
     operation = make_storage_drill(drills, orphan=orphan)
     preview = await operation.prepare()
     assert preview.confirmation == "zk"
-    assert ("no ZooKeeper until they are back" in join_rows(preview)) is not orphan
-    assert "its volumes are Retain" in join_rows(preview)
+    assert ("no ZooKeeper until they are back" in join_rows(preview.rows)) is not orphan
+    assert "its volumes are Retain" in join_rows(preview.rows)
     result = await operation.execute("zk", lambda timestamp, text: None)
     assert result.succeeded
     assert result.text == "zk-0, zk-1, zk-2 have what was written before; all serve again after 4.0 s."
@@ -219,8 +222,8 @@ async def test_interrupted_drill_can_be_finished(tmp_path: Path) -> None:
     operation = FinishDrillOperation(cast(DrillService, drills), make_recovery(tmp_path))
     preview = await operation.prepare()
     assert (preview.confirmation, preview.can_start, preview.obstacles) == ("", True, ())
-    assert "StatefulSet default/zk is not there it is created again" in join_rows(preview)
-    assert f"kubectl create --save-config=false -f {tmp_path}/statefulset.json" in join_rows(preview)
+    assert "StatefulSet default/zk is not there it is created again" in join_rows(preview.rows)
+    assert f"kubectl create --save-config=false -f {tmp_path}/statefulset.json" in join_rows(preview.rows)
     result = await operation.execute("", lambda timestamp, text: lines.append(text))
     assert (drills.confirmations, lines) == (["zk"], ["zk is there again   +0.5 s"])
     assert result.text == "zk-0, zk-1, zk-2 have what was written before; all serve again after 4.0 s."
@@ -233,10 +236,6 @@ async def test_interrupted_drill_can_be_finished(tmp_path: Path) -> None:
     assert (result.succeeded, result.text) == (False, "The drill is under way on this machine. Wait for its end.")
     drills.read_only = True
     assert not (await operation.prepare()).can_start
-
-
-def list_notifications(pilot: Pilot[None]) -> list[str]:
-    return [notification.message for notification in pilot.app._notifications]  # pyright: ignore[reportPrivateUsage]  # no public way
 
 
 async def test_palette_offers_to_finish_drill_without_ensemble(

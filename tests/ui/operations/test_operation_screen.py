@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
-from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import get_app, get_main_screen, join_rows, read_screen, wait_for_paint, wait_until
 from tests.unit.operations.rollout import simulator
 from zktui.core.interfaces import Rejection
 from zktui.operations.rollout.resources import ResourceRequirements
@@ -112,7 +112,7 @@ async def test_obstacle_requires_typed_confirmation(session: Session) -> None:
         assert "! 2 of 3 voters serve" in read_screen(pilot)
         await open_confirmation(pilot)
         await pilot.press("y", "enter")
-        assert isinstance(pilot.app.screen, ConfirmScreen), "a key is not enough"
+        assert isinstance(pilot.app.screen, ConfirmScreen), "a single key does not confirm"
         await pilot.press("backspace", *"zk", "enter")
         await wait_until(pilot, lambda: operation.confirmations == ["zk"])
         operation.gate.set()
@@ -138,7 +138,7 @@ async def test_operation_continues_after_screen_closes_and_can_be_reopened(sessi
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, MainScreen))
         assert any(c.title.startswith("Under way: ") for c in get_main_screen(pilot).get_palette_commands())
         await open_operation(pilot, other)
-        assert "▸ under way" in read_screen(pilot), "the one that goes on is shown, not another"
+        assert "▸ under way" in read_screen(pilot), "the running operation is shown instead of the new one"
         await pilot.press("s")
         assert other.confirmations == []
         await pilot.press("x")
@@ -192,10 +192,6 @@ def make_update(
     return UpdateOperation(make_rollout_service(session, world), world.make_ensemble(), action, resources)
 
 
-def join_rows(preview: OperationPreview) -> str:
-    return "\n".join(row.head.plain + row.body.plain for row in preview.rows)
-
-
 async def execute_operation(operation: UpdateOperation) -> tuple[OperationResult, list[str]]:
     lines: list[str] = []
     return await operation.execute("", lambda timestamp, text: lines.append(text)), lines
@@ -206,8 +202,8 @@ async def test_restart_previews_then_replaces_all_members(session: Session) -> N
     operation = make_update(session, world, UpdateAction.RESTART)
     preview = await operation.prepare()
     assert (preview.obstacles, preview.confirmation, preview.can_start) == ((), "", True)
-    assert world.patches == [], "nothing is changed before the question"
-    text = join_rows(preview)
+    assert world.patches == [], "the preview changes nothing"
+    text = join_rows(preview.rows)
     for expected in (
         "3 of 3 on zk-old",
         "zk-2  Running, Ready, leader",
@@ -234,8 +230,8 @@ async def test_update_history_is_view_only(session: Session) -> None:
     world = simulator.RolloutSimulator()
     preview = await HistoryOperation(make_rollout_service(session, world), world.make_ensemble()).prepare()
     assert (preview.view_only, preview.can_start, preview.obstacles) == (True, False, ())
-    assert "3 of 3 on zk-old" in join_rows(preview)
-    assert "zookeeper:3.8 -> zookeeper:3.9" in join_rows(preview)
+    assert "3 of 3 on zk-old" in join_rows(preview.rows)
+    assert "zookeeper:3.8 -> zookeeper:3.9" in join_rows(preview.rows)
     view_only = FakeOperation(can_start=False)
     view_only.preview = replace(view_only.preview, view_only=True)
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
@@ -249,7 +245,8 @@ async def test_update_history_is_view_only(session: Session) -> None:
 async def test_undo_previews_reverted_changes(session: Session) -> None:
     world = simulator.RolloutSimulator()
     operation = make_update(session, world, UpdateAction.UNDO)
-    text = join_rows(await operation.prepare())
+    preview = await operation.prepare()
+    text = join_rows(preview.rows)
     assert "Back to revision 1" in text
     assert "zookeeper:3.9 -> zookeeper:3.8" in text
     result, _ = await execute_operation(operation)
@@ -289,10 +286,8 @@ async def test_set_resources_is_blocked_without_matching_container(session: Sess
 async def test_read_only_mode_prevents_restart(world: FakeWorld, tmp_path: Path) -> None:
     read_only_session = world.make_session(tmp_path, read_only=True)
     preview = await make_update(read_only_session, simulator.RolloutSimulator(), UpdateAction.RESTART).prepare()
-    assert (preview.can_start, preview.obstacles) == (
-        False,
-        (read_only_session.settings.read_only_reason.removesuffix("."),),
-    )
+    reason = read_only_session.settings.read_only_reason.removesuffix(".")
+    assert (preview.can_start, preview.obstacles) == (False, (reason,))
 
 
 async def test_palette_lists_updates_and_validates_resources_form(session: Session) -> None:

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Generator
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
@@ -11,7 +10,7 @@ from msgspec.structs import replace
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld
-from tests.ui.helpers import read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import join_rows, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance.driver import SMALL, WIDE
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.log_buffer import LogLine
@@ -33,18 +32,10 @@ from zktui.tui.logs.view import LogView
 from zktui.tui.reports import screen as runs_screen
 from zktui.tui.reports.screen import RunsScreen
 from zktui.tui.screens.main import MainScreen
-from zktui.tui.widgets.page import Page, PageRow
+from zktui.tui.widgets.page import Page
 from zktui.tui.widgets.table import Grid
 
-
-@pytest.fixture(autouse=True)
-def utc_timezone(monkeypatch: pytest.MonkeyPatch) -> Generator[None]:
-    monkeypatch.setenv("TZ", "UTC")
-    time.tzset()
-    yield
-    monkeypatch.undo()
-    time.tzset()
-
+pytestmark = pytest.mark.usefixtures("utc_timezone")
 
 REPORT = RunReport(
     "20260921-141320-a1",
@@ -107,10 +98,6 @@ UNATTENDED_RUN = replace(
 BROKEN_RUN = PastRun(
     "20260919-070000-c3", (Path("/state/runs/c3.jsonl"),), STATUS_BROKEN, None, "c3.jsonl is corrupted in line 1."
 )
-
-
-def join_rows(rows: list[PageRow]) -> str:
-    return "\n".join(row.head.plain + row.body.plain for row in rows)
 
 
 async def open_runs_screen(pilot: Pilot[None], screen: RunsScreen, *, rows: int) -> Grid:
@@ -238,7 +225,7 @@ async def test_r_stays_in_znode_pane_and_5_opens_runs(tmp_path: Path) -> None:
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, RunsScreen))
 
 
-def test_report_shows_all_recorded_facts() -> None:
+def test_report_shows_all_recorded_details() -> None:
     text = join_rows(runs_screen.build_report_rows(DONE_RUN))
     for expected in (
         "members moved                    2 (planned: 2)",
@@ -265,7 +252,7 @@ def test_report_shows_all_recorded_facts() -> None:
     assert "kubectl" not in text
 
 
-def test_report_does_not_invent_missing_facts() -> None:
+def test_report_does_not_invent_missing_details() -> None:
     text = join_rows(runs_screen.build_report_rows(UNATTENDED_RUN))
     assert "resumed: 2 programs worked at it" in text
     assert "Left cordoned by this run, as far as its journal goes:" in text

@@ -6,10 +6,9 @@ from typing import cast
 
 import pytest
 from msgspec.structs import replace
-from textual.pilot import Pilot
 
 from tests.ui.fakes import FakeWorld
-from tests.ui.helpers import get_app, read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import get_app, read_screen, record_exits, wait_for_paint, wait_until
 from tests.ui.maintenance import run_states
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.runner import Engine
@@ -27,12 +26,6 @@ def engine(session: Session) -> run_states.FakeEngine:
     fake_engine = run_states.make_engine(run_states.make_waiting_run())
     session.maintenance.engine = cast(Engine, fake_engine)
     return fake_engine
-
-
-def record_exits(pilot: Pilot[None], monkeypatch: pytest.MonkeyPatch) -> list[bool]:
-    exit_calls: list[bool] = []
-    monkeypatch.setattr(pilot.app, "exit", lambda: exit_calls.append(True))
-    return exit_calls
 
 
 async def test_q_quits_immediately_when_idle(session: Session, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.ui.helpers import read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import list_notifications, read_screen, wait_for_paint, wait_until
 from tests.ui.maintenance.driver import WIDE
 from zktui.core.interfaces import FaultChoice
 from zktui.session import Session
@@ -30,10 +30,6 @@ class FakeFaultInjector:
         return f"{choice.target} is killed"
 
 
-def list_notifications(app: ZktuiApp) -> list[str]:
-    return [notification.message for notification in app._notifications]  # pyright: ignore[reportPrivateUsage]  # no public way
-
-
 async def test_selected_fault_is_applied_and_errors_are_shown(session: Session) -> None:
     injector = FakeFaultInjector()
     app = ZktuiApp(session, fault_injector=injector)
@@ -44,11 +40,11 @@ async def test_selected_fault_is_applied_and_errors_are_shown(session: Session) 
         assert "[/red]" in read_screen(pilot)
         await pilot.press("down", "enter")
         await wait_until(pilot, lambda: injector.applied == [KILL_LEADER])
-        await wait_until(pilot, lambda: list_notifications(app) == ["leader is killed"])
+        await wait_until(pilot, lambda: list_notifications(pilot) == ["leader is killed"])
         await wait_until(pilot, lambda: "broken now: frozen zk-1" in read_screen(pilot))
         injector.error = "no member leads now"
         await pilot.press("enter")
-        await wait_until(pilot, lambda: "no member leads now" in list_notifications(app))
+        await wait_until(pilot, lambda: "no member leads now" in list_notifications(pilot))
         assert isinstance(app.screen, FaultMenuScreen)
         await pilot.press("escape")
         await wait_until(pilot, lambda: isinstance(app.screen, MainScreen))

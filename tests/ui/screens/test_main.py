@@ -12,7 +12,7 @@ from textual import events
 from textual.pilot import Pilot
 
 from tests.ui.fakes import TIMESTAMP, FakeWorld, make_node
-from tests.ui.helpers import get_app, get_main_screen, read_screen, wait_for_paint, wait_until
+from tests.ui.helpers import get_app, get_main_screen, read_screen, record_exits, wait_for_paint, wait_until
 from zktui.config.settings import UserConfig
 from zktui.core.deltas import Reset, SourceKind
 from zktui.core.kube.objects import StatefulSet
@@ -37,13 +37,6 @@ def get_grid(pilot: Pilot[None], pane: str) -> Grid:
 
 def list_visible_panes(pilot: Pilot[None], *panes: str) -> list[str]:
     return [name for name in panes if get_main_screen(pilot).query_one(f"#{name}").region.area > 0]
-
-
-def record_exits(pilot: Pilot[None], monkeypatch: pytest.MonkeyPatch) -> list[bool]:
-    """Stub the app's `exit`, and return a list that gains an entry for each call."""
-    exit_calls: list[bool] = []
-    monkeypatch.setattr(pilot.app, "exit", lambda: exit_calls.append(True))
-    return exit_calls
 
 
 async def test_streams_start_once_after_first_frame(world: FakeWorld, session: Session) -> None:
@@ -76,11 +69,8 @@ async def test_first_screen_shows_members_nodes_quorum_and_budget(world: FakeWor
     assert "c:00001f3a" in body
     assert "current 3  desired 2  expected 3" in body
     assert "can lose 1 more member" in body
-    assert next(line for line in body.splitlines() if "zk-1 ★" in line).split("│")[1].split()[:3] == [
-        "node-2",
-        "zk-1",
-        "★",
-    ]
+    leader_line = next(line for line in body.splitlines() if "zk-1 ★" in line)
+    assert leader_line.split("│")[1].split()[:3] == ["node-2", "zk-1", "★"]
 
 
 async def test_cluster_changes_are_painted(world: FakeWorld, session: Session) -> None:
@@ -170,12 +160,12 @@ async def test_identical_poll_leaves_rows_unchanged(world: FakeWorld, session: S
         assert tuple(get_grid(pilot, "ensemble").rows) == before
 
 
-@pytest.mark.parametrize("configured", [True, False])
-def test_member_is_shown_outside_configuration_only_if_it_is_known(world: FakeWorld, configured: bool) -> None:
+@pytest.mark.parametrize("config_known", [True, False])
+def test_member_is_flagged_as_unconfigured_only_if_config_is_known(world: FakeWorld, config_known: bool) -> None:
     view = world.store.get_view()
     member = replace(view.ensembles[0].members[0], server=None)
-    text = build_detail_line(member, view, config_known=configured).render(120).plain
-    assert ("not in the running configuration" in text) == configured
+    text = build_detail_line(member, view, config_known=config_known).render(120).plain
+    assert ("not in the running configuration" in text) == config_known
 
 
 @pytest.mark.parametrize(

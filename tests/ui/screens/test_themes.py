@@ -48,12 +48,10 @@ async def test_all_text_has_enough_contrast_in_every_theme(session):
                 if segment.text.strip(" ─│")
             ]
             assert len(segments) > 50
-            assert any(style.reverse for _, style, _ in segments) == theme.ansi, "the cursor, where it has no tint"
+            assert any(style.reverse for _, style, _ in segments) == theme.ansi, "only ANSI themes use reverse video"
             for text, style, _ in () if theme.ansi else segments:
-                if (
-                    compute_contrast_ratio(Color.from_rich_color(style.color), Color.from_rich_color(style.bgcolor))
-                    < 4.45
-                ):
+                foreground, background = Color.from_rich_color(style.color), Color.from_rich_color(style.bgcolor)
+                if compute_contrast_ratio(foreground, background) < 4.45:
                     low_contrast.add((name, text))
     assert not low_contrast
 

@@ -24,9 +24,7 @@ def make_strip(*parts: tuple[str, Style]) -> Strip:
 
 
 def make_partial_update(*strips: Strip, y: int = 0, spans: list[tuple[int, int]] | None = None) -> ChopsUpdate:
-    """Return an update with the strips side by side on line `y`. Only `spans` are dirty, or by default the whole
-    line.
-    """
+    """Return an update with the strips side by side on line `y`. `spans` are dirty, by default the whole line."""
     chops: dict[int, Strip | None] = {}
     ends: list[int] = []
     x = 0
@@ -47,12 +45,8 @@ def test_unchanged_content_is_not_rewritten() -> None:
     terminal = TerminalDiffFilter()
     assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", RED))))
     assert not render_update(terminal, make_partial_update(make_strip(("zk-0", RED))))
-    assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", GREEN)))), (
-        "another colour looks different"
-    )
-    assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", GREEN)), y=1)), (
-        "nothing is known of that line"
-    )
+    assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", GREEN))))
+    assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", GREEN)), y=1))
 
 
 def test_only_changed_segments_are_written_at_their_position() -> None:
@@ -67,7 +61,7 @@ def test_only_changed_segments_are_written_at_their_position() -> None:
         terminal, make_partial_update(make_strip(("zk-0 ", RED), ("1m", GREEN), ("  ready", RED)))
     )
     assert "1m" in shifted_output
-    assert "  ready" in shifted_output, "it has moved"
+    assert "  ready" in shifted_output, "a shifted segment is rewritten"
 
 
 def test_full_update_is_always_written_and_remembered() -> None:
@@ -102,7 +96,7 @@ def test_everything_is_rewritten_after_forget() -> None:
     assert "zk-0" in render_update(terminal, make_partial_update(make_strip(("zk-0", RED))))
 
 
-@pytest.mark.parametrize("trigger", ["continued", "ctrl+l"])
+@pytest.mark.parametrize("trigger", ["resume", "ctrl+l"])
 async def test_full_screen_is_redrawn_after_resume_or_ctrl_l(
     session: Session, monkeypatch: pytest.MonkeyPatch, trigger: str
 ) -> None:
@@ -110,8 +104,8 @@ async def test_full_screen_is_redrawn_after_resume_or_ctrl_l(
         await pilot.pause()
         updates: list[object] = []
         monkeypatch.setattr(pilot.app, "_display", lambda _, update: updates.append(update))  # pyright: ignore[reportUnknownLambdaType, reportUnknownArgumentType]
-        if trigger == "continued":
+        if trigger == "resume":
             pilot.app.app_resume_signal.publish(pilot.app)  # pyright: ignore[reportUnknownMemberType]
         else:
             await pilot.press(trigger)
-        await wait_until(lambda: any(isinstance(update, LayoutUpdate) for update in updates), "a whole screen")
+        await wait_until(lambda: any(isinstance(update, LayoutUpdate) for update in updates), "a full redraw")

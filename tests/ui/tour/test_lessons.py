@@ -1,5 +1,6 @@
-"""Tests that a lesson step completes when the cluster shows its effect. tests/tour runs every lesson on real
-servers.
+"""Tests that a lesson step completes when the cluster shows its effect.
+
+tests/tour runs every lesson on real servers.
 """
 
 from __future__ import annotations
@@ -28,7 +29,7 @@ async def test_incident_lesson_resumes_from_saved_progress_and_follows_cluster(w
         assert "Lesson 12 of 15: Incident: a frozen leader" in read_screen(pilot)
         await pilot.press("!", "!")
         await wait_until(pilot, lambda: injector.applied)
-        assert "▸ 1/2" in read_screen(pilot), "the key alone is not enough"
+        assert "▸ 1/2" in read_screen(pilot), "the key press alone does not complete the step"
         world.poll(ServerMode.LEADER, ServerMode.UNREACHABLE, ServerMode.FOLLOWER)
         await wait_until(pilot, lambda: "▸ 2/2" in read_screen(pilot))
         await pilot.press("!")

@@ -70,7 +70,7 @@ async def call_every_iteration(act: Callable[[], object]) -> AsyncGenerator[None
     finally:
         task.cancel()
         await asyncio.gather(task, return_exceptions=True)
-    assert task.cancelled(), "what was to be done at every turn failed"
+    assert task.cancelled(), "the repeated callback raised an exception"
 
 
 async def close_screen(pilot: Pilot[None], screen: Screen[Any], key: str, act: Callable[[], object]) -> None:
@@ -161,7 +161,7 @@ async def test_logs_screen_closes_cleanly_while_lines_arrive(world: FakeWorld, s
         )
 
 
-@pytest.mark.parametrize("top_screen", ["nothing", "run", "choice"])
+@pytest.mark.parametrize("top_screen", ["main", "run", "node selection"])
 @pytest.mark.slow
 async def test_app_quits_cleanly_during_updates(world: FakeWorld, tmp_path: Path, top_screen: str) -> None:
     """This uses real keys and the shutdown order of the real app, which `run_test` does not keep."""
@@ -169,8 +169,8 @@ async def test_app_quits_cleanly_during_updates(world: FakeWorld, tmp_path: Path
     engine = run_states.make_engine(run_states.make_ended_run(RunStatus.DONE))
     session.maintenance.engine = cast(Engine, engine)
     pods = [member.pod.key for member in world.store.get_view().ensembles[0].members]
-    for counter in range(30):
-        world.znodes.put(f"/a{counter}", b"data")
+    for number in range(30):
+        world.znodes.put(f"/a{number}", b"data")
     toggle_node, counter = make_node_toggler(world), count()
     app = ZktuiApp(session)
 
@@ -186,7 +186,7 @@ async def test_app_quits_cleanly_during_updates(world: FakeWorld, tmp_path: Path
         await wait_for_paint(cast("Pilot[None]", pilot))
         if top_screen == "run":
             await app.push_screen(RunScreen(session, engine))
-        elif top_screen == "choice":
+        elif top_screen == "node selection":
             await app.push_screen(SelectNodesScreen(session, world.key))
         app.simulate_key("q")
 

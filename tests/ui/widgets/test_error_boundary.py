@@ -59,16 +59,16 @@ class FailureSwitch:
     def patch(self, monkeypatch: pytest.MonkeyPatch, owner: type[object], name: str) -> None:
         original = getattr(owner, name)
 
-        def fails(*args: object, **kwargs: object) -> object:
+        def call_or_fail(*args: object, **kwargs: object) -> object:
             if self.enabled:
                 self.failed_calls += 1
                 raise LookupError(ERROR_MESSAGE)
             return original(*args, **kwargs)
 
-        async def fails_async(*args: object, **kwargs: object) -> object:
-            return await cast("Any", fails(*args, **kwargs))
+        async def call_or_fail_async(*args: object, **kwargs: object) -> object:
+            return await cast("Any", call_or_fail(*args, **kwargs))
 
-        monkeypatch.setattr(owner, name, fails_async if inspect.iscoroutinefunction(original) else fails)
+        monkeypatch.setattr(owner, name, call_or_fail_async if inspect.iscoroutinefunction(original) else call_or_fail)
 
 
 @pytest.fixture(autouse=True)
@@ -125,11 +125,11 @@ PAINT_FAILURES: dict[str, tuple[type[object], str, type[Widget]]] = {
     "logs": (LogPane, "show", LogPane),
     "znodes": (ZnodePane, "show", ZnodePane),
     "banner": (Banner, "paint", Screen),
-    "a line of a table": (Grid, "_paint_row", EnsemblePane),
-    "a line of the tree": (ZnodeTree, "paint_row", ZnodePane),
-    "the look at what is in view": (ZnodePane, "recheck", ZnodePane),
-    "the alarm": (QuorumAlarm, "update", Screen),
-    "the store's view": (Store, "rebuild_view", Screen),
+    "table row": (Grid, "_paint_row", EnsemblePane),
+    "tree row": (ZnodeTree, "paint_row", ZnodePane),
+    "znode recheck": (ZnodePane, "recheck", ZnodePane),
+    "alarm": (QuorumAlarm, "update", Screen),
+    "store view": (Store, "rebuild_view", Screen),
 }
 
 
@@ -158,10 +158,10 @@ async def test_paint_error_is_shown_in_its_pane_until_recovery(
         failure.enabled = False
         await wait_until(pilot, lambda: force_repaint(pilot) and not list_notices(pilot, pane))
         await assert_still_painting(world, pilot, "node-9")
-    assert read_crash_reports(session), "it was written down"
-    assert len(read_crash_reports(session)) <= 3, "and not each time that it failed"
+    assert read_crash_reports(session)
+    assert len(read_crash_reports(session)) <= 3, "repeated failures share a crash report"
     for text in read_crash_reports(session):
-        assert "in fails" in text
+        assert "in call_or_fail" in text
         assert SECRET not in text
 
 
@@ -183,7 +183,7 @@ async def test_read_error_is_shown_in_place_of_value_and_r_retries(
         await wait_until(pilot, lambda: not list_notices(pilot, ZnodePane))
         await wait_until(pilot, lambda: "/a · text" in read_screen(pilot))
         await assert_still_painting(world, pilot, "node-9")
-    assert 1 <= len(read_crash_reports(session)) <= 2, "its data and its stat are read, by lines of their own"
+    assert 1 <= len(read_crash_reports(session)) <= 2, "the data and stat reads may each write a report"
 
 
 async def test_crashed_checks_can_be_run_again(
@@ -204,7 +204,7 @@ async def test_crashed_checks_can_be_run_again(
         failure.enabled = False
         await pilot.press("r")
         await wait_until(pilot, lambda: not list_notices(pilot, ChecksPane))
-    assert world.inspector.requests, "they were run"
+    assert world.inspector.requests
 
 
 async def test_crashed_log_stream_does_not_affect_other_members(
@@ -271,8 +271,8 @@ async def test_key_handler_error_is_shown_and_next_key_works(
 
 
 SCREEN_FAILURES: dict[str, tuple[type[object], str, Callable[[Session, FakeWorld], Screen[Any]]]] = {
-    "the choice of nodes": (SelectNodesScreen, "_paint", lambda session, world: SelectNodesScreen(session, world.key)),
-    "a run": (RunScreen, "_update_title", lambda session, _: RunScreen(session, cast(Any, session.maintenance.engine))),
+    "node selection": (SelectNodesScreen, "_paint", lambda session, world: SelectNodesScreen(session, world.key)),
+    "run": (RunScreen, "_update_title", lambda session, _: RunScreen(session, cast(Any, session.maintenance.engine))),
     "unfinished runs": (MaintenanceService, "list_unfinished", lambda session, _: UnfinishedScreen(session, ())),
     "past runs": (RunsScreen, "_show_report", lambda session, _: RunsScreen(session)),
 }

@@ -18,15 +18,13 @@ KAFKA_PATHS = ("/brokers/ids/0={}", "/brokers/ids/1", "/brokers/topics/a", "/zoo
 async def test_burst_after_g_fills_prompt_and_keys_work_after_enter(world: FakeWorld, session: Session) -> None:
     async with open_znode_pane(world, session, *KAFKA_PATHS) as (driver, pilot):
         send_burst(pilot, "gbrokers/ids/1\ns")
-        await wait_until(lambda: driver.get_title("data") == "/brokers/ids/1 · stat", "the stat of the znode gone to")
+        await wait_until(lambda: driver.get_title("data") == "/brokers/ids/1 · stat", "the stat view")
 
 
 async def test_burst_after_slash_fills_filter(world: FakeWorld, session: Session) -> None:
     async with open_znode_pane(world, session, "/alpha", "/beta", "/gamma") as (driver, pilot):
         send_burst(pilot, "/gam\ng")
-        await wait_until(
-            lambda: driver.read_rows()[1:3] == ["    gamma", "  1 of 3 match “gam”"], "the one that matches"
-        )
+        await wait_until(lambda: driver.read_rows()[1:3] == ["    gamma", "  1 of 3 match “gam”"], "the filtered rows")
         assert "go to" in driver.read_screen()
 
 
@@ -42,7 +40,7 @@ async def test_absolute_path_typed_after_g_replaces_prefilled_path(world: FakeWo
     async with open_znode_pane(world, session, *KAFKA_PATHS) as (driver, pilot):
         await driver.press(pilot, "down", "right")
         send_burst(pilot, "g/zookeeper\n")
-        await wait_until(lambda: driver.tree.cursor == "/zookeeper", "the znode gone to")
+        await wait_until(lambda: driver.tree.cursor == "/zookeeper", "the cursor to reach /zookeeper")
 
 
 @pytest.mark.parametrize("key", ["slash", "g"])

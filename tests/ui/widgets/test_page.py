@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from textual.app import App, ComposeResult
 
+from tests.ui.pane_app import read_lines
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import Page, build_row, wrap_row
@@ -16,10 +17,6 @@ class PageApp(App[None]):
 
     def compose(self) -> ComposeResult:
         yield self.page
-
-
-def read_lines(page: Page) -> list[str]:
-    return [page.render_line(y).text.rstrip() for y in range(page.size.height)]
 
 
 def test_body_wraps_beside_its_head() -> None:

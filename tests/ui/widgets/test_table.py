@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 from textual.app import App, ComposeResult
-from textual.pilot import Pilot
 
+from tests.ui.pane_app import read_lines
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.columns import Column, layout_columns
@@ -41,10 +41,6 @@ class GridApp(App[None]):
 
     def on_grid_marks_changed(self, event: Grid.MarksChanged) -> None:
         self.marked.append(event.uids)
-
-
-def read_lines(pilot: Pilot[None], grid: Grid) -> list[str]:
-    return [grid.render_line(y).text.rstrip() for y in range(grid.size.height)]
 
 
 # -- columns
@@ -88,7 +84,7 @@ async def test_grid_draws_header_and_right_aligned_numbers() -> None:
             ]
         )
         await pilot.pause()
-        assert read_lines(pilot, grid)[:3] == ["  NAME  COUNT", "▸ zk-0      7", "  zk-1  12345"]
+        assert read_lines(grid)[:3] == ["  NAME  COUNT", "▸ zk-0      7", "  zk-1  12345"]
 
 
 async def test_markup_and_control_characters_in_cells_are_escaped() -> None:
@@ -96,7 +92,7 @@ async def test_markup_and_control_characters_in_cells_are_escaped() -> None:
     async with GridApp(grid).run_test(size=(60, 4)) as pilot:
         grid.set_rows([TableRow("a", (TableCell((Span("[red]x[/nope]\x1b[2J", Tone.SAFE),)),))])
         await pilot.pause()
-        assert read_lines(pilot, grid)[1] == "▸ [red]x[/nope]␛[2J"
+        assert read_lines(grid)[1] == "▸ [red]x[/nope]␛[2J"
 
 
 async def test_cursor_stays_on_its_uid_when_rows_change() -> None:
@@ -133,14 +129,12 @@ async def test_change_of_sort_value_alone_does_not_repaint(monkeypatch: pytest.M
         assert not painted
         monkeypatch.undo()
         grid.sort(1)
-        assert [row.uid for row in grid.rows] == ["b", "a"], "and it is sorted by what is known"
+        assert [row.uid for row in grid.rows] == ["b", "a"], "sorting uses the new sort values"
         grid.set_rows(make_ranked_rows(0.11, 0.12))
         assert [row.uid for row in grid.rows] == ["a", "b"]
 
 
-async def test_only_visible_changed_rows_are_repainted(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+async def test_only_visible_changed_rows_are_repainted(monkeypatch: pytest.MonkeyPatch) -> None:
     names = [f"node-{number:04}" for number in range(1000)]
     grid = Grid((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN))
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
@@ -155,9 +149,7 @@ async def test_only_visible_changed_rows_are_repainted(
         assert len(painted) <= 8
         await pilot.press("end")
         await pilot.pause()
-        assert read_lines(pilot, grid)[-1].split()[-3:] == ["node-0999", "7", "ok"], (
-            "what is scrolled to is as it is now"
-        )
+        assert read_lines(grid)[-1].split()[-3:] == ["node-0999", "7", "ok"], "off-screen rows are updated too"
 
 
 async def test_only_changed_lines_are_repainted(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -166,7 +158,7 @@ async def test_only_changed_lines_are_repainted(monkeypatch: pytest.MonkeyPatch)
         first = make_rows("a", "b", "c", "d")
         grid.set_rows(first)
         await pilot.pause()
-        read_lines(pilot, grid)
+        read_lines(grid)
         drawn: list[str] = []
         paint = grid._paint_row  # pyright: ignore[reportPrivateUsage]  # counts what is drawn
 
@@ -182,7 +174,7 @@ async def test_only_changed_lines_are_repainted(monkeypatch: pytest.MonkeyPatch)
         ]
         grid.set_rows(changed)
         await pilot.pause()
-        read_lines(pilot, grid)
+        read_lines(grid)
         assert set(drawn) == {"uid-a", "uid-c"}  # the cursor row and the changed row
 
 
@@ -201,7 +193,7 @@ async def test_only_visible_rows_are_rendered(monkeypatch: pytest.MonkeyPatch) -
         await pilot.press("end")
         await pilot.pause()
         assert grid.cursor_uid == "uid-n4999"
-        assert read_lines(pilot, grid)[-1].startswith("▸ n4999")
+        assert read_lines(grid)[-1].startswith("▸ n4999")
         assert len(drawn) < 30
 
 
@@ -213,7 +205,7 @@ async def test_sort_is_numeric_and_can_restore_original_order() -> None:
         assert [row.uid for row in grid.rows] == ["uid-bb", "uid-ccc", "uid-" + "a" * 10]
         await pilot.press("S")
         assert [row.uid for row in grid.rows] == ["uid-" + "a" * 10, "uid-ccc", "uid-bb"]
-        assert "COUN↓" in read_lines(pilot, grid)[0]
+        assert "COUN↓" in read_lines(grid)[0]
         grid.sort(None)
         assert [row.uid for row in grid.rows] == ["uid-ccc", "uid-" + "a" * 10, "uid-bb"]
 
@@ -221,13 +213,13 @@ async def test_sort_is_numeric_and_can_restore_original_order() -> None:
 async def test_filter_matches_all_words_and_reports_no_match() -> None:
     grid = Grid((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN), empty_message="No row yet.")
     async with GridApp(grid).run_test(size=(40, 8)) as pilot:
-        assert "No row yet." in "\n".join(read_lines(pilot, grid))
+        assert "No row yet." in "\n".join(read_lines(grid))
         grid.set_rows(make_rows("alpha", "beta", "alpine"))
         grid.filter("AL ok")
         assert [row.uid for row in grid.rows] == ["uid-alpha", "uid-alpine"]
         grid.filter("nothing")
         await pilot.pause()
-        assert "Nothing matches “nothing”." in "\n".join(read_lines(pilot, grid))
+        assert "Nothing matches “nothing”." in "\n".join(read_lines(grid))
 
 
 async def test_marks_are_kept_by_uid_and_removed_with_their_row() -> None:
@@ -239,7 +231,7 @@ async def test_marks_are_kept_by_uid_and_removed_with_their_row() -> None:
         grid.set_rows(make_rows("b", "c"))
         assert grid.marks == {"uid-b"}
         await pilot.pause()
-        assert [line[:3] for line in read_lines(pilot, grid)[1:3]] == ["▸✓b", "  c"]
+        assert [line[:3] for line in read_lines(grid)[1:3]] == ["▸✓b", "  c"]
 
 
 async def test_click_moves_cursor_and_header_click_sorts() -> None:

@@ -6,9 +6,9 @@ from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 
 from textual import events
-from textual.keys import _character_to_key  # Textual offers its names of keys no other way
+from textual.keys import _character_to_key  # Textual has no public API for key names
 from textual.pilot import Pilot
-from textual.widgets._toast import Toast  # nor the notices
+from textual.widgets._toast import Toast  # Textual does not export the toast widget
 
 from tests.ui.fakes import FakeWorld
 from tests.ui.pane_app import PaneApp, get_border_title, read_lines, wait_until
@@ -58,7 +58,7 @@ class ZnodePaneDriver:
         """Wait until no read is in progress or pending."""
         for _ in range(2):
             await pilot.pause()
-            await wait_until(lambda: not self.pane.is_busy, "the end of all reading")
+            await wait_until(lambda: not self.pane.is_busy, "all reads to finish")
 
     async def press(self, pilot: Pilot[None], *keys: str) -> None:
         for key in keys:
@@ -84,7 +84,7 @@ async def open_znode_pane(
 
 async def wait_for_toasts(pilot: Pilot[None]) -> list[str]:
     """Wait until a toast is on the screen, and return the text of all toasts."""
-    await wait_until(lambda: pilot.app.screen.query(Toast), "a notice")
+    await wait_until(lambda: pilot.app.screen.query(Toast), "a toast")
     return [str(toast.render()) for toast in pilot.app.screen.query(Toast)]
 
 

@@ -19,10 +19,10 @@ async def test_tab_completes_path_by_level_and_cycles_through_candidates(world: 
         await type_text(pilot, "bro")
         for text in ("/brokers", "/brokers/", "/brokers-old/", "/brokers/"):
             await pilot.press("tab")
-            await wait_until(lambda text=text: field.value == text, f"{text}, not {field.value}")
+            await wait_until(lambda text=text: field.value == text, f"the completion {text} (was {field.value})")
         await type_text(pilot, "i")
         await pilot.press("tab")
-        await wait_until(lambda: field.value == "/brokers/ids/", "the only one")
+        await wait_until(lambda: field.value == "/brokers/ids/", "the single completion")
         await driver.press(pilot, "enter")
         assert driver.tree.cursor == "/brokers/ids"
 

@@ -38,7 +38,7 @@ def server(distribution, tmp_path_factory):  # noqa: F811
             )
 
     try:
-        wait_for("the server to serve", create_znodes, interval=0.2)
+        wait_for("the server to start serving", create_znodes, interval=0.2)
         yield address
     finally:
         servers.stop()
@@ -47,11 +47,19 @@ def server(distribution, tmp_path_factory):  # noqa: F811
 @pytest.mark.parametrize(
     ("login", "expected_after_login", "expected_after_read"),
     [("sasl:ann\ts3cret", "hers", "plum"), ("\t", "hers", "ACL"), ("sasl:ann\twrong", "refused sasl", "")],
-    ids=["its owner", "nobody", "a wrong password"],
+    ids=["owner", "anonymous", "wrong password"],
 )
 @pytest.mark.sample
 async def test_sasl_protected_znode_is_readable_only_by_owner(
-    world, session, server, authority, tls_files, tmp_path, login, expected_after_login, expected_after_read
+    world,
+    session,
+    server,
+    authority,  # noqa: F811
+    tls_files,  # noqa: F811
+    tmp_path,
+    login,
+    expected_after_login,
+    expected_after_read,
 ):
     session = replace(session, make_znode_connector=lambda: PodConnector(LoopbackDialer({}), LoopbackDialer({}), ""))
     with closing(TlsProxy(server, tmp_path, authority)) as tls_proxy:

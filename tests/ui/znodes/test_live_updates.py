@@ -61,7 +61,7 @@ async def test_recreated_znode_is_no_longer_marked_deleted(world: FakeWorld, ses
 async def test_new_children_appear_while_parent_is_out_of_view(world: FakeWorld, session: Session) -> None:
     async with open_znode_pane(world, session, *(f"/app/{n}" for n in range(0, 200, 2))) as (driver, pilot):
         await driver.press(pilot, "down", "right", "G", "up", "pageup", "pageup")
-        assert "app" not in "".join(driver.read_rows()), "the znode that lists them is out of view"
+        assert "app" not in "".join(driver.read_rows()), "the parent is out of view"
         middle = int(driver.tree.cursor.rpartition("/")[2]) + 1
         world.znodes.put(f"/app/{middle}")
         driver.pane.recheck()
@@ -81,7 +81,7 @@ async def test_long_child_list_is_relisted_only_after_backoff(
         world.znodes.put("/queue/6")
         driver.pane.recheck()
         await driver.wait_for_idle(pilot)
-        assert driver.read_rows()[1] == "  ▾ queue (7, 6 listed)", "it is not read again and again"
+        assert driver.read_rows()[1] == "  ▾ queue (7, 6 listed)", "children are not relisted during the backoff"
         monkeypatch.setattr(controller, "RELIST_BACKOFF_FACTOR", 0)
         await driver.press(pilot, "r")
         world.znodes.put("/queue/7")
@@ -108,7 +108,7 @@ async def test_previous_value_is_not_shown_while_next_znode_loads(world: FakeWor
         await driver.press(pilot, "down")
         world.znodes.gate.clear()
         await pilot.press("down")
-        await wait_until(lambda: driver.data_view.notice == "Reading…", "the word that it is being read")
+        await wait_until(lambda: driver.data_view.notice == "Reading…", "the loading notice")
         assert driver.get_title("data") == "/b"
         world.poll(ServerMode.UNREACHABLE, ServerMode.UNREACHABLE, ServerMode.UNREACHABLE)
         driver.show()
@@ -123,7 +123,7 @@ async def test_selected_znode_does_not_wait_for_background_reads(world: FakeWorl
         stat_gate = world.znodes.block_requests("stat")
         driver.pane.recheck()
         await pilot.press("down")
-        await wait_until(lambda: driver.get_title("data").startswith("/0 · text"), "the chosen value")
+        await wait_until(lambda: driver.get_title("data").startswith("/0 · text"), "the selected value")
         stat_gate.set()
         await driver.wait_for_idle(pilot)
 
@@ -226,7 +226,7 @@ async def test_value_is_saved_only_to_new_private_file(world: FakeWorld, session
         await driver.press(pilot, "r", "w")
         field.value = str(tmp_path / "kept")
         await pilot.press("enter")
-        await wait_until(lambda: "File exists" in driver.read_screen(), "the reason")
+        await wait_until(lambda: "File exists" in driver.read_screen(), "the error message")
         assert (tmp_path / "kept").read_bytes() == b"\x00exact\r\n"
 
 

@@ -53,7 +53,7 @@ def test_sequential_znodes_sort_by_sequence_number_regardless_of_prefix() -> Non
     names = ["_c_b-lock-0000000002", "_c_c-lock-0000000001", "x", "a-lock-1234567890", "z--000000007", "z--2147483648"]
     assert sort_by_sequence(names) == [names[1], names[0], names[3], names[5], names[4]]
     assert parse_sequence_number("lock-0000000123") == 123
-    assert parse_sequence_number("z--000000007") == (1 << 32) - 7, "after 2147483647 it goes on below zero"
+    assert parse_sequence_number("z--000000007") == (1 << 32) - 7, "the counter wraps to negative after 2147483647"
 
 
 def test_clients_are_parsed_from_cons_and_adminserver() -> None:

@@ -26,7 +26,7 @@ KAFKA_PATHS = ("/brokers/ids/0={}", "/brokers/ids/1", "/brokers/topics/a", "/zoo
 async def test_first_level_is_listed_automatically_with_child_counts(world: FakeWorld, session: Session) -> None:
     async with open_znode_pane(world, session, *KAFKA_PATHS) as (driver, _):
         assert driver.read_rows() == ["▾ / (2)", "  ▸ brokers (2)", "    zookeeper"]
-        assert world.znodes.listed_paths == ["/"], "nothing deeper is listed before it is opened"
+        assert world.znodes.listed_paths == ["/"], "collapsed znodes are not listed"
         assert driver.get_title("tree") == "Znodes  / · by zk-0"
 
 
@@ -166,7 +166,7 @@ async def test_refresh_shows_changes_and_keeps_cursor_on_its_znode(world: FakeWo
 
 async def test_new_children_appear_on_recheck(world: FakeWorld, session: Session) -> None:
     async with open_znode_pane(world, session, "/a") as (driver, pilot):
-        world.znodes.put("/new=1".partition("=")[0])
+        world.znodes.put("/new")
         driver.pane.recheck()
         await driver.wait_for_idle(pilot)
         assert driver.read_rows() == ["▾ / (2)", "    a", "    new"]
@@ -217,7 +217,7 @@ async def test_session_is_reopened_on_current_pods_only_after_failure(
         world.upsert(SourceKind.PODS, replace(old, uid="uid-second"))
         driver.show()
         await driver.press(pilot, "down")
-        assert len(opened_uids) == 1, "a session that works is kept"
+        assert len(opened_uids) == 1, "a working session is reused"
         world.znodes.errors["/a"] = BrowserError("no member serves")
         await driver.press(pilot, "r")
         assert opened_uids[1:] == [{"uid-second", "uid-zk-1", "uid-zk-2"}]
@@ -290,7 +290,7 @@ async def test_hex_dump_adapts_to_width(world: FakeWorld, session: Session) -> N
         await driver.press(pilot, "down")
         assert len(driver.data_view.rows) == 2
         await pilot.resize_terminal(80, 20)
-        await wait_until(lambda: len(driver.data_view.rows) == 4, "a narrower dump")
+        await wait_until(lambda: len(driver.data_view.rows) == 4, "a narrower hex dump")
 
 
 async def test_recheck_of_unchanged_znodes_does_not_repaint(

@@ -27,8 +27,9 @@ def memory() -> FakeSharedClient:
 
 
 def stub_editor(monkeypatch: pytest.MonkeyPatch, *edits: Callable[[str], str]) -> list[str]:
-    """Replace the editor with a stub that applies the next of `edits` each time it opens. Return the list of its
-    inputs.
+    """Replace the editor with a stub that applies the next of `edits` each time it opens.
+
+    Return the list of its inputs.
     """
     editor_inputs: list[str] = []
 
@@ -53,7 +54,7 @@ async def test_find_streams_matches_and_enter_goes_to_znode(
         await pilot.press("enter")
         await wait_for_texts(driver, "/app/one", "/app/two/deep", "…Red wine…", "2 found in", "all read")
         await pilot.press("down", "enter")
-        await wait_until(lambda: driver.tree.cursor == "/app/two/deep", "the znode that was found")
+        await wait_until(lambda: driver.tree.cursor == "/app/two/deep", "the cursor to reach the match")
 
 
 async def test_subtree_sizes_are_listed(world: FakeWorld, memory: FakeSharedClient, tmp_path: Path) -> None:
@@ -71,10 +72,10 @@ async def test_edit_shows_diff_and_undo_restores_value(
         await driver.press(pilot, "down", "right", "right")
         await pilot.press("E")
         await wait_for_texts(driver, "-red", "+redder", "/app/one · v0")
-        assert memory.nodes["/app/one"].data == b"red", "nothing is written before it was asked"
+        assert memory.nodes["/app/one"].data == b"red", "nothing is written before the confirmation"
         await pilot.press("y")
         await wait_for_texts(driver, "Wrote /app/one. U undoes it.")
-        assert memory.nodes["/app/one"].data == b"redder", "without the end of line that editors add"
+        assert memory.nodes["/app/one"].data == b"redder", "the editor's trailing newline is stripped"
         assert editor_inputs == ["red"]
         await wait_until(lambda: read_lines(driver.data_view)[0][1:] == "redder", "the new value")
         await pilot.press("U")
@@ -93,13 +94,13 @@ async def test_concurrent_change_is_merged_and_never_overwritten(
         await wait_for_texts(driver, "+mine")
         memory.commit_as_other_client(SetDataOp("/app/one", b"theirs", 0))
         await pilot.press("y")
-        await wait_until(lambda: len(editor_inputs) == 2, "the editor again")
+        await wait_until(lambda: len(editor_inputs) == 2, "the editor to reopen")
         assert editor_inputs[1] == merge_with_markers("mine", "theirs")
         assert has_conflict_markers(editor_inputs[1])
         await wait_for_texts(driver, "-theirs", "+both", "Another client changed it meanwhile")
         assert memory.nodes["/app/one"].data == b"theirs"
         await pilot.press("y")
-        await wait_until(lambda: memory.nodes["/app/one"].data == b"both", "what both agree on")
+        await wait_until(lambda: memory.nodes["/app/one"].data == b"both", "the merged value")
 
 
 async def test_cancelling_diff_writes_nothing(
@@ -109,7 +110,7 @@ async def test_cancelling_diff_writes_nothing(
     async with open_znode_pane(world, make_shared_session(world, memory, tmp_path)) as (driver, pilot):
         await driver.press(pilot, "down", "right", "right")
         await pilot.press("E")
-        await wait_until(lambda: isinstance(driver.app.screen, DiffScreen), "the difference")
+        await wait_until(lambda: isinstance(driver.app.screen, DiffScreen), "the diff screen")
         await pilot.press("escape")
         assert memory.nodes["/app/one"].data == b"red"
         assert not memory.commits
@@ -128,13 +129,13 @@ async def test_delete_counts_znodes_and_requires_full_path(
         assert "/app" in memory.nodes
         await type_text(pilot, "p")
         await pilot.press("enter")
-        await wait_until(lambda: "/app" not in memory.nodes, "the end of it")
+        await wait_until(lambda: "/app" not in memory.nodes, "the deletion")
         await wait_for_texts(driver, "Deleted 5 znodes.", "app  deleted")
         await pilot.press("U")
         await wait_for_texts(driver, "Undo the last change?")
         await pilot.press("y")
-        await wait_until(lambda: "/app/two/deep" in memory.nodes, "what was deleted")
-        assert "/app/live" not in memory.nodes, "its session alone can make it"
+        await wait_until(lambda: "/app/two/deep" in memory.nodes, "the restored znodes")
+        assert "/app/live" not in memory.nodes, "an ephemeral znode is not restored"
 
 
 async def test_delete_warns_about_protected_descendant(
@@ -163,10 +164,8 @@ async def test_create_adds_znode_and_selects_it(world: FakeWorld, memory: FakeSh
 
 
 async def test_read_only_mode_disables_edit_keys(world: FakeWorld, memory: FakeSharedClient, tmp_path: Path) -> None:
-    async with open_znode_pane(world, make_shared_session(world, memory, tmp_path, read_only=True), size=(250, 20)) as (
-        driver,
-        pilot,
-    ):
+    session = make_shared_session(world, memory, tmp_path, read_only=True)
+    async with open_znode_pane(world, session, size=(250, 20)) as (driver, pilot):
         assert "find below" in driver.list_footer_hints()
         assert not {"edit", "create", "delete", "undo"} & set(driver.list_footer_hints())
         await driver.press(pilot, "down", "E", "C", "D", "delete", "U")

@@ -57,10 +57,8 @@ def browser_factory(world, memory, tmp_path):
 
     @asynccontextmanager
     async def open_browser(path, **kwargs):
-        async with open_znode_pane(world, make_shared_session(world, memory, tmp_path, **kwargs), size=(200, 30)) as (
-            driver,
-            pilot,
-        ):
+        session = make_shared_session(world, memory, tmp_path, **kwargs)
+        async with open_znode_pane(world, session, size=(200, 30)) as (driver, pilot):
 
             async def type_keys(keys, *texts):
                 if keys.startswith("^"):
@@ -207,10 +205,8 @@ def test_applying_all_differences_makes_trees_equal(seed, tmp_path):
 
 
 def test_inconsistent_selection_of_differences_is_rejected():
-    local, remote = (
-        FakeZnodeClient().populate(gone__child=b"", shut__child=b""),
-        FakeZnodeClient().populate(new__child=b""),
-    )
+    local = FakeZnodeClient().populate(gone__child=b"", shut__child=b"")
+    remote = FakeZnodeClient().populate(new__child=b"")
     remote.put("/shut", None, acl=(AclEntry(0, "world", "anyone"),))
     diff = gather_differences("/", "", read_subtree(local), read_subtree(remote))
     assert "needs its parent" in find_selection_error(diff, {"/new/child"})
@@ -221,7 +217,7 @@ def test_inconsistent_selection_of_differences_is_rejected():
 async def test_znode_recreated_during_confirmation_is_not_deleted(browser_factory, memory):
     async with browser_factory("/app") as type_keys:
         await type_keys("D", "Delete /app?")
-        assert not memory.is_alive, "no session waits for the answer"
+        assert not memory.is_alive, "no session stays open during the confirmation"
         memory.commit_as_other_client(DeleteOp("/app/one", 0), CreateOp("/app/one", b"theirs", OPEN_ACL))
         await type_keys("/app\n", "changed in the meantime")
     assert memory.nodes["/app/one"].data == b"theirs"
