@@ -9,22 +9,21 @@ from zktui.demo.__main__ import StartupState
 from zktui.logs.parser import LogLevel
 from zktui.maintenance.model.eviction_result import EvictionOutcome
 from zktui.maintenance.model.options import HoldKind
-from zktui.maintenance.model.plan import ActionKind, FindingLevel, GateName, GateStatus, PlanStepKind
-from zktui.maintenance.model.plan import DrainAction as EvictionVerdict
+from zktui.maintenance.model.plan import ActionKind, DrainAction, FindingLevel, GateName, GateStatus, PlanStepKind
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.lease import OperationKind
 from zktui.operations.checks.model import CheckResult
-from zktui.operations.rollout.apply import ApplyStatus as ApplyVerdict
+from zktui.operations.rollout.apply import ApplyStatus
 from zktui.operations.rollout.rolling_update import RolloutStatus
 from zktui.operations.rollout.update_plan import UpdateAction
 from zktui.znodes.edit.actions import ChangeKind
-from zktui.znodes.edit.merge import MergeVerdict as ImportVerdict
+from zktui.znodes.edit.merge import MergeVerdict
 from zktui.znodes.transfer.diff import DifferenceKind
 
 ENUMS = {
     "check result": CheckResult,
     "demo state": StartupState,
-    "deploy outcome": ApplyVerdict,
+    "deploy outcome": ApplyStatus,
     "eviction outcome": EvictionOutcome,
     "finding level": FindingLevel,
     "gate name": GateName,
@@ -37,7 +36,7 @@ ENUMS = {
     "operator command": CommandKind,
     "plan action": PlanStepKind,
     "pod step": PodStep,
-    "pod verdict": EvictionVerdict,
+    "pod verdict": DrainAction,
     "quorum health": QuorumHealth,
     "repair": ActionKind,
     "rollout status": RolloutStatus,
@@ -48,7 +47,7 @@ ENUMS = {
     "znode difference": DifferenceKind,
     "znode error": ZnodeErrorReason,
     "znode event": WatchEventType,
-    "znode import verdict": ImportVerdict,
+    "znode import verdict": MergeVerdict,
 }
 
 

@@ -62,18 +62,18 @@ def test_options_from_flags_to_lease_and_journal():
 
 
 async def test_maintenance(tmp_path, capsys):
-    bench = make_recording_harness(tmp_path)
-    plan = await bench.run_until_complete(bench.service.review(ALL_NODES, FAST_OPTIONS))
+    harness = make_recording_harness(tmp_path)
+    plan = await harness.run_until_complete(harness.service.review(ALL_NODES, FAST_OPTIONS))
     lines = describe_documents(
         "plan", [build_plan_document(plan), build_plan_document(make_review_plan(FindingLevel.STOP))]
     )
-    engine = bench.service.start(plan, "new kernel")
-    bench.probes[0].summary = PROBE_SUMMARY
-    await bench.run_until_complete(_RunFollower(engine, jsonl=True).follow())
+    engine = harness.service.start(plan, "new kernel")
+    harness.probes[0].summary = PROBE_SUMMARY
+    await harness.run_until_complete(_RunFollower(engine, jsonl=True).follow())
     *events, result = parse_documents(capsys.readouterr().out)
     assert events == json.loads(json.dumps([to_json(event) for event in engine.journal.events]))
     lines |= describe_documents("stream", [result]) | describe_events("journal", engine.journal.events)
-    lines |= describe_documents("event", [_build_event(notice, 0.0) for notice in bench.event_recorder.events])
+    lines |= describe_documents("event", [_build_event(event, 0.0) for event in harness.event_recorder.events])
     assert_golden("maintain", lines)
 
 
@@ -87,7 +87,7 @@ def test_journal_lines_of_runs_with_faults():
             simulation.run()
     events = [event for operator in operators.values() for event in operator.journal]
     lines = describe_events("journal", [event for event in events if event.kind != "plan"])
-    lines = {line for line in lines if ".options." not in line}  # Other tests pin plans and options, without chance.
+    lines = {line for line in lines if ".options." not in line}  # Deterministic tests pin plans and options.
     (deployments,) = merge_owner_groups(make_owner_groups(ZOO_PODS, ZOO_CONFIG, ZOO_CONFIG, ZOO_CONFIG))
     lines |= describe_documents("lease record", [{"crews": owner_groups_to_json(deployments.ensemble)}])
     lines |= describe_documents("lease record", [json.loads(encode_record(make_state(Options())))])
@@ -105,27 +105,27 @@ def test_runs_and_reports(tmp_path, capsys):
 
 
 async def test_process_drill(tmp_path):
-    """Another member is down for a while, so that the drill waits, or for good, so that it is refused."""
+    """Another member is down temporarily, so that the drill waits, or permanently, so that the drill is refused."""
     events = []
     for downtime in (20.0, math.inf):
-        bench = DrillHarness(tmp_path / str(downtime))
-        bench.executor.downtime = 30.0
-        leader, follower = bench.leader, bench.follower
-        drill = await bench.wait_for(bench.drills.review_process(bench.world.get_ensemble(), leader))
-        bench.world.crash(bench.world.find_pod(follower), downtime)
-        bench.world.advance(bench.clock.now())
+        harness = DrillHarness(tmp_path / str(downtime))
+        harness.executor.downtime = 30.0
+        leader, follower = harness.leader, harness.follower
+        drill = await harness.wait_for(harness.drills.review_process(harness.world.get_ensemble(), leader))
+        harness.world.crash(harness.world.find_pod(follower), downtime)
+        harness.world.advance(harness.clock.now())
         with contextlib.suppress(RunStartError):
-            await bench.wait_for(bench.drills.run_process_drill(drill, leader, events.append))
+            await harness.wait_for(harness.drills.run_process_drill(drill, leader, events.append))
     assert_golden("drill-process", describe_events("journal", events))
 
 
 async def test_storage_drill(tmp_path):
-    bench, interrupted = DrillHarness(tmp_path / "whole"), DrillHarness(tmp_path / "interrupted")
-    await run_storage_drill(bench)
+    harness, interrupted = DrillHarness(tmp_path / "complete"), DrillHarness(tmp_path / "interrupted")
+    await run_storage_drill(harness)
     await interrupted.wait_for(
-        interrupted.drills.finish(await _interrupt_drill(interrupted, "deleted"), bench.events.append)
+        interrupted.drills.finish(await _interrupt_drill(interrupted, "deleted"), harness.events.append)
     )
-    (folder,) = (tmp_path / "whole/drills").iterdir()
-    lines = describe_events("journal", bench.events) | {f"folder: {file.name}" for file in folder.iterdir()}
+    (folder,) = (tmp_path / "complete/drills").iterdir()
+    lines = describe_events("journal", harness.events) | {f"folder: {file.name}" for file in folder.iterdir()}
     lines |= describe_documents("drill.json", parse_documents((folder / "drill.json").read_text("utf-8")))
     assert_golden("drill-storage", lines)

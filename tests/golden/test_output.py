@@ -15,7 +15,7 @@ from tests.unit.cli.handlers.test_incident import make_log_line
 from tests.unit.cli.handlers.test_status_explain import make_session
 from tests.unit.cli.handlers.test_where import LEASE_DENIED, PROD_RUN, RUN, STAGING_CONTEXT
 from tests.unit.maintenance.engine.test_recorder import FakeProbe
-from tests.unit.operations.rollout.simulator import RolloutSimulator as WorkloadWorld
+from tests.unit.operations.rollout.simulator import RolloutSimulator
 from tests.unit.operations.rollout.test_service import FakeApplyClient
 from tests.unit.znodes.fake_client import FakeZnodeClient
 from zktui.cli.commands.deploy import build_request as build_deploy_request
@@ -29,7 +29,7 @@ from zktui.cli.handlers.probe import STATUS_INTERVAL, ProbeRequest, run_probe
 from zktui.cli.handlers.rollout import run_rollout
 from zktui.cli.handlers.status import run_status
 from zktui.cli.handlers.unfinished import UnfinishedOverview
-from zktui.cli.handlers.where import build_overview_document as build_where_document
+from zktui.cli.handlers.where import build_overview_document
 from zktui.cli.handlers.znode.context import ZnodeRequest, run_in_thread
 from zktui.config.settings import Settings
 from zktui.core.interfaces.znodes import AclEntry, CreateMode, WatchEventType
@@ -64,7 +64,7 @@ def test_where():
     overview = UnfinishedOverview(
         STAGING_CONTEXT, (RUN,), (PROD_RUN,), (drill,), (), (node,), (tainted,), (LEASE_DENIED,)
     )
-    assert_golden("where", describe_documents("where", [build_where_document(overview)]))
+    assert_golden("where", describe_documents("where", [build_overview_document(overview)]))
 
 
 async def test_check(world, tmp_path, describe_output):
@@ -76,7 +76,8 @@ async def test_check(world, tmp_path, describe_output):
 async def test_incident(world, tmp_path, describe_output):
     world.logs.history["uid-zk-1"] = [make_log_line(1, 0, "LEADING - LEADER ELECTION TOOK - 230 MS")]
     await run_incident(world.make_session(tmp_path), IncidentRequest(output="json"))
-    assert_golden("incident", [*describe_output("incident"), *(f"incident event: {sign.kind}" for sign in SIGNATURES)])
+    kinds = [f"incident event: {signature.kind}" for signature in SIGNATURES]
+    assert_golden("incident", [*describe_output("incident"), *kinds])
 
 
 def test_logs():
@@ -97,20 +98,22 @@ async def test_probe(world, tmp_path, describe_output):
     assert_golden("probe", describe_output("probe"))
 
 
-def build_workload_session(world, folder, *missing):
+def make_workload_session(world, folder, *missing):
     """Return a session on a simulated StatefulSet. Resources named in `missing` do not exist yet."""
-    simulation = WorkloadWorld()
-    ports, objects = simulation.make_clients(), FakeApplyClient(simulation, *missing)
-    objects.list = ports.objects.list
+    simulator = RolloutSimulator()
+    clients, objects = simulator.make_clients(), FakeApplyClient(simulator, *missing)
+    objects.list = clients.objects.list
     session = world.make_session(folder)
-    return dataclasses.replace(session, cluster=ports.cluster, members=ports.members, objects=objects, clock=simulation)
+    return dataclasses.replace(
+        session, cluster=clients.cluster, members=clients.members, objects=objects, clock=simulator
+    )
 
 
 async def test_rollout(world, tmp_path, describe_output):
     lines = set()
     for verb in ("status", "history", "pause", "restart -y"):
         args = parse_command(f"rollout {verb} -o json")
-        await run_rollout(build_workload_session(world, tmp_path), build_rollout_request(args, verb.split()[0]))
+        await run_rollout(make_workload_session(world, tmp_path), build_rollout_request(args, verb.split()[0]))
         lines |= describe_output(f"rollout {verb.split()[0]}")
     assert_golden("rollout", lines)
     (released,) = parse_documents((STORED / "4ae89d2/printed/rollout-result.json").read_text("utf-8"))
@@ -122,7 +125,7 @@ async def test_deploy(world, tmp_path, describe_output):
     lines = describe_documents("deploy object", [to_json(conflict)])
     for flag, missing in (("--diff", ()), ("-y", ()), ("-y", ("statefulsets",))):
         request = build_deploy_request(parse_command(f"deploy {flag} -o json"))
-        await run_deploy(build_workload_session(world, tmp_path, *missing), request)
+        await run_deploy(make_workload_session(world, tmp_path, *missing), request)
         lines |= describe_output("deploy")
     assert_golden("deploy", lines)
 
@@ -161,23 +164,23 @@ ZNODE_COMMANDS = """
 
 
 async def test_znode_commands_exports_and_undo_files(tmp_path, capfd, describe_output):
-    memory, export = FakeZnodeClient(), tmp_path / "export.jsonl"
+    client, export = FakeZnodeClient(), tmp_path / "export.jsonl"
     for path, data in {"/app/text": b"one", "/app/binary": b"\xff", "/other/text": b"1", "/other/more": b""}.items():
-        memory.put(path, data)
-    memory.put("/owned/lock", b"", CreateMode.EPHEMERAL)
-    memory.put("/masked", b"", CreateMode.PERSISTENT, (AclEntry(1, "digest", "ann:x"),))
-    memory.put("/denied", b"", CreateMode.PERSISTENT, (AclEntry(2, "world", "anyone"),))
+        client.put(path, data)
+    client.put("/owned/lock", b"", CreateMode.EPHEMERAL)
+    client.put("/masked", b"", CreateMode.PERSISTENT, (AclEntry(1, "digest", "ann:x"),))
+    client.put("/denied", b"", CreateMode.PERSISTENT, (AclEntry(2, "world", "anyone"),))
 
     def watch_once(path, listener):
-        memory.watch = Mock(side_effect=ZktuiError("end of the test"))
+        client.watch = Mock(side_effect=ZktuiError("end of the test"))
         listener(WatchEventType.CREATED, path)
         listener(WatchEventType.SESSION_LOST, path)
 
-    memory.watch = watch_once
+    client.watch = watch_once
 
     async def run(command):
         args = parse_command(f"znode {command}".replace("EXPORT", shlex.quote(str(export))))
-        await run_in_thread(memory.reopen, ZnodeRequest(tmp_path, "", True, 1e9), build_handler(args, Settings()))
+        await run_in_thread(client.reopen, ZnodeRequest(tmp_path, "", True, 1e9), build_handler(args, Settings()))
 
     await run("export / --file EXPORT")
     lines = describe_documents("export file", parse_documents(export.read_text("utf-8")))

@@ -24,8 +24,7 @@ from zktui.core.kube.objects import Node
 from zktui.logs.incident.from_events import convert_kube_events
 from zktui.maintenance.model.run import STATE_ANNOTATION
 from zktui.maintenance.state.journal import read_journal, to_json
-from zktui.maintenance.state.journal_metadata import context_to_json as encode_place
-from zktui.maintenance.state.journal_metadata import parse_context
+from zktui.maintenance.state.journal_metadata import context_to_json, parse_context
 from zktui.maintenance.state.lease import OperationKind, parse_operation_kind
 from zktui.maintenance.state.lease_record import _encode_options, decode_record
 from zktui.maintenance.state.node_annotations import (
@@ -122,7 +121,7 @@ def test_journal(file):
         if "state" in event.data:
             assert_record_is_read(event.data["state"])
         if "place" in event.data:
-            assert encode_place(parse_context(event.data)) == event.data["place"]
+            assert context_to_json(parse_context(event.data)) == event.data["place"]
 
 
 @pytest.mark.parametrize(
@@ -135,18 +134,18 @@ def test_journal(file):
     ],
     ids=["v1", "finished", "resumed", "unfinished"],
 )
-def test_journal_still_gives_its_stored_report(journals, run, report, tmp_path, capsys):
+def test_journal_reproduces_stored_report(journals, run, report, tmp_path, capsys):
     shutil.copytree(journals, tmp_path / "runs")
 
     def print_report(output):
         show_runs(tmp_path, RunsRequest(run, output))
         return capsys.readouterr().out.replace("ann@laptop", "operator@workstation")  # as in the v1 report
 
-    def without_sentences(lines):
+    def mask_notes(lines):
         return [{key: None if key == "notes" else value for key, value in line.items()} for line in lines]
 
-    stored = without_sentences(load(report.with_suffix(".report.jsonl")))
-    actual = without_sentences(parse_documents(print_report("jsonl")))
+    stored = mask_notes(load(report.with_suffix(".report.jsonl")))
+    actual = mask_notes(parse_documents(print_report("jsonl")))
     kinds = {line["kind"] for line in stored}
     assert restrict([line for line in actual if line["kind"] in kinds], stored) == stored
     assert print_report("text").splitlines()[0] == report.with_suffix(".md").read_text("utf-8").splitlines()[0]
@@ -160,22 +159,19 @@ def test_lease(file):
     lease = LEASES.convert(get_decoder(LEASES.wire_type).decode(file.read_bytes()))
     assert encode_lease(lease) == stored
     assert_record_is_read(json.loads(lease.annotations[STATE_ANNOTATION]))
-    assert parse_operation_kind(lease.holder) is {
-        "lease-drill": OperationKind.DRILL,
-        "lease-rollout": OperationKind.ROLLOUT,
-    }.get(file.stem)
+    kinds = {"lease-drill": OperationKind.DRILL, "lease-rollout": OperationKind.ROLLOUT}
+    assert parse_operation_kind(lease.holder) is kinds.get(file.stem)
 
 
 def test_cordoned_node():
     node = NODES.convert(get_decoder(NODES.wire_type).decode((RELEASE / "cluster/node-cordoned.json").read_bytes()))
     assert get_cordon_run_id(node) == "20261225-224025-eac9"
     assert build_uncordon_annotations(node) == dict.fromkeys(node.annotations)
-    assert (
-        build_cordon_annotations(Node(node.name, node.uid), get_cordon_run_id(node), keep_node=True) == node.annotations
-    )
+    annotations = build_cordon_annotations(Node(node.name, node.uid), get_cordon_run_id(node), keep_node=True)
+    assert annotations == node.annotations
 
 
-def test_statefulset_in_a_rollout():
+def test_statefulset_in_rollout():
     (statefulset,) = load(RELEASE / "cluster/statefulset-in-rollout.json")
     assert is_held(statefulset)
     patch = build_release_patch(statefulset)
@@ -215,11 +211,8 @@ def test_znode_export(file):
 def test_znode_undo_file(file):
     header, *rows = load(file)
     (backup,) = (backup for backup in list_backups(RELEASED_DIR) if backup.file == file)
-    assert (backup.ensemble_id, backup.description, backup.created_at) == (
-        header["place"],
-        header["what"],
-        header["at"],
-    )
+    assert (backup.ensemble_id, backup.description) == (header["place"], header["what"])
+    assert backup.created_at == header["at"]
     assert backup.undone == (file.stem == "20261225-224000")
     entries = list(read_entries(backup))
     assert list(map(_encode_entry, entries)) == [row for row in rows if "do" in row]

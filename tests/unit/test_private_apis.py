@@ -1,6 +1,4 @@
-"""Tests that only one module uses a library's private API, and that the library is capped at the tested minor
-version.
-"""
+"""Tests that only one module uses a library's private API, and that the library's minor version is capped."""
 
 from __future__ import annotations
 
@@ -121,7 +119,7 @@ def modules() -> Iterator[list[ModuleType]]:
 
 
 @pytest.mark.parametrize("library", LIBRARIES)
-def test_only_the_adapter_uses_private_apis(modules: list[ModuleType], library: str) -> None:
+def test_only_adapter_uses_private_apis(modules: list[ModuleType], library: str) -> None:
     uses = {
         use
         for module in modules

@@ -193,10 +193,9 @@ def test_valid_section_is_named_as_reason(path: Path, content: str, line: int) -
     assert config.read_only_reason("staging") == ""
 
 
-def test_damaging_one_character_of_a_header_or_key_never_removes_the_guard(path: Path) -> None:
-    name_range = range(
-        GUARD_SECTION.index("prod-*"), GUARD_SECTION.index("*") + 1
-    )  # A different name is a valid section.
+def test_one_damaged_character_in_header_or_key_never_removes_guard(path: Path) -> None:
+    # The name is left intact, because a different name gives a valid section.
+    name_range = range(GUARD_SECTION.index("prod-*"), GUARD_SECTION.index("*") + 1)
     for before in ("", '[screen]\ntheme = "nord"\n', '[[context]]\nname = "dev"\n', '[[workload]]\nname = "zk"\n'):
         for index in set(range(len(GUARD_SECTION))) - set(name_range):
             for replacement in ("", "x", " ", "\n", '"', "[", "=", "."):

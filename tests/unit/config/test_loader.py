@@ -107,10 +107,8 @@ def test_directory_warns_and_missing_file_gives_defaults(tmp_path: Path) -> None
 
 
 def test_crlf_and_byte_order_mark_are_accepted(tmp_path: Path) -> None:
-    assert (
-        load(tmp_path, b"\xef\xbb\xbf" + VALID_CONFIG.replace("\n", "\r\n").encode()).rules
-        == load(tmp_path, VALID_CONFIG).rules
-    )
+    windows_file = b"\xef\xbb\xbf" + VALID_CONFIG.replace("\n", "\r\n").encode()
+    assert load(tmp_path, windows_file).rules == load(tmp_path, VALID_CONFIG).rules
 
 
 def test_config_path_follows_absolute_xdg_config_home(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -123,26 +121,7 @@ def test_config_path_follows_absolute_xdg_config_home(monkeypatch: pytest.Monkey
 @pytest.mark.parametrize("seed", range(200))
 def test_garbage_in_one_section_leaves_others_intact(tmp_path: Path, seed: int) -> None:
     rng = random.Random(seed)
-    fragments = [
-        "name",
-        "zookeeper",
-        " = ",
-        "'",
-        '"',
-        "true",
-        "{",
-        "}",
-        ",",
-        "\n",
-        "é",
-        "\\",
-        "#",
-        "1",
-        "-",
-        ".",
-        "]",
-        "x",
-    ]
+    fragments = ["name", "zookeeper", " = ", "'", '"', "true", *"{},\né\\#1-.]x"]
     noise = "".join(rng.choices(fragments, k=rng.randrange(12)))
     text = (
         f'[[workload]]\nname = "a"\nzookeeper = true\n[[workload]]\n{noise}\n[[workload]]\nname = "b"\nensemble = "c"\n'

@@ -57,12 +57,8 @@ def test_use_cluster_nests_and_restores_connection_flags() -> None:
 
 def test_flags_for_any_shell_do_not_depend_on_environment(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("HOME", "/home/ann")
-    default_config, custom_config = (
-        ConnectionFlags.for_any_shell("prod", "/home/ann/.kube/config"),
-        ConnectionFlags.for_any_shell("prod", "/tmp/kc"),
-    )
-    assert default_config.format_kubectl("uncordon", "n") == "kubectl --context prod uncordon n"
-    assert (
-        custom_config.format_zktui("where", namespace="zoo") == "zktui --kubeconfig /tmp/kc --context prod -n zoo where"
-    )
+    default = ConnectionFlags.for_any_shell("prod", "/home/ann/.kube/config")
+    custom = ConnectionFlags.for_any_shell("prod", "/tmp/kc")
+    assert default.format_kubectl("uncordon", "n") == "kubectl --context prod uncordon n"
+    assert custom.format_zktui("where", namespace="zoo") == "zktui --kubeconfig /tmp/kc --context prod -n zoo where"
     assert ConnectionFlags.for_any_shell("in-cluster", "").format_kubectl("uncordon", "n") == "kubectl uncordon n"

@@ -55,8 +55,8 @@ def test_page_has_one_row_per_tool() -> None:
 def test_simulated_link_serializes_transfers() -> None:
     link = SimulatedLink(0.1, bits_per_second=8000)
     assert link.schedule(10.0, 500) == pytest.approx(10.6)
-    assert link.schedule(10.0, 500) == pytest.approx(11.1), "it waits for what was sent before"
-    assert link.schedule(20.0, 1000) == pytest.approx(21.1), "the line was free again"
+    assert link.schedule(10.0, 500) == pytest.approx(11.1), "a transfer queues behind the previous one"
+    assert link.schedule(20.0, 1000) == pytest.approx(21.1), "an idle link adds no queueing delay"
     assert link.bytes_carried == 2000
 
 
@@ -70,9 +70,9 @@ def test_screen_renders_program_output() -> None:
 def test_program_runs_in_its_own_terminal() -> None:
     script = "open('/dev/tty').close(); print('ready', flush=True); print('got', input())"
     program = TerminalProgram([sys.executable, "-c", script], {"PATH": "/usr/bin:/bin"})
-    assert program.wait("its first word", lambda screen: "ready" in screen) > program.started_at
+    assert program.wait("the first output", lambda screen: "ready" in screen) > program.started_at
     pressed_at = program.press("x\r")
-    assert program.wait("its answer", lambda screen: "got x" in screen) > pressed_at
+    assert program.wait("the echoed input", lambda screen: "got x" in screen) > pressed_at
     program.close()
     with pytest.raises(AssertionError, match="waited in vain for a word"):
         program.wait("a word", lambda screen: "never" in screen, 0.1)

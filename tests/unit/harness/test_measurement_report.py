@@ -50,15 +50,11 @@ def test_table_shows_median_and_worst_value() -> None:
 
 
 def test_unchecked_member_counts_as_loss() -> None:
-    assert (
-        find_row(measurement_report.render_tables(make_runs(unchecked=[1])), "`zktui maintain --ensemble-nodes --yes`")[
-            6
-        ]
-        == "1"
-    )
+    text = measurement_report.render_tables(make_runs(unchecked=[1]))
+    assert find_row(text, "`zktui maintain --ensemble-nodes --yes`")[6] == "1"
 
 
-def test_failed_run_is_counted_without_figures() -> None:
+def test_failed_run_is_counted_without_measurements() -> None:
     failed = measurement_report.make_failed_run("ours", "headless", "the budget never opened")
     cells = find_row(measurement_report.render_tables([RUN, failed]), "`zktui maintain --ensemble-nodes --yes`")
     assert cells[:2] == ["2, of which 1 failed", "3"]
@@ -98,7 +94,7 @@ def test_every_zktui_run_has_one_election_and_no_lost_write() -> None:
     """docs/measured.md exists to show this. If it stops being true, that page's opening and the README must say so."""
     zktui_runs = [run for run in measurement_report.load_runs() if run.way in measurement_report.ZKTUI_METHODS]
     assert {(run.shape, run.way) for run in zktui_runs} == {
-        (s, w) for s in shapes.SHAPES for w in measurement_report.ZKTUI_METHODS
+        (shape, method) for shape in shapes.SHAPES for method in measurement_report.ZKTUI_METHODS
     }
     assert {(run.evictions, run.elections, run.lost, run.unchecked, run.failed) for run in zktui_runs} == {
         (3, 1, 0, 0, "")

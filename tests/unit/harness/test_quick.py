@@ -21,13 +21,11 @@ def find_affected(importers: dict[str, set[str]], *paths: str) -> dict[str, int]
     return quick.compute_distances(importers, quick.find_changed_modules(paths, importers))
 
 
-def test_module_affects_own_tests_directly_and_scenarios_indirectly(
-    importers: dict[str, set[str]],
-) -> None:
+def test_module_affects_own_tests_directly_and_scenarios_indirectly(importers: dict[str, set[str]]) -> None:
     distances = find_affected(importers, "zktui/cli/handlers/status.py")
     assert distances["tests.unit.cli.handlers.test_status"] == 1
-    assert distances["tests.scenarios.test_drain"] > 1, "it runs zktui in a process of its own"
-    assert "tests.unit.demo.storage.test_store" not in distances, "the demo imports nothing else of zktui"
+    assert distances["tests.scenarios.test_drain"] > 1, "a scenario runs zktui in a subprocess"
+    assert "tests.unit.demo.storage.test_store" not in distances, "the demo does not import the rest of zktui"
 
 
 def test_conftest_affects_only_its_directory(importers: dict[str, set[str]]) -> None:

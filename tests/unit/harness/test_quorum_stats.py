@@ -24,10 +24,8 @@ def make_samples(*rows: str, uids: dict[int, str] | None = None, epochs: dict[in
         uid = (uids or {}).get(number, uid)
         epoch = (epochs or {}).get(number, epoch)
         members = {
-            f"zk-{ordinal}": SrvrReply(
-                uid if ordinal == 0 else "kept", modes[letter], epoch if letter not in "-r" else None
-            )
-            for ordinal, letter in enumerate(row)
+            f"zk-{n}": SrvrReply(uid if n == 0 else "kept", modes[letter], epoch if letter not in "-r" else None)
+            for n, letter in enumerate(row)
             if letter != "."
         }
         samples.append(Sample(100.0 + number / 10, members))
@@ -100,7 +98,7 @@ def test_ensemble_that_never_recovers_has_no_recovery_time() -> None:
     stats = summarize(make_samples("fLf", "---", "---"))
     assert stats.whole_since is None
     (episode,) = stats.episodes
-    assert to_tenths(episode.seconds) == 1, "what it was after the last look is not known"
+    assert to_tenths(episode.seconds) == 1, "an open episode ends at the last sample"
 
 
 def test_longest_gap_between_samples_is_reported() -> None:

@@ -18,9 +18,8 @@ def test_worker_takes_longest_file_of_its_kind_first(monkeypatch: pytest.MonkeyP
     assert workers.choose_next_file(files, io_bound=False) == grid
     assert workers.choose_next_file({new: [], grid: []}, io_bound=True) == grid
     assert workers.choose_next_file({new: [], drain: []}, io_bound=False) == new
-    assert workers.choose_next_file({plan: [], drain: ["test_short"]}, io_bound=True) == plan, (
-        "deselected tests do not count"
-    )
+    without_slow_test = {plan: [], drain: ["test_short"]}
+    assert workers.choose_next_file(without_slow_test, io_bound=True) == plan, "deselected tests do not count"
 
 
 def test_durations_are_read_from_junit_report(tmp_path: Path) -> None:

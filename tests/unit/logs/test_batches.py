@@ -11,10 +11,8 @@ from zktui.logs.query import SearchQuery
 from zktui.logs.sort_keys import LineKeyer
 
 LINE_PREFIX = "2026-01-01 00:00:00,000 - INFO  [main] - "
-TEXTS = [f"{LINE_PREFIX}plain", f"{LINE_PREFIX}needle", f"{LINE_PREFIX}Processing ruok command from /a"] * 4 + [
-    "\tat needle",
-    "bare",
-]
+EVENT_HEADS = [f"{LINE_PREFIX}plain", f"{LINE_PREFIX}needle", f"{LINE_PREFIX}Processing ruok command from /a"]
+TEXTS = [*EVENT_HEADS * 4, "\tat needle", "bare"]
 
 
 def generate_batches(seed):

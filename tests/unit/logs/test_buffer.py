@@ -83,7 +83,7 @@ def test_lines_without_head_do_not_form_one_endless_event() -> None:
     plain_heads = [grouper.find_head(n, make_line(f"plain {n}")) for n in range(10)]
     assert plain_heads == [*range(10)]
     trace_heads = [grouper.find_head(n, make_line("\tat x")) for n in range(10, 10 + 3 * MAX_EVENT_LINES)]
-    assert len(set(trace_heads)) == 4, "it has an end, however long it goes on"
+    assert len(set(trace_heads)) == 4, "an event has at most MAX_EVENT_LINES lines"
 
 
 def test_restart_marker_ends_current_event() -> None:

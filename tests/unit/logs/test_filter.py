@@ -27,21 +27,15 @@ def test_context_lines_surround_matches_and_gaps_are_marked() -> None:
 def test_poll_lines_are_not_used_as_context() -> None:
     poll = make_event("Processing srvr command from /1.2.3.4:5")
     lines = [*make_event("before"), *poll, *make_event("match"), *poll, *make_event("after")]
-    assert extract_messages(StreamFilter(LogFilter(SearchQuery("match")), 1).feed(lines)) == [
-        "before",
-        "match",
-        "after",
-    ]
+    output = extract_messages(StreamFilter(LogFilter(SearchQuery("match")), 1).feed(lines))
+    assert output == ["before", "match", "after"]
 
 
 def test_match_inside_stack_trace_yields_whole_event() -> None:
     warning = make_event("Cannot open channel", "WARN ", *TRACE)
     stream_filter = StreamFilter(LogFilter(SearchQuery("~Caused by"), LogLevel.WARN))
-    output = [
-        line
-        for input_line in (*make_event("x"), *warning, *make_event("y"))
-        for line in stream_filter.feed([input_line])
-    ]
+    lines = (*make_event("x"), *warning, *make_event("y"))
+    output = [emitted for line in lines for emitted in stream_filter.feed([line])]
     assert output == warning
 
 
@@ -66,8 +60,8 @@ def test_matching_lines_are_emitted_once_and_in_order(seed: int) -> None:
         output += stream_filter.feed(rest[:size])
         rest = rest[size:]
     ids = [id(line) for line in output if line is not None]
-    assert len(ids) == len(set(ids)), "none twice"
-    assert ids == [id(line) for line in lines if id(line) in set(ids)], "in order"
+    assert len(ids) == len(set(ids))
+    assert ids == [id(line) for line in lines if id(line) in set(ids)]
     without_context = StreamFilter(log_filter).feed(lines)
     assert {id(line) for line in without_context} <= set(ids)
     if not context:

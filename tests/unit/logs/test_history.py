@@ -37,7 +37,7 @@ async def test_merged_history_has_every_line_once_and_in_order(world: FakeWorld,
     written = [line for lines in world.logs.history.values() for line in lines]
     assert len(merged) == len(written) + 1
     for pod in pods:
-        assert [line for line in merged if line.pod == pod.name] == world.logs.history[pod.uid], "its own order"
+        assert [line for line in merged if line.pod == pod.name] == world.logs.history[pod.uid]
     head_stamps = [line.stamp for line in merged if not line.text.startswith("\t")]
     assert head_stamps == sorted(head_stamps, key=lambda stamp: stamp.removesuffix("Z"))
     pods_with_head = set[str]()
@@ -45,7 +45,7 @@ async def test_merged_history_has_every_line_once_and_in_order(world: FakeWorld,
         if not line.text.startswith("\t"):
             pods_with_head.add(line.pod)
         elif line.pod in pods_with_head:
-            assert previous.pod == line.pod, "nothing comes between a message and its stack trace"
+            assert previous.pod == line.pod, "a stack trace must directly follow its message"
     assert set(history.cursors) == {pod.uid for pod in pods if world.logs.history[pod.uid]}
     assert not history.errors
 

@@ -145,11 +145,11 @@ def test_jvm_errors_that_bypass_logger_are_inferred_as_errors(text: str, level: 
 
 
 LINE_FORMATS = {
-    "log4j": "2026-09-21 14:13:20,{n:03d} [myid:1] - {level:<5} [main:Main@{n}] - {words}",
-    "confluent": "[2026-09-21 14:13:20,{n:03d}] {level} {words} (org.apache.zookeeper.Main)",
-    "strimzi": "2026-09-21 14:13:20,{n:03d} {level} {words} (org.apache.zookeeper.Main) [main]",
-    "bitnami": "zookeeper 14:13:20.{n:02d} {level:<5} ==> {words}",
-    "json": '{{"n":{n},"x":{{"level":"{level}"}},"message":"{words}"}}',
+    "log4j": "2026-09-21 14:13:20,{n:03d} [myid:1] - {level:<5} [main:Main@{n}] - {message}",
+    "confluent": "[2026-09-21 14:13:20,{n:03d}] {level} {message} (org.apache.zookeeper.Main)",
+    "strimzi": "2026-09-21 14:13:20,{n:03d} {level} {message} (org.apache.zookeeper.Main) [main]",
+    "bitnami": "zookeeper 14:13:20.{n:02d} {level:<5} ==> {message}",
+    "json": '{{"n":{n},"x":{{"level":"{level}"}},"message":"{message}"}}',
 }
 WORDS = ("fsync", "took", "[x]", "(y)", "a.b", "-", "INFO", "ERROR", "==>", "0x1f", "终わり", "é", "at", "{", "]")
 
@@ -160,7 +160,7 @@ def test_level_and_message_round_trip_in_every_format(format_name: str) -> None:
     for n in range(100):
         level = rng.choice([*LogLevel][1:])
         message = " ".join(rng.choices(WORDS, k=rng.randrange(1, 9)))
-        text = LINE_FORMATS[format_name].format(n=n, level=level, words=message)
+        text = LINE_FORMATS[format_name].format(n=n, level=level, message=message)
         parsed = parse_log_line(text)
         assert (parsed.level, parsed.message) == (level, message), text
         assert starts_event(text)

@@ -83,7 +83,7 @@ async def test_backlogs_of_all_members_are_merged_by_time(
     for second in (1, 4):
         harness.world.logs.write(zk0.key, f"zk-0 at {second}", stamp=f"2026-09-21T14:00:0{second}Z")
     await harness.advance(0)
-    assert harness.lines == [], "the first to speak waits for the others"
+    assert harness.lines == [], "the first backlog is held until the others arrive"
     harness.world.logs.write(zk2.key, "zk-2 at 2", stamp="2026-09-21T14:00:02Z")
     harness.world.logs.write(zk1.key, "zk-1 at 3", "more of zk-1", stamp="2026-09-21T14:00:03.25Z")
     await wait_until(lambda: len(harness.lines) == 5)
@@ -171,7 +171,7 @@ async def test_recreated_pod_is_followed_under_new_uid_with_marker(harness: Feed
     pending = replace(zk1, uid="uid-new", phase="Pending", node="node-4")
     harness.watch(zk0, pending, zk2)
     await harness.advance(RECONNECT_BACKOFF[-1])
-    assert harness.feed.followed_uids == {zk0.uid, zk2.uid}, "no log is asked of a pod whose container has not started"
+    assert harness.feed.followed_uids == {zk0.uid, zk2.uid}, "a pending pod is not followed"
     running = replace(pending, phase="Running")
     harness.watch(zk0, running, zk2)
     harness.world.logs.write(running.key, "hello again")
@@ -182,12 +182,8 @@ async def test_recreated_pod_is_followed_under_new_uid_with_marker(harness: Feed
         "zk-1 has a new pod on node-4 (uid uid-new)",
         "hello again",
     ]
-    assert [key.uid for key, cursor in harness.world.logs.follow_calls if cursor is None] == [
-        zk0.uid,
-        zk1.uid,
-        zk2.uid,
-        "uid-new",
-    ]
+    followed_from_start = [key.uid for key, cursor in harness.world.logs.follow_calls if cursor is None]
+    assert followed_from_start == [zk0.uid, zk1.uid, zk2.uid, "uid-new"]
     assert harness.feed.followed_uids == {zk0.uid, "uid-new", zk2.uid}
 
 

@@ -59,7 +59,7 @@ def test_repeated_crash_is_written_and_printed_once(tmp_path: Path, capfd: pytes
     assert hints == {f"Its details: {file}"}
     assert file.stat().st_mode & 0o777 == 0o600
     assert f"LookupError: line 0, Bearer {REDACTED}" in file.read_text()
-    assert capfd.readouterr().err == "", "a screen may stand there"
+    assert capfd.readouterr().err == "", "nothing may be printed while the UI owns the terminal"
     reporter.print_pending()
     reporter.print_pending()
     assert capfd.readouterr().err.count("zktui: a fault of zktui's own: LookupError: line 0") == 1

@@ -66,7 +66,7 @@ from zktui.util import terminal
 terminal.init_streams()
 for number in range(3):
     terminal.write_stdout(f"line {number}\\n")
-open(sys.argv[1], "w").write(f"went on, {terminal.is_stdout_lost()}")
+open(sys.argv[1], "w").write(f"finished, {terminal.is_stdout_lost()}")
 """
 
 
@@ -81,15 +81,15 @@ open(sys.argv[1], "w").write(f"went on, {terminal.is_stdout_lost()}")
     ],
 )
 def test_program_continues_when_output_is_lost(redirection: str, stderr: str, is_lost: bool, tmp_path: Path) -> None:
-    file = tmp_path / "told"
+    file = tmp_path / "result"
     # `| true` must have ended before anything is written.
     wait = "sleep 0.2; " if redirection == "| true" else ""
-    line = f'({wait}exec "$0" -c "$1" "$2") {redirection}'
+    command = f'({wait}exec "$0" -c "$1" "$2") {redirection}'
     process = subprocess.run(
-        ["bash", "-c", line, sys.executable, PROGRAM, str(file)], capture_output=True, text=True, check=False
+        ["bash", "-c", command, sys.executable, PROGRAM, str(file)], capture_output=True, text=True, check=False
     )
     assert process.stderr == stderr
-    assert file.read_text() == f"went on, {is_lost}"
+    assert file.read_text() == f"finished, {is_lost}"
 
 
 def test_non_blocking_output_is_written_completely() -> None:

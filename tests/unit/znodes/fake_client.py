@@ -177,11 +177,8 @@ class FakeZnodeClient:
         node = self.nodes.get(path)
         if node is None:
             return ZnodeError(path, ZnodeErrorReason.NO_NODE)
-        return (
-            node
-            if any(entry.perms & READ_PERMISSION for entry in node.acl)
-            else ZnodeError(path, ZnodeErrorReason.NO_AUTH)
-        )
+        is_readable = any(entry.perms & READ_PERMISSION for entry in node.acl)
+        return node if is_readable else ZnodeError(path, ZnodeErrorReason.NO_AUTH)
 
     def _get_node(self, path: str) -> StoredZnode:
         if path not in self.nodes:

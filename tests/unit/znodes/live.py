@@ -94,9 +94,7 @@ class CommandRunner:
         )
 
         def open_client(member: str, credentials: ClientCredentials):
-            assert not (credentials.writable and (read_only or "--plan" in argv)), (
-                "it asked for a session that can write"
-            )
+            assert not (credentials.writable and (read_only or "--plan" in argv)), "a writable session was opened"
             return connect(self._address, credentials, member)
 
         self._capture.readouterr()
@@ -111,9 +109,8 @@ class CommandRunner:
 @contextmanager
 def running_server(distribution, version: str, directory: Path, *jvm_options: str) -> Generator[LiveServer]:
     """Start a server with the default request limit."""
-    super_digest = (
-        f"-Dzookeeper.DigestAuthenticationProvider.superDigest={make_digest_acl_credential('root', PASSWORD)}"
-    )
+    credential = make_digest_acl_credential("root", PASSWORD)
+    super_digest = f"-Dzookeeper.DigestAuthenticationProvider.superDigest={credential}"
     options = (super_digest, f"-Djute.maxbuffer={DEFAULT_MAX_BUFFER}", "-Dzookeeper.forceSync=no", *jvm_options)
     servers = LocalEnsemble(find_release(distribution, version), directory, 1, jvm_options=options)
     address = "{}:{}".format(*servers.addresses["zk-0"])

@@ -37,7 +37,7 @@ def read_contents(server, top):
     return {path: znode[:2] for path, znode in server.dump(top).items()}
 
 
-def test_a_masked_acl_is_never_written(server, top, run, tmp_path):
+def test_masked_acl_is_never_written(server, top, run, tmp_path):
     source, target, file = server.create(f"{top}/a", b"v", *MASKED_ACL), f"{top}/b", str(tmp_path / "export")
     before = server.dump(top)
     assert run("export", source, "--file", file).code == EXIT_FORBIDDEN
@@ -55,7 +55,7 @@ def test_a_masked_acl_is_never_written(server, top, run, tmp_path):
     assert read_contents(server, target) == {target: (b"v", {"world:anyone:r"})}
 
 
-def test_a_znode_with_a_masked_acl_is_restored_only_with_a_given_acl(server, top, run):
+def test_znode_with_masked_acl_is_restored_only_with_explicit_acl(server, top, run):
     path = server.create(f"{top}/a", b"v", *MASKED_ACL)
     before = read_contents(server, top)
     assert f"Undo cannot restore {path}: its ACL is masked" in run("rm", path, "--plan").out
@@ -71,16 +71,14 @@ def test_a_znode_with_a_masked_acl_is_restored_only_with_a_given_acl(server, top
 @pytest.mark.parametrize(
     ("choice", "acl"), [("source", PRIVATE_ACL[0]), ("target", OPEN_ENTRY), ("auth::cdrwa", PRIVATE_ACL[0])]
 )
-def test_an_overwrite_needs_a_choice_where_acls_differ(server, top, runner_factory, choice, acl):
+def test_overwrite_needs_acl_flag_if_acls_differ(server, top, runner_factory, choice, acl):
     source, target = server.create(f"{top}/new", b"secret", *PRIVATE_ACL), server.create(f"{top}/old", b"x")
     before, run = read_contents(server, top), runner_factory(user="ann")
     refused = run("mv", source, target, "--overwrite")
     assert (refused.code, "--acl source" in refused.err, read_contents(server, top)) == (EXIT_BLOCKED, True, before)
     expected_acl = choice if ":" in choice else acl
-    assert (
-        f"Resulting ACL of {target}: {expected_acl}"
-        in run("mv", source, target, "--overwrite", "--acl", choice, "--plan").out
-    )
+    plan = run("mv", source, target, "--overwrite", "--acl", choice, "--plan").out
+    assert f"Resulting ACL of {target}: {expected_acl}" in plan
     assert run("mv", source, target, "--overwrite", "--acl", choice).code == 0
     assert read_contents(server, target) == {target: (b"secret", {acl})}
     assert run("undo", "--yes").code == 0
@@ -123,7 +121,7 @@ def test_moved_queue_continues_its_sequence_or_plan_warns(server, top, run, high
     assert run("mv", queue, target).code == 0
     next_item = server.create(f"{target}/item-", sequence=True)
     assert int(next_item[-10:]) == (highest + 1 if steps else 1)
-    assert len(server.superuser.get_children(target)) == 2, "the filler is gone"
+    assert len(server.superuser.get_children(target)) == 2, "the filler znode must be deleted"
 
 
 def test_guards_use_full_path_under_chroot(server, top, runner_factory):
@@ -138,11 +136,8 @@ def test_guards_use_full_path_under_chroot(server, top, runner_factory):
 
 
 def test_sequential_name_may_be_only_number_and_stays_inside_chroot(server, top, runner_factory, run):
-    assert (
-        run("create", f"{top}/", "--sequential").code
-        == runner_factory(chroot=top)("create", "/", "--sequential").code
-        == 0
-    )
+    assert run("create", f"{top}/", "--sequential").code == 0
+    assert runner_factory(chroot=top)("create", "/", "--sequential").code == 0
     assert sorted(server.superuser.get_children(top)) == ["0000000000", "0000000001"]
 
 

@@ -8,7 +8,7 @@ SMALL_COUNT, LARGE_COUNT, LARGE_SIZE = 3000, 2000, 20_000
 
 
 @pytest.mark.sample
-def test_reading_deleting_and_restoring_do_not_exhaust_the_heap(distribution, tmp_path, capfd):
+def test_reading_deleting_and_restoring_do_not_exhaust_heap(distribution, tmp_path, capfd):
     options = ("-Xmx128m", "-XX:+ExitOnOutOfMemoryError")
     with running_server(distribution, distribution.version, tmp_path / "server", *options) as server:
         superuser, run = server.superuser, CommandRunner(server, tmp_path, capfd)

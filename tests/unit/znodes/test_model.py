@@ -178,9 +178,8 @@ class Example:
         acl, recursive = self.pick(ACLS), self.draw(st.booleans())
 
         def model(tree: Tree) -> Tree:
-            return tree | {
-                key: (tree[key][0], frozenset(acl)) for key in (select_subtree(tree, path) if recursive else [path])
-            }
+            paths = select_subtree(tree, path) if recursive else [path]
+            return tree | {key: (tree[key][0], frozenset(acl)) for key in paths}
 
         return Command(
             ["acl", self.to_client_path(path), *(f"--set={entry}" for entry in acl), *["-ry"] * recursive], model
@@ -191,10 +190,8 @@ class Example:
 
         def model(tree: Tree) -> Tree:
             result = self.merge_subtree(tree, select_subtree(znodes, source), source, target, choice)
-            return {
-                key: result[key]
-                for key in result.keys() - (select_subtree(tree, source).keys() if verb == "mv" else set())
-            }
+            removed = select_subtree(tree, source).keys() if verb == "mv" else set()
+            return {key: result[key] for key in result.keys() - removed}
 
         flags = ["--overwrite", *(f"--acl={entry}" for entry in choice)]
         return Command([verb, self.to_client_path(source), self.to_client_path(target), *flags], model)
@@ -208,10 +205,8 @@ class Example:
         def model(tree: Tree) -> Tree:
             exported = {target + path.removeprefix(source) for path in select_subtree(znodes, source)}
             result = self.merge_subtree(tree, select_subtree(znodes, source), source, target, ("source",))
-            return {
-                key: result[key]
-                for key in result.keys() - (select_subtree(tree, target).keys() - exported if deletes else set())
-            }
+            removed = select_subtree(tree, target).keys() - exported if deletes else set()
+            return {key: result[key] for key in result.keys() - removed}
 
         return Command(
             ["import", self.to_client_path(target), str(file), "--overwrite", "-y", *["--delete"] * deletes], model
@@ -259,19 +254,16 @@ class Example:
         skipped = self.to_server_paths(plan.get("skipped", ()))
         if "--sequential" in command.argv:
             planned, irreversible = changed if len(changed) == 1 else set(), changed if irreversible else set()
-        assert changed <= planned, "nothing outside the plan changes"
-        assert not any(":x:" in entry for znode in after.values() for entry in znode.acl), "no masked ACL is written"
+        assert changed <= planned, "znodes outside the plan changed"
+        assert not any(":x:" in entry for znode in after.values() for entry in znode.acl), "a masked ACL was written"
         if result.code:
-            assert is_predicted(result, plan), "a failure must be in the plan"
+            assert is_predicted(result, plan), "the plan did not predict the failure"
         else:
             unreadable = {path for top in skipped for path in select_subtree(before, top)}
-            expected = (
-                command.model(to_contents(before))
-                if not unreadable - self.find_ephemerals(before)
-                else to_contents(after)
-            )
-            assert not find_differing_paths(to_contents(after), expected), "the result equals the model"
-            assert changed == planned, "the result equals the plan"
+            unreadable -= self.find_ephemerals(before)
+            expected = to_contents(after) if unreadable else command.model(to_contents(before))
+            assert not find_differing_paths(to_contents(after), expected), "the result differs from the model"
+            assert changed == planned, "the result differs from the plan"
             if "--sequential" not in command.argv:
                 self.check_acls(plan, after)
             self.check_counters(command.argv[0], plan, before, after)
@@ -285,7 +277,7 @@ class Example:
         for change in plan.get("changes", ()):
             (path,) = self.to_server_paths([change["path"]])
             if "acl" in change:
-                assert after[path].acl == set(change["acl"]), "the plan shows the resulting ACL"
+                assert after[path].acl == set(change["acl"]), "the ACL differs from the plan"
 
     def check_counters(
         self, verb: str, plan: dict, before: dict[str, ObservedZnode], after: dict[str, ObservedZnode]
@@ -305,7 +297,7 @@ class Example:
         after = self.dump()
         assert find_changed_paths(before, after) <= planned
         remaining = find_differing_paths(to_contents(after), to_contents(original))
-        assert remaining <= irreversible, "undo restores all that the plan did not warn about"
+        assert remaining <= irreversible, "undo missed znodes that the plan did not warn about"
         assert result.code == (3 if remaining else 0)
         self.check_counters("undo", plan, before, after)
         event(f"undo: exit {result.code}")

@@ -85,11 +85,10 @@ def test_filter_hides_and_restores_expanded_subtrees() -> None:
     assert model.find_row_index("/zoo/inner") is None
     assert_consistent(model)
     model.root.set_filter("K")
-    assert len(model.root) == 1, "a capital counts"
+    assert len(model.root) == 1, "a capital letter makes the filter case-sensitive"
     set_children(model.root, "Kafka", "zoo", "Kimono")
-    assert [model.root.get_name(n) for n in range(len(model.root))] == ["Kafka", "Kimono"], (
-        "also for those that came later"
-    )
+    names = [model.root.get_name(n) for n in range(len(model.root))]
+    assert names == ["Kafka", "Kimono"], "the filter also applies to new children"
     model.root.set_filter("")
     assert model.find_row_index("/zoo/inner") is not None
     assert_consistent(model)

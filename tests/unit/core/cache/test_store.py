@@ -94,12 +94,8 @@ def test_failed_source_keeps_its_objects_and_is_marked_stale() -> None:
     store.apply((SourceFailure(SourceKind.PODS, "still refused", 9.0),))
     view = store.get_view()
     freshness = view.sources[SourceKind.PODS]
-    assert (freshness.state, freshness.since, freshness.last_seen_at, freshness.error) == (
-        SourceState.STALE,
-        5.0,
-        1.0,
-        "still refused",
-    )
+    assert (freshness.state, freshness.error) == (SourceState.STALE, "still refused")
+    assert (freshness.since, freshness.last_seen_at) == (5.0, 1.0)
     assert len(view.pods) == 3
     assert view.list_stale_sources() == (SourceKind.PODS,)
     store.apply((SourceHeartbeat(SourceKind.PODS, 12.0),))

@@ -49,10 +49,10 @@ class FakeEvents:
 
 
 async def explain(pod: Pod | None, events: FakeEvents | None = None, logs: FakeLogs | None = None, ready=True) -> str:
-    async def read_node(name: str):
+    async def get_node(name: str):
         return Success(Node(name, name, ready=ready), 0.0)
 
-    finder = CauseFinder(logs or FakeLogs(), events or FakeEvents(), SimpleNamespace(get_node=read_node))
+    finder = CauseFinder(logs or FakeLogs(), events or FakeEvents(), SimpleNamespace(get_node=get_node))
     explained = await finder.explain(Absence(ENSEMBLE, "zk-1", pod))
     return explained.cause if explained else ""
 
@@ -74,17 +74,12 @@ async def test_failed_create_is_quoted_until_pod_is_created(other_event, is_quot
 
 async def test_failed_mount_is_quoted_only_for_same_pod_until_mount_succeeds() -> None:
     failed = ("FailedMount", 'secret "tls" not found')
-    summary = (
-        PENDING_POD.uid,
-        8,
-        "FailedMount",
-        "Unable to attach or mount volumes: timed out waiting for the condition",
-    )
+    timeout_message = "Unable to attach or mount volumes: timed out waiting for the condition"
+    summary = (PENDING_POD.uid, 8, "FailedMount", timeout_message)
     assert await explain(PENDING_POD, FakeEvents((PENDING_POD.uid, 5, *failed), summary)) == ": ".join(failed)
     assert await explain(PENDING_POD, FakeEvents(("earlier-pod", 5, *failed))) == ""
-    assert (
-        await explain(PENDING_POD, FakeEvents((PENDING_POD.uid, 5, *failed), (PENDING_POD.uid, 6, "Pulling", ""))) == ""
-    )
+    pulling = (PENDING_POD.uid, 6, "Pulling", "")
+    assert await explain(PENDING_POD, FakeEvents((PENDING_POD.uid, 5, *failed), pulling)) == ""
 
 
 async def test_scheduling_and_node_causes_need_no_events() -> None:

@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
+import asyncio
+from types import SimpleNamespace
+
 import pytest
 
 from tests.deadline import DEADLINE
+from zktui.core.diagnosis import log_causes
 from zktui.core.diagnosis.log_causes import find_log_cause
 
 # These lines are as ZooKeeper 3.9.4 logs them.
@@ -42,11 +46,6 @@ def test_find_log_cause_returns_first_cause_since_last_start(lines: list[str], e
 
 
 async def test_reading_busy_log_stops_at_timeout(monkeypatch):
-    import asyncio
-    from types import SimpleNamespace
-
-    from zktui.core.diagnosis import log_causes
-
     async def follow(*_, **__):
         while True:
             yield SimpleNamespace(lines=[SimpleNamespace(text="busy", marker=False)])

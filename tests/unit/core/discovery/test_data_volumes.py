@@ -46,10 +46,8 @@ def test_data_dir_is_read_from_environment():
 )
 def test_pod_spec_is_used_if_server_reports_no_dirs(command, mounts, durable, expected):
     claims = (("scratch", "zk-0-scratch"),)
-    assert (
-        describe_volatile_dirs(command=command, mounts=mounts, durable_volumes=durable, claim_volumes=claims)
-        == expected
-    )
+    result = describe_volatile_dirs(command=command, mounts=mounts, durable_volumes=durable, claim_volumes=claims)
+    assert result == expected
 
 
 def test_reported_dirs_take_precedence_and_both_are_checked():

@@ -103,7 +103,7 @@ SERVER_PODS: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
         ),
         {},
     ),
-    "hbase with its folder": (
+    "hbase with --config": (
         (
             Container(
                 "server", "acme/hbase:2.4", ("hbase-daemon.sh", "--config", "/c", "foreground_start", "zookeeper")
@@ -111,17 +111,17 @@ SERVER_PODS: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
         ),
         {},
     ),
-    "pinot's own": (
+    "pinot's bundled server": (
         (Container("server", "apachepinot/pinot", ("pinot-admin.sh", "StartZookeeper", "-zkPort", "2191")),),
         {},
     ),
     "exhibitor": ((Container("server", "netflixoss/exhibitor:1.5.2", ("--hostname", "a"), PORTS),), {}),
-    "an image of one's own, by its ports": ((Container("server", "corp.io/coordination:7", (), PORTS),), {}),
-    "an image of one's own, by client port and label": (
+    "custom image, by ports": ((Container("server", "corp.io/coordination:7", (), PORTS),), {}),
+    "custom image, by client port and label": (
         (Container("server", "corp.io/coordination:7", (), PORTS[:1]),),
         {"app.kubernetes.io/name": "zookeeper"},
     ),
-    "with service mesh, logs and backup beside it": (
+    "with service mesh, backup and shell sidecars": (
         (
             Container("istio-proxy", "docker.io/istio/proxyv2:1.22", ("proxy", "sidecar")),
             Container("backup", "acme/zookeeper-backup:1"),
@@ -194,7 +194,7 @@ NON_SERVER_PODS: dict[str, tuple[tuple[Container, ...], dict[str, str]]] = {
         (Container("c", "apachepinot/pinot", ("pinot-admin.sh", "StartController", "-zkAddress", "zookeeper")),),
         {},
     ),
-    "someone asleep in the image": ((Container("c", "zookeeper:3.9", ("sleep", "infinity")),), {"app": "zookeeper"}),
+    "server image that only sleeps": ((Container("c", "zookeeper:3.9", ("sleep", "infinity")),), {"app": "zookeeper"}),
 }
 
 

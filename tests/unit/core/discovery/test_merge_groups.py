@@ -100,10 +100,8 @@ def test_groups_that_name_same_server_are_merged(
 def test_same_short_hosts_in_two_namespaces_are_two_ensembles() -> None:
     config = make_config("zk1", "zk2")
     pods = [make_deployment_pod(f"zk{n}", namespace=namespace) for namespace in ("a", "b") for n in (1, 2)]
-    assert [
-        (merged.ensemble.namespace, len(merged.pods))
-        for merged in merge_owner_groups(make_owner_groups(pods, *[config] * 4))
-    ] == [("a", 2), ("b", 2)]
+    ensembles = merge_owner_groups(make_owner_groups(pods, *[config] * 4))
+    assert [(merged.ensemble.namespace, len(merged.pods)) for merged in ensembles] == [("a", 2), ("b", 2)]
 
 
 def test_client_port_distinguishes_ensembles_on_same_nodes() -> None:
@@ -123,17 +121,9 @@ def test_ensemble_override_merges_and_splits_groups() -> None:
     (merged,) = merge_owner_groups([with_override(group, "main") for group in unconfigured])
     assert (merged.ensemble.name, len(merged.pods)) == ("main", 3)
     config = make_config("zoo1", "zoo2", "zoo3")
-    assert (
-        len(
-            merge_owner_groups(
-                [
-                    with_override(group, name)
-                    for group, name in zip(make_owner_groups(ZOO_PODS, config, config, config), "aab", strict=True)
-                ]
-            )
-        )
-        == 2
-    )
+    configured = make_owner_groups(ZOO_PODS, config, config, config)
+    overridden = [with_override(group, name) for group, name in zip(configured, "aab", strict=True)]
+    assert len(merge_owner_groups(overridden)) == 2
 
 
 def test_single_statefulset_keeps_its_name() -> None:
@@ -143,9 +133,7 @@ def test_single_statefulset_keeps_its_name() -> None:
     assert merged.ensemble.is_statefulset
     overridden = replace(plain.statefulset, override=Override(ensemble=OverrideValue("main", "config.toml line 1")))
     (merged,) = merge_owner_groups([OwnerGroup(replace(plain, statefulset=overridden))])
-    assert (merged.ensemble.name, merged.ensemble.names) == ("zk", ("zk", "main")), (
-        "and answers to the name it was given"
-    )
+    assert (merged.ensemble.name, merged.ensemble.names) == ("zk", ("zk", "main")), "the override adds an alias"
 
 
 def test_two_statefulsets_are_named_after_instance_label() -> None:
@@ -162,7 +150,7 @@ def test_two_statefulsets_are_named_after_instance_label() -> None:
 
 
 def test_configs_of_groups_are_combined() -> None:
-    """A weight or a vote from any group's config is kept. A server's own 0.0.0.0 takes the host from another config."""
+    """A weight or a vote from any group's config is kept. A server's entry for itself takes another config's host."""
     a, b = ZOO_PODS[:2]
     config_a = EnsembleConfig((Server(1, a.name), Server(2, "zoo2", group=1, weight=3)), server_ids={a.uid: 1}, at=3.0)
     config_b = EnsembleConfig(
@@ -222,7 +210,7 @@ def test_pods_of_any_owner_kind_form_owner_groups() -> None:
     assert set(by_owner) == {("strimzipodset/my-cluster-zookeeper",), ("pod/bare",), ("deployment/zoo1",)}
     group, owned = by_owner["strimzipodset/my-cluster-zookeeper",]
     assert len(owned) == 2
-    assert group.statefulset.template_labels == {"strimzi.io/name": "x"}, "what its next pod has as well"
+    assert group.statefulset.template_labels == {"strimzi.io/name": "x"}, "only the labels that all pods share"
     assert not group.is_statefulset
 
 
@@ -235,7 +223,7 @@ def test_idle_and_finished_pods_form_no_owner_group() -> None:
 def test_successor_belongs_to_same_owner_group() -> None:
     ((zoo, _),) = group_pods_by_owner([make_deployment_pod("zoo1")])
     assert zoo.owns(make_pod("zoo1-5d9-y", OwnerReference("ReplicaSet", "zoo1-5d9", "rs-zoo1-5d9")))
-    assert zoo.owns(make_deployment_pod("zoo1", "7ff")), "of the Deployment's next revision"
+    assert zoo.owns(make_deployment_pod("zoo1", "7ff")), "a pod of the Deployment's next revision"
     assert not zoo.owns(make_deployment_pod("zoo2"))
     assert not zoo.owns(make_deployment_pod("zoo1", namespace="other"))
     ((bare, _),) = group_pods_by_owner([make_pod("bare", None)])
@@ -298,8 +286,5 @@ def test_observer_statefulset_joins_ensemble_but_does_not_count_for_quorum(down:
     removable = {
         member.pod.name for member in members if check_removal(members, merged.config, member.pod.uid, 1000.0).ok
     }
-    assert (
-        removable == {"zk-1", "zk-obs-0", "zk-obs-1"}
-        if down == "zk-1"
-        else removable == {pod.name for pod in merged.pods}
-    )
+    expected = {"zk-1", "zk-obs-0", "zk-obs-1"} if down == "zk-1" else {pod.name for pod in merged.pods}
+    assert removable == expected

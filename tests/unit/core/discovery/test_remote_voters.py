@@ -42,12 +42,8 @@ def test_voter_in_watched_namespace_counts_for_quorum() -> None:
         result = evaluate_with_remote_voters(local, (one, two), make_reports(one, two, leader="two-0"), NOW)
         assert result is not None
         remote_voters, quorum = result
-        assert (quorum.health, quorum.serving, quorum.voters, quorum.failure_tolerance) == (
-            QuorumHealth.QUORUM,
-            3,
-            3,
-            1,
-        )
+        assert quorum.health is QuorumHealth.QUORUM
+        assert (quorum.serving, quorum.voters, quorum.failure_tolerance) == (3, 3, 1)
         assert describe_remote_voters(remote_voters)[0].startswith(expected)
 
 
@@ -60,10 +56,9 @@ def test_voter_in_unwatched_namespace_is_unknown_not_down() -> None:
     assert quorum.reason == "server 3 runs in another namespace (--all-namespaces shows them)"
     assert describe_remote_voters(remote_voters) == ["server 3 runs in namespace two: --all-namespaces (-A) shows them"]
     with_local_leader = evaluate_with_remote_voters(one, (one,), make_reports(one, leader="one-1"), NOW)
-    assert with_local_leader is not None and (with_local_leader[1].health, with_local_leader[1].failure_tolerance) == (
-        QuorumHealth.QUORUM,
-        0,
-    )
+    assert with_local_leader is not None
+    _, quorum = with_local_leader
+    assert (quorum.health, quorum.failure_tolerance) == (QuorumHealth.QUORUM, 0)
 
 
 def test_quorum_is_lost_if_local_majority_is_looking() -> None:

@@ -35,13 +35,11 @@ def test_zoo_servers_variable_marks_server(image: str, env: dict[str, str], is_s
 
 def test_zoo_servers_without_quorum_ports_is_detected_with_client_port() -> None:
     env = (("ZOO_SERVERS", "zk-0,zk-1,zk-2"),)
-    assert (
-        detect_server_container([Container("main", "acme/coordination", ports=(("client", 2181),), env=env)], {})
-        is not None
-    )
+    container = Container("main", "acme/coordination", ports=(("client", 2181),), env=env)
+    assert detect_server_container([container], {}) is not None
 
 
-def test_client_labelled_like_its_servers_is_not_detected() -> None:
+def test_client_labeled_like_its_servers_is_not_detected() -> None:
     container = Container("main", "acme/billing", env=(("ZOO_SERVERS", CONNECT_STRING),))
     assert detect_server_container([container], {"app": "zookeeper"}) is None
 

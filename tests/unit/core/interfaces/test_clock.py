@@ -10,7 +10,7 @@ import pytest
 from zktui.core.interfaces.clock import SystemClock
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="what stands still in a suspend differs")
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has CLOCK_BOOTTIME")
 def test_clock_advances_during_suspend(monkeypatch: pytest.MonkeyPatch) -> None:
     """After a suspend, an earlier observation must not seem fresh, and a Lease must not seem held."""
     clocks_after_suspend = {time.CLOCK_MONOTONIC: 100.0, time.CLOCK_BOOTTIME: 3700.0}

@@ -34,10 +34,8 @@ def test_each_annotation_is_parsed() -> None:
         {"zktui/zookeeper": "True", "zktui/client-port": "2282", "zktui/ensemble": "main", "other": "x"}
     )
     assert override.zookeeper == OverrideValue(True, "annotation zktui/zookeeper=True")
-    assert (override.client_port and override.client_port.value, override.ensemble and override.ensemble.value) == (
-        2282,
-        "main",
-    )
+    assert override.client_port and override.client_port.value == 2282
+    assert override.ensemble and override.ensemble.value == "main"
     assert override.container is None and override.errors == ()
 
 
@@ -135,10 +133,8 @@ def test_last_rule_that_sets_key_wins() -> None:
 
 
 def test_merge_over_layers_one_override_on_another() -> None:
-    upper, lower = (
-        parse_override_annotations({"zktui/zookeeper": "false"}),
-        Override(ensemble=OverrideValue("a", "there"), errors=("w",)),
-    )
+    upper = parse_override_annotations({"zktui/zookeeper": "false"})
+    lower = Override(ensemble=OverrideValue("a", "there"), errors=("w",))
     assert upper.merge_over(lower) == Override(upper.zookeeper, ensemble=lower.ensemble, errors=("w",))
     assert NO_OVERRIDE.merge_over(lower) == lower and lower.merge_over(NO_OVERRIDE) == lower
 

@@ -11,10 +11,8 @@ from zktui.core.zookeeper.quorum import QuorumHealth, assemble_members, check_re
 from zktui.core.zookeeper.types import EnsembleConfig, Member, MemberSlot, ServerMode, VoterView
 
 NOW = 1000.5
-NOT_SERVING, SYNCED, FOLLOWING, DOWN = "hidden", "led", "follows", "gone"
-"""The states of a member: reports that it is not serving, follows and has synced with its leader, follows, or is not
-running.
-"""
+NOT_SERVING, SYNCED, FOLLOWING, DOWN = "not serving", "synced", "following", "down"
+"""The states of a member. `SYNCED` is a follower whose sync request was answered by its leader."""
 
 
 def make_ensemble(
@@ -50,19 +48,13 @@ def test_leader_is_inferred_from_synced_followers(
     states: tuple[str, ...], health: QuorumHealth, leader: str, serving: int, tolerance: int
 ) -> None:
     quorum = evaluate_quorum(*make_ensemble(*states), NOW)
-    assert (quorum.health, quorum.leader, quorum.serving, quorum.failure_tolerance) == (
-        health,
-        leader,
-        serving,
-        tolerance,
-    )
+    assert (quorum.health, quorum.leader) == (health, leader)
+    assert (quorum.serving, quorum.failure_tolerance) == (serving, tolerance)
 
 
 def test_ambiguous_leader_is_reported_as_unknown() -> None:
-    assert (
-        "somebody leads, and which of zk-0, zk-1 does is not reported"
-        in evaluate_quorum(*make_ensemble(NOT_SERVING, NOT_SERVING, SYNCED), NOW).reason
-    )
+    quorum = evaluate_quorum(*make_ensemble(NOT_SERVING, NOT_SERVING, SYNCED), NOW)
+    assert "somebody leads, and which of zk-0, zk-1 does is not reported" in quorum.reason
 
 
 def test_follower_report_older_than_sync_does_not_identify_leader() -> None:
@@ -90,9 +82,6 @@ def test_removal_needs_voter_view_of_inferred_leader() -> None:
     assert all(check_removal(members, config, member.pod.uid, NOW).ok for member in members)
     views = {member.pod.uid: VoterView(config.servers, "conf") for member in members[1:]}
     without_leader_view = replace(config, voter_views=views)
-    assert [check_removal(members, without_leader_view, member.pod.uid, NOW).ok for member in members] == [
-        True,
-        False,
-        False,
-    ]
+    allowed = [check_removal(members, without_leader_view, member.pod.uid, NOW).ok for member in members]
+    assert allowed == [True, False, False]
     assert check_removal(members, without_leader_view, "uid-zk-1", NOW).unreported_pod == "zk-0"

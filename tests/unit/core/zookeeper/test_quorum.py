@@ -127,13 +127,8 @@ def test_groups_and_weights_decide_quorum(
 
 
 def test_indispensable_voters_and_max_margin() -> None:
-    assert [is_indispensable(WEIGHTED_CONFIG, myid) for myid in (1, 2, 3, 4, None)] == [
-        True,
-        False,
-        False,
-        False,
-        False,
-    ]
+    indispensable = [is_indispensable(WEIGHTED_CONFIG, myid) for myid in (1, 2, 3, 4, None)]
+    assert indispensable == [True, False, False, False, False]
     assert [is_indispensable(make_config(2), myid) for myid in (1, 2, 3, None)] == [True, True, False, True]
     assert [compute_max_margin_without(make_config(voters), 1) for voters in range(1, 8)] == [0, 0, 0, 0, 1, 1, 2]
     assert [compute_max_margin_without(WEIGHTED_CONFIG, myid) for myid in (1, 2, 3)] == [0, 0, 0]

@@ -36,10 +36,9 @@ def make_voter_view(kinds: str, groups: dict[int, int], weights: dict[int, int])
 def parse_recorded_case(line: str) -> tuple[VoterView, str]:
     kinds, groups, weights, expected = re.fullmatch(r"quorum (\w+) \{(.*?)\} \{(.*?)\} (\d+)", line).groups()  # type: ignore[union-attr]
     members = ((int(group), ids) for group, ids in re.findall(r"(\d+)=([\d:]+)", groups))
-    group_of = {int(myid): group for group, ids in members for myid in ids.split(":")}
-    return make_voter_view(
-        kinds, group_of, {int(myid): int(w) for myid, w in re.findall(r"(\d+)=(\d+)", weights)}
-    ), expected
+    group_by_id = {int(myid): group for group, ids in members for myid in ids.split(":")}
+    weight_by_id = {int(myid): int(weight) for myid, weight in re.findall(r"(\d+)=(\d+)", weights)}
+    return make_voter_view(kinds, group_by_id, weight_by_id), expected
 
 
 @pytest.mark.parametrize("line", RECORDED_CASES)
@@ -83,19 +82,15 @@ def test_margin_is_number_of_arbitrary_voters_that_can_fail(seed: int) -> None:
         if margin >= 0:
             remainders = (serving - set(lost_ids) for lost_ids in combinations(serving, margin))
             assert all(is_quorum_reference(view, rest) for rest in remainders), (view, serving)
-            assert any(
-                not is_quorum_reference(view, serving - set(lost_ids)) for lost_ids in combinations(serving, margin + 1)
-            )
+            remainders = (serving - set(lost_ids) for lost_ids in combinations(serving, margin + 1))
+            assert any(not is_quorum_reference(view, rest) for rest in remainders)
             continue
         down = view.voters - serving
         if len(view.voters) == len(view.servers) and is_quorum_reference(view, view.voters):
-            assert any(
-                is_quorum_reference(view, serving | set(rejoined)) for rejoined in combinations(down, -margin)
-            ), (view, serving)
-        assert not any(
-            is_quorum_reference(view, serving | set(rejoined))
-            for rejoined in combinations(down, min(-margin - 1, len(down)))
-        )
+            enough = combinations(down, -margin)
+            assert any(is_quorum_reference(view, serving | set(rejoined)) for rejoined in enough), (view, serving)
+        too_few = combinations(down, min(-margin - 1, len(down)))
+        assert not any(is_quorum_reference(view, serving | set(rejoined)) for rejoined in too_few)
 
 
 @pytest.mark.parametrize("voters", range(1, 9))
@@ -112,7 +107,5 @@ def test_voter_that_outweighs_others_is_quorum_alone() -> None:
     assert (compute_margin(view, (1, 2, 3)), min_quorum_size(view)) == (0, 1)
     assert [is_quorum(view, ids) for ids in ((1,), (1, 3), (2, 3))] == [True, True, False]
     assert format_voters(view) == "1 (weight 10), 2, 3"
-    assert (
-        format_voters(make_voter_view("PPPP", {1: 1, 2: 1, 3: 2, 4: 2}, {4: 0}))
-        == "group 1: 1, 2; group 2: 3, 4 (weight 0)"
-    )
+    two_groups = make_voter_view("PPPP", {1: 1, 2: 1, 3: 2, 4: 2}, {4: 0})
+    assert format_voters(two_groups) == "group 1: 1, 2; group 2: 3, 4 (weight 0)"

@@ -43,7 +43,7 @@ def test_reported_server_id_takes_precedence_over_host_name() -> None:
     assert (quorum.health, quorum.serving, quorum.failure_tolerance) == (QuorumHealth.QUORUM, 3, 1)
     assert all(check_removal(members, config, p.uid, NOW).ok for p in PODS)
     crossed = replace(make_config(), server_ids={"uid-zk-0": 2, "uid-zk-1": 1, "uid-zk-2": 3})
-    assert resolve_ids(crossed, PODS) == [2, 1, 3], "names say something else"
+    assert resolve_ids(crossed, PODS) == [2, 1, 3], "the reported IDs override the host names"
 
 
 def test_host_name_is_used_only_if_unambiguous_and_id_is_free() -> None:
@@ -109,11 +109,8 @@ def test_successor_inherits_id_of_slot_until_it_reports_one() -> None:
     config = replace(SERVICE_CONFIG, server_ids={"uid-zk-0": 1, "uid-zk-1": 2}, slot_ids=slots)
     successor = make_pod("zk-2", "uid-next", phase="Pending", node="")
     assert resolve_ids(config, (*PODS[:2], successor)) == [1, 2, 3]
-    assert resolve_ids(replace(config, server_ids={**config.server_ids, "uid-next": 7}), (*PODS[:2], successor)) == [
-        1,
-        2,
-        None,
-    ]
+    with_other_id = replace(config, server_ids={**config.server_ids, "uid-next": 7})
+    assert resolve_ids(with_other_id, (*PODS[:2], successor)) == [1, 2, None]
     foreign_pod = replace(successor, owner=OwnerReference("StatefulSet", "zk", "another"))
     assert resolve_ids(config, (*PODS[:2], foreign_pod)) == [1, 2, None]
 
@@ -123,10 +120,8 @@ def test_voter_is_not_reported_missing_while_unidentified_pod_exists() -> None:
     assert find_voters_without_pod(assemble_members(PODS, {}, partial), partial) == ()
     assert find_voters_without_pod(assemble_members(PODS[:2], {}, partial), partial) == SERVICE_CONFIG.servers[2:]
     with_foreign_id = replace(partial, server_ids={**partial.server_ids, "uid-zk-2": 9})
-    assert (
-        find_voters_without_pod(assemble_members(PODS, {}, with_foreign_id), with_foreign_id)
-        == SERVICE_CONFIG.servers[2:]
-    ), "it has told that it is another"
+    missing = find_voters_without_pod(assemble_members(PODS, {}, with_foreign_id), with_foreign_id)
+    assert missing == SERVICE_CONFIG.servers[2:], "zk-2 has reported another server ID"
     assert find_voters_without_pod((), None) == ()
 
 

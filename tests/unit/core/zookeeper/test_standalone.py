@@ -36,17 +36,7 @@ def test_single_server_is_its_own_quorum() -> None:
 
 
 def test_without_config_other_pods_count_as_voters_unless_standalone() -> None:
-    assert (
-        len(
-            find_standalone_members(
-                build_members(None, ServerMode.STANDALONE, ServerMode.UNREACHABLE, ServerMode.UNREACHABLE)
-            )
-        )
-        == 1
-    )
-    assert (
-        find_standalone_members(
-            build_members(None, ServerMode.STANDALONE, ServerMode.STANDALONE, ServerMode.STANDALONE)
-        )
-        == ()
-    )
+    one_standalone = build_members(None, ServerMode.STANDALONE, ServerMode.UNREACHABLE, ServerMode.UNREACHABLE)
+    assert len(find_standalone_members(one_standalone)) == 1
+    all_standalone = build_members(None, ServerMode.STANDALONE, ServerMode.STANDALONE, ServerMode.STANDALONE)
+    assert find_standalone_members(all_standalone) == ()

@@ -22,7 +22,7 @@ ADMIN_REPLY = '{\n  "client_port" : 2181,\n  "tick_time" : 3000,\n  "min_session
         ),
         ("strimzi", {"ZOOKEEPER_CONFIGURATION": "initLimit=20\nsyncLimit=10\ntickTime=3000\n"}),
         ("pulsar", {"PULSAR_PREFIX_tickTime": "3000", "initLimit": "20", "PULSAR_PREFIX_syncLimit": "10"}),
-        ("official, further lines", {"ZOO_CFG_EXTRA": "tickTime=3000 initLimit=20 syncLimit=10", "ZOO_TICK_TIME": "1"}),
+        ("official, extra config", {"ZOO_CFG_EXTRA": "tickTime=3000 initLimit=20 syncLimit=10", "ZOO_TICK_TIME": "1"}),
     ],
 )
 def test_infer_timing_from_chart_variables(image: str, env: dict[str, str]) -> None:
@@ -43,9 +43,8 @@ def test_infer_timing_from_command(command: str) -> None:
 def test_placeholders_comments_and_invalid_values_are_ignored() -> None:
     env = {"KAFKA_ZOOKEEPER_SESSION_TIMEOUT": "6000", "ZOO_TICK_TIME": "$(TICK)", "ZOO_SYNC_LIMIT": "0"}
     assert infer_timing(("sh", "-c", "echo tickTime=${TICK_TIME}"), env.items()) == UNKNOWN_TIMING
-    assert parse_timing(
-        "# tickTime=9\nmaxSessionTimeout=40000\nminSessionTimeout=-1\nsyncLimit=\ninitLimit=10"
-    ) == ServerTiming(init_limit=10)
+    zoo_cfg = "# tickTime=9\nmaxSessionTimeout=40000\nminSessionTimeout=-1\nsyncLimit=\ninitLimit=10"
+    assert parse_timing(zoo_cfg) == ServerTiming(init_limit=10)
 
 
 def test_parse_timing_from_admin_server_reply() -> None:
@@ -57,9 +56,8 @@ def test_missing_tick_time_uses_zookeeper_default() -> None:
 
 
 def test_find_slowest_timing_ignores_unknown_timings() -> None:
-    assert find_slowest_timing([ServerTiming(2000, 10, 5), ServerTiming(3000, 5, 4), UNKNOWN_TIMING]) == ServerTiming(
-        3000, 5, 4
-    )
+    timings = [ServerTiming(2000, 10, 5), ServerTiming(3000, 5, 4), UNKNOWN_TIMING]
+    assert find_slowest_timing(timings) == ServerTiming(3000, 5, 4)
     assert find_slowest_timing([UNKNOWN_TIMING, ServerTiming(1000)]) == ServerTiming(1000)
     assert find_slowest_timing([UNKNOWN_TIMING]) is None
 

@@ -120,11 +120,8 @@ def test_quorum_size_does_not_substitute_for_weighted_voter_list() -> None:
 
 
 def test_voter_list_that_contradicts_quorum_size_is_unknown() -> None:
-    assert check_removals(dict.fromkeys(THREE_VOTERS, THREE_VOTERS), leader=2, sizes={1: 5}) == {
-        1: True,
-        2: False,
-        3: False,
-    }
+    allowed = check_removals(dict.fromkeys(THREE_VOTERS, THREE_VOTERS), leader=2, sizes={1: 5})
+    assert allowed == {1: True, 2: False, 3: False}
 
 
 def test_server_removed_from_membership_has_no_vote() -> None:
@@ -181,10 +178,8 @@ def generate_cases() -> Iterator[tuple[dict[int, frozenset[int]], int]]:
                 for chosen in product(pair, repeat=size):
                     voter_lists = dict(zip(running, chosen, strict=True))
                     for leader in running:
-                        leader_voters = voter_lists[leader]
-                        if leader in leader_voters and len(leader_voters.intersection(running)) >= majority_size(
-                            len(leader_voters)
-                        ):
+                        voters = voter_lists[leader]
+                        if leader in voters and len(voters.intersection(running)) >= majority_size(len(voters)):
                             yield voter_lists, leader
 
 

@@ -19,12 +19,8 @@ BASE_TIME = 1_790_000_000.0
 
 
 def make_line(second: float, text: str, pod: str = "zk-1") -> LogLine:
-    return LogLine(
-        pod,
-        f"uid-{pod}",
-        format_log_stamp(BASE_TIME + second),
-        f"2026-09-21 14:13:20,123 [myid:2] - WARN  [x:Y@1] - {text}",
-    )
+    stamp = format_log_stamp(BASE_TIME + second)
+    return LogLine(pod, f"uid-{pod}", stamp, f"2026-09-21 14:13:20,123 [myid:2] - WARN  [x:Y@1] - {text}")
 
 
 def scan(*lines: LogLine) -> list[IncidentEvent]:
@@ -101,9 +97,8 @@ def test_lost_leader_event_names_preceding_cause() -> None:
 def make_kube_event(
     reason: str, kind: str = "Pod", name: str = "zk-1", second: float = 5, **fields: Any
 ) -> dict[str, Any]:
-    involved_object = {"kind": kind, "name": name}
     return {
-        "involvedObject": involved_object,
+        "involvedObject": {"kind": kind, "name": name},
         "reason": reason,
         "lastTimestamp": format_log_stamp(BASE_TIME + second),
         "message": "m\n x",

@@ -138,7 +138,7 @@ def test_backup_is_private_and_on_disk_before_change_is_sent(tmp_path):
 
 def test_without_write_access_nothing_is_confirmed_or_sent():
     client = FakeZnodeClient().populate(a__b=b"1")
-    user = ConfirmingUser(lambda: pytest.fail("a plan asks nothing"))
+    user = ConfirmingUser(lambda: pytest.fail("confirmation was requested without write access"))
     assert execute_edit(build_delete_edit("/a", recursive=True), client, user, None).outcome is None
     assert user.plan.total == 2
     assert not client.commits
@@ -178,10 +178,8 @@ def test_znode_recreated_during_backup_is_not_deleted(tmp_path, monkeypatch):
 def test_move_keeps_source_if_identical_target_changes(tmp_path, interference, acl):
     client = FakeZnodeClient().populate(a=b"1", b=b"1")
     user = ConfirmingUser(lambda: client.reopen().commit([interference]))
-    assert (
-        apply_edit(client, tmp_path, build_copy_edit("/a", "/b", move=True, overwrite=True, acl=acl), user).error
-        is not None
-    )
+    edit = build_copy_edit("/a", "/b", move=True, overwrite=True, acl=acl)
+    assert apply_edit(client, tmp_path, edit, user).error is not None
     assert "/a" in client.nodes
 
 
@@ -255,7 +253,7 @@ def test_only_first_transaction_is_large(tmp_path):
     for number in range(300):
         client.put(f"/a/{number}", b"x" * 10_000)
     assert apply_edit(client, tmp_path, build_copy_edit("/a", "/b")).applied == 301
-    first, *others = (sum(len(change.data or b"") for change in changes) for changes in client.commits)
+    first, *others = (sum(len(op.data or b"") for op in ops) for ops in client.commits)
     assert max(others) <= 32_000 < first <= 700_000
 
 
@@ -285,8 +283,8 @@ def test_rejected_znode_does_not_block_others_or_earlier_undo(tmp_path):
     apply_edit(client, tmp_path, single_znode.build_set_edit("/flag", b"new"))
     apply_edit(client, tmp_path, build_delete_edit("/a", recursive=True))
 
-    def reject_one(changes):
-        if any(change.path == "/a/0007" for change in changes):
+    def reject_one(ops):
+        if any(op.path == "/a/0007" for op in ops):
             raise ZnodeError("/a/0007", ZnodeErrorReason.QUOTA_EXCEEDED)
 
     client.before_commit = reject_one
@@ -339,8 +337,8 @@ def test_lost_reply_is_looked_up_and_never_resent(tmp_path, server_recovers):
     def refuse_connection():
         raise ConnectionLostError("no member serves")
 
-    def lose_server(changes):
-        lose_second_reply(changes)
+    def lose_server(ops):
+        lose_second_reply(ops)
         if client.lose_reply:
             client.sync = refuse_connection
 

@@ -57,7 +57,7 @@ HBASE_PROTOBUF = b"\xff\x00\x00\x00\x05ab:12PBUF\n\x10\n\x04host\x10\xea}\x18\x9
 def test_layers_are_decoded_and_labeled(data: bytes, label: str, first_row: str) -> None:
     rendered = render_value(data)
     if data == b"x\x9c cut":
-        assert rendered.display_format is DisplayFormat.HEX, "a zlib stream that is cut is none, and 0x9c is no letter"
+        assert rendered.display_format is DisplayFormat.HEX, "the zlib stream is truncated, and 0x9c is not text"
         return
     assert (rendered.label, rendered.rows[0].split("   ")[0]) == (label, first_row)
 

@@ -45,7 +45,7 @@ def load(file: Path, content: bytes | None = None) -> dict[str, bytes | None]:
         b"\xef\xbb\xbf" + VALID_EXPORT.replace(b"\n", b"\r\n"),
         gzip.compress(VALID_EXPORT),
     ],
-    ids=["plain", "no last line end", "blank lines", "saved on Windows", "gzip"],
+    ids=["plain", "no final newline", "blank lines", "saved on Windows", "gzip"],
 )
 @pytest.mark.parametrize("through_pipe", [False, True])
 def test_harmless_variations_are_accepted(tmp_path, content, through_pipe):
@@ -132,7 +132,7 @@ def test_failed_export_leaves_previous_file(tmp_path):
 
 
 @pytest.mark.parametrize(
-    "acl", [["world:anyone:w"], ["world:anyone:r", "digest:ann:x:cdrwa"]], ids=["unread", "masked"]
+    "acl", [["world:anyone:w"], ["world:anyone:r", "digest:ann:x:cdrwa"]], ids=["unreadable", "masked"]
 )
 def test_incomplete_export_replaces_only_incomplete_one(tmp_path, acl):
     client, file = FakeZnodeClient().populate(a=b"1"), tmp_path / "export.jsonl"
@@ -153,15 +153,12 @@ def test_export_follows_symbolic_link(tmp_path):
 
 
 def test_diff_names_what_differs_and_ignores_masked_hashes():
-    left, right = (
-        FakeZnodeClient().populate(a=b"1", b__c=b"2", d=b"3"),
-        FakeZnodeClient().populate(a=b"1", b=None, d=b"4", e=b"5"),
-    )
+    left = FakeZnodeClient().populate(a=b"1", b__c=b"2", d=b"3")
+    right = FakeZnodeClient().populate(a=b"1", b=None, d=b"4", e=b"5")
     right.nodes["/a"].acl = parse_acl(["world:anyone:r"])
     left.nodes["/b"].acl, right.nodes["/b"].acl = parse_acl(["digest:a:x:r"]), parse_acl(["digest:a:hash=:r"])
-    assert [
-        (difference.path, difference.kinds) for difference in diff_trees(read_subtree(left), read_subtree(right))
-    ] == [
+    differences = diff_trees(read_subtree(left), read_subtree(right))
+    assert [(difference.path, difference.kinds) for difference in differences] == [
         ("/a", (DifferenceKind.ACL,)),
         ("/b/c", (DifferenceKind.LEFT_ONLY,)),
         ("/d", (DifferenceKind.DATA,)),
@@ -176,7 +173,7 @@ def test_invalid_acl_entries_are_rejected(text):
 
 
 @pytest.mark.parametrize("name", ["sample.jsonl", "sample.jsonl.gz", "sample-no-acl.jsonl"])
-def test_exports_of_version_0_1_open(name):
+def test_exports_of_version_0_1_can_be_loaded(name):
     assert load(RELEASED_DIR / "exports" / name) == SAMPLE
 
 
