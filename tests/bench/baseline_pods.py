@@ -20,9 +20,8 @@ def main() -> None:
     token = ""
     while True:
         url = endpoint.server + LIST_PATH + (f"&continue={token}" if token else "")
-        match = CONTINUE_PATTERN.search(
-            endpoint.client.pool_manager.request("GET", url, headers=headers, retries=False).data
-        )
+        response = endpoint.client.pool_manager.request("GET", url, headers=headers, retries=False)
+        match = CONTINUE_PATTERN.search(response.data)
         if match is None:
             return
         token = match[1].decode()

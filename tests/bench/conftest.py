@@ -54,9 +54,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 
 
 def _get_position(item: pytest.Item) -> int:
-    return (
-        MODULE_ORDER.index(item.path.stem) if item.path.parent == BENCH_DIR and item.path.stem in MODULE_ORDER else -1
-    )
+    is_ordered = item.path.parent == BENCH_DIR and item.path.stem in MODULE_ORDER
+    return MODULE_ORDER.index(item.path.stem) if is_ordered else -1
 
 
 @pytest.fixture(scope="session")

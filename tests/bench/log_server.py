@@ -79,21 +79,16 @@ class ProxyHandler(BaseHTTPRequestHandler):
         start = time.time()
         for tick in range(int(MAX_FOLLOW_SECONDS / TICK_SECONDS) if query.get("follow") == "true" else 0):
             time.sleep(max(0.0, start + (tick + 1) * TICK_SECONDS - time.time()))
-            yield join_lines(
-                make_lines(
-                    round(self.server.rate * TICK_SECONDS / MEMBER_COUNT), start + tick * TICK_SECONDS, TICK_SECONDS
-                )
-            )
+            count = round(self.server.rate * TICK_SECONDS / MEMBER_COUNT)
+            yield join_lines(make_lines(count, start + tick * TICK_SECONDS, TICK_SECONDS))
 
 
 if __name__ == "__main__":
     server = ThreadingHTTPServer(("127.0.0.1", 0), ProxyHandler)
     server.endpoint = ApiEndpoint.from_kubeconfig(sys.argv[1], None, None)
     server.endpoint.prepare()
-    server.history, server.rate = (
-        make_lines(int(sys.argv[2]) // MEMBER_COUNT, time.time() - 1800, 1790),
-        int(sys.argv[3]),
-    )
+    server.history = make_lines(int(sys.argv[2]) // MEMBER_COUNT, time.time() - 1800, 1790)
+    server.rate = int(sys.argv[3])
     threading.Thread(target=server.serve_forever, daemon=True).start()
     print(server.server_port, flush=True)  # noqa: T201
     sys.stdin.read()

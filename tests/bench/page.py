@@ -83,9 +83,8 @@ def format_table(rows: Sequence[ResultRow]) -> str:
             if isinstance(theirs, str):
                 lines.append(f"| {label} | {our_cell} | {tool}: {theirs} | |")
             else:
-                lines.append(
-                    f"| {label} | {our_cell} | {tool}: {format_spread(theirs, row.unit)} | {format_ratio(row.ours, theirs)} |"
-                )
+                their_cell = f"{tool}: {format_spread(theirs, row.unit)}"
+                lines.append(f"| {label} | {our_cell} | {their_cell} | {format_ratio(row.ours, theirs)} |")
     return "\n".join(lines)
 
 

@@ -83,7 +83,7 @@ def unschedulable_ensemble(small_cluster: ScenarioCluster) -> Generator[None]:
         return run_command([str(kubectl), "get", "pods"], env).out.count("Pending") == 5
 
     try:
-        wait_for("five pods that wait for volumes", are_all_pending)
+        wait_for("five Pending pods", are_all_pending)
         yield
     finally:
         run_command([str(kubectl), "delete", "-f", str(path)], env)

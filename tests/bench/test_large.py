@@ -40,9 +40,8 @@ def test_large_cluster_start_and_idle(
         cpu_times["zktui"].append(resource_usage.read_cpu_time(program.pid))
         program.close("q")
         if not isinstance(other_tools.kubectl, str):
-            kubectl_times.append(
-                resource_usage.measure_command([str(other_tools.kubectl), "get", "pods", ALL_NAMESPACES], env).wall
-            )
+            argv = [str(other_tools.kubectl), "get", "pods", ALL_NAMESPACES]
+            kubectl_times.append(resource_usage.measure_command(argv, env).wall)
         if not isinstance(other_tools.k9s, str):
             program = TerminalProgram([str(other_tools.k9s), ALL_NAMESPACES], env)
             theirs.append(program.wait("all pods", shows_all_pods_in_k9s, 120) - program.started_at)
@@ -85,13 +84,10 @@ def test_large_cluster_commands(
         "a run": (("maintain", "node-4", "--yes", "--hold", "0s"), (0,)),
     }
     for label, (args, expected_codes) in commands.items():
+        argv = [*tools.ZKTUI_COMMAND, *args]
         large_times, small_times = list[float](), list[float]()
         for _ in range(1 + page.get_rounds(COMMAND_ROUNDS)):
             for cluster, times in ((large_cluster, large_times), (small_cluster, small_times)):
-                times.append(
-                    resource_usage.measure_command(
-                        [*tools.ZKTUI_COMMAND, *args], tools.build_env(cluster), expected_codes
-                    ).wall
-                )
+                times.append(resource_usage.measure_command(argv, tools.build_env(cluster), expected_codes).wall)
                 time.sleep(0.5)
         page.add(f"{SECTION}, beside four nodes", label, "s", large_times[1:], {"on four nodes": small_times[1:]})

@@ -36,27 +36,26 @@ def test_member_failure_latency(
     for number in range(1 + page.get_rounds(ROUNDS)):
         wait_for_stable_quorum(ours)
         # Alternate the followers, because the kubelet doubles its back-off for each restart of one container.
-        follower = [pod for pod in ("zk-0", "zk-1", "zk-2") if "● follower" in find_row(ours.read_screen(), pod)][
-            number % 2
-        ]
+        followers = [pod for pod in ("zk-0", "zk-1", "zk-2") if "● follower" in find_row(ours.read_screen(), pod)]
+        follower = followers[number % 2]
         restart_count = _parse_restart_count(find_row(ours.read_screen(), follower))
         k9s_status = _parse_k9s_status(theirs.read_screen(), follower) if theirs is not None else ""
         start = time.monotonic()
         fault_client.call_fault_api(small_cluster.kubeconfig, {"break": "kill-member", "target": follower})
 
         def shows_failure(screen: str, pod: str = follower, before: list[str] = restart_count) -> bool:
-            """A first restart can finish between two polls. The restart count then shows it, as in k9s."""
+            # A first restart can finish between two polls. The restart count then shows it, as in k9s.
             return bool(row := find_row(screen, pod)) and (
                 "● follower" not in row or _parse_restart_count(row) != before
             )
 
-        kill_latencies.append(ours.wait("its death", shows_failure) - start)
+        kill_latencies.append(ours.wait("the killed follower", shows_failure) - start)
         if theirs is not None:
 
             def shows_restart(screen: str, pod: str = follower, before: str = k9s_status) -> bool:
                 return _parse_k9s_status(screen, pod) not in ("", before)
 
-            k9s_kill_latencies.append(theirs.wait("its restart", shows_restart) - start)
+            k9s_kill_latencies.append(theirs.wait("the restart in k9s", shows_restart) - start)
     for _ in range(1 + page.get_rounds(ROUNDS // 2)):
         wait_for_stable_quorum(ours)
         leader = next(pod for pod in ("zk-0", "zk-1", "zk-2") if "★ leader" in find_row(ours.read_screen(), pod))
@@ -66,7 +65,7 @@ def test_member_failure_latency(
         def shows_leader_lost(screen: str, pod: str = leader) -> bool:
             return bool(row := find_row(screen, pod)) and "★ leader" not in row
 
-        freeze_latencies.append(ours.wait("its silence", shows_leader_lost) - start)
+        freeze_latencies.append(ours.wait("the frozen leader", shows_leader_lost) - start)
         fault_client.call_fault_api(small_cluster.kubeconfig, {"mend": True})
     ours.close("q")
     if theirs is not None:

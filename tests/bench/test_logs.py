@@ -29,7 +29,9 @@ def run_log_server(cluster, lines, rate=0):
             "clusters": clusters,
             "contexts": [{"name": "c", "context": {"cluster": "c"}}],
         }
-        (file := cluster.folder / "chatter").write_text(json.dumps({"apiVersion": "v1", "kind": "Config", **config}))
+        (file := cluster.folder / "log-server.kubeconfig").write_text(
+            json.dumps({"apiVersion": "v1", "kind": "Config", **config})
+        )
         yield tools.build_env(cluster, file)
 
 
@@ -42,7 +44,7 @@ def open_log_pane(env):
     program = tools.start_zktui(env=env)
     program.wait("the first lines", lambda screen: parse_line_count(screen) >= 6000)
     program.press("2")
-    program.wait("the keys of the logs", lambda screen: "space pause" in screen)
+    program.wait("the log pane's key hints", lambda screen: "space pause" in screen)
     return program
 
 
@@ -50,16 +52,14 @@ def measure_history(env, lines):
     """Return the cost of loading the last hour, measured from the key press, and the seconds of a later search."""
     program = open_log_pane(env)
     cpu_before, pressed_at = resource_usage.read_cpu_time(program.pid), program.press("g1h\r")
-    shown_at = program.wait("all of them", lambda screen: parse_line_count(screen) >= lines - 3, 180)
+    shown_at = program.wait("all log lines", lambda screen: parse_line_count(screen) >= lines - 3, 180)
     cost = resource_usage.Cost(
         shown_at - pressed_at,
         resource_usage.read_cpu_time(program.pid) - cpu_before,
         resource_usage.read_peak_memory(program.pid),
     )
     pressed_at = program.press(f"\x06{OLDEST_SESSION_ID}\r")
-    search_seconds = (
-        program.wait("the oldest line of each", THREE_MATCHES_PATTERN.search, since=pressed_at) - pressed_at
-    )
+    search_seconds = program.wait("one match per member", THREE_MATCHES_PATTERN.search, since=pressed_at) - pressed_at
     program.close("q")
     return cost, search_seconds
 
@@ -109,7 +109,7 @@ def test_log_flood(small_cluster, other_tools, page):
             program = TerminalProgram([str(other_tools.k9s), "--splashless", "-c", "sts"], env)
             program.wait("the StatefulSet", lambda screen: "3/3" in screen)
             program.press("l")
-            program.wait("its logs", lambda screen: "[myid:1]" in screen)
+            program.wait("the StatefulSet's logs", lambda screen: "[myid:1]" in screen)
             theirs = measure_toggling(program, "t", "Timestamps:On", tools.CTRL_C)
     page.add(SECTION, "following 20,000 lines a second: share of a core", "%", ours[0], {"k9s": theirs[0]})
     page.add(SECTION, "from a key to its paint meanwhile", "ms", ours[1], {"k9s": theirs[1]})

@@ -1,6 +1,4 @@
-"""Benchmarks that compare this checkout with a released commit: startup, `zktui status`, and memory with 10,000
-pods.
-"""
+"""Benchmarks against a released commit: startup, `zktui status`, and memory with 10,000 pods."""
 
 from __future__ import annotations
 

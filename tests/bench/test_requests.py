@@ -41,7 +41,7 @@ def test_maintenance_requests(
 
     def measure(samples: dict[str, list[float]], *commands: Callable[[str, str], Sequence[str]]) -> None:
         member = small_cluster.find_member("follower")
-        with FaultProxy(small_cluster.kubeconfig, tmp_path / "between") as proxy:
+        with FaultProxy(small_cluster.kubeconfig, tmp_path / "proxy") as proxy:
             env: Mapping[str, str] = tools.build_env(small_cluster, proxy.kubeconfig)
             durations = [
                 resource_usage.measure_command(command(member["node"], member["pod"]), env).wall for command in commands

@@ -31,7 +31,7 @@ def test_slow_link_to_api_server(
         name: str, launch: Callable[[Mapping[str, str]], TerminalProgram], is_ready: Callable[[str], object]
     ) -> None:
         with LatencyProxy(
-            small_cluster.kubeconfig, tmp_path / "far", 2 * DELAY_SECONDS, bits_per_second=BITS_PER_SECOND
+            small_cluster.kubeconfig, tmp_path / "proxy", 2 * DELAY_SECONDS, bits_per_second=BITS_PER_SECOND
         ) as proxy:
             program = launch(tools.build_env(small_cluster, proxy.kubeconfig))
             samples[f"{name} start"].append(program.wait("the members", is_ready) - program.started_at)
@@ -40,18 +40,18 @@ def test_slow_link_to_api_server(
             if name == "zktui":
                 program.wait("the root's children", lambda screen: "▸ zookeeper" in screen)
                 start = program.press("3")
-                program.wait("the tree's keys", lambda screen: "go to" in screen, since=start)
+                program.wait("the tree's key hints", lambda screen: "go to" in screen, since=start)
                 program.press("\x1b[B")
                 time.sleep(1)  # the cursor is only a color there, so no text can be awaited
                 start = program.press("\x1b[C")
-                shown_at = program.wait("its children", lambda screen: "quota" in screen, since=start)
+                shown_at = program.wait("the znode's children", lambda screen: "quota" in screen, since=start)
             else:
                 start = program.press("d")
-                shown_at = program.wait("a description", lambda screen: "Namespace:" in screen, since=start)
+                shown_at = program.wait("the pod's description", lambda screen: "Namespace:" in screen, since=start)
             samples[f"{name} browse"].append(shown_at - start)
             bytes_before, start = proxy.uplink.bytes_carried + proxy.downlink.bytes_carried, time.monotonic()
             time.sleep(IDLE_SECONDS)
-            samples[f"{name} rest"].append(
+            samples[f"{name} idle"].append(
                 (proxy.uplink.bytes_carried + proxy.downlink.bytes_carried - bytes_before) / 1000 / IDLE_SECONDS
             )
             program.close("q" if name == "zktui" else tools.CTRL_C)
@@ -65,7 +65,7 @@ def test_slow_link_to_api_server(
         ("sent until then", "sent", "kB"),
         ("received until then", "received", "kB"),
         ("browse: a znode's children; a pod's description", "browse", "s"),
-        ("both ways at rest", "rest", "kB/s"),
+        ("both ways at rest", "idle", "kB/s"),
     ):
         page.add(
             SERVER_SECTION, label, unit, samples[f"zktui {key}"], {"k9s": samples[f"k9s {key}"] or str(other_tools.k9s)}
@@ -81,35 +81,33 @@ def test_drain_over_slow_link(
     def measure(samples: dict[str, list[float]], drain: Callable[[Mapping[str, str], str, str], float]) -> None:
         member = small_cluster.find_member("follower")
         with LatencyProxy(
-            small_cluster.kubeconfig, tmp_path / "far", 2 * DELAY_SECONDS, bits_per_second=BITS_PER_SECOND
+            small_cluster.kubeconfig, tmp_path / "proxy", 2 * DELAY_SECONDS, bits_per_second=BITS_PER_SECOND
         ) as proxy:
             env = tools.build_env(small_cluster, proxy.kubeconfig)
-            samples["took"].append(drain(env, member["node"], member["pod"]))
+            samples["duration"].append(drain(env, member["node"], member["pod"]))
             samples["sent"].append(proxy.uplink.bytes_carried / 1000)
             samples["received"].append(proxy.downlink.bytes_carried / 1000)
         small_cluster.wait_for_quorum()
 
     def drain_with_kubectl(env: Mapping[str, str], node: str, pod: str) -> float:
         kubectl = str(other_tools.kubectl)
-        elapsed = resource_usage.measure_command(
-            [kubectl, "drain", node, "--ignore-daemonsets", "--delete-emptydir-data"], env
-        ).wall
-        elapsed += resource_usage.measure_command([kubectl, "uncordon", node], env).wall
-        return (
-            elapsed + resource_usage.measure_command([kubectl, "wait", "--for=condition=Ready", f"pod/{pod}"], env).wall
+        commands = (
+            [kubectl, "drain", node, "--ignore-daemonsets", "--delete-emptydir-data"],
+            [kubectl, "uncordon", node],
+            [kubectl, "wait", "--for=condition=Ready", f"pod/{pod}"],
         )
+        return sum(resource_usage.measure_command(argv, env).wall for argv in commands)
 
     def drain_with_zktui(env: Mapping[str, str], node: str, pod: str) -> float:
-        return resource_usage.measure_command(
-            [*tools.ZKTUI_COMMAND, "maintain", node, "--yes", "--hold", "0s", "--dwell", "0s"], env
-        ).wall
+        argv = [*tools.ZKTUI_COMMAND, "maintain", node, "--yes", "--hold", "0s", "--dwell", "0s"]
+        return resource_usage.measure_command(argv, env).wall
 
     for _ in range(page.get_rounds(ROUNDS)):
         measure(ours, drain_with_zktui)
         if not isinstance(other_tools.kubectl, str):
             measure(theirs, drain_with_kubectl)
     for label, key, unit in (
-        ("drain a member's node and take it back", "took", "s"),
+        ("drain a member's node and take it back", "duration", "s"),
         ("sent", "sent", "kB"),
         ("received", "received", "kB"),
     ):

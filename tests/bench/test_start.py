@@ -30,7 +30,7 @@ def test_start(small_cluster: ScenarioCluster, other_tools: tools.OtherTools, pa
         cpu[name].append(resource_usage.read_cpu_time(program.pid))
         wall[f"{name}, first byte"].append(program.get_time_to_first_byte())
         if name == "zktui":
-            wall["log"].append(program.wait("a line of a log", ZKTUI_LINE_PATTERN.search) - program.started_at)
+            wall["log"].append(program.wait("the first log line", ZKTUI_LINE_PATTERN.search) - program.started_at)
         program.close(quit_keys)
 
     for _ in range(1 + page.get_rounds(ROUNDS)):

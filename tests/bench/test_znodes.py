@@ -127,13 +127,10 @@ def test_znode_reads(
         ("export 1,000,000 with their ACLs", export),
     ):
         cost = run_zktui(*args)
-        add_rows(
-            label,
-            [cost],
-            {"a bare socket, the ACLs alone": [resource_usage.measure_command(baseline_command, env)]}
-            if args == export
-            else {},
-        )
+        baselines: dict[str, list[resource_usage.Cost]] = {}
+        if args == export:
+            baselines["a bare socket, the ACLs alone"] = [resource_usage.measure_command(baseline_command, env)]
+        add_rows(label, [cost], baselines)
         assert cost.megabytes < MAX_MEMORY_MB, label
 
 
@@ -164,7 +161,7 @@ def test_znode_browser(server: str, small_cluster: ScenarioCluster, page: Result
                 1000 * press_and_wait("j", "▸ /all/0001/0099"),
                 1000 * press_and_wait("k", "▸ /all/0000/0099"),
             ]
-        assert "a second" in program.read_screen(), "the search still runs"
+        assert "a second" in program.read_screen(), "the search finished before the measurement did"
         program.close("q")
     print_row = page.rows.get(SECTION, [None])[0]
     page.add(SECTION, "100,000 children on screen", "s", list_times, print_row and print_row.baselines)

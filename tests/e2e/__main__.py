@@ -42,7 +42,7 @@ def main(argv: list[str]) -> int:
     test_cluster = Cluster(args.folder, persistent=True)
     try:
         if args.command == "down":
-            log_progress(f"ended {', '.join(test_cluster.down()) or 'nothing: nothing was running'}")
+            log_progress(f"stopped {', '.join(test_cluster.down()) or 'nothing: no process was running'}")
             return 0
         if args.command == "status":
             return _print_status(test_cluster)
@@ -95,7 +95,7 @@ def start_cluster(test_cluster: Cluster, kind: str, count: int, affinity: bool) 
 
 def _print_status(test_cluster: Cluster) -> int:
     for process in test_cluster.registry.processes:
-        print_stdout(f"{process.pid:>8}  {'running' if process.is_alive() else 'ended':8} {process.name}")
+        print_stdout(f"{process.pid:>8}  {'running' if process.is_alive() else 'exited':8} {process.name}")
     if not test_cluster.is_running:
         print_stdout(f"no cluster is running in {test_cluster.folder}")
         return 1
@@ -106,11 +106,11 @@ def _print_status(test_cluster: Cluster) -> int:
 def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m tests.e2e", description=__doc__)
     parser.add_argument("command", choices=["build", "up", "down", "status"])
-    parser.add_argument("--nodes", choices=[REAL, KWOK], default=REAL, help="real ones, or kwok's simulated ones")
-    parser.add_argument("--count", type=int, default=4, help="how many nodes (default: 4)")
-    parser.add_argument("--affinity", action="store_true", help="each volume on one node's own disk")
+    parser.add_argument("--nodes", choices=[REAL, KWOK], default=REAL, help="real nodes, or nodes simulated by kwok")
+    parser.add_argument("--count", type=int, default=4, help="number of nodes (default: 4)")
+    parser.add_argument("--affinity", action="store_true", help="pin each volume to one node, like a local disk")
     parser.add_argument(
-        "--folder", type=Path, default=Path(tempfile.gettempdir(), "zktui-e2e"), help="where the cluster's state is"
+        "--folder", type=Path, default=Path(tempfile.gettempdir(), "zktui-e2e"), help="the cluster's state directory"
     )
     return parser
 

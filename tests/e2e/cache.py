@@ -24,13 +24,8 @@ def compute_key(inputs: Iterable[bytes | str | Path]) -> str:
     """Return a short hash of a component's build inputs. A path is hashed by its file content."""
     digest = hashlib.sha256()
     for build_input in inputs:
-        data = (
-            build_input.read_bytes()
-            if isinstance(build_input, Path)
-            else build_input.encode()
-            if isinstance(build_input, str)
-            else build_input
-        )
+        content = build_input.read_bytes() if isinstance(build_input, Path) else build_input
+        data = content.encode() if isinstance(content, str) else content
         digest.update(len(data).to_bytes(8, "big") + data)
     return digest.hexdigest()[:16]
 

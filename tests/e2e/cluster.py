@@ -81,13 +81,13 @@ class Cluster:
         timed out and includes the relevant log tail.
         """
         if self.is_running or self.registry.metadata:
-            raise RuntimeError(f"{self.folder} has a cluster already; end it first: python -m tests.e2e down")
+            raise RuntimeError(f"{self.folder} already has a cluster; stop it first: python -m tests.e2e down")
         if kind == REAL and any(self.folder.is_relative_to(hidden) for hidden in nodes.PRIVATE_DIRS):
-            raise RuntimeError(f"{self.folder}: the nodes can't see folders under {', '.join(nodes.PRIVATE_DIRS)}")
+            raise RuntimeError(f"{self.folder}: the nodes cannot see directories under {', '.join(nodes.PRIVATE_DIRS)}")
         if self.folder.exists() and any(self.folder.iterdir()):
-            raise RuntimeError(f"{self.folder} holds something else; name a folder that is empty or not there")
+            raise RuntimeError(f"{self.folder} is not empty; use an empty or new directory")
         if kind == REAL and len(f"{self.folder}/{LONGEST_SOCKET_PATH}") > MAX_SOCKET_PATH_LENGTH:
-            raise RuntimeError(f"{self.folder}: too long a path for the kubelet's sockets; name a shorter folder")
+            raise RuntimeError(f"{self.folder}: the path is too long for the kubelet's sockets; use a shorter one")
         if kind == REAL:
             clean_up_abandoned(on_progress)
         self.folder.mkdir(parents=True, exist_ok=True)
@@ -145,14 +145,14 @@ class Cluster:
         self.registry.start("coredns", [gobuild.get_bin_dir("coredns") / "coredns", "-conf", corefile])
 
     def _wait_for_nodes(self, plane: ControlPlane, count: int) -> None:
-        def all_ready() -> bool:
+        def are_all_ready() -> bool:
             if failure := self.describe_dead_process():
-                raise RuntimeError(f"ended by itself: {failure}")
+                raise RuntimeError(f"a process exited unexpectedly: {failure}")
             node_objects = list_objects(plane, "nodes")
             return sum(has_condition(node, "Ready") for node in node_objects) == count
 
         try:
-            poll_until("all nodes to be Ready", all_ready, CLUSTER_DEADLINE)
+            poll_until("all nodes to be Ready", are_all_ready, CLUSTER_DEADLINE)
             # The API server rejects pods until the namespace has its ServiceAccount.
             poll_until("a ServiceAccount", lambda: list_names(plane, "serviceaccounts"), DEADLINE)
         except TimeoutError as error:
@@ -164,7 +164,7 @@ def clean_up_abandoned(on_progress: ProgressCallback) -> None:
     """Stop the clusters that killed runs left behind, in whichever directories they were."""
     for reservation in reservations.list_reservations():
         if reservation.is_abandoned:
-            on_progress(f"ending what was left behind in {reservation.folder}")
+            on_progress(f"stopping the abandoned cluster in {reservation.folder}")
             Cluster(reservation.folder).down()
             _release_resources(reservation.net, ())  # also works if the cluster's directory was deleted
 
@@ -206,5 +206,5 @@ def poll_until(description: str, check: Callable[[], T | None], timeout: float) 
         except subprocess.CalledProcessError:
             pass
         if time.monotonic() > deadline:
-            raise TimeoutError(f"waited {timeout:.0f} s in vain for {description}")
+            raise TimeoutError(f"timed out after {timeout:.0f} s waiting for {description}")
         time.sleep(0.2)

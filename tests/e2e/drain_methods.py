@@ -108,9 +108,7 @@ class DrainHarness:
         wait_for(f"{member.name} to serve again", is_serving)
 
     def reset(self, settle_seconds: float) -> None:
-        """Restore the common starting state: the last node is empty, and every member has been Ready for
-        `settle_seconds`.
-        """
+        """Restore the starting state: the last node is empty, and all members have been Ready for `settle_seconds`."""
         self.uncordon(*NODES)
         # A failed run leaves its Lease behind, and the next run would wait for it to expire.
         self.kubectl("delete", "lease", "zktui-maintenance", "--ignore-not-found")
@@ -127,7 +125,7 @@ class DrainHarness:
             since = [member.ready_since for member in self.list_members().values()]
             return all(at is not None and time.time() - at > settle_seconds for at in since)
 
-        wait_for("every member to have been Ready for long", is_settled, settle_seconds + CLUSTER_DEADLINE, 1.0)
+        wait_for("all members to settle", is_settled, settle_seconds + CLUSTER_DEADLINE, 1.0)
 
     def _wait_until_healthy(self) -> None:
         def is_healthy() -> bool:
@@ -149,21 +147,16 @@ def drain_with_kubectl(harness: DrainHarness, _: Path) -> DrainTiming:
 
 
 def drain_manually(harness: DrainHarness, _: Path) -> DrainTiming:
-    """Use kubectl as a ZooKeeper expert would: the empty node first, the leader last, and wait for `srvr` after
-    each.
-    """
+    """Use kubectl in a careful order: the empty node first, the leader last, and wait for `srvr` after each drain."""
     started_at = time.monotonic()
     leader, members = harness.find_leader(), harness.list_members()
     members_by_node = {member.node: member for member in members.values()}
-    order = sorted(
-        NODES,
-        key=lambda node: (
-            node in members_by_node,
-            node in members_by_node and members_by_node[node].name == leader,
-            node,
-        ),
-    )
-    for node in order:
+
+    def get_priority(node: str) -> tuple[bool, bool, str]:
+        member = members_by_node.get(node)
+        return member is not None, member is not None and member.name == leader, node
+
+    for node in sorted(NODES, key=get_priority):
         harness.drain(node)
         if node in members_by_node:
             harness.wait_for_successor(members_by_node[node])
@@ -228,7 +221,7 @@ def _uncordon_until_done(terminal: Terminal) -> None:
 
     def is_done() -> bool:
         screen = terminal.read_screen()
-        assert not re.search(r"✖ +(FAILED|ABORTED)", screen), "the run did not end well"
+        assert not re.search(r"✖ +(FAILED|ABORTED)", screen), "the run failed or was aborted"
         drained = re.search(r"(node-\d) is drained and yours", screen)
         if drained is not None and drained[1] not in uncordoned:
             uncordoned.add(drained[1])
@@ -236,7 +229,7 @@ def _uncordon_until_done(terminal: Terminal) -> None:
         return "✔ DONE" in screen and "No node is left cordoned" in screen
 
     try:
-        wait_for("the run to be done", is_done, 4 * CLUSTER_DEADLINE, 0.1)
+        wait_for("the run to finish", is_done, 4 * CLUSTER_DEADLINE, 0.1)
     except AssertionError as error:
         raise AssertionError(f"{error}\n{terminal.read_screen()}") from error
 

@@ -93,7 +93,7 @@ def fetch_with_retries(
         try:
             fetch()
         except BuildError as error:
-            on_progress(f"could not fetch {description}, once more in {delay:.0f} s: {str(error).splitlines()[-1]}")
+            on_progress(f"could not fetch {description}, retrying in {delay:.0f} s: {str(error).splitlines()[-1]}")
             time.sleep(delay)
         else:
             return

@@ -26,6 +26,7 @@ import msgspec
 from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import measurement_report, requirements
 from tests.e2e.__main__ import EXIT_SKIPPED, log_progress, print_stderr
+from tests.e2e.cluster import REPO_ROOT
 from tests.e2e.drain_methods import METHODS, DrainHarness, DrainTiming
 from tests.e2e.measurement_report import MeasuredRun
 from tests.e2e.quorum_monitor import READY_MESSAGE
@@ -41,7 +42,6 @@ other methods do not wait.
 MAX_IDLE_CPU_USAGE = 0.4
 """The share of all CPUs that an idle cluster may use. A higher load distorts the measurements."""
 MONITOR_TIMEOUT = 2 * CLUSTER_DEADLINE
-REPO_ROOT = Path(__file__).parents[2]
 
 
 @dataclass
@@ -69,11 +69,11 @@ def monitor_ensemble(harness: DrainHarness, log: Path, *options: str) -> Generat
     try:
         assert monitor.stdout is not None
         first_line = monitor.stdout.readline().strip()
-        assert first_line == READY_MESSAGE, f"the judge ended with {monitor.wait(MONITOR_TIMEOUT)} instead of judging"
+        assert first_line == READY_MESSAGE, f"the monitor exited with code {monitor.wait(MONITOR_TIMEOUT)} at startup"
         yield result
         # Closing the monitor's stdin signals that the operation is over.
         output, _ = monitor.communicate(timeout=MONITOR_TIMEOUT)
-        assert monitor.returncode == 0, f"the judge ended with {monitor.returncode}"
+        assert monitor.returncode == 0, f"the monitor exited with code {monitor.returncode}"
         result.stats = msgspec.json.decode(output, type=QuorumStats)
     finally:
         if monitor.poll() is None:
@@ -89,7 +89,7 @@ def measure_once(
     harness.reset(settle_seconds if method in measurement_report.ZKTUI_METHODS else 0.0)
     cpu_usage = measure_cpu_usage()
     if cpu_usage > MAX_IDLE_CPU_USAGE:
-        print_stderr(f"{cpu_usage:.0%} of the processors are in use already: what follows says little")
+        print_stderr(f"CPU usage is already {cpu_usage:.0%}, so this measurement is unreliable")
     with monitor_ensemble(harness, folder / "client.log") as result:
         timing = METHODS[method](harness, folder)
     assert result.stats is not None
@@ -113,7 +113,7 @@ def _read_cpu_ticks() -> tuple[int, int]:
 
 
 def _build_run(shape: str, method: str, timing: DrainTiming, stats: QuorumStats, cpu_usage: float) -> MeasuredRun:
-    assert stats.whole_since is not None, "not all members serve in the end"
+    assert stats.whole_since is not None, "a member is not serving at the end of the run"
     # A method may return before the last evicted member is serving again. That wait counts toward its time.
     ended_at = max(timing.ended_at, stats.began + stats.whole_since)
     return MeasuredRun(
@@ -158,7 +158,7 @@ def main(argv: list[str]) -> int:
         print_stderr(f"SKIPPED: {requirement.name}: this machine lacks {'; '.join(requirement.missing)}")
         return EXIT_SKIPPED
     folder: Path = args.folder or Path(tempfile.mkdtemp(prefix="zktui-measure-"))
-    log_progress(f"logs and verdicts: {folder}")
+    log_progress(f"logs and statistics: {folder}")
     shapes = [*SHAPES] if args.shape == "all" else [args.shape]
     methods = [*METHODS] if args.way == "all" else [args.way]
     runs: list[MeasuredRun] = []
@@ -170,7 +170,7 @@ def main(argv: list[str]) -> int:
             cluster.wait_for_quorum()
             for run in measure_repeatedly(DrainHarness(cluster), shape, methods, args.runs, shape_dir):
                 runs.append(run)
-                if args.keep:
+                if args.save:
                     measurement_report.save_runs(runs)
         finally:
             cluster.stop()
@@ -183,10 +183,10 @@ def _build_parser() -> argparse.ArgumentParser:
     parser.formatter_class = argparse.RawDescriptionHelpFormatter
     parser.add_argument("--shape", choices=[*SHAPES, "all"], default="all")
     parser.add_argument("--way", choices=[*METHODS, "all"], default="all")
-    parser.add_argument("--runs", type=int, default=5, help="of each (default: 5)")
-    parser.add_argument("--folder", type=Path, help="for the cluster, logs and verdicts (default: a new one)")
+    parser.add_argument("--runs", type=int, default=5, help="runs per shape and method (default: 5)")
+    parser.add_argument("--folder", type=Path, help="directory for the cluster and the results (default: a new one)")
     parser.add_argument(
-        "--print", dest="keep", action="store_false", help="only print: leave measured.jsonl and docs/measured.md"
+        "--print", dest="save", action="store_false", help="do not update measured.jsonl and docs/measured.md"
     )
     return parser
 

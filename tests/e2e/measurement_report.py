@@ -91,9 +91,9 @@ def save_runs(new_runs: Sequence[MeasuredRun]) -> None:
 
 
 def load_runs() -> list[MeasuredRun]:
-    return (
-        [MeasuredRun(**json.loads(line)) for line in DATA_PATH.read_text().splitlines()] if DATA_PATH.exists() else []
-    )
+    if not DATA_PATH.exists():
+        return []
+    return [MeasuredRun(**json.loads(line)) for line in DATA_PATH.read_text().splitlines()]
 
 
 def render_tables(runs: Sequence[MeasuredRun]) -> str:
@@ -104,19 +104,15 @@ def render_tables(runs: Sequence[MeasuredRun]) -> str:
         if not shape_runs:
             continue
         lines += ["", f"## {shapes.SHAPE_TITLES[shape]}", "", shapes.SHAPE_DESCRIPTIONS[shape], ""]
-        lines += [
-            "| rolling maintenance of four nodes | runs | " + " | ".join(metric.name for metric in METRICS) + " |"
-        ]
+        metric_names = " | ".join(metric.name for metric in METRICS)
+        lines += [f"| rolling maintenance of four nodes | runs | {metric_names} |"]
         lines += ["| --- " * (len(METRICS) + 2) + "|"]
         for method in drain_methods.METHODS:
             method_runs = [run for run in shape_runs if run.way == method]
             if method_runs:
                 method_successes = [run for run in method_runs if not run.failed]
-                count = (
-                    f"{len(method_runs)}, of which {len(method_runs) - len(method_successes)} failed"
-                    if len(method_successes) < len(method_runs)
-                    else str(len(method_successes))
-                )
+                failure_count = len(method_runs) - len(method_successes)
+                count = f"{len(method_runs)}, of which {failure_count} failed" if failure_count else len(method_runs)
                 cells = [_format_cell(metric, method_successes) for metric in METRICS]
                 lines.append(f"| {drain_methods.METHOD_LABELS[method]} | {count} | " + " | ".join(cells) + " |")
         successes = [run for run in shape_runs if not run.failed]
@@ -136,12 +132,12 @@ def _format_cell(metric: Metric, runs: Sequence[MeasuredRun]) -> str:
 def _describe_ratio(runs: Sequence[MeasuredRun]) -> list[str]:
     """Describe how much longer zktui takes than the manual order, excluding stabilization periods."""
     manual_seconds = [run.seconds for run in runs if run.way == MANUAL_METHOD]
-    ratios = [
-        f"{drain_methods.METHOD_LABELS[method]} {statistics.median(zktui_seconds) / statistics.median(manual_seconds):.2f} times"
-        for method in ZKTUI_METHODS
-        if manual_seconds
-        and (zktui_seconds := [run.seconds_without_stabilization for run in runs if run.way == method])
-    ]
+    ratios: list[str] = []
+    for method in ZKTUI_METHODS:
+        zktui_seconds = [run.seconds_without_stabilization for run in runs if run.way == method]
+        if manual_seconds and zktui_seconds:
+            ratio = statistics.median(zktui_seconds) / statistics.median(manual_seconds)
+            ratios.append(f"{drain_methods.METHOD_LABELS[method]} {ratio:.2f} times")
     return ["", f"Without the dwell, beside the careful order by hand: {'; '.join(ratios)}."] if ratios else []
 
 
@@ -184,8 +180,8 @@ def _describe_noise(runs: Sequence[MeasuredRun]) -> list[str]:
     cpu_usages, max_interval = [run.busy for run in runs], max(run.blind for run in runs)
     return [
         "",
-        f"Before a run {statistics.median(cpu_usages):.0%} of the processors were in use, the idle cluster included, and "
-        f"{max(cpu_usages):.0%} at most; the judge never looked away for longer than {max_interval:.2f} s.",
+        f"Before a run {statistics.median(cpu_usages):.0%} of the processors were in use, the idle cluster included, "
+        f"and {max(cpu_usages):.0%} at most; the judge never looked away for longer than {max_interval:.2f} s.",
     ]
 
 

@@ -50,29 +50,23 @@ def get_parent_cgroup(net: ClusterNetwork) -> str:
 
 def start(config: NodeConfig, number: int) -> None:
     """Start a real node, which becomes Ready a few seconds later. An existing node directory keeps its images."""
-    folder = config.get_node_dir(number)
+    name, folder = get_node_name(number), config.get_node_dir(number)
     for subdir in ("pki", "cni", "manifests", "plugins"):
         (folder / subdir).mkdir(parents=True, exist_ok=True)
-    create_cgroups(f"{get_parent_cgroup(config.net)}/{get_node_name(number)}")
-    client_cert = config.ca.issue(f"kubelet-{number}", f"system:node:{get_node_name(number)}", ["system:nodes"])
+    create_cgroups(f"{get_parent_cgroup(config.net)}/{name}")
+    client_cert = config.ca.issue(f"kubelet-{number}", f"system:node:{name}", ["system:nodes"])
     config.ca.write_kubeconfig(folder / "kubeconfig", config.server, client_cert)
     (folder / "containerd.toml").write_text(image_store.render_containerd_config(folder / "containerd", folder / "cni"))
     (folder / "cni" / "10-bridge.conflist").write_text(json.dumps(_make_cni_config(config, number)))
     (folder / "resolv.conf").write_text(f"nameserver {config.net.host_ip}\n")
     (folder / "kubelet.json").write_text(json.dumps(_make_kubelet_config(config, number), indent=1))
-    command = [
-        HERE / "node.sh",
-        get_node_name(number),
-        folder,
-        gobuild.get_bin_dir("kubernetes"),
-        gobuild.get_bin_dir("containerd"),
-    ]
+    command = [HERE / "node.sh", name, folder, gobuild.get_bin_dir("kubernetes"), gobuild.get_bin_dir("containerd")]
     unshare = ["unshare", "--fork", "--kill-child", "--pid", "--mount", "--net", "--uts", "--mount-proc"]
     unshare_process = config.registry.start(
-        get_node_name(number), [*unshare, *command, config.net.get_node_ip(number), image_store.get_store_dir()]
+        name, [*unshare, *command, config.net.get_node_ip(number), image_store.get_store_dir()]
     )
-    init_pid = _poll_until(f"{get_node_name(number)}'s namespaces", lambda: _find_child_pid(unshare_process.pid))
-    config.registry.adopt(f"{get_node_name(number)}-init", init_pid)
+    init_pid = _poll_until(f"{name}'s namespaces", lambda: _find_child_pid(unshare_process.pid))
+    config.registry.adopt(f"{name}-init", init_pid)
     network.connect_node(config.net, number, config.count, init_pid)
 
 
@@ -150,7 +144,7 @@ def _poll_until(description: str, check: Callable[[], T | None], timeout: float 
     deadline = time.monotonic() + timeout
     while not (result := check()):
         if time.monotonic() > deadline:
-            raise RuntimeError(f"waited {timeout:.0f} s in vain for {description}")
+            raise RuntimeError(f"timed out after {timeout:.0f} s waiting for {description}")
         time.sleep(0.02)
     return result
 

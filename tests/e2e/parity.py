@@ -119,13 +119,17 @@ ORPHAN = CasePod("orphan", "a pod whose DaemonSet does not exist", OwnerKind.ABS
 FOREIGN = CasePod("foreign", "a pod of a DaemonSet of another API group", OwnerKind.FOREIGN_DAEMONSET)
 MIRROR = CasePod("mirror", "a static pod's mirror", static=True)
 SUCCEEDED = CasePod(
-    *("succeeded", "a Succeeded pod (no controller, emptyDir)", OwnerKind.NONE),
+    "succeeded",
+    "a Succeeded pod (no controller, emptyDir)",
+    OwnerKind.NONE,
     empty_dir=True,
     command=("sleep", "0"),
     phase="Succeeded",
 )
 FAILED = CasePod(
-    *("failed", "a Failed pod (no controller, emptyDir)", OwnerKind.NONE),
+    "failed",
+    "a Failed pod (no controller, emptyDir)",
+    OwnerKind.NONE,
     empty_dir=True,
     command=("sleep", "never"),
     phase="Failed",
@@ -138,7 +142,9 @@ STUCK_TERMINATING = CasePod(
     "ending", "a pod that terminates for long, held by a finalizer", has_finalizer=True, deleted=True
 )
 STUCK_UNMANAGED = CasePod(
-    *("dead", "the same, its containers ended, without a controller and with an emptyDir", OwnerKind.NONE),
+    "dead",
+    "the same, its containers ended, without a controller and with an emptyDir",
+    OwnerKind.NONE,
     empty_dir=True,
     has_finalizer=True,
     deleted=True,
@@ -149,19 +155,17 @@ WITH_PDB = CasePod("guarded", "a pod whose budget allows 0", budgets=1)
 WITH_TWO_PDBS = CasePod("twice", "a pod that two budgets cover", budgets=2)
 
 DOZEN = (
-    *(
-        MANAGED,
-        UNMANAGED,
-        EMPTY_DIR,
-        DAEMON,
-        FOREIGN,
-        MIRROR,
-        SUCCEEDED,
-        FAILED,
-        UNMANAGED_EMPTY_DIR,
-        LONG_GRACE,
-        HIGH_TIER,
-    ),
+    MANAGED,
+    UNMANAGED,
+    EMPTY_DIR,
+    DAEMON,
+    FOREIGN,
+    MIRROR,
+    SUCCEEDED,
+    FAILED,
+    UNMANAGED_EMPTY_DIR,
+    LONG_GRACE,
+    HIGH_TIER,
     STUCK_TERMINATING,
 )
 ALL_OPTIONS = ("--force", "--ignore-daemonsets", "--delete-emptydir-data", "--skip-wait-for-delete-timeout=1")

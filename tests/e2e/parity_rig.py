@@ -36,6 +36,7 @@ API_PATHS = {
 NODES_PATH = "/api/v1/nodes"
 FINALIZER = "zktui.test/held"
 HOSTNAME_LABEL = "kubernetes.io/hostname"
+UNKNOWN_UID = "00000000-0000-4000-8000-000000000000"
 STUCK_POD_AGE = 2.2
 """How many seconds a stuck pod must be past its deletionTimestamp. kubectl counts whole seconds."""
 
@@ -121,9 +122,9 @@ class ParityRig:
             names = [c.key for c in to_delete]
             for name in names:
                 self.api.delete(f"{API_PATHS['Pod']}/{name}", grace=1)
-            wait_for(f"{names} to be terminating for long", lambda: self._has_stuck_pods(names), interval=0.3)
+            wait_for(f"{names} to be stuck terminating", lambda: self._has_stuck_pods(names), interval=0.3)
         if any(case_pod.budgets for case_pod in case_pods.values()):
-            wait_for("the budgets to be judged", self._has_synced_budgets, interval=0.2)
+            wait_for("the PDB statuses to be current", self._has_synced_budgets, interval=0.2)
         self.current_case, self._identities = case, _get_identities(self.list_pods())
 
     def _make_owned_pod(self, case_pod: CasePod, node: str, owner_uid: str) -> dict[str, Any]:
@@ -132,9 +133,9 @@ class ParityRig:
         if case_pod.owner is OwnerKind.OTHER and not case_pod.static:
             metadata["ownerReferences"] = [_make_owner_reference("v1", "ConfigMap", "controller", owner_uid)]
         elif case_pod.owner is OwnerKind.ABSENT_DAEMONSET:
-            metadata["ownerReferences"] = [_make_owner_reference("apps/v1", "DaemonSet", "absent", _make_unknown_uid())]
+            metadata["ownerReferences"] = [_make_owner_reference("apps/v1", "DaemonSet", "absent", UNKNOWN_UID)]
         elif case_pod.owner is OwnerKind.FOREIGN_DAEMONSET:
-            reference = _make_owner_reference("apps.example.test/v1", "DaemonSet", "elsewhere", _make_unknown_uid())
+            reference = _make_owner_reference("apps.example.test/v1", "DaemonSet", "elsewhere", UNKNOWN_UID)
             metadata["ownerReferences"] = [reference]
         if case_pod.static:  # the embedded cluster gets only the mirror pod
             uid = self.api.get(f"{NODES_PATH}/{node}")["metadata"]["uid"]
@@ -229,7 +230,7 @@ class ParityRig:
             pod_outcomes |= dict.fromkeys(reported, PodOutcome.REFUSED)
         elif not case.dry_run:
             evicted = {key for key, pod_outcome in pod_outcomes.items() if pod_outcome is PodOutcome.EVICTED}
-            assert evicted <= reported, f"{program} did not say that {evicted - reported} went: {output}"
+            assert evicted <= reported, f"{program} did not report evicting {evicted - reported}: {output}"
         if member is not None:
             reply = self.api.send("GET", f"/api/v1/namespaces/default/pods/{member['name']}")
             assert reply.code == 404 or reply.body["metadata"]["uid"] != member["uid"], (
@@ -270,20 +271,15 @@ class ParityRig:
         return (DrainOutcome.DONE if result.code == 0 else DrainOutcome.GAVE_UP), evicting, output
 
     def _to_keys(self, names: Iterable[str]) -> set[str]:
-        """Convert pod names from a program's output to keys. DaemonSet and static pod names have the key as a
-        prefix.
-        """
+        """Convert pod names to keys. The name of a DaemonSet's pod or a static pod only starts with its key."""
         return {re.sub(r"^(daemon|mirror)-.*", r"\1", name) for name in names}
 
     def _read_grace_periods(
         self, resource_version: str, before: dict[str, Any], after: dict[str, Any]
     ) -> dict[str, int]:
-        """Return the grace period of each deleted or terminating pod, from its first deletion after
-        `resource_version`.
-        """
-        deleted_uids = {pod["metadata"]["uid"] for pod in before.values()} - {
-            p["metadata"]["uid"] for p in after.values()
-        }
+        """Return each deleted or terminating pod's grace period, from its first deletion after `resource_version`."""
+        deleted_uids = {pod["metadata"]["uid"] for pod in before.values()}
+        deleted_uids -= {pod["metadata"]["uid"] for pod in after.values()}
         grace_periods: dict[str, int] = {}
 
         def record_grace_period(metadata: dict[str, Any], deleted: bool) -> None:
@@ -302,7 +298,7 @@ class ParityRig:
                     deleted_uids.discard(metadata["uid"])
                 if not deleted_uids:
                     break
-        assert not deleted_uids, f"the watch did not tell of the end of {deleted_uids}"
+        assert not deleted_uids, f"the watch reported no deletion of {deleted_uids}"
         for pod in after.values():
             record_grace_period(pod["metadata"], False)
         return grace_periods
@@ -349,10 +345,6 @@ class ParityRig:
 
 def _make_object(api_version: str, kind: str, name: str) -> dict[str, Any]:
     return {"apiVersion": api_version, "kind": kind, "metadata": {"name": name, "namespace": NAMESPACE}}
-
-
-def _make_unknown_uid() -> str:
-    return "00000000-0000-4000-8000-000000000000"
 
 
 def _make_owner_reference(api_version: str, kind: str, name: str, uid: str) -> dict[str, Any]:
@@ -419,9 +411,9 @@ def _classify_pod(before: Any, after: Any | None, *, announced: bool | None) -> 
     if metadata is not None and metadata["uid"] != before["metadata"]["uid"]:
         metadata = None
     if announced is not None:
-        assert metadata is not None, "a dry run took a pod away"
+        assert metadata is not None, "a dry run removed or replaced a pod"
         assert ("deletionTimestamp" in before["metadata"]) == ("deletionTimestamp" in metadata), (
-            "a dry run deleted a pod"
+            "a dry run started a pod's deletion"
         )
     if metadata is None or announced:
         return PodOutcome.EVICTED

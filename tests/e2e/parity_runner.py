@@ -18,22 +18,17 @@ def assert_parity(rig: ParityRig, case: ParityCase) -> None:
     with rig.pause_garbage_collector() if has_orphan else nullcontext():
         results = run_case(rig, case, select_programs(rig, case))
 
-    for program in results:
-        outcome, pod_outcomes = case.get_expected(program)
-        assert (results[program].outcome, results[program].pod_outcomes) == (outcome, pod_outcomes), results[
-            program
-        ].output
+    for program, result in results.items():
+        assert (result.outcome, result.pod_outcomes) == case.get_expected(program), result.output
     if not case.difference_reason and "kubectl" in results:
         assert results["kubectl"].pod_outcomes == results["zktui"].pod_outcomes
     for program, result in results.items():
         for message in case.kubectl_messages if program == "kubectl" else case.zktui_messages:
             assert message in result.output
     if case.grace_period is not None:
-        for program in results:
-            evicted = [
-                key for key, pod_outcome in results[program].pod_outcomes.items() if pod_outcome is PodOutcome.EVICTED
-            ]
-            assert {results[program].grace_periods[key] for key in evicted} == {case.grace_period}, program
+        for program, result in results.items():
+            evicted = [key for key, outcome in result.pod_outcomes.items() if outcome is PodOutcome.EVICTED]
+            assert {result.grace_periods[key] for key in evicted} == {case.grace_period}, program
 
 
 def select_programs(rig: ParityRig, case: ParityCase) -> tuple[str, ...]:
@@ -43,11 +38,9 @@ def select_programs(rig: ParityRig, case: ParityCase) -> tuple[str, ...]:
     pinned version.
     """
     has_foreign_daemonset = any(pod.owner is OwnerKind.FOREIGN_DAEMONSET for pod in case.pods)
-    return (
-        ("zktui",)
-        if has_foreign_daemonset and KUBERNETES_VERSION not in rig.kubectl_checked("version", "--client")
-        else PROGRAMS
-    )
+    if has_foreign_daemonset and KUBERNETES_VERSION not in rig.kubectl_checked("version", "--client"):
+        return ("zktui",)
+    return PROGRAMS
 
 
 def run_case(rig: ParityRig, case: ParityCase, programs: tuple[str, ...]) -> dict[str, DrainResult]:
@@ -62,11 +55,10 @@ def run_case(rig: ParityRig, case: ParityCase, programs: tuple[str, ...]) -> dic
             cordoned = rig.is_cordoned(node)
         finally:
             rig.clean_up(node, last=program == PROGRAMS[-1])
-        assert cordoned == should_leave_cordoned(case, program, results[program].outcome), (
-            f"{program} left {node}'s cordon otherwise"
-        )
+        expected = should_leave_cordoned(case, program, results[program].outcome)
+        assert cordoned == expected, f"{program} left {node} {'cordoned' if cordoned else 'schedulable'}"
         if case.with_member:
-            wait_for("the ensemble to be whole again", lambda: is_healthy(rig), interval=1.0)
+            wait_for("the ensemble to be healthy again", lambda: is_healthy(rig), interval=1.0)
     return results
 
 

@@ -96,7 +96,7 @@ class ProcessRegistry:
             os.kill(record.pid, signum)
             _wait_for_exit(record, timeout)
         if record.is_alive():
-            raise RuntimeError(f"{record.name} (pid {record.pid}) did not end after SIGKILL")
+            raise RuntimeError(f"{record.name} (pid {record.pid}) did not exit after SIGKILL")
         if child := _children.pop(record.pid, None):
             child.wait(STOP_TIMEOUT)
         self.processes.remove(record)

@@ -178,9 +178,7 @@ class ClientEndpoint:
 
 
 class QuorumMonitor:
-    """One monitoring run of an ensemble with `members` voters. `services` is a comma-separated list of Service
-    names.
-    """
+    """One monitoring run of an ensemble with `members` voters. `services` holds comma-separated Service names."""
 
     def __init__(
         self,
@@ -303,7 +301,7 @@ def main(argv: list[str]) -> int:
     try:
         stats = asyncio.run(_run_until_eof(monitor))
     except (TimeoutError, *KAZOO_ERRORS) as error:
-        sys.stderr.write(f"judge: no ensemble of {args.members} serving members to judge: {error}\n")
+        sys.stderr.write(f"quorum_monitor: found no ensemble with {args.members} serving members: {error}\n")
         return 1
     sys.stdout.write(json.dumps(stats.to_dict(), indent=1) + "\n")
     return 0
@@ -334,13 +332,13 @@ def _build_parser() -> argparse.ArgumentParser:
     parser.add_argument("--kubectl", default="kubectl")
     parser.add_argument("--kubeconfig", type=Path)
     parser.add_argument("--namespace", default="default")
-    parser.add_argument("--selector", default="app=zk", help="of the members' pods")
+    parser.add_argument("--selector", default="app=zk", help="label selector for the members' pods")
     parser.add_argument("--service", default="zk-hs", help="the headless Services whose names a client resolves")
-    parser.add_argument("--members", type=int, default=3, help="voters")
-    parser.add_argument("--port", type=int, default=CLIENT_PORT, help="on which members serve clients")
-    parser.add_argument("--key", default="", help="PEM with a client's certificate and key, where that is by TLS")
-    parser.add_argument("--authority", default="", help="PEM with the certificate that vouches for members")
-    parser.add_argument("--log", type=Path, help="where the client's own log goes")
+    parser.add_argument("--members", type=int, default=3, help="number of voters")
+    parser.add_argument("--port", type=int, default=CLIENT_PORT, help="the members' client port")
+    parser.add_argument("--key", default="", help="PEM file with the client's certificate and key, for TLS")
+    parser.add_argument("--authority", default="", help="PEM file with the CA certificate for the members")
+    parser.add_argument("--log", type=Path, help="log file for the ZooKeeper client")
     return parser
 
 

@@ -41,7 +41,7 @@ COMPACTION_INTERVAL = "3s"
 
 
 class RealServer:
-    """An implementation of `tests.vectors.recorder.Server` for a real API server."""
+    """An implementation of `tests.vectors.recorder.ServerUnderTest` for a real API server."""
 
     def __init__(self, plane: ControlPlane, session: aiohttp.ClientSession, anonymous: aiohttp.ClientSession) -> None:
         self.plane = plane
@@ -134,18 +134,18 @@ def record_all(folder: Path, names: Iterable[str]) -> tuple[str, dict[str, list[
             with run_cluster(folder / subdir) as plane:
                 server_version = read_server_version(plane)
                 recordings |= asyncio.run(record(plane, selected))
-                log_progress(f"{len(selected)} cases")
+                log_progress(f"recorded {len(selected)} cases")
     return server_version, recordings
 
 
 def main(argv: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.e2e.record", description=__doc__)
     parser.add_argument("--check", action="store_true", help="compare with the files instead of writing them")
-    parser.add_argument("--nodes", choices=[REAL, KWOK], default=REAL, help="kwok: leave out what needs a kubelet")
+    parser.add_argument("--nodes", choices=[REAL, KWOK], default=REAL, help="kwok skips the cases that need a kubelet")
     parser.add_argument("names", nargs="*", metavar="CASE", help="default: all")
     args = parser.parse_args(argv)
     if unknown := [name for name in args.names if name not in catalogue.CASES]:
-        parser.error(f"no such case: {', '.join(unknown)}; there are {', '.join(catalogue.CASES)}")
+        parser.error(f"no such case: {', '.join(unknown)}; the cases are {', '.join(catalogue.CASES)}")
     requirement = requirements.check_real_nodes(log_progress) if args.nodes == REAL else requirements.check_kwok()
     if requirement.missing:
         print_stdout(f"SKIPPED: {requirement.name}: this machine lacks {'; '.join(requirement.missing)}")

@@ -71,7 +71,7 @@ def _check_system() -> list[str]:
     checks: tuple[tuple[Callable[[], bool], str], ...] = (
         (lambda: sys.platform == "linux", _LINUX_REQUIREMENT),
         (lambda: os.geteuid() == 0, "root (containers, namespaces and network bridges need it)"),
-        (lambda: platform.machine() == "x86_64", f"x86_64 (the image is made for it; this is {platform.machine()})"),
+        (lambda: platform.machine() == "x86_64", f"x86_64 (the image is built for it; this is {platform.machine()})"),
         (lambda: Path("/sys/fs/cgroup").is_dir(), "cgroups at /sys/fs/cgroup"),
     )
     return [description for is_met, description in checks if not is_met()]

@@ -104,7 +104,7 @@ class RealCluster(BuiltCluster):
         api = RawApiClient(self.kubeconfig)
         try:
             # Poll the pods first, because each zktui check starts a process.
-            wait_for("real members to be Ready", lambda: self._check_alive() and count_ready_pods(api) == self.members)
+            wait_for("real members to be Ready", lambda: self._assert_alive() and count_ready_pods(api) == self.members)
             wait_for("a quorum of real members", self._is_serving, interval=1.0)
         except AssertionError as error:
             pods = self.kubectl("describe", "pods").out[-6000:]
@@ -114,13 +114,14 @@ class RealCluster(BuiltCluster):
             api.close()
         return self
 
-    def _check_alive(self) -> bool:
+    def _assert_alive(self) -> bool:
+        """Fail if a process of the cluster has exited. Otherwise return True, for use in a wait condition."""
         if failure := self.backend.describe_dead_process():
-            raise AssertionError(f"ended by itself: {failure}")
+            raise AssertionError(f"a process exited unexpectedly: {failure}")
         return True
 
     def _is_serving(self) -> bool:
-        self._check_alive()
+        self._assert_alive()
         result = self.zktui("status", "-o", "json")
         if result.code != 0:
             return False
@@ -136,7 +137,7 @@ class RealCluster(BuiltCluster):
 def require_real_nodes() -> None:
     """Skip the test, with the missing requirements, if real nodes cannot run here. May install small packages."""
     if os.environ.get(NODES_ENV) == KWOK:
-        pytest.skip("NODES=kwok: real nodes were not asked for")
+        pytest.skip("NODES=kwok: real nodes are disabled")
     skip_if_unmet(requirements.check_real_nodes(log_progress))
 
 

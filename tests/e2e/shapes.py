@@ -46,10 +46,14 @@ SHAPE_TITLES = {
     TUTORIAL_SHAPE: "The shape of the Kubernetes tutorial",
 }
 SHAPE_DESCRIPTIONS = {
-    PROJECT_SHAPE: "`manifests/zookeeper.yaml` as it is: readiness means serving, not-ready addresses are published, the JVM's "
-    "DNS caches are short.",
-    TUTORIAL_SHAPE: "Readiness by `ruok`, members made one after another, a headless Service of Ready pods only, and the "
-    "JVM's own DNS caching, for ZooKeeper 3.9: a pod is Ready long before its server serves, which a budget can't see.",
+    PROJECT_SHAPE: (
+        "`manifests/zookeeper.yaml` as it is: readiness means serving, not-ready addresses are published, the JVM's "
+        "DNS caches are short."
+    ),
+    TUTORIAL_SHAPE: (
+        "Readiness by `ruok`, members made one after another, a headless Service of Ready pods only, and the JVM's own "
+        "DNS caching, for ZooKeeper 3.9: a pod is Ready long before its server serves, which a budget can't see."
+    ),
 }
 
 

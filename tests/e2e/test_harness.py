@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from tests.deadline import DEADLINE
-from tests.e2e import cluster, controlplane, nodes, reservations
+from tests.e2e import cluster, gobuild, nodes, reservations
 from tests.e2e.cluster import Cluster
 from tests.e2e.controlplane import ControlPlane
 from tests.e2e.network import ClusterNetwork
@@ -55,10 +55,8 @@ def test_member_has_stable_hostname_and_resolves_peers(live_cluster: RealCluster
 
 def test_member_runs_as_zookeeper_user_on_bound_volume(live_cluster: RealCluster) -> None:
     # ls prints the user and group names from the image.
-    assert exec_in_pod(live_cluster, "zk-0", "ls", "-ld", "/var/lib/zookeeper/data").split()[2:4] == [
-        "zookeeper",
-        "zookeeper",
-    ]
+    listing = exec_in_pod(live_cluster, "zk-0", "ls", "-ld", "/var/lib/zookeeper/data")
+    assert listing.split()[2:4] == ["zookeeper", "zookeeper"]
     assert exec_in_pod(live_cluster, "zk-0", "ps", "-o", "user=", "-C", "java") == "zookeeper"
     pvcs = kubectl_get(live_cluster, "pvc", "-l", "app=zk")["items"]
     assert {pvc["status"]["phase"] for pvc in pvcs} == {"Bound"}
@@ -83,20 +81,20 @@ def test_kwok_cluster_enforces_pdb_on_eviction(kwok_plane: ControlPlane) -> None
         budget = json.loads(kwok_plane.kubectl("get", "pdb", "zk-pdb", "-o", "json"))
         return budget.get("status", {}).get("disruptionsAllowed") == 1
 
-    wait_for("a budget of one", allows_one_disruption)
+    wait_for("the PDB to allow one disruption", allows_one_disruption)
     pods = {pod["metadata"]["name"]: pod["spec"]["nodeName"] for pod in cluster.list_objects(kwok_plane, "pods")}
-    assert len(set(pods.values())) == 3, "the manifest's anti-affinity holds"
+    assert len(set(pods.values())) == 3, "anti-affinity did not spread the members"
     for node in set(pods.values()):
         kwok_plane.kubectl("cordon", node)
     kwok_plane.kubectl("cordon", *(set(cluster.list_names(kwok_plane, "nodes")) - set(pods.values())))
     assert evict(kwok_plane, "zk-0").returncode == 0
-    wait_for("zk-0 to wait for a node", lambda: is_unscheduled(kwok_plane, "zk-0"), DEADLINE)
-    wait_for("the budget to be spent", lambda: not allows_one_disruption(), DEADLINE)
+    wait_for("zk-0 to be recreated without a node", lambda: is_unscheduled(kwok_plane, "zk-0"), DEADLINE)
+    wait_for("the PDB to allow no disruptions", lambda: not allows_one_disruption(), DEADLINE)
     rejected = evict(kwok_plane, "zk-1")
     assert rejected.returncode == 1
     assert "Cannot evict pod as it would violate the pod's disruption budget." in rejected.stderr
     kwok_plane.kubectl("uncordon", *cluster.list_names(kwok_plane, "nodes"))
-    wait_for("a budget of one again", allows_one_disruption)
+    wait_for("the PDB to allow one disruption again", allows_one_disruption)
 
 
 def is_unscheduled(plane: ControlPlane, pod: str) -> bool:
@@ -109,7 +107,7 @@ def is_unscheduled(plane: ControlPlane, pod: str) -> bool:
 def evict(plane: ControlPlane, pod: str) -> subprocess.CompletedProcess[str]:
     body = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod, "namespace": "default"}}
     url = f"/api/v1/namespaces/default/pods/{pod}/eviction"
-    program = controlplane.gobuild.get_bin_dir("kubernetes") / "kubectl"
+    program = gobuild.get_bin_dir("kubernetes") / "kubectl"
     return subprocess.run(
         [program, "--kubeconfig", plane.kubeconfig, "create", "--raw", url, "-f", "-"],
         input=json.dumps(body),
@@ -132,7 +130,9 @@ def start_and_kill_run(cluster_dir: Path, *, kill_guard: bool) -> tuple[list[Pro
     with subprocess.Popen(
         [sys.executable, "-c", TEST_RUN_SCRIPT, str(cluster_dir)], stdin=subprocess.PIPE, cwd=cluster.REPO_ROOT
     ) as run:
-        wait_for("its node", lambda: any(p.name == "node-1-init" for p in ProcessRegistry(cluster_dir).processes))
+        wait_for(
+            "node-1 to start", lambda: any(p.name == "node-1-init" for p in ProcessRegistry(cluster_dir).processes)
+        )
         registry = ProcessRegistry(cluster_dir)
         (guard,) = (pid for pid in list_child_pids(run.pid) if b"read -r _" in read_cmdline(pid))
         if kill_guard:
@@ -166,21 +166,19 @@ def assert_nothing_left(cluster_dir: Path, processes: list[ProcessRecord], net: 
 def test_killed_run_leaves_nothing_behind(short_tmp_path: Path, live_cluster: RealCluster) -> None:
     cluster_dir = short_tmp_path / "run"
     processes, net = start_and_kill_run(cluster_dir, kill_guard=False)
-    wait_for("its folder to be gone, which is the last of it", lambda: not cluster_dir.exists())
+    wait_for("the last cleanup step, which deletes the directory", lambda: not cluster_dir.exists())
     assert_nothing_left(cluster_dir, processes, net)
-    assert live_cluster.backend.describe_dead_process() is None, "another cluster is not touched"
+    assert live_cluster.backend.describe_dead_process() is None, "the cleanup affected another cluster"
 
 
 def test_next_run_cleans_up_after_run_killed_with_its_guard(short_tmp_path: Path, live_cluster: RealCluster) -> None:
     """This happens when all processes of a CI job are killed at once."""
     cluster_dir = short_tmp_path / "run"
     processes, net = start_and_kill_run(cluster_dir, kill_guard=True)
-    assert [reservation.is_abandoned for reservation in reservations.list_reservations() if reservation.net == net] == [
-        True
-    ]
+    assert [r.is_abandoned for r in reservations.list_reservations() if r.net == net] == [True]
     cluster.clean_up_abandoned(lambda text: None)
     assert_nothing_left(cluster_dir, processes, net)
-    assert live_cluster.backend.describe_dead_process() is None, "another cluster is not touched"
+    assert live_cluster.backend.describe_dead_process() is None, "the cleanup affected another cluster"
 
 
 def test_container_cgroups_are_listed_and_removable(short_tmp_path: Path, live_cluster: RealCluster) -> None:
@@ -209,7 +207,7 @@ def test_releasing_last_reservation_restores_kernel_settings(
     assert live_cluster.backend.is_running
     setting = short_tmp_path / "overcommit"
     setting.write_text("0\n")
-    monkeypatch.setattr(reservations, "RESERVATIONS_DIR", short_tmp_path / "register")
+    monkeypatch.setattr(reservations, "RESERVATIONS_DIR", short_tmp_path / "reservations")
     monkeypatch.setattr(reservations, "KERNEL_SETTINGS", (str(setting),))
     instances = short_tmp_path / "instances"
     instances.write_text("128\n")
@@ -220,7 +218,7 @@ def test_releasing_last_reservation_restores_kernel_settings(
     assert first != second
     assert instances.read_text() == "1024"
     reservations.release(first)
-    assert setting.read_text().strip() == "1", "the second's kubelets still want it so"
+    assert setting.read_text().strip() == "1", "the setting was restored while a cluster still needs it"
     reservations.release(second)
     assert setting.read_text().strip() == "0"
     assert instances.read_text().strip() == "128"
@@ -228,8 +226,11 @@ def test_releasing_last_reservation_restores_kernel_settings(
 
 
 def test_cleanup_guard_runs_on_kill_unless_dismissed(short_tmp_path: Path) -> None:
-    setup_script = "from tests.scenarios.cleanup import CleanupGuard as Guard; import sys; one, two = (Guard('touch', p) for p in sys.argv[1:])"
-    program = f"{setup_script}; two.dismiss(); print('ready', flush=True); sys.stdin.read()"
+    program = (
+        "import sys; from tests.scenarios.cleanup import CleanupGuard; "
+        "armed, dismissed = (CleanupGuard('touch', path) for path in sys.argv[1:]); "
+        "dismissed.dismiss(); print('ready', flush=True); sys.stdin.read()"
+    )
     killed, dismissed = short_tmp_path / "killed", short_tmp_path / "dismissed"
     command = [sys.executable, "-c", program, str(killed), str(dismissed)]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, cwd=cluster.REPO_ROOT) as process:
@@ -237,15 +238,15 @@ def test_cleanup_guard_runs_on_kill_unless_dismissed(short_tmp_path: Path) -> No
         assert process.stdout.readline() == b"ready\n"
         assert not killed.exists()
         process.kill()
-    wait_for("the guard to act", killed.exists, DEADLINE)
+    wait_for("the guard to run its command", killed.exists, DEADLINE)
     assert not dismissed.exists()
 
 
 def test_down_cleans_up_after_killed_up(short_tmp_path: Path, live_cluster: RealCluster) -> None:
     cluster_dir = short_tmp_path / "crashed"
     command = [sys.executable, "-m", "tests.e2e", "up", "--count", "2", "--folder", str(cluster_dir)]
-    with subprocess.Popen(command, stderr=subprocess.DEVNULL, cwd=Path(__file__).parents[2]) as process:
-        wait_for("its first node", lambda: any(p.name == "node-1" for p in ProcessRegistry(cluster_dir).processes))
+    with subprocess.Popen(command, stderr=subprocess.DEVNULL, cwd=cluster.REPO_ROOT) as process:
+        wait_for("node-1 to start", lambda: any(p.name == "node-1" for p in ProcessRegistry(cluster_dir).processes))
         process.send_signal(signal.SIGKILL)
     crashed = Cluster(cluster_dir)
     processes = list(crashed.registry.processes)
@@ -255,4 +256,4 @@ def test_down_cleans_up_after_killed_up(short_tmp_path: Path, live_cluster: Real
     crashed.down()
 
     assert_nothing_left(cluster_dir, processes, net)
-    assert live_cluster.backend.describe_dead_process() is None, "another cluster is not touched"
+    assert live_cluster.backend.describe_dead_process() is None, "the cleanup affected another cluster"

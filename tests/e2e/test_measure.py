@@ -29,9 +29,8 @@ def test_rolling_maintenance_costs_three_evictions_and_one_election(
     assert run.below_majority <= seconds < MAX_ELECTION_SECONDS
     assert run.acknowledged > 100
     assert (run.lost, run.unchecked) == (0, 0)
-    assert not [
-        node for node in live_cluster.kubectl("get", "nodes", "-o", "json").json()["items"] if is_cordoned(node)
-    ]
+    nodes = live_cluster.kubectl("get", "nodes", "-o", "json").json()["items"]
+    assert not [node for node in nodes if is_cordoned(node)]
 
 
 def is_cordoned(node: dict[str, dict[str, object]]) -> bool:

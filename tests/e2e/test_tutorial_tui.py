@@ -14,11 +14,10 @@ from pathlib import Path
 import pytest
 
 from tests.deadline import CLUSTER_DEADLINE, DEADLINE
+from tests.e2e.drain_methods import NODES
 from tests.e2e.scenario_cluster import RealCluster
 from tests.scenarios.cluster import has_tool, wait_for
 from tests.scenarios.terminal import Terminal, move_cursor_to_node
-
-NODES = ("node-1", "node-2", "node-3", "node-4")
 
 
 @pytest.fixture
@@ -75,7 +74,7 @@ def set_hold_to_leave_cordoned(terminal: Terminal) -> None:
 
     while (row := get_selected_option()) != "hold":
         terminal.press("Down")
-        wait_for("the cursor to move on", lambda old=row: get_selected_option() != old, DEADLINE, 0.05)
+        wait_for("the cursor to move", lambda old=row: get_selected_option() != old, DEADLINE, 0.05)
     terminal.press("Left")
     terminal.wait_for_text("left cordoned")
     terminal.press("Enter")
@@ -175,9 +174,9 @@ def test_tutorial_maintenance_chapter(live_cluster: RealCluster, terminal: Termi
     terminal.wait_for_text("DONE", "No node is left cordoned by this run", deadline=CLUSTER_DEADLINE)
     assert get_pod_nodes(live_cluster)["zk-2"] == third
 
-    # Uncordon the rest.
-    (rest,) = {first, second} - {freed}
-    assert live_cluster.kubectl("uncordon", rest).code == 0
+    # Uncordon the remaining node.
+    (remaining,) = {first, second} - {freed}
+    assert live_cluster.kubectl("uncordon", remaining).code == 0
     terminal.press("Enter")
     terminal.wait_for_text("quorum 3/3", "zk-pdb allows 1")
     # Check only above the log pane, whose markers still contain the runs' messages.

@@ -52,9 +52,8 @@ class TypeTable:
 
     def add(self, document: JsonObject, resources: list[Resource]) -> None:
         schemas = cast("JsonObject", document["components"]["schemas"])
-        kinds = {sub.kind for resource in resources for sub in resource.subresources} | {
-            resource.kind for resource in resources
-        }
+        kinds = {resource.kind for resource in resources}
+        kinds |= {sub.kind for resource in resources for sub in resource.subresources}
         reviews = {resource.kind for resource in resources if resource.verbs == ("create",)}
         for full_name, definition in schemas.items():
             gvks = definition.get("x-kubernetes-group-version-kind", [])
@@ -97,8 +96,9 @@ def _format_atomic_marker(field: JsonObject) -> str:
 
 
 def _format_list_marker(field: JsonObject) -> str:
-    """Return the suffix that identifies a list's items. A strategic merge may have a key that server-side apply
-    lacks.
+    """Return the suffix that says how a list's items are identified.
+
+    A strategic merge may have a key that server-side apply lacks.
     """
     list_type, patch_strategy = field.get("x-kubernetes-list-type"), field.get("x-kubernetes-patch-strategy", "")
     keys = field.get("x-kubernetes-list-map-keys") or [*filter(None, [field.get("x-kubernetes-patch-merge-key")])]
@@ -125,7 +125,7 @@ def make_folder_reader(folder: Path) -> DocumentReader:
 def main(argv: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="python -m tests.e2e.types", description=__doc__)
     parser.add_argument("--check", action="store_true", help="compare with the file instead of writing it")
-    parser.add_argument("--documents", type=Path, metavar="FOLDER", help="read the documents there, ask no server")
+    parser.add_argument("--documents", type=Path, metavar="FOLDER", help="read the documents from FOLDER, not a server")
     args = parser.parse_args(argv)
     if args.documents:
         text = render_types(make_folder_reader(args.documents))

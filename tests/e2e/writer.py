@@ -37,8 +37,8 @@ class ContinuousWriter:
 
     def __init__(self, hosts: Iterable[str], **options: Any) -> None:
         self.root = f"/judge-{uuid.uuid4().hex[:12]}"
-        # Kazoo has no type annotations.
         self._options = options
+        # Kazoo has no type annotations.
         self._client: Any = KazooClient(hosts=",".join(hosts), **options)
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._write_loop, name="writer", daemon=True)

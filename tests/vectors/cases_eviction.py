@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from tests.vectors.recorder import MERGE_PATCH, Case, Object, Recorder
-
-WRONG_UID = "11111111-2222-4333-8444-555555555555"
+from tests.vectors.recorder import MERGE_PATCH, WRONG_UID, Case, Object, Recorder
 
 
 def make_eviction(name: str, version: str = "policy/v1", **options: Any) -> Object:

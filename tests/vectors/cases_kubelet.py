@@ -10,6 +10,7 @@ from tests.vectors.recorder import Case, Object, Recorder, make_pod_body
 
 PORT_FORWARD_PROTOCOL = "v4.channel.k8s.io"
 EXEC_PROTOCOL = "v5.channel.k8s.io"
+IMAGE = "zookeeper:3.9"
 CLOSED_PORT = 9
 """The port of the discard service, on which nothing listens."""
 
@@ -73,9 +74,6 @@ async def stream_from_running_container(recorder: Recorder) -> None:
         "a command that fails", f"{pod}/exec?command=false&stdout=true&stderr=true", EXEC_PROTOCOL, 3
     )
     await recorder.send("DELETE", f"{pod}?gracePeriodSeconds=0")
-
-
-IMAGE = "zookeeper:3.9"
 
 
 def _make_upgrade_headers(protocol: str) -> dict[str, str]:

@@ -91,20 +91,15 @@ async def watch_bookmarks(recorder: Recorder) -> None:
             await recorder.send("GET", path)
 
     allow_bookmarks = "&allowWatchBookmarks=true"
-    pods, version = (
-        await build_watch_path(recorder),
-        (await recorder.send("GET", budgets))["metadata"]["resourceVersion"],
-    )
+    pod_watch = await build_watch_path(recorder)
+    version = (await recorder.send("GET", budgets))["metadata"]["resourceVersion"]
     budget_watch = f"{budgets}?watch=true&resourceVersion={version}{allow_bookmarks}&timeoutSeconds=4"
+    bookmarked_pod_watch = f"{pod_watch}{allow_bookmarks}&timeoutSeconds=4"
     await asyncio.gather(
         recorder.record_watch("of budgets", budget_watch, until_bookmark, while_open=change_other_resource),
-        recorder.record_watch(
-            "of pods", f"{pods}{allow_bookmarks}&timeoutSeconds=4", until_bookmark, while_open=change_other_resource
-        ),
-        recorder.record_watch(
-            "of a table", f"{pods}{allow_bookmarks}&timeoutSeconds=4", until_bookmark, headers={"Accept": ACCEPT_TABLE}
-        ),
-        recorder.record_watch("nobody asked", f"{pods}&timeoutSeconds=4", until_closed),
+        recorder.record_watch("of pods", bookmarked_pod_watch, until_bookmark, while_open=change_other_resource),
+        recorder.record_watch("of a table", bookmarked_pod_watch, until_bookmark, headers={"Accept": ACCEPT_TABLE}),
+        recorder.record_watch("nobody asked", f"{pod_watch}&timeoutSeconds=4", until_closed),
     )
     await recorder.record_watch(
         "nothing has changed", f"{await build_watch_path(recorder)}{allow_bookmarks}&timeoutSeconds=4", until_closed

@@ -8,12 +8,11 @@ from typing import Any
 import yaml
 
 from tests.vectors.cases_reading import make_statefulset_body, run_with_node
-from tests.vectors.recorder import MERGE_PATCH, Case, Object, Recorder, make_pod_body
+from tests.vectors.recorder import MERGE_PATCH, WRONG_UID, Case, Object, Recorder, make_pod_body
 
 MANIFEST = Path(__file__).parent / "manifest.yaml"
 STRATEGIC_MERGE_PATCH = "application/strategic-merge-patch+json"
 JSON_PATCH = "application/json-patch+json"
-WRONG_UID = "11111111-2222-4333-8444-555555555555"
 
 
 async def deny_requests(recorder: Recorder) -> None:
@@ -27,8 +26,8 @@ async def deny_requests(recorder: Recorder) -> None:
     await recorder.record(
         "cordon", "PATCH", node, cordon, headers={"Content-Type": MERGE_PATCH}, denied=("patch", "nodes")
     )
-    lease = recorder.group_path("coordination.k8s.io", "leases")
-    await recorder.record("create a lease", "POST", lease, make_lease_body(), denied=("create", "leases"))
+    leases = recorder.group_path("coordination.k8s.io", "leases")
+    await recorder.record("create a lease", "POST", leases, make_lease_body(), denied=("create", "leases"))
     await recorder.record("read a log", "GET", f"{pod}/log", denied=("get", "pods/log"))
     await recorder.record("forward a port", "GET", f"{pod}/portforward?ports=2181", denied=("get", "pods/portforward"))
     await recorder.record("delete many", "DELETE", recorder.core_path("pods"), denied=("deletecollection", "pods"))

@@ -25,9 +25,9 @@ headers, and one of body, text, events and messages).
 RECORDED_HEADERS = ("Allow", "Content-Type", "Retry-After", "Warning", "WWW-Authenticate")
 """The reply headers that a client may act on."""
 
-
 MERGE_PATCH = "application/merge-patch+json"
 ACCEPT_TABLE = "application/json;as=Table;v=v1;g=meta.k8s.io,application/json"
+WRONG_UID = "11111111-2222-4333-8444-555555555555"
 
 
 class ServerUnderTest(Protocol):
@@ -91,8 +91,8 @@ class Recorder:
     def core_path(self, *rest: str) -> str:
         return "/".join([f"/api/v1/namespaces/{self.namespace}", *rest])
 
-    def group_path(self, group_path: str, *rest: str) -> str:
-        return "/".join([f"/apis/{group_path}/v1/namespaces/{self.namespace}", *rest])
+    def group_path(self, group: str, *rest: str) -> str:
+        return "/".join([f"/apis/{group}/v1/namespaces/{self.namespace}", *rest])
 
     def budget_path(self, name: str = "zk-pdb") -> str:
         return self.group_path("policy", "poddisruptionbudgets", name)
@@ -115,9 +115,7 @@ class Recorder:
         return pod
 
     async def create_budget(self, name: str = "zk-pdb", *, spec: Object | None = None, **status: Any) -> Object:
-        """Create a PDB with a status as the disruption controller sets it. By default one of three pods may be
-        evicted.
-        """
+        """Create a PDB and set its status as the controller would. By default, one of three pods may be evicted."""
         full_spec = {"maxUnavailable": 1, "selector": {"matchLabels": {"app": "zk"}}, **(spec or {})}
         path = self.group_path("policy", "poddisruptionbudgets")
         await self.send("POST", path, {"metadata": {"name": name}, "spec": full_spec})
@@ -183,8 +181,9 @@ class Recorder:
         headers: dict[str, str] | None = None,
         while_open: Callable[[], Awaitable[object]] | None = None,
     ) -> list[Object]:
-        """Record a watch's events until ``until`` accepts them or the watch ends. ``while_open`` runs once it is
-        open.
+        """Record a watch's events until ``until`` accepts them or the watch ends.
+
+        ``while_open`` runs as soon as the watch is open.
         """
         events: list[Object] = []
         index = len(self.exchanges)
