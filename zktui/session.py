@@ -76,8 +76,8 @@ class Session:
         return self.make_drills() if self.make_drills is not None else None
 
     @cached_property
-    def workloads(self) -> RolloutService | None:
-        """The service that changes workloads, or None if there is no API server."""
+    def rollouts(self) -> RolloutService | None:
+        """The service for deploys and rollouts, or None if there is no API server."""
         from zktui.operations.rollout.service import RolloutService  # noqa: PLC0415  # loaded on first use
         from zktui.operations.rollout.snapshot import RolloutClients  # noqa: PLC0415  # likewise
 

@@ -154,7 +154,7 @@ def _run_app(
             except Exception as error:  # noqa: BLE001  # an active run must not be left unattended after any error
                 crashes.add(error)
             # Do not interrupt an operation started in the UI in the middle of a change.
-            await app.task_manager.stop()
+            await app.operation_runner.stop()
             crashes.print_pending()
             next_settings = None if signals else app.next_settings
             # A user who terminates the program or closes its terminal is not waiting for the run to finish.

@@ -21,7 +21,7 @@ from zktui.demo.controllers.deployment import DeploymentController
 from zktui.demo.controllers.disruption import DisruptionController
 from zktui.demo.controllers.endpoints import EndpointsController
 from zktui.demo.controllers.garbage_collector import GarbageCollector
-from zktui.demo.controllers.node_heartbeat import LEASE_NAMESPACE, NodeController, register_node
+from zktui.demo.controllers.node_heartbeat import LEASE_NAMESPACE, NodeHeartbeatController, register_node
 from zktui.demo.controllers.node_lifecycle import NodeLifecycleController
 from zktui.demo.controllers.pv_binder import PROVISIONER, STORAGE_CLASS, PersistentVolumeController
 from zktui.demo.controllers.replicaset import ReplicaSetController
@@ -187,7 +187,7 @@ class DemoCluster:
                 GarbageCollector,
             )
         ]
-        controllers.append(NodeController(self.store, events, self._kubelet.stopped_nodes))
+        controllers.append(NodeHeartbeatController(self.store, events, self._kubelet.stopped_nodes))
         controllers.append(PersistentVolumeController(self.store, events, root))
         self._controller_tasks = [asyncio.ensure_future(controller.run()) for controller in controllers]
         self._faults = FaultManager(self.store, self._kubelet, self._server)

@@ -72,7 +72,7 @@ class ZktuiApp(OrderedKeysApp):
         self.session = session
         self._report_crash = report_crash
         self.painter = Painter(session.store, lambda: self._catch_errors("evaluate the newest view"))
-        self.task_manager = OperationRunner(self._notify_operation_ended, self.report_error)
+        self.operation_runner = OperationRunner(self._notify_operation_ended, self.report_error)
         self.leave_unattended = False
         """Whether the current run is to be left as it is when the program exits."""
         self.next_settings: Settings | None = None
@@ -108,7 +108,7 @@ class ZktuiApp(OrderedKeysApp):
             event.widget.cursor_blink = False
 
     def get_default_screen(self) -> Screen[object]:
-        self._main = MainScreen(self.session, self.painter, self.task_manager, self._fault_injector)
+        self._main = MainScreen(self.session, self.painter, self.operation_runner, self._fault_injector)
         self.painter.subscribe(self._update_alarm)
         return cast("Screen[object]", self._main)
 
@@ -216,7 +216,7 @@ class ZktuiApp(OrderedKeysApp):
                 self.exit()
 
         engine = self.session.engine
-        if self.task_manager.active_run is not None or (engine is not None and not engine.run.status.has_ended):
+        if self.operation_runner.active_run is not None or (engine is not None and not engine.run.status.has_ended):
             self.notify("A change is in progress here. Finish it first, or open a second zktui.", severity="warning")
         else:
             self.push_screen(ContextsScreen(self.session), on_chosen)
@@ -239,8 +239,8 @@ class ZktuiApp(OrderedKeysApp):
 
     async def action_quit(self) -> None:
         """Exit the app. If a run or an operation is in progress, first ask what to do with it."""
-        if self.task_manager.active_run is not None:
-            self._confirm_quit_during_operation(self.task_manager.active_run)
+        if self.operation_runner.active_run is not None:
+            self._confirm_quit_during_operation(self.operation_runner.active_run)
             return
         engine = self.session.engine
         if engine is None or engine.run.status.has_ended:
@@ -261,7 +261,7 @@ class ZktuiApp(OrderedKeysApp):
         from zktui.tui.widgets.confirm import ConfirmScreen  # noqa: PLC0415  # see action_help
 
         async def stop_and_quit() -> None:
-            await self.task_manager.stop()
+            await self.operation_runner.stop()
             await self.action_quit()
 
         def on_answered(confirmed: bool | None) -> None:

@@ -52,8 +52,8 @@ def session(tmp_path: Path) -> Session:
 
 
 def make_operation(session: Session, spec: DeploySpec = SPEC) -> DeployOperation:
-    assert session.workloads is not None
-    return DeployOperation(session.workloads, spec)
+    assert session.rollouts is not None
+    return DeployOperation(session.rollouts, spec)
 
 
 def with_simulator(session: Session, api: FakeObjects) -> Session:

@@ -68,7 +68,7 @@ class FakeOperation:
 async def open_operation(pilot: Pilot[None], operation: FakeOperation) -> OperationScreen:
     await wait_for_paint(pilot)
     app = get_app(pilot)
-    screen = OperationScreen(app.session, app.painter, app.task_manager, operation)
+    screen = OperationScreen(app.session, app.painter, app.operation_runner, operation)
     pilot.app.push_screen(screen)
     await wait_until(pilot, lambda: pilot.app.screen is screen and "zk-2" in read_screen(pilot))
     return screen
@@ -178,7 +178,7 @@ def make_rollout_service(session: Session, world: simulator.RolloutSimulator) ->
         "clock": clients.clock,
         "objects": clients.objects,
     }
-    service = dataclasses.replace(session, **fields).workloads
+    service = dataclasses.replace(session, **fields).rollouts
     assert service is not None
     return service
 
@@ -325,7 +325,7 @@ async def test_unexpected_error_ends_operation_and_warns_of_unknown_outcome(sess
         await open_confirmation(pilot)
         await pilot.press("y")
         await wait_until(pilot, lambda: "zktui failed while doing this (LookupError)" in read_screen(pilot))
-        assert get_app(pilot).task_manager.active_run is None
+        assert get_app(pilot).operation_runner.active_run is None
         assert "may have been carried out" in " ".join(read_screen(pilot).split())
         assert "hunter2" not in read_screen(pilot)
     assert len(list(session.settings.state_dir.glob("fault-*.txt"))) == 1

@@ -64,8 +64,8 @@ class ChangeOptions(Struct, frozen=True):
 
 
 def require_workloads(session: Session) -> RolloutService:
-    assert session.workloads is not None, "a session without an API server changes no workload"
-    return session.workloads
+    assert session.rollouts is not None, "a session without an API server changes no workload"
+    return session.rollouts
 
 
 async def select_statefulset(session: Session, name: str) -> Ensemble:

@@ -62,9 +62,6 @@ class EnsembleView(Struct, frozen=True):
         """A phrase for each voter list in use, or () if the members agree."""
         return describe_voter_conflicts(self.members, self.config)
 
-    def member(self, pod_name: str) -> Member | None:
-        return next((m for m in self.members if m.pod.name == pod_name), None)
-
     def list_members_on(self, node: str) -> tuple[Member, ...]:
         return tuple(m for m in self.members if m.pod.node == node)
 

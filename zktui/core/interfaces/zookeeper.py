@@ -62,7 +62,7 @@ class MemberClient(Protocol):
 
 
 class FourLetterClient(Protocol):
-    async def send_command(self, ensemble: Ensemble, pod: Pod, send_command: str, timeout: float = 4.0) -> Reply[str]:
+    async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
         """Return a member's reply to a four-letter word, or a `Rejection` with code 403 if the word is not enabled."""
         ...
 

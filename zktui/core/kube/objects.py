@@ -94,9 +94,9 @@ class SpreadConstraint(Struct, frozen=True):
     selector: Selector | None
     min_domains: int = 1
     """With fewer domains than this, the global minimum of matching pods is taken as 0."""
-    honours_affinity: bool = True
+    honors_affinity: bool = True
     """Whether nodes that the pod's node selector and affinity exclude are ignored (nodeAffinityPolicy)."""
-    honours_taints: bool = False
+    honors_taints: bool = False
     """Whether nodes with taints that the pod does not tolerate are ignored (nodeTaintsPolicy)."""
 
 

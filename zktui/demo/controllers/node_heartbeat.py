@@ -79,7 +79,7 @@ def register_node(store: ObjectStore, network: ClusterNetwork, number: int, vers
     store.create("nodes", {"metadata": {"name": name, "labels": labels}, "spec": spec, "status": status})
 
 
-class NodeController(Controller):
+class NodeHeartbeatController(Controller):
     """Sends heartbeats on behalf of each node's kubelet, and taints cordoned nodes as Kubernetes does."""
 
     watched_resources: ClassVar[frozenset[str]] = frozenset({"nodes"})

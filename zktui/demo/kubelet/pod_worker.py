@@ -127,10 +127,6 @@ class PodWorker:
         if not self._deleted and self._terminating.is_set():
             self._deps.store.finish_deletion("pods", self._namespace, self._name, self.uid)
 
-    def find(self, path: str, container: str) -> Path:
-        """Return the host path for a path in the container."""
-        return self.files.to_host_path(self.containers[container].spec, path)
-
 
 def _build_creating_status(spec: JsonObject) -> JsonObject:
     return {

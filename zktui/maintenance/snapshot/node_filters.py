@@ -62,12 +62,12 @@ def node_affinity_reason(pod: Pod, node: Node) -> str:
 
 
 def is_in_spread_domain(
-    pod: Pod, node: Node, state: SchedulingState, *, honours_affinity: bool, honours_taints: bool
+    pod: Pod, node: Node, state: SchedulingState, *, honors_affinity: bool, honors_taints: bool
 ) -> bool:
     """Return whether a topology spread constraint counts the node, given its affinity and taint policies."""
-    if honours_affinity and node_affinity_reason(pod, node):
+    if honors_affinity and node_affinity_reason(pod, node):
         return False
-    return not honours_taints or not (_is_blocked_by_cordon(pod, node, state) or taint_reason(pod, node))
+    return not honors_taints or not (_is_blocked_by_cordon(pod, node, state) or taint_reason(pod, node))
 
 
 def volume_binding_reason(pod: Pod, node: Node, state: SchedulingState) -> str:

@@ -143,7 +143,7 @@ def _count_spreads(pod: Pod, others: Iterable[tuple[Pod, Node]], state: Scheduli
     ]
     spreads: list[SpreadCounts] = []
     for constraint in constraints:
-        policies = {"honours_affinity": constraint.honours_affinity, "honours_taints": constraint.honours_taints}
+        policies = {"honors_affinity": constraint.honors_affinity, "honors_taints": constraint.honors_taints}
         counted = {node.name for node in labeled_nodes if is_in_spread_domain(pod, node, state, **policies)}
         counts = Counter({state.nodes[name].labels[constraint.topology_key]: 0 for name in counted})
         for other, node in namespace_pods:

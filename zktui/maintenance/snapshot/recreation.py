@@ -66,8 +66,10 @@ def list_recreation_findings(ensemble: Ensemble) -> list[Finding]:
     findings: list[Finding] = []
     for group in ensemble.owner_groups or (ensemble,):
         if group.controller is not None and group.controller.kind == STRIMZI_KIND:
-            text = f"{group.owner_names[0]}: its pods are evicted, and Strimzi's operator makes them again"
-            text += f"; it would also replace one that has {STRIMZI_ROLL_ANNOTATION}"
+            text = (
+                f"{group.owner_names[0]}: its pods are evicted, and Strimzi's operator makes them again; "
+                f"it would also replace one that has {STRIMZI_ROLL_ANNOTATION}"
+            )
             findings.append(Finding(FindingLevel.INFO, text, code="strimzi"))
     return findings
 

@@ -54,8 +54,8 @@ def _build_deploy_command(
     from zktui.tui.operations.deploy_form import DeployFormScreen  # noqa: PLC0415  # as above
 
     def on_submitted(spec: DeploySpec | None) -> None:
-        if spec is not None and session.workloads is not None:
-            open_operation(DeployOperation(session.workloads, spec))
+        if spec is not None and session.rollouts is not None:
+            open_operation(DeployOperation(session.rollouts, spec))
 
     return SystemCommand(
         "Deploy an ensemble",
@@ -75,12 +75,12 @@ def _iter_rollout_commands(
     ensemble = view.ensemble
 
     def open_update(action: UpdateAction, resources: ResourceRequirements | None = None) -> None:
-        if session.workloads is not None:
-            open_operation(UpdateOperation(session.workloads, ensemble, action, resources))
+        if session.rollouts is not None:
+            open_operation(UpdateOperation(session.rollouts, ensemble, action, resources))
 
     def open_history() -> None:
-        if session.workloads is not None:
-            open_operation(HistoryOperation(session.workloads, ensemble))
+        if session.rollouts is not None:
+            open_operation(HistoryOperation(session.rollouts, ensemble))
 
     def make_opener(action: UpdateAction) -> Callable[[], object]:
         if action is UpdateAction.SET_RESOURCES:

@@ -16,7 +16,7 @@ from zktui.session import Session
 async def test_pause_patch_includes_statefulset_uid(monkeypatch: Any) -> None:
     world = RolloutSimulator()
     monkeypatch.setattr(rollout, "select_statefulset", _make_async_stub(world.make_ensemble()))
-    session = cast(Session, Mock(workloads=RolloutService(world.make_clients(), read_only=False)))
+    session = cast(Session, Mock(rollouts=RolloutService(world.make_clients(), read_only=False)))
     request = build_request(build_parser().parse_args(["rollout", "pause", "zk"]), "pause")
     assert await rollout.run_rollout(session, request) == 0
     (patch,) = world.patches

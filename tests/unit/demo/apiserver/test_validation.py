@@ -13,7 +13,7 @@ import pytest
 from tests.deadline import DEADLINE
 from tests.unit.demo.conftest import ApiCall, Object
 from zktui.demo.controllers.base import Controller
-from zktui.demo.controllers.node_heartbeat import NodeController, register_node
+from zktui.demo.controllers.node_heartbeat import NodeHeartbeatController, register_node
 from zktui.demo.controllers.pv_binder import PersistentVolumeController
 from zktui.demo.kubelet.network import ClusterNetwork
 from zktui.demo.storage.events import EventRecorder
@@ -200,7 +200,7 @@ def test_node_without_kubelet_does_not_block_other_heartbeats(store: ObjectStore
     network = ClusterNetwork(tmp_path)
     register_node(store, network, 5, "v1.37.2")
     network.close()
-    NodeController(store, EventRecorder(store)).reconcile()
+    NodeHeartbeatController(store, EventRecorder(store)).reconcile()
     assert store.find("leases.coordination.k8s.io", "kube-node-lease", "node-5") is not None
 
 

@@ -15,7 +15,7 @@ from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.disruption import DisruptionController
 from zktui.demo.controllers.endpoints import EndpointsController
 from zktui.demo.controllers.garbage_collector import GarbageCollector
-from zktui.demo.controllers.node_heartbeat import NodeController, register_node
+from zktui.demo.controllers.node_heartbeat import NodeHeartbeatController, register_node
 from zktui.demo.controllers.pv_binder import PersistentVolumeController
 from zktui.demo.kubelet.network import ClusterNetwork, list_dns_records
 from zktui.demo.storage.errors import new_forbidden
@@ -264,7 +264,7 @@ def test_cordon_adds_taint_and_uncordon_removes_it(store: ObjectStore, events: E
         register_node(store, network, 1, "v1.37.2")
     finally:
         network.close()
-    controller = NodeController(store, events)
+    controller = NodeHeartbeatController(store, events)
     controller.reconcile()
     assert is_ready(store.get("nodes", "", "node-1"))
     assert store.get("leases.coordination.k8s.io", "kube-node-lease", "node-1")["spec"]["holderIdentity"] == "node-1"

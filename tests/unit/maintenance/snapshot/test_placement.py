@@ -335,8 +335,8 @@ def test_spread_honors_taints_policy_and_min_domains() -> None:
         return find_feasible_nodes(PodSpec(spread=(replace(rule, **fields),)), nodes, other_member)
 
     assert find_with_spread() == (), "the zones of a and c are empty, so b has one too many"
-    assert find_with_spread(honours_taints=True) == ("b",), "cordoned nodes are not domains"
-    assert find_with_spread(honours_taints=True, min_domains=2) == (), "below minDomains, the global minimum is 0"
+    assert find_with_spread(honors_taints=True) == ("b",), "cordoned nodes are not domains"
+    assert find_with_spread(honors_taints=True, min_domains=2) == (), "below minDomains, the global minimum is 0"
 
 
 def test_spread_honors_node_affinity_policy() -> None:
@@ -345,7 +345,7 @@ def test_spread_honors_node_affinity_policy() -> None:
     rule = SpreadConstraint(1, ZONE_LABEL, SELECTOR)
     spec = PodSpec(spread=(rule,), node_selector={"pool": "zk"})
     assert find_feasible_nodes(spec, nodes, make_scheduled_pod("zk-1", "b")) == ("b",)
-    ignoring_affinity = replace(spec, spread=(replace(rule, honours_affinity=False),))
+    ignoring_affinity = replace(spec, spread=(replace(rule, honors_affinity=False),))
     assert find_feasible_nodes(ignoring_affinity, nodes, make_scheduled_pod("zk-1", "b")) == ()
 
 

@@ -133,8 +133,8 @@ def _decode_spread_constraints(
                 item.topology_key,
                 selector,
                 item.min_domains or 1,
-                honours_affinity=item.node_affinity_policy != "Ignore",
-                honours_taints=item.node_taints_policy == "Honor",
+                honors_affinity=item.node_affinity_policy != "Ignore",
+                honors_taints=item.node_taints_policy == "Honor",
             )
         )
     return tuple(constraints)

@@ -391,7 +391,7 @@ class PodMemberClient:
         timing = await self._timings.read(ensemble, running, reply.value)
         return replace(reply, value=replace(reply.value, timing=timing))
 
-    async def send_command(self, ensemble: Ensemble, pod: Pod, send_command: str, timeout: float = 4.0) -> Reply[str]:
+    async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
         """Send one four-letter word, and return the server's reply."""
         sent_at = self._clock.now()
         if reason := not_running_reason(pod):
@@ -399,9 +399,9 @@ class PodMemberClient:
         try:
             async with asyncio.timeout(timeout + MAX_DIAL_WAIT + _TIMEOUT_MARGIN):
                 if self._track(ensemble, pod).bound:
-                    text = (await self._fallback.send_word(ensemble, pod, send_command, timeout)).value
+                    text = (await self._fallback.send_word(ensemble, pod, command, timeout)).value
                 else:
-                    work = partial(send_word, self._dialer, pod.key, ensemble.client_port, send_command, timeout)
+                    work = partial(send_word, self._dialer, pod.key, ensemble.client_port, command, timeout)
                     text = await self._run(ensemble, pod, work)
         except TimeoutError:
             return NoResponse(f"no answer in {timeout:g} s", sent_at)

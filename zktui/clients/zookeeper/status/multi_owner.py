@@ -55,8 +55,8 @@ class MultiOwnerClient:
     async def read_client_addresses(self, ensemble: Ensemble, pod: Pod, timeout: float = 1.5) -> Mapping[str, str]:
         return await self._members.read_client_addresses(ensemble.get_owner_group(pod), pod, timeout)
 
-    async def send_command(self, ensemble: Ensemble, pod: Pod, send_command: str, timeout: float = 4.0) -> Reply[str]:
-        return await self._members.send_command(ensemble.get_owner_group(pod), pod, send_command, timeout)
+    async def send_command(self, ensemble: Ensemble, pod: Pod, command: str, timeout: float = 4.0) -> Reply[str]:
+        return await self._members.send_command(ensemble.get_owner_group(pod), pod, command, timeout)
 
     async def read_config(self, ensemble: Ensemble, pods: Sequence[Pod]) -> Reply[EnsembleConfig]:
         """Return the merged configuration of all owner groups. It fails only if no group reports one."""

@@ -321,7 +321,7 @@ def test_spread_policies_and_affinity_namespace_selector() -> None:
     spec = make_pod(spec={"topologySpreadConstraints": [hard, hard | policies], "affinity": affinity}).spec
     assert spec.spread == (
         SpreadConstraint(1, "zone", None),
-        SpreadConstraint(1, "zone", None, 3, honours_affinity=False, honours_taints=True),
+        SpreadConstraint(1, "zone", None, 3, honors_affinity=False, honors_taints=True),
     )
     assert spec.affinity == (AffinityTerm("zone", None, namespace_selector=Selector.from_labels({"team": "a"})),)
 
