@@ -17,7 +17,7 @@ from zktui.tui.ensemble.alerts import API_SOURCES, MINOR_ALERT_DELAY, Alert, Run
 from zktui.tui.ensemble.banner import Banner
 from zktui.tui.ensemble.health_bar import HealthLine
 from zktui.tui.ensemble.picker import EnsemblesScreen
-from zktui.tui.support.member_problems import OnsetTracker
+from zktui.tui.support.member_problems import FirstSeenTracker
 
 pytestmark = pytest.mark.usefixtures("utc_timezone")
 
@@ -51,7 +51,7 @@ class AlertReader:
 
     def __init__(self, world: FakeWorld) -> None:
         self.world = world
-        self.onsets = OnsetTracker()
+        self.onsets = FirstSeenTracker()
         self.activity = RunActivity()
         self.describe()
 

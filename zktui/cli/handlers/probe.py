@@ -101,8 +101,10 @@ class _ProbeRunner:
         """Print the sessions started and the gaps ended since the last call. Return whether there were any."""
         summary = self._probe.summarize()
         session_names = tuple(sanitize(session.home) for session in summary.sessions)
-        new_gaps = [gap for gap in summary.gaps if gap.found and (gap.session, gap.wall) not in self._printed_gaps]
-        self._printed_gaps.update((gap.session, gap.wall) for gap in new_gaps)
+        new_gaps = [
+            gap for gap in summary.gaps if gap.next_member and (gap.session, gap.timestamp) not in self._printed_gaps
+        ]
+        self._printed_gaps.update((gap.session, gap.timestamp) for gap in new_gaps)
         sessions_changed = session_names != self._session_names
         self._session_names = session_names
         if self._request.output == "jsonl":
@@ -131,16 +133,16 @@ class _ProbeRunner:
 
 def format_gap(gap: ProbeGap) -> str:
     """Format a gap as one line, in local time."""
-    ending = f", then {sanitize(gap.found)} answered" if gap.found else ", and it lasts"
+    ending = f", then {sanitize(gap.next_member)} answered" if gap.next_member else ", and it lasts"
     return (
-        f"{format_time(gap.wall)}  session of {sanitize(gap.session)}: {gap.seconds:.1f} s without an answer from "
-        f"{sanitize(gap.lost) or 'any member'} ({sanitize(gap.why)}){ending}"
+        f"{format_time(gap.timestamp)}  session of {sanitize(gap.session)}: {gap.seconds:.1f} s without an answer from "
+        f"{sanitize(gap.lost_member) or 'any member'} ({sanitize(gap.error)}){ending}"
     )
 
 
 def build_gap_document(gap: ProbeGap) -> Document:
-    fields: Document = {"kind": "gap", "time": gap.wall, "seconds": round(gap.seconds, 3), "session": gap.session}
-    return {**fields, "lost": gap.lost, "found": gap.found, "message": gap.why}
+    fields: Document = {"kind": "gap", "time": gap.timestamp, "seconds": round(gap.seconds, 3), "session": gap.session}
+    return {**fields, "lost": gap.lost_member, "found": gap.next_member, "message": gap.error}
 
 
 def _build_totals(summary: ProbeSummary) -> Document:

@@ -101,9 +101,9 @@ class SessionProbe:
         group.pods = {pod.name: pod.key for pod in running}
         self._start_workers(ensemble, group)
 
-    def has_room(self, pod: PodKey, port: int) -> bool:
+    def has_capacity(self, pod: PodKey, port: int) -> bool:
         """Return whether the member's connection limit has room for another session."""
-        return self._limits is None or self._limits.limiter.get_slots(pod).has_background_room(port)
+        return self._limits is None or self._limits.limiter.get_slots(pod).has_background_capacity(port)
 
     def _start_workers(self, ensemble: Ensemble, group: _SessionGroup) -> None:
         if self.stopped.is_set():
@@ -111,7 +111,7 @@ class SessionProbe:
         for name, pod in group.pods.items():
             if self._limits is not None:
                 group.disabled_reasons[name] = self._limits.limiter.get_slots(pod).limit.reason
-            if name not in group.workers and self.has_room(pod, group.port):
+            if name not in group.workers and self.has_capacity(pod, group.port):
                 worker = _SessionWorker(name, self, group, ensemble.namespace)
                 # If no thread can be started, the member has no session, and the summary shows none.
                 with contextlib.suppress(RuntimeError):
@@ -134,7 +134,9 @@ class SessionProbe:
             longest_gap=max(by_member.values(), default=0.0),
             by_member=by_member,
             sessions=tuple(sessions),
-            gaps=tuple(sorted((gap for worker in workers for gap in worker.list_gaps()), key=lambda gap: gap.wall)),
+            gaps=tuple(
+                sorted((gap for worker in workers for gap in worker.list_gaps()), key=lambda gap: gap.timestamp)
+            ),
             off=self._describe_disabled(),
         )
 
@@ -205,7 +207,7 @@ class _SessionWorker:
         try:
             while not (self._stopped.is_set() or self.rejected):
                 started_at = self._clock.now()
-                if not self._find_member_with_room():
+                if not self._find_member_with_capacity():
                     # A real client would connect here, so this wait is neither a failure nor a gap.
                     self._id = None
                     self._stopped.wait(READ_INTERVAL)
@@ -226,13 +228,13 @@ class _SessionWorker:
                 # would remain on the server until they expire.
                 self._session.close(CLOSE_TIMEOUT)
 
-    def _find_member_with_room(self) -> bool:
+    def _find_member_with_capacity(self) -> bool:
         """Move past members whose connection limit has no room, and return whether there is one to try."""
         if self._session is not None and self._session.is_alive:
             return True
         for _ in range(len(self._group.pods) + 1):
             pod = self._group.pods.get(self._current_member)
-            if pod is None or self._probe.has_room(pod, self._group.port):
+            if pod is None or self._probe.has_capacity(pod, self._group.port):
                 return True
             self._advance_member()
         return False

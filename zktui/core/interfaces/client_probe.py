@@ -5,26 +5,26 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Protocol
 
-from msgspec import Struct
+from msgspec import Struct, field
 
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
 
 
 class ProbeGap(Struct, frozen=True):
-    """A period in which one probe session got no reply."""
+    """A period in which one probe session got no reply. The journal stores it under the `name` of each field."""
 
-    wall: float
+    timestamp: float = field(name="wall")
     """The time of the last successful operation before the gap, in seconds since the epoch."""
     seconds: float
     """The time until the next successful operation."""
     session: str
     """The pod name of the member on which the session started."""
-    lost: str
+    lost_member: str = field(name="lost")
     """The pod name of the member that the session used before the gap."""
-    found: str
+    next_member: str = field(name="found")
     """The pod name of the member that replied after the gap, or "" if none has yet."""
-    why: str
+    error: str = field(name="why")
     """The error of the first operation that failed."""
 
 

@@ -10,10 +10,10 @@ from zktui.demo.apiserver.request_info import DeleteOptions
 from zktui.demo.storage import errors
 from zktui.demo.storage.deletion import check_preconditions
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.names import format_now
 from zktui.demo.storage.resources import RESOURCES_BY_KEY
 from zktui.demo.storage.selectors import matches_selector
 from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import (
     JsonObject,
     find_condition,

@@ -11,7 +11,7 @@ from aiohttp import web
 from zktui.demo.apiserver.request_info import RequestInfo
 from zktui.demo.kubelet.runtime import PodLogOptions, PodRuntime
 from zktui.demo.storage import errors
-from zktui.demo.storage.names import parse_time
+from zktui.demo.storage.times import parse_time
 from zktui.demo.storage.unstructured import JsonObject, get_list, get_map
 
 

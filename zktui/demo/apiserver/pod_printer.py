@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.demo.storage.quantity import format_age
+from zktui.demo.storage.times import format_age
 from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, is_ready
 
 

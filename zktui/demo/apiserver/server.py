@@ -281,7 +281,7 @@ def _build_response(info: RequestInfo, response_kind: str, reply: RestResponse) 
     if info.verb in ("create", "update", "patch") and not info.subresource:
         messages += warnings.get_object_warnings(info.resource, body)
     if body.get("kind") == "Status" or not response_kind or info.verb not in ("get", "list"):
-        return _build_json_response(body, reply.code, warnings.build_header(messages))
+        return _build_json_response(body, reply.code, warnings.build_warning_header(messages))
     items = reply.items if reply.items is not None else [body]
     if response_kind == TABLE_KIND:
         body = build_table(info.resource, items, body["metadata"], include_object=parse_include_object(info.query))
@@ -294,7 +294,7 @@ def _build_response(info: RequestInfo, response_kind: str, reply: RestResponse) 
             "metadata": body["metadata"],
             "items": [to_partial_metadata(obj) for obj in items],
         }
-    return _build_json_response(body, reply.code, warnings.build_header(messages))
+    return _build_json_response(body, reply.code, warnings.build_warning_header(messages))
 
 
 def _build_error_response(error: ApiError) -> web.Response:

@@ -16,8 +16,8 @@ from zktui.demo.apiserver.pod_printer import (
     get_container_statuses,
 )
 from zktui.demo.storage.errors import new_bad_request
-from zktui.demo.storage.quantity import format_age
 from zktui.demo.storage.resources import Resource
+from zktui.demo.storage.times import format_age
 from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_map, get_meta
 
 CellFunc = Callable[[JsonObject], Any]

@@ -30,7 +30,7 @@ def get_object_warnings(resource: Resource, obj: JsonObject) -> list[str]:
     return _get_pod_spec_warnings(get_map(obj, "spec", "template", "spec"), "spec.template.spec")
 
 
-def build_header(warnings: list[str]) -> dict[str, str]:
+def build_warning_header(warnings: list[str]) -> dict[str, str]:
     """Build the `Warning` header, or return an empty dict if there are no warnings."""
     quoted = [text.replace("\\", "\\\\").replace('"', '\\"') for text in warnings]
     return {"Warning": ", ".join(f'299 - "{text}"' for text in quoted)} if quoted else {}

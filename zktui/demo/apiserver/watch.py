@@ -53,7 +53,7 @@ class WatchServer:
         loop = asyncio.get_running_loop()
         deadline = loop.time() + timeout
         initial_events = self._build_initial_events()
-        warning_header = warnings.build_header(warnings.get_resource_warnings(self._info.resource))
+        warning_header = warnings.build_warning_header(warnings.get_resource_warnings(self._info.resource))
         response = web.StreamResponse(headers={"Content-Type": "application/json", **warning_header})
         await response.prepare(request)
         await self._send(response, initial_events)

@@ -13,8 +13,9 @@ from typing import Any, ClassVar, cast
 
 from zktui.demo.controllers.adoption import adopt_orphans
 from zktui.demo.controllers.base import Controller, build_controller_ref
-from zktui.demo.storage.names import NAME_ALPHABET, format_now
+from zktui.demo.storage.names import NAME_ALPHABET
 from zktui.demo.storage.quantity import resolve_percentage
+from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import (
     JsonObject,
     find_condition,

@@ -6,10 +6,10 @@ from datetime import UTC, datetime, timedelta
 from typing import ClassVar
 
 from zktui.demo.controllers.base import Controller
-from zktui.demo.storage.names import format_now, parse_time
 from zktui.demo.storage.quantity import resolve_percentage
 from zktui.demo.storage.resources import RESOURCES_BY_KIND
 from zktui.demo.storage.selectors import matches_selector
+from zktui.demo.storage.times import format_now, parse_time
 from zktui.demo.storage.unstructured import (
     JsonObject,
     find_condition,

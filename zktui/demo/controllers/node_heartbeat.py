@@ -10,8 +10,8 @@ from zktui.demo.kubelet.fake_pods import FAKE_NODE_TAINT
 from zktui.demo.kubelet.kubelet import NODE_NUMBER_LABEL
 from zktui.demo.kubelet.network import MAX_ADDRESSABLE_NODES, ClusterNetwork
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.names import format_now, format_now_micro, measure_age
 from zktui.demo.storage.store import ObjectStore, deep_copy
+from zktui.demo.storage.times import format_now, format_now_micro, measure_age
 from zktui.demo.storage.unstructured import JsonObject, find_condition, get_list, get_map, get_meta, get_name
 
 LEASES = "leases.coordination.k8s.io"

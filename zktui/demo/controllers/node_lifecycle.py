@@ -6,8 +6,8 @@ from typing import Any, ClassVar
 
 from zktui.demo.controllers.base import Controller
 from zktui.demo.controllers.node_heartbeat import LEASE_NAMESPACE, LEASES
-from zktui.demo.storage.names import format_now, measure_age
 from zktui.demo.storage.store import deep_copy
+from zktui.demo.storage.times import format_now, measure_age
 from zktui.demo.storage.unstructured import (
     JsonObject,
     find_condition,

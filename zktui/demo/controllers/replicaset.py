@@ -9,7 +9,7 @@ from typing import ClassVar
 from zktui.demo.controllers.adoption import adopt_orphans
 from zktui.demo.controllers.base import Controller, build_controller_ref
 from zktui.demo.kubelet import fake_pods
-from zktui.demo.storage.names import parse_time
+from zktui.demo.storage.times import parse_time
 from zktui.demo.storage.unstructured import (
     JsonObject,
     find_condition,

@@ -15,8 +15,8 @@ from zktui.demo.controllers.scheduler_filters import (
     run_filters,
     sum_requests,
 )
-from zktui.demo.storage.names import format_now
 from zktui.demo.storage.store import deep_copy
+from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import (
     JsonObject,
     find_condition,

@@ -26,9 +26,10 @@ from zktui.demo.controllers.revisions import (
     truncate_history,
 )
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.names import parse_ordinal, parse_time
+from zktui.demo.storage.names import parse_ordinal
 from zktui.demo.storage.selectors import matches_selector
 from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.times import parse_time
 from zktui.demo.storage.unstructured import (
     JsonObject,
     find_condition,

@@ -38,8 +38,8 @@ from zktui.demo.kubelet.zk_start_script import (
     parse_start_command,
 )
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.names import format_now
 from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import JsonObject, get_map, get_meta, get_name, get_namespace
 
 log = logging.getLogger(__name__)

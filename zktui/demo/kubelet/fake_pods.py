@@ -10,9 +10,9 @@ from __future__ import annotations
 from zktui.demo.kubelet.network import MAX_ADDRESSABLE_NODES
 from zktui.demo.kubelet.pod_status import KUBELET_CONDITION_TYPES
 from zktui.demo.storage.defaults import apply_defaults
-from zktui.demo.storage.names import format_now
 from zktui.demo.storage.resources import RESOURCES_BY_KEY
 from zktui.demo.storage.store import ObjectStore, deep_copy
+from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import JsonObject, get_meta
 
 FAKE_POD_NAMESPACE = "sleeping"

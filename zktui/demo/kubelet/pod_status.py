@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from zktui.demo.storage.names import format_now
+from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import JsonObject, find_condition, get_list, get_map
 
 KUBELET_CONDITION_TYPES = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")

@@ -10,7 +10,7 @@ from zktui.demo.kubelet.container_runner import ContainerRunner, KubeletDeps
 from zktui.demo.kubelet.network import get_pod_fqdn
 from zktui.demo.kubelet.pod_status import build_pod_status
 from zktui.demo.kubelet.volumes import MountError, PodFileSystem
-from zktui.demo.storage.names import format_now
+from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, get_name, get_namespace
 
 

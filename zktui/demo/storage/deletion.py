@@ -6,8 +6,8 @@ from collections.abc import Mapping
 from datetime import UTC, datetime, timedelta
 
 from zktui.demo.storage import errors
-from zktui.demo.storage.names import parse_time
 from zktui.demo.storage.resources import Resource
+from zktui.demo.storage.times import parse_time
 from zktui.demo.storage.unstructured import JsonObject, get_map
 
 

@@ -6,8 +6,8 @@ import time
 from collections import OrderedDict
 
 from zktui.demo.storage.errors import ApiError
-from zktui.demo.storage.names import format_now
 from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import JsonObject, get_map, get_meta, get_name, get_namespace
 
 MAX_EVENTS = 500

@@ -25,8 +25,8 @@ from zktui.demo.storage.field_sets import (
     to_fields_v1,
     with_parents,
 )
-from zktui.demo.storage.names import format_now
 from zktui.demo.storage.resources import Resource
+from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import JsonObject, get_list, get_map, get_meta, get_name, get_namespace
 
 UNMANAGED_PATHS = frozenset(

@@ -1,4 +1,4 @@
-"""Durations as `kubectl get` prints them, and resource quantities as the API server stores them."""
+"""Resource quantities as the API server stores them, and values that are a count or a percentage."""
 
 from __future__ import annotations
 
@@ -6,45 +6,6 @@ import math
 import re
 from collections.abc import Callable
 from decimal import Decimal, InvalidOperation
-
-from zktui.demo.storage.names import measure_age
-
-MINUTE, HOUR, DAY = 60, 3600, 86400
-YEAR = 365 * DAY
-
-
-def format_age(timestamp: str | None) -> str:
-    """Format the time since `timestamp`, or return `<unknown>` if there is none."""
-    if not timestamp:
-        return "<unknown>"
-    return format_duration(measure_age(timestamp))
-
-
-def format_duration(seconds: float) -> str:
-    """Format a duration as Kubernetes' HumanDuration does: at most two units, which get coarser as it grows."""
-    total_seconds = int(seconds)
-    if total_seconds < -1:
-        return "<invalid>"
-    if total_seconds < 0:
-        return "0s"
-    if total_seconds < 2 * MINUTE:
-        return f"{total_seconds}s"
-    if total_seconds < 10 * MINUTE:
-        return _format_two_units(total_seconds, MINUTE, "m", 1, "s")
-    if total_seconds < 3 * HOUR:
-        return f"{total_seconds // MINUTE}m"
-    if total_seconds < 8 * HOUR:
-        return _format_two_units(total_seconds, HOUR, "h", MINUTE, "m")
-    if total_seconds < 2 * DAY:
-        return f"{total_seconds // HOUR}h"
-    if total_seconds < 8 * DAY:
-        return _format_two_units(total_seconds, DAY, "d", HOUR, "h")
-    if total_seconds < 2 * YEAR:
-        return f"{total_seconds // DAY}d"
-    if total_seconds < 8 * YEAR:
-        return _format_two_units(total_seconds, YEAR, "y", DAY, "d")
-    return f"{total_seconds // YEAR}y"
-
 
 _BINARY_SUFFIXES = ("Ki", "Mi", "Gi", "Ti", "Pi", "Ei")
 _DECIMAL_SUFFIXES = ("m", "", "k", "M", "G", "T", "P", "E")
@@ -98,8 +59,3 @@ def _format_with_largest_suffix(amount: Decimal, step: Decimal, suffixes: tuple[
     while amount and index + 1 < len(suffixes) and amount % step == 0:
         amount, index = amount / step, index + 1
     return f"{int(amount)}{suffixes[index] if amount else ''}"
-
-
-def _format_two_units(total_seconds: int, major: int, major_suffix: str, minor: int, minor_suffix: str) -> str:
-    remainder = total_seconds % major // minor
-    return f"{total_seconds // major}{major_suffix}" + (f"{remainder}{minor_suffix}" if remainder else "")

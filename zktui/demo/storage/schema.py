@@ -20,9 +20,9 @@ from dataclasses import dataclass, field
 from functools import cache
 from typing import Any, cast
 
-from zktui.demo.storage.names import is_valid_time
 from zktui.demo.storage.quantity import is_quantity
 from zktui.demo.storage.resources import Resource
+from zktui.demo.storage.times import is_valid_time
 from zktui.demo.storage.unstructured import JsonObject
 
 SCALAR_TYPES: dict[str, tuple[type, ...]] = {

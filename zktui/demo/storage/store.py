@@ -27,10 +27,11 @@ from zktui.demo.storage.field_manager import (
     inherit_managed_fields,
     track_update,
 )
-from zktui.demo.storage.names import format_now, generate_suffix
+from zktui.demo.storage.names import generate_suffix
 from zktui.demo.storage.patch import apply_patch
 from zktui.demo.storage.pod_security import check_pod_security
 from zktui.demo.storage.resources import RESOURCES_BY_KEY, Resource
+from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import JsonObject, get_labels, get_list, get_meta, get_name, get_namespace
 from zktui.demo.storage.validation import check_identity, check_shape, validate_create, validate_update
 from zktui.demo.storage.watch_history import DEFAULT_HISTORY_SIZE, ChangeCallback, StoreChange, WatchHistory

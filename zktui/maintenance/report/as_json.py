@@ -197,12 +197,12 @@ def _encode_session(session: ProbeSession) -> Document:
 
 def _encode_gap(gap: ProbeGap) -> Document:
     return {
-        "time": gap.wall,
+        "time": gap.timestamp,
         "seconds": round(gap.seconds, 3),
         "session": gap.session,
-        "lost": gap.lost or None,
-        "found": gap.found or None,
-        "message": gap.why,
+        "lost": gap.lost_member or None,
+        "found": gap.next_member or None,
+        "message": gap.error,
     }
 
 

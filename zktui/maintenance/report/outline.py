@@ -235,9 +235,10 @@ def _build_clients_section(report: RunReport) -> ReportSection:
         return ReportSection(title, lines=(line,))
     lines = [
         ReportLine(
-            f"session of {gap.session}: {gap.seconds:.1f} s without an answer from {gap.lost or 'any member'} "
-            f"({gap.why})" + (f", then {gap.found}" if gap.found else ", still open when the probe stopped"),
-            gap.wall,
+            f"session of {gap.session}: {gap.seconds:.1f} s without an answer from {gap.lost_member or 'any member'} "
+            f"({gap.error})"
+            + (f", then {gap.next_member}" if gap.next_member else ", still open when the probe stopped"),
+            gap.timestamp,
         )
         for gap in probe.gaps
     ]

@@ -7,7 +7,7 @@ from zktui.core.interfaces import ProbeGap, ProbeSummary
 
 def list_open_gaps(probe: ProbeSummary) -> list[ProbeGap]:
     """Return the gaps that no response had ended when the summary was taken."""
-    return [gap for gap in probe.gaps if not gap.found]
+    return [gap for gap in probe.gaps if not gap.next_member]
 
 
 def describe_longest_gap(probe: ProbeSummary) -> str:

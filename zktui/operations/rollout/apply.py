@@ -112,7 +112,7 @@ async def preview(
     return tuple(await asyncio.gather(*dry_runs))
 
 
-async def apply(client: DynamicClient, document: Document, *, force: bool = False) -> ApplyResult:
+async def apply_object(client: DynamicClient, document: Document, *, force: bool = False) -> ApplyResult:
     """Apply one object once. If the outcome is unknown, applying it again is safe and shows the state."""
     return await _apply_one(client, document, force=force, dry_run=False)
 

@@ -13,7 +13,7 @@ from zktui.core.kube.objects import StatefulSet
 from zktui.core.zookeeper.types import Ensemble
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Finding
-from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, apply, preview
+from zktui.operations.rollout.apply import ApplyResult, ApplyStatus, apply_object, preview
 from zktui.operations.rollout.findings import review_replacements
 from zktui.operations.rollout.manifest import DeploySpec, render_manifest
 from zktui.operations.rollout.partition import build_hold_patch
@@ -203,7 +203,7 @@ async def _apply_objects(
     for dry_run in plan.results:
         if should_stop():
             return DeployResult(tuple(results), stopped=True)
-        result = await apply(clients.objects, dry_run.document, force=plan.force)
+        result = await apply_object(clients.objects, dry_run.document, force=plan.force)
         results.append(result)
         on_applied(result)
         if not result.status.is_accepted:

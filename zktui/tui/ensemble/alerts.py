@@ -16,9 +16,9 @@ from zktui.tui.ensemble.alarm import list_voters_taken_down
 from zktui.tui.support.member_problems import (
     SEPARATE_DATA,
     VOTER_MISMATCH,
+    FirstSeenTracker,
     KeySuggestion,
     MemberProblem,
-    OnsetTracker,
     describe_problems,
     find_member_problems,
 )
@@ -39,7 +39,7 @@ API_SOURCES = (
 
 
 class Alert(Struct, frozen=True):
-    """A problem to show in the banner. It began at the latest onset among its `subjects`."""
+    """A problem to show in the banner. It began at the latest start among its `subjects`."""
 
     message: str
     subjects: tuple[Hashable, ...]
@@ -57,32 +57,32 @@ class RunActivity(Struct, frozen=True):
 
 
 def find_worst_alert(
-    view: ClusterView, displayed: EnsembleView, activity: RunActivity, onsets: OnsetTracker
+    view: ClusterView, displayed: EnsembleView, activity: RunActivity, first_seen: FirstSeenTracker
 ) -> tuple[Alert, str] | None:
     """Return the worst alert that is critical or has lasted long enough, with its start time, or None."""
     for alert in iter_alerts(view, displayed, activity):
-        starts = [onset for subject in alert.subjects if (onset := onsets.get(subject)) is not None]
+        starts = [start for subject in alert.subjects if (start := first_seen.get(subject)) is not None]
         if starts:
-            latest = max(starts, key=lambda onset: onset.at)
+            latest = max(starts, key=lambda start: start.at)
             if alert.critical or view.at - latest.at >= MINOR_ALERT_DELAY:
                 return alert, latest.format(view.timestamp)
     return None
 
 
-def describe_logs_stale_since(view: ClusterView, onsets: OnsetTracker) -> str:
+def describe_logs_stale_since(view: ClusterView, first_seen: FirstSeenTracker) -> str:
     """Return the time since which logs cannot be streamed because the API server is unavailable, or ""."""
     stale, unavailable = _find_stale_sources(view)
-    return _format_latest_onset(stale, view, onsets) if unavailable else ""
+    return _format_latest_start(stale, view, first_seen) if unavailable else ""
 
 
-def describe_znodes_stale_since(view: ClusterView, displayed: EnsembleView, onsets: OnsetTracker) -> str:
+def describe_znodes_stale_since(view: ClusterView, displayed: EnsembleView, first_seen: FirstSeenTracker) -> str:
     """Return the time since which znodes cannot be read for lack of a quorum or of the API server, or ""."""
     subjects = (displayed.key,) if displayed.quorum.health is QuorumHealth.NO_QUORUM else ()
-    return _format_latest_onset(subjects, view, onsets) or describe_logs_stale_since(view, onsets)
+    return _format_latest_start(subjects, view, first_seen) or describe_logs_stale_since(view, first_seen)
 
 
 def describe_unresponsive_since(
-    view: ClusterView, displayed: EnsembleView | None, onsets: OnsetTracker
+    view: ClusterView, displayed: EnsembleView | None, first_seen: FirstSeenTracker
 ) -> Mapping[str, str]:
     """Map each unresponsive member's name to the time since which it has not responded.
 
@@ -92,13 +92,15 @@ def describe_unresponsive_since(
         return {}
     unresponsive = [member.pod.name for member in displayed.members if member.role is ServerMode.UNREACHABLE]
     if len(unresponsive) == len(displayed.members) > 1:
-        return {unresponsive[-1]: _format_latest_onset([(displayed.key, name) for name in unresponsive], view, onsets)}
-    return {name: _format_latest_onset([(displayed.key, name)], view, onsets) for name in unresponsive}
+        return {
+            unresponsive[-1]: _format_latest_start([(displayed.key, name) for name in unresponsive], view, first_seen)
+        }
+    return {name: _format_latest_start([(displayed.key, name)], view, first_seen) for name in unresponsive}
 
 
-def _format_latest_onset(subjects: Sequence[Hashable], view: ClusterView, onsets: OnsetTracker) -> str:
-    starts = [onset for subject in subjects if (onset := onsets.get(subject)) is not None]
-    return max(starts, key=lambda onset: onset.at).format(view.timestamp) if starts else ""
+def _format_latest_start(subjects: Sequence[Hashable], view: ClusterView, first_seen: FirstSeenTracker) -> str:
+    starts = [start for subject in subjects if (start := first_seen.get(subject)) is not None]
+    return max(starts, key=lambda start: start.at).format(view.timestamp) if starts else ""
 
 
 def iter_alerts(view: ClusterView, displayed: EnsembleView, activity: RunActivity) -> Iterator[Alert]:

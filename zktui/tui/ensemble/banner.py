@@ -14,7 +14,7 @@ from zktui.tui.ensemble.alerts import Alert, RunActivity, find_worst_alert, form
 from zktui.tui.ensemble.health_bar import HealthLine, format_voter_count, get_health_mark
 from zktui.tui.ensemble.pdb import budgets_unknown_reason, build_allowed_span, build_tolerance_span
 from zktui.tui.support import timezone
-from zktui.tui.support.member_problems import KeySuggestion, OnsetTracker
+from zktui.tui.support.member_problems import FirstSeenTracker, KeySuggestion
 from zktui.tui.support.text import Span, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import PART_GAP, StatusBar, StatusLine, StatusPart
@@ -149,13 +149,13 @@ class Banner(StatusBar):
         ensemble: EnsembleView | None,
         context: ClusterContext,
         activity: RunActivity | None,
-        onsets: OnsetTracker,
+        first_seen: FirstSeenTracker,
         *,
         read_only: bool,
         tabbed: bool,
         unfinished_count: int = 0,
     ) -> None:
-        """Update the banner from a view, with which `onsets` must already have been updated.
+        """Update the banner from a view, with which `first_seen` must already have been updated.
 
         Pass None for `activity` where the main screen's keys do not work, so that no key is suggested.
         """
@@ -170,7 +170,7 @@ class Banner(StatusBar):
         lines = [StatusLine(location, quorum if tabbed else (*quorum, *budgets))]
         if tabbed:
             lines.append(StatusLine(budgets, (StatusPart((build_tolerance_span(ensemble.quorum),), 1),)))
-        worst = find_worst_alert(view, ensemble, activity or RunActivity(), onsets)
+        worst = find_worst_alert(view, ensemble, activity or RunActivity(), first_seen)
         if len(view.ensembles) > 1:
             # Do not show the key twice: the alert below may suggest it too.
             show_key = activity is not None and not (worst and worst[0].suggestion is KeySuggestion.ENSEMBLES)

@@ -24,7 +24,7 @@ from zktui.tui.operations.operation import (
     list_stop_codes,
 )
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.member_problems import OnsetTracker
+from zktui.tui.support.member_problems import FirstSeenTracker
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
@@ -76,7 +76,7 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
         shown = self._run.operation if self._run is not None else operation
         assert shown is not None, "there is nothing to show"
         self._operation = shown
-        self._onsets = OnsetTracker()
+        self._first_seen = FirstSeenTracker()
         self._preview: OperationPreview | None = None
         self._page = Page(follow=self._run is not None)
         self._pane = Pane(self._page)
@@ -118,8 +118,10 @@ class OperationScreen(CancelOnRemoveMixin, Screen[None]):
         """Show the current quorum and PDB status in the banner."""
         ensemble = view.get_ensemble(self._key) or next(iter(view.ensembles), None)
         read_only = self._session.settings.read_only
-        self._onsets.update(view)
-        self._banner.paint(view, ensemble, self._session.context, None, self._onsets, read_only=read_only, tabbed=False)
+        self._first_seen.update(view)
+        self._banner.paint(
+            view, ensemble, self._session.context, None, self._first_seen, read_only=read_only, tabbed=False
+        )
 
     def _paint(self) -> None:
         run = self._run

@@ -40,7 +40,7 @@ from zktui.tui.operations.palette import iter_operation_commands
 from zktui.tui.screens.pane_tabs import PaneTabs
 from zktui.tui.support import timezone
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.member_problems import OnsetTracker
+from zktui.tui.support.member_problems import FirstSeenTracker
 from zktui.tui.support.repaint import Painter
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import apply_context_color
@@ -136,7 +136,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         """Whether a scan for unfinished runs has been started."""
         self._first_scan_done = False
         """Whether the first scan has finished. Only its result opens the screen of unfinished runs."""
-        self._onsets = OnsetTracker()
+        self._first_seen = FirstSeenTracker()
         self._metrics = MetricHistory()
         self._banner = Banner(id="banner")
         apply_context_color(self._banner, session.config.resolve_context(session.context.context).banner)
@@ -238,11 +238,11 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
         if not self._first_frame_drawn:
             return
         with self._log_pane.catch_errors("show"):
-            stale_since = describe_logs_stale_since(view, self._onsets)
-            self._log_pane.show(ensemble, stale_since, describe_unresponsive_since(view, ensemble, self._onsets))
+            stale_since = describe_logs_stale_since(view, self._first_seen)
+            self._log_pane.show(ensemble, stale_since, describe_unresponsive_since(view, ensemble, self._first_seen))
         with self._znode_pane.catch_errors("show"):
             self._znode_pane.show(
-                ensemble, describe_znodes_stale_since(view, ensemble, self._onsets) if ensemble else ""
+                ensemble, describe_znodes_stale_since(view, ensemble, self._first_seen) if ensemble else ""
             )
         with self._checks_pane.catch_errors("show"):
             self._checks_pane.show(ensemble)
@@ -263,7 +263,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
     def _paint_banner(self, view: ClusterView, ensemble: EnsembleView | None) -> None:
         session = self._session
         engine = session.engine
-        self._onsets.update(view)
+        self._first_seen.update(view)
         self._metrics.update(view)
         self._banner.paint(
             view,
@@ -273,7 +273,7 @@ class MainScreen(CancelOnRemoveMixin, Screen[None]):
                 engine.run if engine is not None else None,
                 frozenset(name for run in self._unfinished_runs for name in run.members_down),
             ),
-            self._onsets,
+            self._first_seen,
             read_only=session.settings.read_only,
             tabbed=self.has_class("-tabbed"),
             unfinished_count=len(self._unfinished_runs),

@@ -133,7 +133,7 @@ SEPARATE_DATA = "separate data"
 """With an ensemble's key, the subject for standalone members that hold separate data."""
 
 
-class Onset(Struct, frozen=True):
+class FirstSeen(Struct, frozen=True):
     """The time at which a subject's problem began, or was first observed."""
 
     at: float
@@ -143,7 +143,7 @@ class Onset(Struct, frozen=True):
     """False if the problem already existed when the subject was first observed."""
 
     def format(self, now: float) -> str:
-        """Format the onset as `14:03:12`, or with its date once it is 20 hours old. `now` is wall-clock time."""
+        """Format the time as `14:03:12`, or with its date once it is 20 hours old. `now` is wall-clock time."""
         needs_date = now - self.timestamp > SHOW_DATE_AFTER
         text = (
             time.strftime("%d %b %H:%M", time.localtime(self.timestamp)) if needs_date else format_time(self.timestamp)
@@ -151,25 +151,25 @@ class Onset(Struct, frozen=True):
         return text if self.exact else f"before {text}"
 
 
-class OnsetTracker:
+class FirstSeenTracker:
     """Tracks when each problem in the newest view began.
 
     A subject is an ensemble's key, that key paired with a member's pod name, or the kind of a source.
     """
 
     def __init__(self) -> None:
-        self._onsets: dict[Hashable, Onset | None] = {}
+        self._first_seen: dict[Hashable, FirstSeen | None] = {}
 
     def update(self, view: ClusterView) -> None:
         """Record the problems in a view, and forget the subjects that it no longer contains."""
-        previous, self._onsets = self._onsets, {}
+        previous, self._first_seen = self._first_seen, {}
 
         def record(subject: Hashable, healthy: bool, last_seen: float | None = None) -> None:
-            onset = previous.get(subject)
-            if not healthy and onset is None:
+            start = previous.get(subject)
+            if not healthy and start is None:
                 at = view.at if last_seen is None else last_seen
-                onset = Onset(at, view.timestamp - (view.at - at), subject in previous or last_seen is not None)
-            self._onsets[subject] = None if healthy else onset
+                start = FirstSeen(at, view.timestamp - (view.at - at), subject in previous or last_seen is not None)
+            self._first_seen[subject] = None if healthy else start
 
         for kind, freshness in view.sources.items():
             record(
@@ -184,6 +184,6 @@ class OnsetTracker:
             for name, member in iter_member_slots(ensemble):
                 record((ensemble.key, name), member is not None and member.report.mode.is_serving)
 
-    def get(self, subject: Hashable) -> Onset | None:
-        """Return the onset of the subject's problem, or None if it has no problem."""
-        return self._onsets.get(subject)
+    def get(self, subject: Hashable) -> FirstSeen | None:
+        """Return when the subject's problem was first seen, or None if it has no problem."""
+        return self._first_seen.get(subject)

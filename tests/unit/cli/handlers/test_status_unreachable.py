@@ -14,13 +14,13 @@ from zktui.cli.handlers.status import TLS_ATTEMPTS, run_status
 from zktui.core.deltas import ConfigUpdate, PollResult
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.tui.ensemble.alerts import RunActivity, find_worst_alert
-from zktui.tui.support.member_problems import OnsetTracker
+from zktui.tui.support.member_problems import FirstSeenTracker
 
 Capture = pytest.CaptureFixture[str]
 
 
 def get_worst_alert_message(world: FakeWorld) -> str:
-    view, tracker = world.store.get_view(), OnsetTracker()
+    view, tracker = world.store.get_view(), FirstSeenTracker()
     tracker.update(view)
     alert = find_worst_alert(view, view.ensembles[0], RunActivity(), tracker)
     return alert[0].message if alert is not None else ""

@@ -260,8 +260,8 @@ async def test_expired_session_is_reported(harness: Harness, monkeypatch: pytest
         harness.dialer.errors[name] = DialError(errno.ECONNREFUSED, "connection refused")
     harness.servers.kill(victim)
     await wait_until(lambda: probe.summarize().by_member[victim] > 4.0, "a gap over 4 s")
-    (ongoing,) = [gap for gap in probe.summarize().gaps if not gap.found]
-    assert (ongoing.session, ongoing.lost) == (victim, victim), "an ongoing gap is reported"
+    (ongoing,) = [gap for gap in probe.summarize().gaps if not gap.next_member]
+    assert (ongoing.session, ongoing.lost_member) == (victim, victim), "an ongoing gap is reported"
     harness.dialer.errors.clear()
     harness.set_phases(probe, **{victim.replace("-", "_"): "Pending"})
     await wait_for_reads(probe, 10)

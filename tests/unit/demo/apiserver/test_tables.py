@@ -9,9 +9,9 @@ import pytest
 
 from zktui.demo.apiserver.pod_printer import format_pod_restarts, format_pod_status
 from zktui.demo.apiserver.tables import COLUMNS, build_table, format_selector
-from zktui.demo.storage.quantity import format_duration
 from zktui.demo.storage.resources import RESOURCES
 from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.times import format_duration
 
 DELETING_METADATA = {"deletionTimestamp": "2026-01-01T00:00:00Z"}
 

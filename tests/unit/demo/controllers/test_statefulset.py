@@ -9,8 +9,8 @@ import pytest
 from zktui.demo.controllers.revisions import REVISION_HASH_LABEL
 from zktui.demo.controllers.statefulset import StatefulSetController
 from zktui.demo.storage.events import EventRecorder
-from zktui.demo.storage.names import format_now
 from zktui.demo.storage.store import ObjectStore
+from zktui.demo.storage.times import format_now
 from zktui.demo.storage.unstructured import get_labels, get_meta
 
 

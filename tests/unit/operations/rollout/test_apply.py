@@ -11,7 +11,7 @@ from zktui.core.kube.unstructured import Document
 from zktui.operations.rollout.apply import (
     ApplyStatus,
     FieldConflict,
-    apply,
+    apply_object,
     format_title,
     parse_conflicts,
     preview,
@@ -121,7 +121,7 @@ async def test_failed_dry_run_is_not_accepted(reply: Any, status: ApplyStatus, f
 
 async def test_apply_is_not_dry_run() -> None:
     client: Any = StubDynamicClient(STATEFULSET)
-    assert (await apply(client, STATEFULSET, force=True)).status is ApplyStatus.UNCHANGED
+    assert (await apply_object(client, STATEFULSET, force=True)).status is ApplyStatus.UNCHANGED
     assert [(force, dry_run) for _, force, dry_run in client.sent] == [(True, False)]
 
 

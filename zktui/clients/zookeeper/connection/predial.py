@@ -126,7 +126,7 @@ class PredialPool:
         Raises `DialError` after `timeout` seconds, extended by the known dial time up to `MAX_DIAL_WAIT`. For a fresh
         connection or a port that was never reached, the timeout is extended only with `wait_for_dial`.
         """
-        if self._limiter is not None and self._count_spare_room(pod, port) <= 0:
+        if self._limiter is not None and self._count_spare_capacity(pod, port) <= 0:
             sock = self._dial_now(self._limiter, pod, port, timeout, wait_for_dial, fresh)
             return PooledConnection(sock, predialed=False)
         started_at = self._now()
@@ -163,7 +163,7 @@ class PredialPool:
             self._closed = True
             self._changed.notify_all()
 
-    def _count_spare_room(self, pod: PodKey, port: int) -> int:
+    def _count_spare_capacity(self, pod: PodKey, port: int) -> int:
         """Return how many connections the member's limit allows to be pre-dialed."""
         if self._limiter is None or not self._limiter.is_counted(pod, port):
             return MAX_SPARES
@@ -255,7 +255,9 @@ class PredialPool:
     def _start_dials(self, pod: PodKey, port: int, state: _PortState) -> None:
         """Start as many dials as are missing."""
         now = self._now()
-        for _ in range(state.count_dials_needed(now, max(0, min(self._max_spares, self._count_spare_room(pod, port))))):
+        for _ in range(
+            state.count_dials_needed(now, max(0, min(self._max_spares, self._count_spare_capacity(pod, port))))
+        ):
             thread = threading.Thread(
                 target=self._dial_spare, args=(pod, port, state, state.last_dial_number + 1), name=f"zk-dial-{pod.name}"
             )

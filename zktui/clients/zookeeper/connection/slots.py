@@ -111,9 +111,9 @@ class MemberSlots:
             for delay in delays:
                 await asyncio.sleep(delay)
 
-    def has_background_room(self, port: int) -> bool:
+    def has_background_capacity(self, port: int) -> bool:
         with self._lock:
-            return self._has_lasting_room(port)
+            return self._has_lasting_capacity(port)
 
     def make_lasting(self, slot: Slot) -> bool:
         """Let a connection stay open, and return whether that is allowed."""
@@ -121,7 +121,7 @@ class MemberSlots:
             # Without polls there is no safety read to keep a connection for, and the probes have the others.
             is_spare = self.limit.value != 1 and time.monotonic() - self.polled_at > POLL_ACTIVE_WINDOW
             if not slot.released and (
-                self._has_lasting_room(slot.port) or (slot.purpose is SlotPurpose.USER and is_spare)
+                self._has_lasting_capacity(slot.port) or (slot.purpose is SlotPurpose.USER and is_spare)
             ):
                 slot.lasting = True
         if not slot.lasting:
@@ -132,7 +132,7 @@ class MemberSlots:
         with self._lock:
             return not self._waiting and all(slot.released for slot in self._held)
 
-    def _has_lasting_room(self, port: int) -> bool:
+    def _has_lasting_capacity(self, port: int) -> bool:
         return sum(slot.lasting for slot in self._held if slot.port == port) < self.limit.capacity - 1
 
     def _wait(self, slot: Slot, timeout: float) -> Generator[float]:
@@ -168,7 +168,7 @@ class MemberSlots:
         with self._lock:
             now = time.monotonic()
             self._held = [other for other in self._held if not other.released or other.free_at > now]
-            if slot.purpose is SlotPurpose.BACKGROUND and not self._has_lasting_room(slot.port):
+            if slot.purpose is SlotPurpose.BACKGROUND and not self._has_lasting_capacity(slot.port):
                 raise NoSlotError("maxClientCnxns leaves no room for a background session")
             if len(self._list_counted(slot.port)) + self._count_ahead(slot) >= self.limit.capacity:
                 return False

@@ -181,7 +181,7 @@ async def test_unknown_limit_restricts_only_pods_with_exec_probes(
     await harness.members.limits.look_up(ENSEMBLE, [pod], DEADLINE)
     report = await harness.members.poll(ENSEMBLE, pod, detail=False)
     assert report.note.startswith("maxClientCnxns unknown: ") == exec_probes
-    assert harness.members.limits.track(ENSEMBLE, pod).has_background_room(2181) != exec_probes
+    assert harness.members.limits.track(ENSEMBLE, pod).has_background_capacity(2181) != exec_probes
 
 
 async def test_rejected_connection_is_retried_and_member_is_not_marked_down(
