@@ -67,7 +67,7 @@ def build_parser() -> argparse.ArgumentParser:
     )
     parser.add_argument(
         "--break",
-        dest="breaking",
+        dest="fault",
         metavar="WHAT[=TARGET]",
         help="break something in the running rehearsal of $KUBECONFIG or --write-kubeconfig, such as "
         "kill-member=leader; `list` tells what, `nothing` makes all of it whole again",
@@ -169,7 +169,7 @@ def run_break_command(args: argparse.Namespace) -> int:
     """Handle `--break` by sending one request to a running demo cluster. Raise `FaultApiError` if that fails."""
     env_path = os.environ.get("KUBECONFIG", "").partition(os.pathsep)[0]
     kubeconfig = next(iter(args.write_kubeconfig), None) or Path(env_path or Path.home() / ".kube" / "config")
-    name, _, target = args.breaking.partition("=")
+    name, _, target = args.fault.partition("=")
     if name == "list":
         reply = call_fault_api(kubeconfig)
         for fault in reply["faults"]:
@@ -193,7 +193,7 @@ def main(argv: Sequence[str] | None = None) -> int:
             distribution = zk_distribution.find_distribution(echo)
             echo(f"ZooKeeper {distribution.version} on {distribution.java}")
             return 0
-        if args.breaking:
+        if args.fault:
             return run_break_command(args)
         return asyncio.run(serve(args))
     except (

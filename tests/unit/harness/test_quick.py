@@ -106,5 +106,5 @@ def test_changed_files_include_commits_edits_and_untracked_files(
 def test_missing_git_repository_is_explained(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(quick, "ROOT", tmp_path)
     monkeypatch.setenv("GIT_CEILING_DIRECTORIES", str(tmp_path.parent))
-    with pytest.raises(SystemExit, match="needs git to know what has changed"):
+    with pytest.raises(SystemExit, match="needs git to find the changed files"):
         quick.find_merge_base()

@@ -159,8 +159,8 @@ async def test_election_causes_gap_in_every_session(harness: Harness) -> None:
     assert summary.gaps, "the election is recorded as a gap"
     longest = max(summary.gaps, key=lambda gap: gap.seconds)
     assert abs(longest.seconds - summary.longest_gap) < 0.001
-    assert longest.found not in ("", leader)
-    assert started <= longest.wall <= time.time()
+    assert longest.next_member not in ("", leader)
+    assert started <= longest.timestamp <= time.time()
     assert {s.lost_writes for s in summary.sessions} == {0}
     # The backoff grows during the outage, so 1.5 s takes at most about six attempts, not fifteen.
     assert len(harness.dialer.dialed) - dial_count <= 3 * (4 + 4 * summary.longest_gap)
