@@ -182,7 +182,8 @@ class ProcessDrill:
         self._emit("kill", f"kill {process.pid} in {pod.name} ({process.program}, SIGTERM)", uid=pod.uid)
         watcher.start()
         command = ("kill", str(process.pid))
-        reply = await self._clients.executor.run(pod.key, review.ensemble.container, command, timeout=COMMAND_TIMEOUT)
+        container = review.ensemble.get_owner_group(pod).container
+        reply = await self._clients.executor.run(pod.key, container, command, timeout=COMMAND_TIMEOUT)
         if isinstance(reply, Rejection) or (isinstance(reply, Success) and reply.value.exit_code != 0):
             reason = reply.message if isinstance(reply, Rejection) else reply.value.stderr.strip()
             raise RunStartError(f"kill did not work in {pod.name}: {reason}.", "Its server was not ended.")

@@ -119,7 +119,8 @@ class RestartWatcher:
     def _get_container_status(self, document: Document) -> Document:
         empty: Document = {}
         statuses = get_objects(document, "status", "containerStatuses")
-        return next((s for s in statuses if get_text(s, "name") == self._ensemble.container), empty)
+        container = self._ensemble.get_owner_group(self._pod).container
+        return next((s for s in statuses if get_text(s, "name") == container), empty)
 
     def _track_quorum(self, snapshot: ClusterSnapshot) -> None:
         """Record changes of the quorum and the leader, from the members' own replies."""

@@ -174,6 +174,8 @@ class FakeExecutor:
     kill_delay: float = 0.0
     """The seconds from the server's exit until the kill command returns."""
     commands: list[tuple[str, ...]] = field(default_factory=list[tuple[str, ...]])
+    containers: set[str] = field(default_factory=set[str])
+    """The names of the containers in which commands were run."""
     on_kill: Callable[[], Reply[ExecResult] | None] = lambda: None
 
     async def run(
@@ -182,6 +184,7 @@ class FakeExecutor:
         clock = self.objects.cluster.clock
         at = clock.now()
         self.commands.append((pod.name, *command))
+        self.containers.add(container)
         await clock.sleep(0.05)
         if command[0] == "ps":
             return Success(ExecResult(self.ps_output), at)

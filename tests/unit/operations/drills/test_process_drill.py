@@ -54,17 +54,28 @@ async def test_killed_follower_restarts_and_rejoins(tmp_path: Path) -> None:
     assert harness.world.leases["default"].holder == ""
 
 
-async def test_recovery_gate_passes_for_ensemble_with_several_controllers(tmp_path: Path) -> None:
-    """The ensemble's name comes from the user or a chart, so it must not be taken for a deleted StatefulSet."""
-    harness = DrillHarness(tmp_path)
+def make_mixed_ensemble(harness: DrillHarness) -> Ensemble:
+    """Return an ensemble whose first owner group is a Deployment that names its container differently."""
     statefulset_group = harness.world.get_ensemble()
     placeholder = StatefulSet("default", "zoo4", "uid-4", selector=statefulset_group.statefulset.selector)
     deployment_group = Ensemble(placeholder, "server", controller=OwnerReference("Deployment", "zoo4", "uid-4"))
-    review = await harness.wait_for(
-        harness.drills.review_process(
-            combine_ensembles((deployment_group, statefulset_group), "registry"), harness.follower
-        )
-    )
+    return combine_ensembles((deployment_group, statefulset_group), "registry")
+
+
+async def test_server_is_killed_and_watched_in_its_own_container(tmp_path: Path) -> None:
+    harness = DrillHarness(tmp_path)
+    ensemble, member = make_mixed_ensemble(harness), harness.follower
+    assert ensemble.container == "server"
+    review = await harness.wait_for(harness.drills.review_process(ensemble, member))
+    outcome = await harness.wait_for(harness.drills.run_process_drill(review, member, harness.events.append))
+    assert harness.executor.containers == {"zk"}
+    assert outcome.exit_reason == "Error, exit code 143 (SIGTERM)"
+
+
+async def test_recovery_gate_passes_for_ensemble_with_several_controllers(tmp_path: Path) -> None:
+    """The ensemble's name comes from the user or a chart, so it must not be taken for a deleted StatefulSet."""
+    harness = DrillHarness(tmp_path)
+    review = await harness.wait_for(harness.drills.review_process(make_mixed_ensemble(harness), harness.follower))
     gate = next(gate for gate in review.gates if gate.name is GateName.RECOVERY)
     assert (gate.status, review.process is not None) == (GateStatus.OK, True), gate.evidence
 
