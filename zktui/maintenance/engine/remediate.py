@@ -150,20 +150,24 @@ def _require_open_gates(ctx: StepContext, action: Action) -> None:
 
 def on_reply(ctx: StepContext, change: Remediation, reply: Reply[object]) -> None:
     """Record the reply. A failure ends the action, and a repeated request is prepared again from the new state."""
-    result, succeeded = interpret_reply(reply)
+    result, succeeded = interpret_reply(change, reply)
     ctx.record("reply", f"{describe_remediation(change)}: {result}")
     if not succeeded:
         ctx.update(pending_remediations=())
         ctx.set_message(f"{describe_remediation(change)}: {result}")
 
 
-def interpret_reply(reply: Reply[object]) -> tuple[str, bool]:
-    """Return a description of the reply and whether the next change can follow. A 404 counts as already deleted."""
+def interpret_reply(change: Remediation, reply: Reply[object]) -> tuple[str, bool]:
+    """Return a description of the reply and whether the next change can follow.
+
+    A 404 counts as success only for a removal, because then there is nothing left to remove.
+    """
+    is_removal = not change.present if isinstance(change, TaintNode) else isinstance(change, DeleteClaim | DeletePod)
     match reply:
         case Success():
             return "done", True
         case Rejection(code=code, message=message):
-            return f"{code}, {message}", code == 404
+            return f"{code}, {message}", code == 404 and is_removal
         case NoResponse(error=reason):
             return f"no answer ({reason})", False
 
@@ -248,7 +252,7 @@ async def _apply_changes(cluster: KubeClient, clock: Clock, journal: Journal, ch
     done: list[str] = []
     for change in changes:
         journal.append(JournalEvent(0, clock.timestamp(), "act", describe_remediation(change)))
-        result, succeeded = interpret_reply(await send_remediation(cluster, change))
+        result, succeeded = interpret_reply(change, await send_remediation(cluster, change))
         journal.append(JournalEvent(0, clock.timestamp(), "reply", f"{describe_remediation(change)}: {result}"))
         if not succeeded:
             before = f" Done before: {'; '.join(done)}." if done else ""

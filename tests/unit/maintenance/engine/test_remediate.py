@@ -8,9 +8,11 @@ import pytest
 
 from tests.unit.maintenance.gates.test_remediations import get_discard_action, make_stranded_member_world
 from tests.unit.maintenance.sim.fakes import Harness
-from zktui.core.interfaces import Reply, Success
-from zktui.core.kube.objects import PersistentVolume, VolumeClaim
+from zktui.core.interfaces import Rejection, Reply, Success
+from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, PodKey, Taint, VolumeClaim
+from zktui.maintenance.engine.remediate import interpret_reply
 from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.state.effects import CreateBudget, DeletePod, Remediation, TaintNode
 
 
 async def test_member_is_not_discarded_while_another_is_disrupted(
@@ -34,3 +36,17 @@ async def test_member_is_not_discarded_while_another_is_disrupted(
     harness.world.disruption_targets.clear()
     message = await harness.run_until_complete(harness.service.remediate(action, action.confirmation))
     assert message.startswith("Done: delete claim")
+
+
+@pytest.mark.parametrize(
+    ("change", "succeeded"),
+    [
+        (DeletePod(PodKey("default", "zk-0", "uid")), True),
+        (TaintNode(Node("node-1", "uid"), Taint("key", "", "NoExecute"), present=False), True),
+        (TaintNode(Node("node-1", "uid"), Taint("key", "", "NoExecute")), False),
+        (CreateBudget(DisruptionBudget("default", "zk-pdb", "")), False),
+    ],
+    ids=["delete pod", "remove taint", "add taint", "create PDB"],
+)
+def test_not_found_is_success_only_for_removal(change: Remediation, succeeded: bool) -> None:
+    assert interpret_reply(change, Rejection(404, "NotFound", "not found", 0.0)) == ("404, not found", succeeded)
