@@ -82,6 +82,7 @@ class FileJournal(MemoryJournal):
         self.path = path
         self._context = context or command_hints.get_cluster_context()
         self._error = ""
+        self._closed = False
         if path.is_relative_to(os.devnull):
             raise JournalError("There is no home folder for the journal. Nothing was changed.")
         try:
@@ -111,7 +112,8 @@ class FileJournal(MemoryJournal):
 
     def close(self) -> None:
         """Close the file. Further appends are rejected."""
-        if not self._error:
+        if not self._closed:
+            self._closed = True
             os.close(self._fd)
         self._error = f"The journal {self.path} is closed."
 

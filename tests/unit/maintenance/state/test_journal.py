@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from zktui.maintenance.model.run import JournalEvent
-from zktui.maintenance.state.journal import FileJournal, JournalError, read_journal
+from zktui.maintenance.state.journal import FileJournal, JournalError, has_live_writer, read_journal
 
 
 def test_lines_are_synced_before_append_returns(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -61,6 +61,9 @@ def test_journal_rejects_appends_after_failed_write(tmp_path: Path, monkeypatch:
     with pytest.raises(JournalError, match="No change is made"):
         journal.append(JournalEvent(0, 1, "evict", "x"))
     assert journal.events == ()
+    assert has_live_writer(journal.path)
+    journal.close()
+    assert not has_live_writer(journal.path), "closing releases the lock, so that the run can be resumed"
 
 
 def test_failure_to_create_directory_raises_journal_error(tmp_path: Path) -> None:
