@@ -239,7 +239,12 @@ async def _run_update(session: Session, ensemble: Ensemble, request: RolloutRequ
     if not request.is_json and plan.steps:
         echo("\n".join(map(sanitize, plan.steps)))
     if plan.fatal_obstacle is not None and plan.fatal_obstacle.code is ObstacleCode.NO_CHANGE:
-        echo(sanitize(f"{plan.fatal_obstacle.text}: nothing was changed."))
+        message = f"{plan.fatal_obstacle.text}: nothing was changed."
+        if request.is_json:
+            fields = build_result_fields(RolloutResult(RolloutStatus.DONE, message, 0.0))
+            echo_json(build_document("Rollout", ensemble, **fields), indent=2)
+        else:
+            echo(sanitize(message))
         return EXIT_OK
     if plan.fatal_obstacle is None:
         check_findings(plan.findings, options.waivers.acknowledged)

@@ -1,7 +1,8 @@
-"""`zktui rollout pause` patches exactly the StatefulSet that it read."""
+"""`zktui rollout pause` and `resume` on a simulated cluster."""
 
 from __future__ import annotations
 
+import json
 from typing import Any, cast
 from unittest.mock import Mock
 
@@ -21,6 +22,17 @@ async def test_pause_patch_includes_statefulset_uid(monkeypatch: Any) -> None:
     assert await rollout.run_rollout(session, request) == 0
     (patch,) = world.patches
     assert patch["metadata"]["uid"] == "sts-zk" and world.partition == 3
+
+
+async def test_resume_without_update_prints_json_document(monkeypatch: Any, capsys: Any) -> None:
+    world = RolloutSimulator()
+    monkeypatch.setattr(rollout, "select_statefulset", _make_async_stub(world.make_ensemble()))
+    session = cast(Session, Mock(rollouts=RolloutService(world.make_clients(), read_only=False)))
+    request = build_request(build_parser().parse_args(["rollout", "resume", "zk", "-o", "json"]), "resume")
+    assert await rollout.run_rollout(session, request) == 0
+    document = json.loads(capsys.readouterr().out)
+    assert (document["kind"], document["status"], document["replaced"]) == ("Rollout", "done", [])
+    assert not world.patches
 
 
 def _make_async_stub(value: object) -> Any:
