@@ -72,8 +72,11 @@ async def test_leader_behind_slow_tunnel_does_not_mean_lost_quorum(local_ensembl
     servers = tuple(Server(myid, pod.name) for myid, pod in enumerate(pods, 1))
     members = PodMemberClient(dialer, RealClock())
 
+    # A frozen leader takes a second to poll. It goes first, so that the followers' reports do not expire meanwhile.
+    leader_first = sorted(pods, key=lambda pod: pod.name != roles[ServerMode.LEADER])
+
     async def read_health() -> QuorumHealth:
-        reports = [await members.poll(ENSEMBLE, pod, 0.5, detail=False) for pod in pods]
+        reports = [await members.poll(ENSEMBLE, pod, 0.5, detail=False) for pod in leader_first]
         by_uid = {report.pod.uid: report for report in reports}
         config = EnsembleConfig(servers)
         return evaluate_quorum(assemble_members(pods, by_uid, config), config, time.monotonic()).health
