@@ -16,7 +16,7 @@ from zktui.operations.checks.model import Chapter, CheckReport, CheckResult
 from zktui.operations.checks.runner import run_checks
 from zktui.session import Session
 from zktui.tui.app import ZktuiApp
-from zktui.tui.checks import rows as check_text
+from zktui.tui.checks import rows as check_rows
 from zktui.tui.checks.pane import ChecksGrid, ChecksPane
 from zktui.tui.screens.help import HelpScreen
 from zktui.tui.widgets.confirm import ConfirmScreen
@@ -311,26 +311,26 @@ async def test_app_quits_cleanly_while_checks_are_running(world: FakeWorld, sess
 
 
 def test_chapter_details_list_failing_checks() -> None:
-    results = check_text.merge_report({}, sample_reports.MIXED_REPORT, (), 10.0)
+    results = check_rows.merge_report({}, sample_reports.MIXED_REPORT, (), 10.0)
     lines = [
         row.head.plain + row.body.plain
-        for row in check_text.build_chapter_details(Chapter.IDENTITY, results[Chapter.IDENTITY], 12.0)
+        for row in check_rows.build_chapter_details(Chapter.IDENTITY, results[Chapter.IDENTITY], 12.0)
     ]
     assert lines[1] == " ✗ 1 fail  ✓ 1 pass   2s ago"
     assert " ✗ fail  myid is what the ensemble expects" in lines
     assert any("zk-1: myid holds" in line for line in lines)
     assert lines[-1] == "   $ zktui check identity"
-    passing_rows = check_text.build_chapter_details(Chapter.STORAGE, results[Chapter.STORAGE], 12.0)
+    passing_rows = check_rows.build_chapter_details(Chapter.STORAGE, results[Chapter.STORAGE], 12.0)
     assert any("1 check, and all of them pass." in row.body.plain for row in passing_rows)
-    empty_rows = check_text.build_chapter_details(Chapter.DEPLOY, results[Chapter.DEPLOY], 12.0)
+    empty_rows = check_rows.build_chapter_details(Chapter.DEPLOY, results[Chapter.DEPLOY], 12.0)
     assert any("nothing to check" in row.body.plain for row in empty_rows)
 
 
 @pytest.mark.parametrize("result", list(CheckResult))
 def test_result_is_readable_without_color(result: CheckResult) -> None:
-    label = check_text.format_result(result).text
+    label = check_rows.format_result(result).text
     assert label.endswith(result.value)
-    assert len({check_text.format_result(other).text[0] for other in CheckResult}) == len(CheckResult)
+    assert len({check_rows.format_result(other).text[0] for other in CheckResult}) == len(CheckResult)
 
 
 def test_no_title_is_truncated_at_120_columns() -> None:

@@ -60,7 +60,7 @@ class SelectNodesScreen(WizardScreen[None]):
 
     STAGE = 0
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("e", "ensemble", "Ensemble's nodes"),
+        Binding("e", "mark_ensemble", "Ensemble's nodes"),
         Binding("l", "label", "By label"),
         Binding("x", "clear", "Clear marks"),
         Binding("escape", "back", "Back"),
@@ -161,11 +161,11 @@ class SelectNodesScreen(WizardScreen[None]):
     # -- selecting several nodes
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        if action in ("ensemble", "label", "clear") and self._prompt.is_open:
+        if action in ("mark_ensemble", "label", "clear") and self._prompt.is_open:
             return False  # the letters belong to the prompt
         return super().check_action(action, parameters)
 
-    def action_ensemble(self) -> None:
+    def action_mark_ensemble(self) -> None:
         """Mark the nodes of the ensemble's members, or of all ensembles if none is chosen, and the nodes it needs."""
         view = self.session.store.get_view()
         ensembles = [e for e in view.ensembles if self._ensemble_key in (None, e.key)]
