@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from zktui.util.errors import EXIT_USAGE
 
 if TYPE_CHECKING:
-    from zktui.maintenance.model.run import Hold
+    from zktui.maintenance.model.options import ExecCommand, Hold, Until
 
 Subparsers = argparse._SubParsersAction  # pyright: ignore[reportPrivateUsage]  # argparse has no public name for it
 
@@ -113,6 +113,23 @@ def parse_duration(text: str) -> float:
     if not parts or "".join(part.group() for part in parts) != text:
         raise argparse.ArgumentTypeError(f"{text!r} is not a duration such as 90s, 5m or 1h30m")
     return sum(float(part["value"]) * _SECONDS_PER_UNIT[part["unit"]] for part in parts)
+
+
+def parse_exec(text: str) -> ExecCommand:
+    from zktui.maintenance.model.options import ExecCommand  # noqa: PLC0415  # only maintain needs it
+
+    if not text.strip():
+        raise argparse.ArgumentTypeError("the command is empty")
+    return ExecCommand(text)
+
+
+def parse_until(text: str) -> Until:
+    from zktui.maintenance.model.options import Until  # noqa: PLC0415  # only maintain needs it
+
+    try:
+        return Until(text)
+    except ValueError:
+        raise argparse.ArgumentTypeError(f"{text!r} is not one of {', '.join(Until)}") from None
 
 
 def parse_hold(text: str) -> Hold:

@@ -278,6 +278,7 @@ async def open_session(
 
     def build_maintenance() -> MaintenanceService:
         from zktui.maintenance.service import MaintenanceService
+        from zktui.maintenance.state.exec_process import ShellLauncher
 
         return MaintenanceService(
             connection.cluster,
@@ -294,6 +295,7 @@ async def open_session(
             executor=connection.executor,
             logs=connection.logs,
             objects=connection.objects,
+            launcher=None if settings.served else ShellLauncher(settings.state_dir, connection.context.context, clock),
         )
 
     def build_inspector() -> CheckService:

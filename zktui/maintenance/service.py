@@ -36,11 +36,13 @@ from zktui.maintenance.model.errors import (
     RunStartError,
     UnacknowledgedFindingError,
 )
+from zktui.maintenance.model.options import OptionChanges
 from zktui.maintenance.model.read_errors import ReadFailure
-from zktui.maintenance.model.run import Action, Finding, FindingLevel, Hold, Options, Plan, Run, UnfinishedRun
+from zktui.maintenance.model.run import Action, Finding, FindingLevel, Options, Plan, Run, RunStatus, UnfinishedRun
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.planner.node_selection import select_nodes
 from zktui.maintenance.planner.preflight import should_read_again
+from zktui.maintenance.planner.work_checks import EXEC_UNAVAILABLE_REASON, add_work_findings
 from zktui.maintenance.resume.from_leases import LeasedRun, LeaseObserver, needs_attention, to_unfinished_run
 from zktui.maintenance.resume.takeover import RunLoader, require_takeover_allowed
 from zktui.maintenance.snapshot.affected_ensembles import find_ensembles
@@ -48,6 +50,8 @@ from zktui.maintenance.snapshot.certificates import check_certificates
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
+from zktui.maintenance.state.exec_files import remove_resume_files, save_command
+from zktui.maintenance.state.exec_process import ExecLauncher
 from zktui.maintenance.state.journal import JOURNAL_ERROR_HINT, FileJournal, JournalError, get_journal_path
 from zktui.maintenance.state.lease import generate_run_id, unfinished_run_reason
 from zktui.maintenance.state.lease_record import find_plan_size_error
@@ -75,6 +79,7 @@ class MaintenanceService:
         executor: PodExecutor | None = None,
         logs: LogSource | None = None,
         objects: DynamicClient | None = None,
+        launcher: ExecLauncher | None = None,
     ) -> None:
         """Create the service for one cluster.
 
@@ -82,7 +87,7 @@ class MaintenanceService:
         creates a run's probe, which also writes if it is passed True. `event_recorder` writes Events. `store_changes`
         provides an event that is set after each change of the view, and wakes a waiting run. The review reads quorum
         certificates through `executor`. A run searches `logs` and the Events of `objects` for the reason why a member
-        does not rejoin.
+        does not rejoin. Without a `launcher`, --exec is unavailable.
         """
         self._cluster = cluster
         self._members = members
@@ -95,6 +100,7 @@ class MaintenanceService:
         self._executor = executor
         self._logs = logs
         self._objects = objects
+        self._launcher = launcher
         self._store_watch = StoreWatch(store_changes, store_view) if store_changes is not None else None
         self._reviewed: dict[EnsembleKey, Ensemble] = {}
         self._lease_observer = LeaseObserver(cluster, clock, state_folder, holder)
@@ -108,6 +114,11 @@ class MaintenanceService:
 
         Never cancel it directly, because that could cut off a change. Use `detach`.
         """
+
+    @property
+    def can_exec(self) -> bool:
+        """Whether this session may run the --exec command."""
+        return self._launcher is not None
 
     async def review(self, nodes: Sequence[str], options: Options) -> Plan:
         """Read a fresh snapshot and build a plan. Changes nothing and never raises: problems are STOP findings."""
@@ -135,6 +146,7 @@ class MaintenanceService:
         ensembles = tuple(_refresh_ensemble(ensemble, snapshot) for ensemble in discovered)
         self._reviewed.update((e.key, e) for e in ensembles)
         reviewed = build_plan(snapshot, names, options, snapshot.timestamp, ensembles)
+        reviewed = add_work_findings(reviewed, snapshot, ensembles, can_exec=self.can_exec)
         leftovers = (
             *self._check_unfinished_runs(snapshot, reviewed),
             *check_out_of_service(snapshot.nodes.value or ()),
@@ -228,14 +240,18 @@ class MaintenanceService:
         """The failed reads of the last `list_unfinished`. If there are any, its result may be incomplete."""
         return self._lease_observer.read_failures
 
-    async def resume(self, run: UnfinishedRun, confirmation: str = "", *, hold: Hold | None = None) -> Engine:
-        """Resume the run where it stopped. `confirmation` must match the run's, if any, and `hold` replaces its hold.
+    async def resume(
+        self, run: UnfinishedRun, confirmation: str = "", *, changes: OptionChanges | None = None
+    ) -> Engine:
+        """Resume the run where it stopped. `confirmation` must match the run's, if any.
 
-        Raise the errors of `start`, `RunStillHeldError`, `ConfirmationMissingError`, or `RunStartError` (see
-        `UnfinishedRun.blocking_reason`).
+        Raise the errors of `start`, `RunStillHeldError`, `ConfirmationMissingError`, `CommandMissingError`, or
+        `RunStartError` (see `UnfinishedRun.blocking_reason`).
         """
         leased = await self._find_for_takeover(run, confirmation)
-        return self._launch(await self._loader.load_for_resume(leased, hold, self._check_certificates))
+        return self._launch(
+            await self._loader.load_for_resume(leased, changes or OptionChanges(), self._check_certificates)
+        )
 
     async def abandon(self, run: UnfinishedRun, confirmation: str = "") -> Engine:
         """Resume the run only to end it. Its Lease is released, and its cordons are reported but not removed.
@@ -303,6 +319,7 @@ class MaintenanceService:
 
     def _launch(self, state: MachineState) -> Engine:
         self._require_can_change()  # again, because a run may have started during the reads
+        self._prepare_command(state)
         try:
             journal = FileJournal(get_journal_path(self._folder, state.run.id, state.part))
         except JournalError as error:
@@ -319,10 +336,31 @@ class MaintenanceService:
             event_recorder=self._event_recorder,
             store_watch=self._store_watch,
             causes=CauseFinder(self._logs, self._objects, self._cluster) if self._logs is not None else None,
+            launcher=self._launcher,
         )
-        self.task = asyncio.get_running_loop().create_task(self.engine.drive())
-        self.task.add_done_callback(lambda _: journal.close())
-        return self.engine
+        engine = self.engine
+        self.task = asyncio.get_running_loop().create_task(engine.drive())
+        self.task.add_done_callback(lambda _: self._clean_up(engine.run, journal))
+        return engine
+
+    def _prepare_command(self, state: MachineState) -> None:
+        """Check that the run's --exec command may be run here, and store it for a later resume."""
+        command = state.run.plan.options.exec
+        if command is None or state.abandoning:
+            return
+        if not self.can_exec:
+            raise RunStartError(f"{EXEC_UNAVAILABLE_REASON}. Nothing was changed.", "Run zktui in a terminal.")
+        try:
+            if command.template:
+                save_command(self._folder, state.run.id, command)
+        except OSError as error:
+            text = f"The command can't be stored in {self._folder}: {error.strerror}. Nothing was changed."
+            raise RunStartError(text, JOURNAL_ERROR_HINT) from error
+
+    def _clean_up(self, run: Run, journal: FileJournal) -> None:
+        journal.close()
+        if run.status is RunStatus.DONE:
+            remove_resume_files(self._folder, run.id)
 
 
 def _refresh_ensemble(ensemble: Ensemble, snapshot: ClusterSnapshot) -> Ensemble:

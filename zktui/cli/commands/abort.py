@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 RANK = 100
 HELP = "end an unfinished run, and name the nodes that it leaves cordoned"
 EXAMPLES = ("", "--yes")
-add_flags = resume.add_flags
+add_flags = resume.add_takeover_flags
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:

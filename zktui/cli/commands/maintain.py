@@ -10,8 +10,10 @@ from zktui.cli.arguments import (
     add_global_flags,
     add_output_flag,
     parse_duration,
+    parse_exec,
     parse_hold,
     parse_non_negative_int,
+    parse_until,
 )
 from zktui.util.errors import UsageError
 
@@ -22,11 +24,17 @@ if TYPE_CHECKING:
 
 RANK = 70
 HELP = "drain nodes one after another, and wait until each member is back"
-EXAMPLES = ("node-3 --plan", "node-3 node-4 --note 'kernel update'", "--ensemble-nodes --yes --hold 10m")
+EXAMPLES = (
+    "node-3 --plan",
+    "node-3 node-4 --note 'kernel update'",
+    "--ensemble-nodes --yes --hold 10m",
+    "--ensemble-nodes --exec 'ssh {node} sudo reboot' --until rebooted",
+)
+HOLD_FIELDS = ("hold", "exec", "until", "hold_timeout")
 
 
 def add_flags(parser: Parser) -> None:
-    from zktui.maintenance.model.options import OPTION_SPECS, OPTION_SPECS_BY_FIELD
+    from zktui.maintenance.model.options import OPTION_SPECS
 
     add_global_flags(parser)
     parser.add_argument("nodes", nargs="*", metavar="NODE", help="nodes to drain; zktui chooses the order")
@@ -46,11 +54,12 @@ def add_flags(parser: Parser) -> None:
     parser.add_argument(
         "--note", default="", metavar="TEXT", help="the reason, shown to everyone who looks at this run"
     )
-    _add_option(parser, OPTION_SPECS_BY_FIELD["hold"])
+    hold_group = parser.add_argument_group("while a node is drained")
     drain_group = parser.add_argument_group("as in kubectl drain")
     zktui_group = parser.add_argument_group("only in zktui")
-    for option in OPTION_SPECS[1:]:
-        _add_option(drain_group if option.from_kubectl else zktui_group, option)
+    for option in OPTION_SPECS:
+        other_group = drain_group if option.from_kubectl else zktui_group
+        _add_option(hold_group if option.field in HOLD_FIELDS else other_group, option)
     drain_group.add_argument(
         "--dry-run", choices=("none", "server", "client"), default="none", help="server and client: the same as --plan"
     )
@@ -74,6 +83,8 @@ def _add_option(group: argparse._ActionsContainer, option: OptionSpec) -> None: 
         OptionKind.DURATION: parse_duration,
         OptionKind.VOTERS: parse_non_negative_int,
         OptionKind.HOLD: parse_hold,
+        OptionKind.COMMAND: parse_exec,
+        OptionKind.UNTIL: parse_until,
     }
     default_overrides: dict[str, Any] = {"grace_period": -1, "hold": None, "acknowledged": []}
     default = default_overrides.get(option.field, getattr(Options(), option.field))

@@ -5,7 +5,15 @@ from __future__ import annotations
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_global_flags, add_output_flag, parse_hold
+from zktui.cli.arguments import (
+    Parser,
+    add_global_flags,
+    add_output_flag,
+    parse_duration,
+    parse_exec,
+    parse_hold,
+    parse_until,
+)
 from zktui.util.errors import UsageError
 
 if TYPE_CHECKING:
@@ -13,11 +21,19 @@ if TYPE_CHECKING:
 
 RANK = 90
 HELP = "continue an unfinished run from where it stopped"
-EXAMPLES = ("", "--hold leave")
+EXAMPLES = ("", "--hold leave", "--exec 'ssh {node} sudo reboot' --hold-timeout 1h")
 
 
 def add_flags(parser: Parser) -> None:
-    """Add the flags, which `zktui abort` shares."""
+    add_takeover_flags(parser)
+    exec_help = "command for each drained node (default: the run's own, if it is stored on this machine)"
+    parser.add_argument("--exec", type=parse_exec, metavar="COMMAND", help=exec_help)
+    parser.add_argument("--until", type=parse_until, metavar="rebooted|replaced", help="override the run's setting")
+    parser.add_argument("--hold-timeout", type=parse_duration, metavar="DURATION", help="override the run's setting")
+
+
+def add_takeover_flags(parser: Parser) -> None:
+    """Add the flags that `zktui abort` shares."""
     add_global_flags(parser)
     parser.add_argument("run", nargs="?", default="", metavar="RUN", help="id of the run, if there are several")
     parser.add_argument("--take-over", default="", metavar="RUN", help="take over a run whose lease has expired")
@@ -34,6 +50,7 @@ def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool
     """Resume an unfinished run or, with `abort`, end it."""
     from zktui.cli.bootstrap import run_with_session
     from zktui.cli.handlers.resume import ResumeRequest, run_resume
+    from zktui.maintenance.model.options import OptionChanges
 
     if args.run and args.take_over not in ("", args.run):
         raise UsageError("RUN and --take-over name different runs.", "Give one of them.")
@@ -42,7 +59,7 @@ def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool
         confirmation=args.take_over,
         abort=abort,
         yes=args.yes,
-        hold=args.hold,
+        changes=OptionChanges() if abort else OptionChanges(args.hold, args.exec, args.until, args.hold_timeout),
         output=args.output,
     )
     return run_with_session(settings, lambda session: run_resume(session, request))

@@ -6,8 +6,9 @@ import asyncio
 import os
 import signal
 import sys
+import termios
 from collections.abc import Callable, Generator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 INTERRUPT_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 
@@ -15,6 +16,12 @@ INTERRUPT_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
 def is_interactive() -> bool:
     """Return whether standard input and output are both terminals, so that the user can be prompted."""
     return sys.stdin.isatty() and sys.stdout.isatty()
+
+
+def discard_pending_input() -> None:
+    """Discard what was typed ahead, so that it cannot answer a question that the user has not seen."""
+    with suppress(termios.error, OSError):
+        termios.tcflush(sys.stdin.fileno(), termios.TCIFLUSH)
 
 
 async def read_line() -> str | None:

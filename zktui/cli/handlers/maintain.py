@@ -15,8 +15,10 @@ from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.run_prompts import prompt_user
 from zktui.cli.handlers.status import build_no_ensemble_error, wait_for_sync
 from zktui.core import command_hints
+from zktui.maintenance.engine.finish import describe_command
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.options import NO_HOLD
 from zktui.maintenance.model.run import (
     CommandKind,
     Hold,
@@ -53,7 +55,7 @@ OutputFormat = Literal["text", "json", "jsonl"]
 class MaintainRequest(Struct, frozen=True):
     """The arguments of `zktui maintain`.
 
-    If `hold` is None, the run prompts at the terminal or, with --yes, continues immediately.
+    If `hold` is None, the run prompts at the terminal or, with --yes, --exec or --until, continues immediately.
     """
 
     nodes: tuple[str, ...]
@@ -108,7 +110,7 @@ async def detach_from_run(service: MaintenanceService, run: Run) -> int:
     await service.detach()
     where_command, resume_command = command_hints.format_zktui("where"), command_hints.format_zktui("resume")
     warn(
-        f"The run is unattended. {_describe_cordoned(run)}\n"
+        f"The run is unattended.{sanitize(describe_command(run))} {_describe_cordoned(run)}\n"
         f"To see its progress: {where_command}. To continue: {resume_command}"
     )
     return EXIT_INTERRUPTED
@@ -135,7 +137,7 @@ async def _select_nodes(session: Session, request: MaintainRequest) -> tuple[str
 def resolve_options(request: MaintainRequest, node_count: int) -> Options:
     hold = request.hold
     if hold is None:
-        hold = Hold(HoldKind.SECONDS, 0.0) if request.yes else Hold(HoldKind.ASK)
+        hold = NO_HOLD if request.yes or request.options.has_work else Hold(HoldKind.ASK)
     if hold.kind is HoldKind.LEAVE and node_count > 1:
         raise UsageError(
             "--hold leave takes one node: the members of a second one would have nowhere to go.",
@@ -146,6 +148,8 @@ def resolve_options(request: MaintainRequest, node_count: int) -> Options:
             "There is no terminal to ask whether to begin, or when to uncordon.",
             "Give --yes, and with it --hold SECONDS or --hold leave.",
         )
+    if request.options.has_work and not request.yes and not request.plan_only and not is_interactive():
+        raise UsageError("There is no terminal to confirm the run. Nothing was changed.", "Give --yes.")
     implied = {BUDGET_NEVER_CODE} if request.yes else set[str]()
     return replace(request.options, hold=hold, acknowledged=request.options.acknowledged | implied)
 
@@ -167,7 +171,8 @@ async def _confirm_plan(plan: Plan) -> bool:
     for other in (other for node in plan.nodes for other in node.others):
         for finding in (finding for finding in other.findings if get_confirmation(finding.code)):
             echo(f"\n{sanitize(f'{other.pod.namespace}/{other.pod.name} {finding.text}')}.")
-    echo(f"\nDrain {names}? Type yes to begin: ")
+    action = " and run the command for each" if plan.options.exec is not None else ""
+    echo(f"\nDrain {names}{action}? Type yes to begin: ")
     return (await read_line() or "").strip().lower() == "yes"
 
 
@@ -178,6 +183,8 @@ class _RunFollower:
         self._engine = engine
         self._jsonl = jsonl
         self._last_seq = last_seq
+        self._output_position = ("", 0, 0)
+        """The node, the attempt and the number of lines of the command's output that were printed."""
         self._interrupt_count = 0
         self._force_quit = asyncio.Event()
 
@@ -194,7 +201,7 @@ class _RunFollower:
         self._print_new_events()
         run = self._engine.run
         if not run.status.has_ended:
-            warn(f"Left before the run had ended. {_describe_cordoned(run)}")
+            warn(f"Left before the run had ended.{sanitize(describe_command(run))} {_describe_cordoned(run)}")
             return EXIT_INTERRUPTED
         return self._report_result(run)
 
@@ -228,6 +235,8 @@ class _RunFollower:
         printed = False
         for event in self._engine.journal.tail(self._last_seq):
             self._last_seq = event.seq
+            if event.kind == "exec-result":
+                self._print_new_output()
             if self._jsonl:
                 echo_json(to_json(event))
             elif event.kind in ("renew", "poll"):
@@ -235,11 +244,25 @@ class _RunFollower:
             else:
                 echo(format_event(event))
             printed = True
-        return printed
+        return self._print_new_output() or printed
+
+    def _print_new_output(self) -> bool:
+        """Print the command's new lines, and return whether there were any. With JSON they go to standard error."""
+        output = self._engine.exec_output
+        node, attempt, printed = self._output_position
+        new_count = output.total - (printed if (node, attempt) == (output.node, output.attempt) else 0)
+        self._output_position = (output.node, output.attempt, output.total)
+        if new_count:
+            prefix = f"{sanitize(output.node)} | "
+            (warn if self._jsonl else echo)("\n".join(prefix + line for line in output.lines[-new_count:]))
+        return new_count > 0
 
     def _on_interrupt(self, signum: signal.Signals) -> None:
         self._interrupt_count += 1
-        if self._interrupt_count == 1:
+        if signum is signal.SIGHUP and self._engine.run.has_running_command:
+            # A lost terminal is not a decision to interrupt an upgrade. The command survives, and a resume awaits it.
+            self._force_quit.set()
+        elif self._interrupt_count == 1:
             warn(f"\n{signum.name}: stopping after what is in flight. Once more leaves at once.")
             self._engine.send_command(RunCommand(CommandKind.ABORT))
         else:
@@ -252,7 +275,7 @@ def get_exit_code(run: Run, *, interrupted: bool = False) -> int:
         return EXIT_OK
     if interrupted:
         return EXIT_INTERRUPTED
-    if run.awaiting_node or any(not gate.is_open for gate in run.gates):
+    if run.blocked or run.awaiting_node or any(not gate.is_open for gate in run.gates):
         return EXIT_BLOCKED
     return EXIT_FAILED
 

@@ -13,11 +13,13 @@ from zktui.maintenance.model.run import (
     Gate,
     JsonValue,
     NodePlan,
+    Options,
     Plan,
     PlannedMember,
     PlanStep,
     PodDrainVerdict,
 )
+from zktui.util.redact import redact_secrets
 from zktui.util.text import format_count, sanitize
 
 MARKS = {FindingLevel.INFO: "·", FindingLevel.WARN: "!", FindingLevel.STOP: "✗"}
@@ -31,6 +33,7 @@ def format_plan(plan: Plan) -> str:
     lines += [f"  · {sanitize(note)}" for note in (plan.savings, _describe_client_gap(plan)) if note]
     for number, node in enumerate(plan.nodes, 1):
         lines += ["", *_format_node(number, node, describe_missing_budget(plan), _build_name_formatter(plan))]
+        lines += _format_work(node, plan.options)
     if plan.findings:
         lines += ["", *(_format_finding(finding, "") for finding in plan.findings)]
     return "\n".join([*lines, "", format_verdict(plan)])
@@ -95,6 +98,15 @@ def _format_node(number: int, node: NodePlan, no_budget_text: str, format_name: 
     return lines
 
 
+def _format_work(node: NodePlan, options: Options) -> list[str]:
+    lines = [f"   exec: {sanitize(command)}"] if (command := _describe_command(node, options)) else []
+    return lines if options.until is None else [*lines, f"   until: {options.until}"]
+
+
+def _describe_command(node: NodePlan, options: Options) -> str | None:
+    return redact_secrets(options.exec.render(node.name)) if options.exec is not None else None
+
+
 def _format_members(members: Sequence[PlannedMember], no_budget_text: str, format_name: Callable[[PodKey], str]) -> str:
     return format_table(
         members,
@@ -137,16 +149,19 @@ def build_plan_document(plan: Plan) -> Document:
         "unacknowledged": [finding.code for finding in plan.unacknowledged],
         "steps": [_build_step_document(step) for step in plan.steps],
         "findings": [_build_finding_document(f) for f in plan.findings],
-        "nodes": [_build_node_document(node) for node in plan.nodes],
+        "until": plan.options.until and plan.options.until.value,
+        "holdTimeoutSeconds": plan.options.hold_timeout if plan.options.has_work else None,
+        "nodes": [_build_node_document(node, plan.options) for node in plan.nodes],
     }
 
 
-def _build_node_document(node: NodePlan) -> Document:
+def _build_node_document(node: NodePlan, options: Options) -> Document:
     return {
         "name": node.name,
         "uid": node.uid,
         "unschedulable": node.was_cordoned,
         "cordonsAhead": list(node.cordon_ahead),
+        "exec": _describe_command(node, options),
         "members": None
         if not node.members and not node.has_known_pods
         else [

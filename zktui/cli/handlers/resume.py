@@ -13,11 +13,14 @@ from zktui.cli.handlers.output import echo, warn
 from zktui.cli.handlers.unfinished import UnfinishedOverview, read_overview
 from zktui.cli.handlers.where import describe_lease, describe_run, format_headline
 from zktui.core import command_hints
-from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import Hold, HoldKind, RunStatus, UnfinishedRun
+from zktui.maintenance.model.errors import CommandMissingError, RunStartError
+from zktui.maintenance.model.options import OptionChanges
+from zktui.maintenance.model.run import HoldKind, RunStatus, UnfinishedRun
+from zktui.maintenance.resume.takeover import require_command
 from zktui.maintenance.service import MaintenanceService
 from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, BlockedError, NotPermittedError, UsageError
+from zktui.util.redact import redact_secrets
 from zktui.util.text import sanitize
 
 LEASE_POLL_INTERVAL = 1.0
@@ -34,8 +37,7 @@ class ResumeRequest(Struct, frozen=True):
     confirmation: str = ""
     abort: bool = False
     yes: bool = False
-    hold: Hold | None = None
-    """Overrides the run's own hold. None keeps it."""
+    changes: OptionChanges = OptionChanges()
     output: Literal["text", "jsonl"] = "text"
 
 
@@ -54,6 +56,9 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
     _check_resumable(run, request)
     if request.output == "text":
         echo(describe_run(run, session.clock.timestamp()))
+        command = request.changes.apply(run.options).exec
+        if command is not None and command.template and not request.abort:
+            echo(f"  Command: {sanitize(redact_secrets(command.template))}")
     confirmation = request.confirmation or await _prompt_takeover(run)
     if not request.yes and not confirmation and not await _confirm(run, request):
         warn("Nothing was changed.")
@@ -63,7 +68,9 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
         if request.abort:
             engine = await session.maintenance.abandon(run, confirmation)
         else:
-            engine = await session.maintenance.resume(run, confirmation, hold=request.hold)
+            engine = await session.maintenance.resume(run, confirmation, changes=request.changes)
+    except CommandMissingError as error:
+        raise UsageError(error.message, error.hint) from error
     except RunStartError as error:
         raise BlockedError(error.message, error.hint) from error
     code = await follow_run(engine, jsonl=request.output != "text")
@@ -119,14 +126,19 @@ def _check_resumable(run: UnfinishedRun, request: ResumeRequest) -> None:
         raise BlockedError(run.blocking_reason, f"How to finish it by hand: {command_hints.format_zktui('where')}")
     if run.wait is None:
         raise BlockedError(f"Run {run.run_id} is under way: {run.holder} is alive on this machine.", "Go there.")
+    options = request.changes.apply(run.options)
+    if run.needs_command and not request.abort:
+        try:
+            require_command(run.run_id, options)
+        except CommandMissingError as error:
+            raise UsageError(error.message, error.hint) from error
     if run.confirmation and not request.confirmation and not is_interactive():
         command = command_hints.format_zktui(verb, "--take-over", run.confirmation, namespace=run.namespace)
         hint = f"If it is no longer active: {command}"
         raise BlockedError(f"Run {run.run_id} is {run.holder}'s: {format_headline(run)}.", hint)
     if not request.yes and not request.confirmation and not is_interactive():
         raise UsageError("There is no terminal to ask whether to resume it.", "Give --yes.")
-    hold = request.hold if request.hold is not None else run.options.hold
-    if not request.abort and hold.kind is HoldKind.ASK and not is_interactive():
+    if not request.abort and options.hold.kind is HoldKind.ASK and not is_interactive():
         hint = "Give --hold SECONDS or --hold leave, or resume it in a terminal."
         raise UsageError("This run asks before it uncordons a node, and there is no terminal.", hint)
 

@@ -1,4 +1,4 @@
-"""The prompts of a run in a plain terminal: to end a hold, to skip the heartbeat check, or to resume."""
+"""The prompts of a run in a plain terminal: to end a hold, to decide about its work, to skip a check, or to resume."""
 
 from __future__ import annotations
 
@@ -6,36 +6,61 @@ import asyncio
 
 from msgspec import Struct
 
-from zktui.cli.handlers.console import is_interactive, read_line
+from zktui.cli.handlers.console import discard_pending_input, is_interactive, read_line
 from zktui.cli.handlers.output import echo, warn
 from zktui.core import command_hints
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.run import CommandKind, NodeStep, Run, RunCommand, RunStatus
+from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice
+from zktui.maintenance.model.run import CommandKind, Run, RunCommand, RunStatus
 from zktui.util.text import sanitize
+
+_CHOICE_TEXTS = {
+    WorkChoice.RETRY: "retry to run the command again",
+    WorkChoice.CONTINUE: "continue to go on regardless",
+    WorkChoice.LEAVE: "leave to keep the node cordoned and go on to the next",
+}
 
 
 class RunPrompt(Struct, frozen=True):
-    """A question, and the command that its answer sends. If `answer` is empty, any line is accepted."""
+    """A question, and the command that each answer sends. The answer "" stands for any line."""
 
     text: str
-    command: RunCommand
-    answer: str = ""
+    answers: dict[str, RunCommand]
+    fallback: RunCommand | None = None
+    """The command to send if nobody can answer. Without one, the run keeps waiting."""
 
 
 def find_prompt(run: Run) -> RunPrompt | None:
     """Return the question that the run's state calls for, if any."""
     if run.status is RunStatus.PAUSED:
         text = "The run is paused. Type resume to continue, or press Ctrl-C to abort: "
-        return RunPrompt(text, RunCommand(CommandKind.RESUME), "resume")
+        return RunPrompt(text, {"resume": RunCommand(CommandKind.RESUME)})
     if run.node is None or run.status.has_ended:
         return None
     name = run.node.name
-    if run.node.step is NodeStep.HOLD:
-        return RunPrompt(f"{name} is drained and yours. Press Enter to uncordon it: ", RunCommand(CommandKind.UNCORDON))
+    if run.node.active_work is not None:
+        return _find_work_prompt(name, run.node.active_work)
+    if run.node.is_held and not run.release_locked:
+        text = f"{name} is drained and yours. Press Enter to uncordon it: "
+        return RunPrompt(text, {"": RunCommand(CommandKind.UNCORDON)})
     if run.awaiting_node:
         text = f"To uncordon {name} without waiting for it, type its name: "
-        return RunPrompt(text, RunCommand(CommandKind.UNCORDON, confirmation=name, node=name), name)
+        return RunPrompt(text, {name: RunCommand(CommandKind.UNCORDON, confirmation=name, node=name)})
     return None
+
+
+def _find_work_prompt(name: str, work: NodeWork) -> RunPrompt | None:
+    """Ask about work that has a problem, or that the user may have to retry. An ordinary wait has no prompt."""
+    if not work.problem and WorkChoice.RETRY not in work.choices and work.result.status is not ExecStatus.UNKNOWN:
+        return None
+    if not work.choices:
+        return None
+    answers = {choice.value: RunCommand(CommandKind.CHOOSE, node=name, choice=choice) for choice in work.choices}
+    options = f"Type {'; '.join(_CHOICE_TEXTS[choice] for choice in work.choices)}; or press Ctrl-C to abort: "
+    if not work.problem:
+        return RunPrompt(f"The command for {name} did not report success, and zktui keeps waiting. {options}", answers)
+    stop = RunCommand(CommandKind.CHOOSE, node=name, choice=WorkChoice.STOP)
+    return RunPrompt(f"{work.problem}. {options}", answers, stop)
 
 
 async def prompt_user(engine: Engine) -> None:
@@ -56,16 +81,21 @@ async def prompt_user(engine: Engine) -> None:
 
 
 async def _ask(engine: Engine, prompt: RunPrompt) -> None:
-    if not is_interactive():
-        if engine.run.status is RunStatus.PAUSED:
-            next_command = command_hints.format_zktui("resume") if engine.run.cordoned else "the same command again"
-            warn(
-                f"The run is paused, and there is no terminal to resume it. Stop it (SIGTERM), then run {next_command}."
-            )
-        return
+    if is_interactive():
+        await _read_answers(engine, prompt)
+    elif engine.run.status is RunStatus.PAUSED:
+        next_command = command_hints.format_zktui("resume") if engine.run.cordoned else "the same command again"
+        warn(f"The run is paused, and there is no terminal to resume it. Stop it (SIGTERM), then run {next_command}.")
+    if prompt.fallback is not None and find_prompt(engine.run) == prompt:
+        engine.send_command(prompt.fallback)
+
+
+async def _read_answers(engine: Engine, prompt: RunPrompt) -> None:
+    """Ask until the prompt no longer applies or the input ends."""
+    discard_pending_input()
     while find_prompt(engine.run) == prompt:
         echo(f"\n{sanitize(prompt.text)}")
         if (line := await read_line()) is None:
             return
-        if prompt.answer in ("", line.strip()):
-            engine.send_command(prompt.command)
+        if (command := prompt.answers.get(line.strip()) or prompt.answers.get("")) is not None:
+            engine.send_command(command)

@@ -243,6 +243,14 @@ class Pod(Struct, frozen=True):
         return self.reason or self.phase
 
 
+class NodeInfo(Struct, frozen=True):
+    """The parts of a node's status.nodeInfo that a reboot or an upgrade changes. Each is empty if unreported."""
+
+    boot_id: str = ""
+    kernel_version: str = ""
+    kubelet_version: str = ""
+
+
 class Node(Struct, frozen=True):
     name: str
     uid: str
@@ -262,6 +270,10 @@ class Node(Struct, frozen=True):
     created_at: float | None = None
     pressures: tuple[str, ...] = ()
     """Conditions other than Ready that are True, such as DiskPressure."""
+    info: NodeInfo = NodeInfo()
+    address: str = ""
+    """The first InternalIP, or else the first ExternalIP."""
+    provider_id: str = ""
 
 
 class DisruptionBudget(Struct, frozen=True):

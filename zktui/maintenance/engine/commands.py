@@ -1,11 +1,12 @@
-"""The user's commands: pause, resume, abort, uncordon, override, skip, note and remediate.
+"""The user's commands: pause, resume, abort, uncordon, override, skip, note, remediate and choose.
 
 Each is acknowledged immediately.
 """
 
 from __future__ import annotations
 
-from zktui.maintenance.engine import evict, node_heartbeat, remediate
+from zktui.maintenance.engine import evict, exec_steps, hold, node_heartbeat, node_work, remediate
+from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, PodStep, RunCommand, RunStatus
 from zktui.maintenance.state.effects import ReadSnapshot
 from zktui.maintenance.state.out_of_service import find_in_service_action
@@ -36,6 +37,8 @@ def apply_command(ctx: StepContext, command: RunCommand) -> None:
             _set_note(ctx, command)
         case CommandKind.REMEDIATE:
             remediate.request_remediation(ctx, command)
+        case CommandKind.CHOOSE:
+            node_work.apply_choice(ctx, command)
 
 
 def _describe_in_flight(ctx: StepContext) -> str:
@@ -73,6 +76,7 @@ def _abort(ctx: StepContext) -> None:
     ctx.record("abort", "the operator aborts the run")
     waiting = f": waiting for the answer to: {in_flight}" if in_flight else ""
     ctx.update_run(aborting=True, pausing=False, message=f"Aborting{waiting}")
+    exec_steps.stop_command(ctx)
 
 
 def _uncordon(ctx: StepContext, command: RunCommand) -> None:
@@ -80,8 +84,14 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
     if ctx.run.status is RunStatus.PAUSED:
         ctx.update_run(message="Paused: resume before you uncordon")
     elif node is not None and command.node in ("", node.name):
-        if node.step is NodeStep.HOLD:
+        if node.active_work is not None:
+            ctx.update_run(message=f"{node.name} was not uncordoned, because its maintenance is still in progress")
+        elif hold.get_release_delay(ctx) > 0:
+            text = f"Ignored, because the previous node was only just released. {node.name} stays cordoned"
+            ctx.update_run(message=text)
+        elif node.step is NodeStep.HOLD:
             ctx.record("uncordon", f"the operator is done with {node.name}")
+            ctx.update(released_at=ctx.now)
             ctx.enter_node_step(NodeStep.UNCORDON)
             # Remove this run's out-of-service taint first. Like any action, it is prepared from the next snapshot.
             observed = find_node(ctx.state.snapshot, node.name) if ctx.state.snapshot is not None else None
@@ -137,6 +147,8 @@ def request_skip(ctx: StepContext) -> None:
         ctx.update_run(message="No node is left to skip")
     elif node.step.is_releasing:
         ctx.update_run(message=f"{node.name} is being uncordoned already")
+    elif ctx.run.has_running_command:
+        ctx.update_run(message=f"{node.name} was not skipped, because its command is running. Abort stops the command")
     elif ctx.state.skipping != node.name:
         ctx.record("skip", f"the operator skips {node.name}: {_describe_skip(node)}")
         ctx.update(skipping=node.name)
@@ -160,11 +172,13 @@ def advance_skip(ctx: StepContext) -> bool:
         return False
     if node.step.is_untouched and not node.cordoned_by_us:
         ctx.enter_node_step(NodeStep.SKIPPED, "skipped by the operator")
-        ctx.update_run(current=ctx.run.current + 1)
-        ctx.update(pods_listed=False, skipping="")
+        ctx.move_to_next_node()
+        ctx.update(skipping="")
         return True
     if node.step is NodeStep.DRAIN and _skip_remaining_pods(ctx):
         return True
+    if node.active_work is not None:
+        node_work.finish_work(ctx, WorkOutcome.OVERRIDDEN)
     # A cordon with an unknown outcome is first resolved as usual, so the skip continues with the next snapshot.
     if node.step is not NodeStep.CORDON and not node.step.is_releasing:
         ctx.enter_node_step(NodeStep.UNCORDON)

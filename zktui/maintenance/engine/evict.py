@@ -13,7 +13,7 @@ from zktui.core.kube.pdb import EvictionAllowance, find_pod_budgets, predict_evi
 from zktui.core.zookeeper.types import ServerMode, ServerRole
 from zktui.maintenance.engine import lease_renewal, unknown_servers
 from zktui.maintenance.engine.finish import fail_run
-from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates
+from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates, is_unavoidable_outage
 from zktui.maintenance.gates.recovery import check_node_ready
 from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.model.eviction_result import EvictionOutcome, EvictionResult, classify_reply
@@ -114,7 +114,7 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
         {uid: period.since for uid, period in ctx.state.stable_periods.items()},
         ctx.state.evicted,
         ctx.state.rejections.get(pod.pod.uid, ("", "")),
-        stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.current == len(run.nodes) - 1,
+        stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.is_on_last_node,
     )
     closed_since: Mapping[GateName, float | None] = {gate.name: gate.closed_since for gate in pod.gates}
     return tuple(
@@ -139,11 +139,22 @@ def update_gates(ctx: StepContext, pod: PodRun) -> bool:
     for gate in closed:
         if gate.status is GateStatus.BLOCKED and gate.name not in already_blocked:
             ctx.record("gate", f"{pod.pod.name}: {gate.name} is blocked: {gate.evidence}", pod.pod)
-    ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=gates, note=note)
+    ctx.update_pod(
+        pod.pod.uid, step=PodStep.GATE, gates=gates, note=note, outage_accepted=_is_outage_accepted(ctx, pod)
+    )
     if closed:
         ctx.set_message(f"{pod.pod.name} waits for {closed[0].name}: {closed[0].evidence}")
         _fail_on_timeout(ctx, pod, f"{pod.pod.name} waited for {closed[0].name}", f": {closed[0].evidence}")
     return not closed
+
+
+def _is_outage_accepted(ctx: StepContext, pod: PodRun) -> bool:
+    """Return whether the member passes the quorum gate only by an override or by --accept-outage."""
+    ensemble = ctx.state.get_ensemble(pod.ensemble)
+    if (pod.pod.uid, GateName.QUORUM) in ctx.state.overrides:
+        return True
+    accepts = ctx.run.plan.options.accept_outage
+    return accepts and ensemble is not None and is_unavoidable_outage(ctx.snapshot, ensemble, pod.pod.uid)
 
 
 def can_start_drain(ctx: StepContext) -> bool:

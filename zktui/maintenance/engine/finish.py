@@ -1,4 +1,4 @@
-"""The end of a run: releasing its Leases and reporting every node that it leaves cordoned."""
+"""Pausing and ending a run: releasing its Leases, and reporting every node that it leaves cordoned."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ from msgspec.structs import replace
 
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import Lease
+from zktui.maintenance.engine.node_health import record_health
+from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.run import STATE_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import UpdateLease
@@ -19,6 +21,13 @@ MAX_RELEASE_CHECKS = 3
 """The number of reads that a closing run makes for Leases whose release or last renewal got no response."""
 
 
+def pause_run(ctx: StepContext, reason: str, next_action: str) -> None:
+    """Pause the run until the user resumes it, and explain how to continue."""
+    message = f"{reason}. {next_action}"
+    ctx.record("pause", message)
+    ctx.update_run(status=RunStatus.PAUSED, message=f"Paused: {message}", reason=message)
+
+
 def fail_run(ctx: StepContext, reason: str, leftovers: str | None = None) -> None:
     """Fail the run without undoing anything.
 
@@ -27,7 +36,7 @@ def fail_run(ctx: StepContext, reason: str, leftovers: str | None = None) -> Non
     if ctx.state.closing is None:
         _stop_node(ctx)
         summary = (
-            f"{leftovers}{_describe_members_down(ctx.run)}"
+            f"{leftovers}{_describe_members_down(ctx.run)}{describe_command(ctx.run)}"
             if leftovers is not None
             else describe_leftovers(ctx.run, with_commands=False)
         )
@@ -51,6 +60,8 @@ def close_run(ctx: StepContext, status: RunStatus, reason: str) -> None:
 def _stop_node(ctx: StepContext) -> None:
     node = ctx.run.node
     if node is not None and node.step not in (NodeStep.PENDING, NodeStep.VERIFIED, NodeStep.LEFT_CORDONED):
+        if node.step in (NodeStep.HOLD, NodeStep.UNCORDON):
+            record_health(ctx)
         ctx.enter_node_step(NodeStep.STOPPED, node.note)
 
 
@@ -69,12 +80,24 @@ def describe_leftovers(run: Run, *, with_commands: bool = True) -> str:
     """
     names = run.cordoned
     text = "Nothing is left cordoned by this run." if not names else f"Still cordoned: {', '.join(names)}."
-    text += _describe_members_down(run)
+    text += _describe_members_down(run) + describe_command(run)
     if names and with_commands:
         # A leftover run id on the node is harmless, but the autoscalers' annotations have to be removed.
         lines = format_uncordon_commands(names, keep_node=run.plan.options.keep_node)
         text += f" To undo it: {'; '.join(lines if run.plan.options.keep_node else lines[:1])}"
     return text
+
+
+def describe_command(run: Run) -> str:
+    """Return a sentence, with a leading space, on an --exec command that did not end by itself. Otherwise return ""."""
+    node = run.node
+    if node is None or node.work is None or node.work.outcome is not None:
+        return ""
+    if node.work.is_running and not run.stopping_command:
+        return f" The command for {node.name} keeps running."
+    if node.work.is_running or node.work.result.status is ExecStatus.UNKNOWN:
+        return f" The command for {node.name} did not finish, and remote work may continue."
+    return ""
 
 
 def _describe_members_down(run: Run) -> str:

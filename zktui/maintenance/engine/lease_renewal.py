@@ -74,6 +74,11 @@ def save_progress(ctx: StepContext) -> None:
     _renew_if_due(ctx, RENEW_INTERVAL, MIN_PROGRESS_INTERVAL)
 
 
+def store_progress(ctx: StepContext) -> bool:
+    """Return whether the Lease holds the run's current progress. If not, start that write without delay."""
+    return _renew_if_due(ctx, RENEW_INTERVAL, 0.0)
+
+
 def announce_intent(ctx: StepContext, verb: str, target: str) -> bool:
     """Return whether the Lease is held and announces this change, so that it can be sent. If not, start that write."""
     ctx.update(intent=(verb, target))

@@ -1,15 +1,16 @@
 """The check that a node's kubelet is running before the node is uncordoned after a hold.
 
 A powered-off node still reads Ready for up to 50 s. The kubelet's Lease is better evidence: its resourceVersion must
-change after the hold has ended. Clocks are never compared.
+change after the hold has ended. Clocks are never compared for that.
 """
 
 from __future__ import annotations
 
 from msgspec.structs import replace
 
-from zktui.core.kube.objects import Node
+from zktui.core.kube.objects import Lease, Node
 from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import NodeRun, NodeStep
 from zktui.maintenance.state.run_state import Heartbeat, MachineState, StepContext
 
@@ -22,12 +23,14 @@ def find_node_to_watch(state: MachineState) -> str:
     node = state.run.node
     if node is None or node.step not in (NodeStep.HOLD, NodeStep.UNCORDON):
         return ""
-    return node.name if node.step is NodeStep.HOLD or _was_held(node) else ""
+    return node.name if node.step is NodeStep.HOLD or was_held(node) else ""
 
 
-def _was_held(node: NodeRun) -> bool:
+def was_held(node: NodeRun) -> bool:
     """Return whether the node was held. A resumed run has no record of earlier steps, so it assumes a hold."""
-    return not node.durations or any(step is NodeStep.HOLD and seconds > 0 for step, seconds in node.durations)
+    if node.work is not None or not node.durations:
+        return True
+    return any(step is NodeStep.HOLD and seconds > 0 for step, seconds in node.durations)
 
 
 def _get_heartbeat(ctx: StepContext) -> Heartbeat:
@@ -35,25 +38,53 @@ def _get_heartbeat(ctx: StepContext) -> Heartbeat:
     return heartbeat if heartbeat.node == ctx.node.name else Heartbeat(ctx.node.name)
 
 
+def count_renewals_since(ctx: StepContext, since: float) -> int | None:
+    """Return the number of renewals after `since`, or None if the Lease is unavailable. A new `since` starts over."""
+    heartbeat = _get_heartbeat(ctx)
+    if heartbeat.counted_since != since:
+        heartbeat = replace(heartbeat, counted_since=since, baseline=None, renewals=0)
+        ctx.update(heartbeat=heartbeat)
+        _count_renewal(ctx, since)
+    heartbeat = ctx.state.heartbeat
+    return None if heartbeat.unavailable else heartbeat.renewals
+
+
 def track_heartbeat(ctx: StepContext) -> None:
     """Record the state of the node's Lease in the latest snapshot."""
-    node, scope, lease = ctx.run.node, ctx.state.scope, ctx.snapshot.node_lease
+    node, scope, lease = ctx.run.node, ctx.state.scope, ctx.snapshot.node_lease.value
     if node is None or scope is None or scope.node_lease != node.name:
         return
     heartbeat = _get_heartbeat(ctx)
-    heartbeat = replace(heartbeat, existed=heartbeat.existed or lease.value is not None)
-    is_after_hold = node.step is NodeStep.UNCORDON and node.since is not None and ctx.snapshot.at >= node.since
-    if is_after_hold and (lease.value is not None or (lease.absent and heartbeat.existed)):
+    if lease is not None and lease.resource_version != heartbeat.version:
+        _update_heartbeat_time(ctx, lease, is_first=heartbeat.version is None)
+        heartbeat = replace(heartbeat, version=lease.resource_version)
+    ctx.update(heartbeat=heartbeat)
+    if heartbeat.counted_since is not None:
+        _count_renewal(ctx, heartbeat.counted_since)
+
+
+def _update_heartbeat_time(ctx: StepContext, lease: Lease, *, is_first: bool) -> None:
+    """Update the displayed time of the last renewal. Only the first read has to rely on the node's clock."""
+    health = ctx.node.health
+    if health is not None and not health.gone and (lease.renewed_at is not None or not is_first):
+        age = max(0.0, ctx.timestamp - (lease.renewed_at or 0.0)) if is_first else 0.0
+        ctx.update_node(health=replace(health, heartbeat_at=ctx.now - age))
+
+
+def _count_renewal(ctx: StepContext, since: float) -> None:
+    """Compare the Lease with its previous read, if the latest snapshot requested it at or after `since`."""
+    heartbeat, scope, lease = ctx.state.heartbeat, ctx.state.scope, ctx.snapshot.node_lease
+    if scope is None or scope.node_lease != heartbeat.node or ctx.snapshot.at < since:
+        return
+    is_hopeless = lease.absent or lease.denied or ctx.now - since > UNREADABLE_TIMEOUT
+    if lease.value is not None or (lease.absent and heartbeat.version is not None):
         version = lease.value.resource_version if lease.value is not None else ""
-        if heartbeat.baseline is None:
-            heartbeat = replace(heartbeat, baseline=version)
-        elif version and version != heartbeat.baseline:
-            heartbeat = replace(heartbeat, renewed=True)
-    elif is_after_hold and heartbeat.baseline is None and not heartbeat.unavailable:
-        waited = ctx.now - (node.since or ctx.now)
-        if lease.absent or lease.denied or waited > UNREADABLE_TIMEOUT:
-            ctx.record("note", f"Warning: {lease.reason}. Only the Ready condition shows whether {node.name} is back")
-            heartbeat = replace(heartbeat, unavailable=True)
+        is_renewal = bool(version) and heartbeat.baseline not in (None, version)
+        baseline = version or heartbeat.baseline or ""
+        heartbeat = replace(heartbeat, baseline=baseline, renewals=heartbeat.renewals + is_renewal, unavailable=False)
+    elif heartbeat.baseline is None and not heartbeat.unavailable and is_hopeless:
+        ctx.record("note", f"Warning: {lease.reason}. Only the Ready condition shows whether {heartbeat.node} is back")
+        heartbeat = replace(heartbeat, unavailable=True)
     ctx.update(heartbeat=heartbeat)
 
 
@@ -80,11 +111,21 @@ def wait_for_node(ctx: StepContext, node: Node) -> bool:
 
 
 def _waiting_reason(ctx: StepContext, node: Node) -> str:
-    heartbeat = _get_heartbeat(ctx)
-    if heartbeat.overridden or not _was_held(ctx.node):
+    if _get_heartbeat(ctx).overridden or not was_held(ctx.node):
         return ""
+    renewals = count_renewals_since(ctx, ctx.node.since if ctx.node.since is not None else ctx.now)
     if node.ready is not True:
         return f"Waiting for {node.name} to become Ready"
-    if heartbeat.renewed or heartbeat.unavailable:
+    if renewals is None or renewals >= _get_required_renewals(ctx):
         return ""
+    if renewals:
+        return f"Waiting for a second heartbeat from {node.name}, because the node may still be shutting down"
     return f"Waiting for a heartbeat from {node.name}: its kubelet has not renewed its Lease since the hold ended"
+
+
+def _get_required_renewals(ctx: StepContext) -> int:
+    """Return 2 if a command may have begun a shutdown that --until did not wait for. A kubelet renews during one."""
+    work = ctx.node.work
+    if work is None or not work.attempts:
+        return 1
+    return 1 if ctx.run.plan.options.until is not None and work.outcome is WorkOutcome.COMPLETED else 2

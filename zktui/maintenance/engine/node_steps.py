@@ -13,11 +13,13 @@ from zktui.maintenance.engine import (
     cordon_ahead,
     election_budget,
     evict,
+    hold,
     lease_renewal,
+    node_health,
     node_heartbeat,
     unknown_servers,
 )
-from zktui.maintenance.engine.finish import fail_run
+from zktui.maintenance.engine.finish import fail_run, pause_run
 from zktui.maintenance.engine.pod_list import PodListing, list_pods
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.eviction_result import is_outcome_unknown
@@ -26,7 +28,6 @@ from zktui.maintenance.model.run import (
     Gate,
     GateName,
     GateStatus,
-    HoldKind,
     NodeStep,
     PodRun,
     PodStep,
@@ -49,7 +50,11 @@ def advance_node(ctx: StepContext, *, has_leases: bool) -> None:
     step = ctx.node.step
     if step.is_untouched:
         _step_acquire(ctx, has_leases=has_leases)
-    elif has_leases or step in (NodeStep.HOLD, NodeStep.REJOIN, NodeStep.DRAINED):
+    elif step is NodeStep.DRAINED:
+        _step_drained(ctx, has_leases=has_leases)
+    elif step is NodeStep.HOLD:
+        _step_hold(ctx, has_leases=has_leases)
+    elif has_leases or step is NodeStep.REJOIN:
         _STEP_HANDLERS[step](ctx)
 
 
@@ -61,7 +66,7 @@ def _on_node_gone(ctx: StepContext) -> None:
         ctx.enter_node_step(NodeStep.REJOIN, describe_gone_node(ctx))
     else:
         ctx.enter_node_step(NodeStep.SKIPPED, describe_gone_node(ctx))
-        move_to_next_node(ctx)
+        ctx.move_to_next_node()
 
 
 def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
@@ -306,7 +311,8 @@ def _step_drain(ctx: StepContext) -> None:
     if evict.advance_drain(ctx):
         ctx.enter_node_step(NodeStep.DRAINED)
         ctx.record("drained", f"{node.name} is drained")
-        _step_drained(ctx)
+        node_health.start_tracking(ctx)
+        _step_drained(ctx, has_leases=True)
 
 
 def _wait_for_snapshot(ctx: StepContext, reason: str) -> None:
@@ -337,45 +343,21 @@ def _skip_remaining_pods(ctx: StepContext) -> None:
             ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=describe_gone_node(ctx))
 
 
-def _step_drained(ctx: StepContext) -> None:
+def _step_drained(ctx: StepContext, *, has_leases: bool) -> None:
     """Wait for the members that moved to other nodes, then hold. Members that need the uncordon are not awaited."""
     pending = [p for p in ctx.node.pods if p.member and p.step in (PodStep.DELETED, PodStep.SCHEDULED)]
     if pending:
         _wait_for_rejoin(ctx, pending)
         return
-    is_last = ctx.run.current == len(ctx.run.nodes) - 1
-    if is_last and ctx.run.plan.options.hold.kind is HoldKind.LEAVE:
-        ctx.enter_node_step(NodeStep.LEFT_CORDONED)
-        ctx.record("drained", f"{ctx.node.name} stays cordoned, as asked")
-        move_to_next_node(ctx)
-        return
-    ctx.enter_node_step(NodeStep.HOLD, describe_hold(ctx))
-    ctx.record("hold", ctx.node.note if is_node_gone(ctx) else f"{ctx.node.name} is yours: {ctx.node.note}")
-    _step_hold(ctx)
+    hold.enter_hold(ctx)
+    if ctx.run.node is not None and ctx.node.step is NodeStep.HOLD:
+        _step_hold(ctx, has_leases=has_leases)
 
 
-def describe_hold(ctx: StepContext) -> str:
-    """Describe the state of the held node, including members that wait for it and the autoscaler risk."""
-    waiting = [p.pod.name for p in ctx.node.pods if p.step is PodStep.UNSCHEDULABLE]
-    if is_node_gone(ctx):
-        suffix = f"; {', '.join(waiting)} waits for another node" if waiting else ""
-        return f"{describe_gone_node(ctx)}: nothing is there to hold{suffix}"
-    text = "cordoned and empty, it is a candidate for removal by an autoscaler"
-    if ctx.run.plan.options.keep_node and ctx.node.cordoned_by_us:
-        text = "autoscalers are asked to spare it while it is cordoned"
-    return f"{', '.join(waiting)} waits for its uncordon; {text}" if waiting else text
-
-
-def _step_hold(ctx: StepContext) -> None:
-    hold = ctx.run.plan.options.hold
-    node = ctx.node
-    elapsed = ctx.now - (node.since if node.since is not None else ctx.now)
-    if hold.kind is HoldKind.SECONDS and elapsed >= hold.seconds:
-        ctx.enter_node_step(NodeStep.UNCORDON)
+def _step_hold(ctx: StepContext, *, has_leases: bool) -> None:
+    hold.advance_hold(ctx, has_leases=has_leases)
+    if ctx.run.node is not None and ctx.node.step is NodeStep.UNCORDON:
         _step_uncordon(ctx)
-        return
-    remaining = f", {hold.seconds - elapsed:.0f} s more" if hold.kind is HoldKind.SECONDS else " until you uncordon it"
-    ctx.set_message(f"{node.name} is held{remaining}: {describe_hold(ctx)}")
 
 
 def _step_uncordon(ctx: StepContext) -> None:
@@ -430,6 +412,8 @@ def _remove_annotations(ctx: StepContext, observed: Node) -> None:
 def _enter_rejoin(ctx: StepContext) -> None:
     ctx.update(cordon_attempts=0, cordon_retry_at=ctx.now)
     ctx.update_run(awaiting_node="")
+    if node_heartbeat.was_held(ctx.node):
+        node_health.record_health(ctx)
     ctx.enter_node_step(NodeStep.REJOIN)
     for pod in ctx.node.pods:
         if unknown_servers.awaits_successor(pod):
@@ -450,11 +434,11 @@ def _step_rejoin(ctx: StepContext) -> None:
     if ctx.state.skipping == ctx.node.name:
         ctx.record("note", f"{ctx.node.name} was skipped, and every member that had to leave serves again")
         ctx.enter_node_step(NodeStep.SKIPPED, "skipped by the operator")
-        move_to_next_node(ctx)
+        ctx.move_to_next_node()
         return
     ctx.enter_node_step(NodeStep.VERIFIED)
     ctx.record("verified", f"{ctx.node.name} is done: every member that was there serves again")
-    move_to_next_node(ctx)
+    ctx.move_to_next_node()
 
 
 def _wait_for_rejoin(ctx: StepContext, pending: list[PodRun]) -> None:
@@ -484,23 +468,9 @@ def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
         ctx.update_pod(pod.pod.uid, gates=gates)
 
 
-def move_to_next_node(ctx: StepContext) -> None:
-    ctx.update_run(current=ctx.run.current + 1)
-    ctx.update(pods_listed=False)
-
-
-def pause_run(ctx: StepContext, reason: str, next_action: str) -> None:
-    """Pause the run until the user resumes it, and explain how to continue."""
-    message = f"{reason}. {next_action}"
-    ctx.record("pause", message)
-    ctx.update_run(status=RunStatus.PAUSED, message=f"Paused: {message}", reason=message)
-
-
 _STEP_HANDLERS: dict[NodeStep, Callable[[StepContext], None]] = {
     NodeStep.CORDON: _step_cordon,
     NodeStep.DRAIN: _step_drain,
-    NodeStep.DRAINED: _step_drained,
-    NodeStep.HOLD: _step_hold,
     NodeStep.UNCORDON: _step_uncordon,
     NodeStep.REJOIN: _step_rejoin,
 }

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from zktui.maintenance.engine import exec_steps, node_work
+from zktui.maintenance.engine.hold import get_release_delay
 from zktui.maintenance.engine.observe import get_stabilization_period
 from zktui.maintenance.model.run import HoldKind, NodeStep, PodRun, PodStep, RunStatus
 from zktui.maintenance.state.run_state import (
@@ -16,6 +18,8 @@ from zktui.maintenance.state.run_state import (
 
 MIN_POLL_DELAY = 0.05
 """Seconds before a snapshot that is already due."""
+WORK_POLL_INTERVAL = 1.0
+"""Seconds between snapshots while the run waits for --exec or --until."""
 _MOVING_STEPS = (PodStep.TERMINATING, PodStep.DELETED, PodStep.SCHEDULED)
 
 
@@ -28,8 +32,13 @@ def compute_poll_delay(ctx: StepContext) -> float:
 
 def _iter_delays(ctx: StepContext) -> Iterator[float]:
     node = ctx.run.node
+    if node is not None and node.active_work is not None:
+        yield ACTIVE_POLL_INTERVAL if exec_steps.is_start_due(ctx.state) else WORK_POLL_INTERVAL
+        if (time_left := node_work.get_time_left(ctx)) is not None and time_left > 0:
+            yield time_left
+        return
     if node is not None and node.step is NodeStep.HOLD:
-        yield IDLE_POLL_INTERVAL
+        yield min(IDLE_POLL_INTERVAL, get_release_delay(ctx) or IDLE_POLL_INTERVAL)
         hold = ctx.run.plan.options.hold
         if hold.kind is HoldKind.SECONDS and node.since is not None:
             yield node.since + hold.seconds - ctx.now

@@ -30,10 +30,12 @@ from zktui.core.interfaces import (
 )
 from zktui.core.kube.objects import Lease, Node
 from zktui.core.zookeeper.types import EnsembleKey, Member
+from zktui.maintenance.engine.exec_driver import ExecDriver
 from zktui.maintenance.engine.finish import describe_leftovers
 from zktui.maintenance.engine.recorder import RunRecorder
 from zktui.maintenance.engine.remediate import send_remediation
 from zktui.maintenance.engine.state_machine import step
+from zktui.maintenance.model.node_work import ExecOutput
 from zktui.maintenance.model.run import BudgetSample, JournalEvent, Run, RunCommand, RunStatus
 from zktui.maintenance.report.archive import save_report
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -41,22 +43,27 @@ from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.state.effects import (
     AnnotateNode,
     AppendEvent,
+    AttachExec,
     Change,
     CommandInput,
     CordonNode,
     CreateLease,
     Effect,
     EvictPod,
+    ExecEndedInput,
     Input,
     JournalFailureInput,
     ReadSnapshot,
     ReplyInput,
     SetTimer,
     SnapshotInput,
+    StartExec,
     StartInput,
+    StopExec,
     TimerInput,
     UpdateLease,
 )
+from zktui.maintenance.state.exec_process import ExecLauncher
 from zktui.maintenance.state.journal import FileJournal, Journal, JournalError
 from zktui.maintenance.state.pdb_timeline import BudgetTimeline
 from zktui.maintenance.state.run_state import MachineState
@@ -120,12 +127,13 @@ class Engine:
         event_recorder: EventRecorder | None = None,
         store_watch: StoreWatch | None = None,
         causes: CauseFinder | None = None,
+        launcher: ExecLauncher | None = None,
     ) -> None:
         """Create the engine without starting the run.
 
         `probe` measures client impact during the run, and the engine starts and stops it. `event_recorder` writes
         Events on the changed objects. `store_watch` signals when to read again. `causes` looks up why a member does not
-        rejoin.
+        rejoin. `launcher` starts the --exec command.
         """
         self._state = state
         self._cluster = cluster
@@ -147,6 +155,7 @@ class Engine:
         self._watch_task: asyncio.Task[None] | None = None
         self._store_changed = False
         """Whether the watch cache has changed since the current read began."""
+        self._exec = ExecDriver(launcher, state.run.id, self._notify, lambda result: self._feed(ExecEndedInput(result)))
 
     @property
     def run(self) -> Run:
@@ -172,6 +181,11 @@ class Engine:
         """The client impact measured so far, or None if there is no probe."""
         return self._recorder.probe_summary
 
+    @property
+    def exec_output(self) -> ExecOutput:
+        """The output of the latest attempt of the --exec command."""
+        return self._exec.output
+
     def send_command(self, command: RunCommand) -> None:
         """Apply a command and update `run` before returning. If it is rejected, `run.message` gives the reason."""
         if self._started:
@@ -179,7 +193,7 @@ class Engine:
 
     @asynccontextmanager
     async def subscribe(self) -> AsyncGenerator[asyncio.Event]:
-        """Provide an event that is set after each change of `run`, `journal`, `timeline` or `members`.
+        """Provide an event that is set after each change of `run`, `journal`, `timeline`, `members` or `exec_output`.
 
         The reader clears the event.
         """
@@ -218,6 +232,7 @@ class Engine:
         await asyncio.shield(self._finish_task)
 
     async def _finish(self, last_event: JournalEvent | None) -> None:
+        await self._exec.detach()
         if self._cause_monitor is not None:
             await self._cause_monitor.close()
         await self._recorder.finish()
@@ -288,6 +303,8 @@ class Engine:
                     self._timer = asyncio.get_running_loop().create_task(self._run_timer(at))
                 case ReadSnapshot():
                     self._task = asyncio.get_running_loop().create_task(self._read_snapshot(effect))
+                case StartExec() | AttachExec() | StopExec():
+                    self._exec.execute(effect)
                 case _:
                     self._task = asyncio.get_running_loop().create_task(self._apply_change(effect))
         return ""

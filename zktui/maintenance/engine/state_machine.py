@@ -14,15 +14,35 @@ from zktui.core.interfaces import EvictionReceipt, Reply, Success
 from zktui.core.kube.objects import Lease, Node, Pod
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import Ensemble, ServerMode
-from zktui.maintenance.engine import election_budget, evict, lease_renewal, node_steps, remediate, unknown_servers
+from zktui.maintenance.engine import (
+    election_budget,
+    evict,
+    exec_steps,
+    hold,
+    lease_renewal,
+    node_steps,
+    remediate,
+    unknown_servers,
+    until,
+)
 from zktui.maintenance.engine.commands import advance_skip, apply_command
 from zktui.maintenance.engine.data_check import check_data
 from zktui.maintenance.engine.diagnosis import report_causes
-from zktui.maintenance.engine.finish import close_run, describe_current_leftovers, end_run, on_released, release_leases
+from zktui.maintenance.engine.finish import (
+    close_run,
+    describe_current_leftovers,
+    end_run,
+    on_released,
+    pause_run,
+    release_leases,
+)
+from zktui.maintenance.engine.node_health import track_health
 from zktui.maintenance.engine.node_heartbeat import find_node_to_watch, track_heartbeat
 from zktui.maintenance.engine.observe import list_unproven_successors, observe
 from zktui.maintenance.engine.poll_interval import compute_poll_delay
+from zktui.maintenance.gates.exec_checks import is_outage_accepted
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions, find_foreign_drains
+from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import CommandKind, NodeRun, NodeStep, Plan, PodStep, Run, RunStatus
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.effects import (
@@ -32,6 +52,7 @@ from zktui.maintenance.state.effects import (
     CreateLease,
     Effect,
     EvictPod,
+    ExecEndedInput,
     Input,
     JournalFailureInput,
     ReadSnapshot,
@@ -83,6 +104,7 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
             if not ctx.state.start_timestamp and ctx.run.started_at is not None:
                 ctx.update(start_timestamp=ctx.state.to_timestamp(ctx.run.started_at))
             check_data(ctx)
+            track_health(ctx)
             track_heartbeat(ctx)
             observe(ctx)
             report_causes(ctx, event.causes)
@@ -94,11 +116,14 @@ def _dispatch(ctx: StepContext, event: Input) -> None:
             apply_command(ctx, command)
             if command.kind is CommandKind.UNCORDON:
                 _uncordon_now(ctx)
+        case ExecEndedInput(result):
+            exec_steps.on_command_ended(ctx, result)
         case TimerInput():
             pass
         case JournalFailureInput(reason):
             _on_journal_failure(ctx, reason)
             return
+    ctx.update_run(release_locked=hold.get_release_delay(ctx) > 0)
     _schedule_next(ctx, read_now=not isinstance(event, SnapshotInput) and not _is_hold_renewal(ctx, event))
 
 
@@ -115,6 +140,7 @@ def _start(ctx: StepContext) -> None:
     ctx.record("plan", f"maintenance of {names}", data=plan_to_json(ctx.state))
     if run.note:
         ctx.record("note", f"the operator notes: {run.note}", data={"note": run.note})
+    exec_steps.attach_to_command(ctx)
 
 
 def _get_requested_scope(effect: Effect | None) -> SnapshotScope | None:
@@ -125,6 +151,8 @@ def _schedule_next(ctx: StepContext, *, read_now: bool) -> None:
     """Ensure that the run continues with an effect in flight, its end, an immediate snapshot or a timer."""
     if ctx.run.status.has_ended or ctx.state.pending_effect is not None:
         return
+    if ctx.run.stopping_command:
+        return  # its result follows within 10 s, and belongs in the released Lease
     if ctx.state.closing is None and ctx.run.aborting:
         close_run(ctx, RunStatus.ABORTED, "Aborted")
     if ctx.state.closing is not None:
@@ -163,7 +191,7 @@ def _is_hold_renewal(ctx: StepContext, event: Input) -> bool:
 
 def _is_holding(ctx: StepContext) -> bool:
     node = ctx.run.node
-    return node is not None and node.step is NodeStep.HOLD
+    return node is not None and node.step is NodeStep.HOLD and not exec_steps.is_start_due(ctx.state)
 
 
 def _build_scope(ctx: StepContext) -> SnapshotScope:
@@ -185,13 +213,21 @@ def _build_scope(ctx: StepContext) -> SnapshotScope:
         and node.step not in HELD_STEPS
         and any(p.member and p.step is PodStep.UNSCHEDULABLE for p in node.pods)
     )
+    starting = exec_steps.is_start_due(state)
+    # The command must be able to start during an accepted outage, in which that query would outdate all other evidence.
+    in_outage = starting and any(is_outage_accepted(ctx.node, ensemble) for ensemble in state.ensembles)
+    names = (node.name if node is not None else "", state.extra_uncordon, *until.list_successor_nodes(state))
     scope = SnapshotScope(
         state.ensembles,
-        tuple(dict.fromkeys(name for name in (node.name if node is not None else "", state.extra_uncordon) if name)),
-        for_gates=lacks_lease or remediating or stuck or (node is not None and _has_gate_ahead(state, node)),
-        uncached=lacks_lease or remediating or evict.is_eviction_imminent(ctx),
+        tuple(dict.fromkeys(name for name in names if name)),
+        for_gates=lacks_lease
+        or remediating
+        or stuck
+        or starting
+        or (node is not None and _has_gate_ahead(state, node)),
+        uncached=lacks_lease or remediating or starting or evict.is_eviction_imminent(ctx),
         preferred_nodes=_list_preferred_nodes(state, node),
-        configs=not remediating or remediate.needs_quorum(action),
+        configs=remediate.needs_quorum(action) if remediating else not in_outage,
         for_drain_filters=needs_pod_list,
         namespaces=other_namespaces if node is not None and node.step is NodeStep.DRAIN else frozenset(),
         leaders=frozenset(leader.uid for leader in state.leaders.values()),
@@ -238,6 +274,7 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
     """Pause for foreign disruptions, or else advance the current node."""
     if ctx.state.abandoning:
         if has_leases:
+            exec_steps.stop_command(ctx)
             close_run(ctx, RunStatus.ABORTED, "Abandoned: nothing was changed")
         return
     if ctx.state.resume_message and not ctx.state.acquired_namespaces:
@@ -276,8 +313,12 @@ def _finish(ctx: StepContext) -> None:
     if looking and ctx.get_wait_time(_FINAL_WAIT_KEY) < FINAL_ELECTION_TIMEOUT:
         ctx.set_message(f"every node is done; {join_names(looking)} still look{'s' * (not looking[1:])} for a leader")
         return
-    skipped = [node.name for node in ctx.run.nodes if node.step is NodeStep.SKIPPED]
+    skipped = [node.name for node in ctx.run.nodes if _was_skipped(node)]
     close_run(ctx, RunStatus.DONE, f"{DONE_MESSAGE} but {', '.join(skipped)}, skipped" if skipped else DONE_MESSAGE)
+
+
+def _was_skipped(node: NodeRun) -> bool:
+    return node.step is NodeStep.SKIPPED or (node.work is not None and node.work.outcome is WorkOutcome.LEFT_CORDONED)
 
 
 def _is_looking(ctx: StepContext, pod: Pod) -> bool:
@@ -299,7 +340,7 @@ def _pause_for_disruption(ctx: StepContext) -> bool:
     ]
     for reason in (*disruptions, *find_foreign_drains(ctx)):
         if ctx.mark_reported(reason):
-            node_steps.pause_run(ctx, reason.text, "Resume when that disruption is over")
+            pause_run(ctx, reason.text, "Resume when that disruption is over")
             return True
     return False
 
@@ -312,11 +353,11 @@ _SNAPSHOT_REUSE_STEPS = (NodeStep.ACQUIRE, NodeStep.DRAINED, NodeStep.HOLD)
 def _continue_after_reply(ctx: StepContext, event: ReplyInput) -> None:
     """Continue with the previous snapshot once the Lease announces the next change, or the last node is uncordoned.
 
-    This never leads to an eviction. The PDB, pod and members are always read between an eviction's announcement and the
-    eviction itself.
+    This never leads to an eviction or to the start of the --exec command. The cluster is always read between their
+    announcement and the action itself.
     """
     state, run = ctx.state, ctx.run
-    if not _can_continue(ctx) or not isinstance(event.reply, Success):
+    if not _can_continue(ctx) or not isinstance(event.reply, Success) or exec_steps.is_start_due(state):
         return
     if state.extra_uncordon:
         if isinstance(event.change, UpdateLease) and _holds_all_leases(ctx):

@@ -222,6 +222,18 @@ def _list_remaining_members(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: 
     return tuple(m for m in snapshot.list_members(ensemble) if m.pod.uid != pod.uid and not is_leaving(m))
 
 
+def _is_single_server(snapshot: ClusterSnapshot, ensemble: Ensemble) -> bool:
+    observation = snapshot.configs.get(ensemble.key)
+    return observation is not None and observation.value is None and len(snapshot.get_member_pods(ensemble)) == 1
+
+
+def is_unavoidable_outage(snapshot: ClusterSnapshot, ensemble: Ensemble, uid: str) -> bool:
+    """Return whether the ensemble has no quorum without this pod, even if all its other voters serve."""
+    config = snapshot.get_config(ensemble)
+    myid = next((member.myid for member in snapshot.list_members(ensemble) if member.pod.uid == uid), None)
+    return _is_single_server(snapshot, ensemble) or (config is not None and is_indispensable(config, myid))
+
+
 def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> Gate:
     """Require the remaining serving members to form a quorum under each one's voter list (see `core.zookeeper.quorum`).
 
@@ -232,7 +244,7 @@ def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
     name = GateName.QUORUM
     ensemble = request.ensemble
     observation = snapshot.configs.get(ensemble.key)
-    is_single = observation is not None and observation.value is None and len(snapshot.get_member_pods(ensemble)) == 1
+    is_single = _is_single_server(snapshot, ensemble)
     members = snapshot.list_members(ensemble)
     if separate := describe_separate_servers(members):
         return Gate(name, GateStatus.BLOCKED, separate, snapshot.at, remedy="server.N lines in zoo.cfg")
@@ -242,7 +254,7 @@ def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
     config = snapshot.get_config(ensemble)
     target = next((m for m in members if m.pod.uid == pod.uid), None)
     myid = target.myid if target is not None else None
-    if is_single or (config is not None and is_indispensable(config, myid)):
+    if is_unavoidable_outage(snapshot, ensemble, pod.uid):
         return _build_outage_gate(request, pod, config, at)
     assert config is not None, "a single pod without one is judged above"
     voter_ids = {server.myid for server in config.voters}

@@ -47,6 +47,10 @@ class ConfirmationMissingError(RunStartError):
     """Taking over another holder's run requires its id as confirmation."""
 
 
+class CommandMissingError(RunStartError):
+    """The run needs its --exec command, which this machine does not have."""
+
+
 class LeaseHeldError(RunStartError):
     """Another holder has this namespace's Lease, and only one operation can move members at a time."""
 

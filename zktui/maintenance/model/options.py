@@ -6,8 +6,11 @@ This module imports nothing else from zktui, because the command line is parsed 
 from __future__ import annotations
 
 import enum
+import re
+import shlex
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 
 class HoldKind(enum.StrEnum):
@@ -24,6 +27,30 @@ class Hold(Struct, frozen=True):
 
     kind: HoldKind = HoldKind.ASK
     seconds: float = 0.0
+
+
+NO_HOLD = Hold(HoldKind.SECONDS, 0.0)
+
+
+class Until(enum.StrEnum):
+    REBOOTED = "rebooted"
+    """The node has the same UID and a different boot ID, is Ready, and has a fresh heartbeat."""
+    REPLACED = "replaced"
+    """The node's UID is gone, and every displaced member serves on a Ready node."""
+
+
+class ExecCommand(Struct, frozen=True):
+    """The shell command of --exec. It may contain secrets, so it never goes into the journal or the cluster."""
+
+    template: str = ""
+    """Empty if the run's record shows that it has a command, but this machine does not know it."""
+
+    def render(self, node: str) -> str:
+        """Return the command line for the node. Other braces are left alone, and so is the shell's own `${node}`."""
+        return re.sub(r"(?<!\$)\{node\}", lambda _: shlex.quote(node), self.template)
+
+    def __repr__(self) -> str:
+        return "ExecCommand(...)"
 
 
 class Options(Struct, frozen=True):
@@ -66,6 +93,34 @@ class Options(Struct, frozen=True):
     """Make the probe sessions write too, each to its own ephemeral znode under the root."""
     acknowledged: frozenset[str] = frozenset()
     """The codes of the findings that the user has acknowledged."""
+    exec: ExecCommand | None = None
+    """The command that runs on this machine for each drained node."""
+    until: Until | None = None
+    """The condition that each node must meet after the command and before its hold."""
+    hold_timeout: float = 1800.0
+    """Seconds that `exec` and `until` together may take on one node. 0 means no limit."""
+
+    @property
+    def has_work(self) -> bool:
+        """Whether the run itself performs or awaits the work on each drained node."""
+        return self.exec is not None or self.until is not None
+
+
+class OptionChanges(Struct, frozen=True):
+    """The options that a resume can change. None keeps the run's own value."""
+
+    hold: Hold | None = None
+    exec: ExecCommand | None = None
+    until: Until | None = None
+    hold_timeout: float | None = None
+
+    def apply(self, options: Options) -> Options:
+        """Return the changed options. Adding the first of `exec` and `until` replaces the default hold with none."""
+        changes = {name: value for name in self.__struct_fields__ if (value := getattr(self, name)) is not None}
+        changed = replace(options, **changes)
+        adds_work = changed.has_work and not options.has_work
+        has_default_hold = self.hold is None and options.hold.kind is HoldKind.ASK
+        return replace(changed, hold=NO_HOLD) if adds_work and has_default_hold else changed
 
 
 class OptionKind(enum.Enum):
@@ -81,6 +136,8 @@ class OptionKind(enum.Enum):
     CODES = enum.auto()
     """A repeatable flag that takes one code each time."""
     HOLD = enum.auto()
+    COMMAND = enum.auto()
+    UNTIL = enum.auto()
 
 
 class OptionSpec(Struct, frozen=True):
@@ -121,8 +178,25 @@ OPTION_SPECS = (
         "hold",
         OptionKind.HOLD,
         "what happens once a node is drained",
-        "default: ask before uncordoning it; leave: it stays cordoned",
+        "default: ask before uncordoning it, or 0 with --yes, --exec or --until; leave: it stays cordoned",
         "ask|leave|SECONDS",
+    ),
+    OptionSpec(
+        "exec",
+        OptionKind.COMMAND,
+        "shell command to run on this machine for each drained node",
+        "{node} is replaced by the node's name",
+        "COMMAND",
+    ),
+    OptionSpec(
+        "until", OptionKind.UNTIL, "wait until each drained node has been rebooted or replaced", "", "rebooted|replaced"
+    ),
+    OptionSpec(
+        "hold_timeout",
+        OptionKind.DURATION,
+        "time limit for --exec and --until together, on each node",
+        "default: 30m; 0: no limit",
+        "DURATION",
     ),
     OptionSpec(
         "grace_period",

@@ -14,6 +14,7 @@ from msgspec import Struct
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.data_watermark import Watermark
 from zktui.core.zookeeper.types import EnsembleKey
+from zktui.maintenance.model.node_work import NodeHealth, NodeWork, WorkChoice
 from zktui.maintenance.model.options import Hold, HoldKind, Options
 from zktui.maintenance.model.plan import (
     POWERED_OFF_CONFIRMATION,
@@ -209,6 +210,8 @@ class PodRun(Struct, frozen=True):
     """Set for a member with the only copy of the data, until its replacement has been compared with it."""
     cause: str = ""
     """The reason why the replacement does not rejoin, if known. `note` includes it."""
+    outage_accepted: bool = False
+    """Whether the user accepted that the ensemble may have no quorum while this member is down."""
 
 
 class NodeRun(Struct, frozen=True):
@@ -223,8 +226,23 @@ class NodeRun(Struct, frozen=True):
     since: float | None = None
     """The time at which the current step began."""
     durations: tuple[tuple[NodeStep, float], ...] = ()
-    """The seconds spent in each completed step."""
+    """The seconds spent in each completed step. With `work`, HOLD appears twice: for the work and for the hold."""
     note: str = ""
+    health: NodeHealth | None = None
+    """Set once the node is drained."""
+    work: NodeWork | None = None
+    """Set once the node is held, if the run has --exec or --until."""
+
+    @property
+    def active_work(self) -> NodeWork | None:
+        """The work that the run is performing or awaiting on this node now, if any."""
+        is_active = self.step is NodeStep.HOLD and self.work is not None and self.work.outcome is None
+        return self.work if is_active else None
+
+    @property
+    def is_held(self) -> bool:
+        """Whether the node is in the hold itself, which follows any work and which the user can end."""
+        return self.step is NodeStep.HOLD and self.active_work is None
 
 
 class Run(Struct, frozen=True):
@@ -254,10 +272,25 @@ class Run(Struct, frozen=True):
     """The number of further voters that can be lost without losing quorum. Negative without quorum, None if unknown."""
     awaiting_node: str = ""
     """Why the current node cannot be uncordoned yet after its hold, as a sentence. Empty if nothing is awaited."""
+    release_locked: bool = False
+    """Whether an uncordon of the held node is ignored for now, because the previous node was only just released."""
+    stopping_command: bool = False
+    """Whether the --exec command has received SIGTERM and has not ended yet."""
+    blocked: bool = False
+    """Whether the run stopped at --hold-timeout, or for lack of a choice that only the user can make."""
 
     @property
     def node(self) -> NodeRun | None:
         return self.nodes[self.current] if self.current < len(self.nodes) else None
+
+    @property
+    def is_on_last_node(self) -> bool:
+        return self.current == len(self.nodes) - 1
+
+    @property
+    def has_running_command(self) -> bool:
+        """Whether the --exec command for the current node is running."""
+        return self.node is not None and self.node.work is not None and self.node.work.is_running
 
     @property
     def cordoned(self) -> tuple[str, ...]:
@@ -295,6 +328,8 @@ class CommandKind(enum.StrEnum):
     """Record `text` as the run's note."""
     REMEDIATE = "act"
     """Carry out an offered `Action`, such as OUT_OF_SERVICE or DISCARD_MEMBER."""
+    CHOOSE = "choose"
+    """Apply `choice` to the work on `node`, which must be the current node."""
 
 
 class RunCommand(Struct, frozen=True):
@@ -309,6 +344,7 @@ class RunCommand(Struct, frozen=True):
     """For REMEDIATE, the action to carry out. `confirmation` must match the action's."""
     text: str = ""
     """For NOTE, the new note. Empty clears the note."""
+    choice: WorkChoice | None = None
 
 
 class UnfinishedRun(Struct, frozen=True):
@@ -345,6 +381,8 @@ class UnfinishedRun(Struct, frozen=True):
     """The reason why the run cannot be resumed, or "" if it can."""
     has_local_journal: bool = False
     """Whether the run's journal is in the local state folder."""
+    needs_command: bool = False
+    """Whether the run has yet to start its --exec command. `options.exec` holds it if this machine knows it."""
 
 
 class JournalEvent(Struct, frozen=True):
@@ -356,8 +394,8 @@ class JournalEvent(Struct, frozen=True):
     """The type of event.
 
     The types include plan, claim, renew, release, gate, cordon, evict, reply, gone, placed, rejoined, drained, hold,
-    uncordon, verified, budget, quorum, pause, resume, abort, override, failed, done, proof and note. `renew` only
-    extends the Lease, so readers may omit it.
+    exec, exec-result, work, node, uncordon, verified, budget, quorum, pause, resume, abort, override, failed, done,
+    proof and note. `renew` only extends the Lease, so readers may omit it.
     """
     text: str
     """A human-readable line."""

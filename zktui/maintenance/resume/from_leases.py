@@ -38,6 +38,8 @@ from zktui.maintenance.resume.restore import (
     list_members_down,
     list_remaining_nodes,
 )
+from zktui.maintenance.resume.restore_work import is_command_needed
+from zktui.maintenance.state.exec_files import load_command
 from zktui.maintenance.state.journal import (
     JournalError,
     find_last_holder,
@@ -172,10 +174,17 @@ class LeaseObserver:
         )
         all_failures = (*failures, *primary_failures, to_read_failure(nodes, "nodes"))
         return LeaseScan(
-            (*runs, *(run for run in orphans if run is not None)),
+            tuple(self._add_local_command(run) for run in (*runs, *orphans) if run is not None),
             cluster_nodes,
             tuple(failure for failure in all_failures if failure is not None),
         )
+
+    def _add_local_command(self, run: LeasedRun) -> LeasedRun:
+        """Add the text of the --exec command if this machine has it. It never comes from the cluster."""
+        if run.record is None or run.record.options.exec is None:
+            return run
+        options = replace(run.record.options, exec=load_command(self._folder, run.run_id))
+        return replace(run, record=replace(run.record, options=options))
 
     async def _read_leases(self, namespaces: Iterable[str]) -> tuple[dict[str, Lease | None], list[ReadFailure]]:
         """Return the Leases by namespace, with None for a missing one, and the failed reads."""
@@ -338,6 +347,7 @@ def to_unfinished_run(
         manual_commands=build_manual_commands(run, nodes, cordoned, selectors),
         blocking_reason=_blocking_reason(run),
         has_local_journal=bool(run.events),
+        needs_command=record is not None and is_command_needed(record, run.events),
     )
 
 

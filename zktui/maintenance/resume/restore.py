@@ -13,7 +13,20 @@ from msgspec.structs import replace
 
 from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import Ensemble
-from zktui.maintenance.model.run import NodePlan, NodeRun, NodeStep, Options, Plan, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.run import (
+    HoldKind,
+    JournalEvent,
+    NodePlan,
+    NodeRun,
+    NodeStep,
+    Options,
+    Plan,
+    PodRun,
+    PodStep,
+    Run,
+    RunStatus,
+)
+from zktui.maintenance.resume.restore_work import describe_next_work, restore_work
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.journal import EvictionStatus
 from zktui.maintenance.state.lease_record import LeaseRecord
@@ -47,6 +60,8 @@ class ResumeInput(Struct, frozen=True):
     """The evictions by the run's earlier processes, by pod UID, if the journal is local."""
     same_clock: bool = False
     """Whether the record was written on this machine, so that its times can be trusted."""
+    events: Sequence[JournalEvent] = ()
+    """The run's journal if the record's writer kept it on this machine, else empty."""
 
 
 def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
@@ -66,9 +81,7 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
     cordon = record.intent[1] if record.intent is not None and record.intent[0] == "cordon" else ""
     unconfirmed = {cordon} if cordon else set[str]()
     unconfirmed |= {
-        n.name
-        for i, n in enumerate(record.nodes)
-        if i == record.current and _get_effective_step(record, n) is NodeStep.CORDON
+        n.name for i, n in enumerate(record.nodes) if i == record.current and record.get_step(n) is NodeStep.CORDON
     }
     if inputs.snapshot.nodes.value is not None:
         unconfirmed -= {n.name for n in nodes if n.cordoned_by_us}  # just read with the run's id on them
@@ -96,10 +109,6 @@ def _get_intended_eviction(record: LeaseRecord, inputs: ResumeInput) -> set[str]
     return {record.intent[1]} if inputs.eviction_status(record.intent[1]) is not EvictionStatus.NOT_SENT else set()
 
 
-def _get_effective_step(record: LeaseRecord, node: NodeRun) -> NodeStep:
-    return record.stopped_step if node.step is NodeStep.STOPPED and record.stopped_step is not None else node.step
-
-
 def _restore_node(record: LeaseRecord, index: int, node: NodeRun, inputs: ResumeInput) -> NodeRun:
     """Restore one node. On another machine its step timer restarts, because clocks may differ by minutes.
 
@@ -110,13 +119,15 @@ def _restore_node(record: LeaseRecord, index: int, node: NodeRun, inputs: Resume
     if node.since is not None and inputs.same_clock:
         since -= max(0.0, snapshot.timestamp + (inputs.now - snapshot.at) - node.since)
     cordoned = is_cordoned_by_run(record, node, snapshot.nodes.value)
-    step = _get_effective_step(record, node) if index == record.current else node.step
+    step = record.get_step(node) if index == record.current else node.step
     if step is NodeStep.STOPPED:
         step = NodeStep.DRAIN  # the record lacks the step, so a read decides what to evict
     elif step is NodeStep.ACQUIRE:
         step = NodeStep.PENDING
     pods = tuple(_restore_pod(pod, record, inputs) for pod in node.pods)
-    restored = replace(node, step=step, since=since, cordoned_by_us=cordoned, pods=pods)
+    restored = replace(
+        node, step=step, since=since, cordoned_by_us=cordoned, pods=pods, work=restore_work(record, node, inputs.events)
+    )
     return replace(restored, pods=_merge_past_evictions(restored, record, inputs))
 
 
@@ -228,7 +239,9 @@ def describe_next_step(record: LeaseRecord) -> str:
     if record.current >= len(record.nodes):
         return "Every node is done: it would only be ended."
     node = record.nodes[record.current]
-    template = _NEXT_STEP_TEMPLATES.get(_get_effective_step(record, node), "Read what became of {node}, and go on.")
+    if record.get_step(node) is NodeStep.HOLD and (next_work := describe_next_work(record, node)):
+        return next_work
+    template = _NEXT_STEP_TEMPLATES.get(record.get_step(node), "Read what became of {node}, and go on.")
     pods = _describe_pods(record, node)
     plural = not pods or ", " in pods
     return template.format(
@@ -252,7 +265,7 @@ _NEXT_STEP_TEMPLATES = {
 
 
 def _describe_pods(record: LeaseRecord, node: NodeRun) -> str:
-    if _get_effective_step(record, node) is not NodeStep.DRAIN:
+    if record.get_step(node) is not NodeStep.DRAIN:
         return ", ".join(_list_members_down_on(record, (node,)))
     for pod in node.pods:
         if pod.step is PodStep.EVICT or record.intent == ("evict", pod.pod.uid):
@@ -264,4 +277,4 @@ def _describe_pods(record: LeaseRecord, node: NodeRun) -> str:
 
 
 def _describe_hold(options: Options) -> str:
-    return f"for {options.hold.seconds:.0f} s" if options.hold.seconds else "until you confirm"
+    return f"for {options.hold.seconds:.0f} s" if options.hold.kind is HoldKind.SECONDS else "until you confirm"

@@ -15,13 +15,18 @@ from zktui.core.discovery.workloads import detect_ensembles
 from zktui.core.interfaces import Clock, KubeClient, MemberClient, Success, failure_reason
 from zktui.core.kube.objects import Lease, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey
-from zktui.maintenance.model.errors import ConfirmationMissingError, RunStartError, RunStillHeldError
+from zktui.maintenance.model.errors import (
+    CommandMissingError,
+    ConfirmationMissingError,
+    RunStartError,
+    RunStillHeldError,
+)
+from zktui.maintenance.model.options import OptionChanges, Until
 from zktui.maintenance.model.run import (
     LEASE_NAME,
     RUN_ANNOTATION,
     Finding,
     FindingLevel,
-    Hold,
     NodeRun,
     NodeStep,
     Options,
@@ -32,6 +37,7 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.resume.from_leases import LeasedRun, can_be_ended, list_cordoned_nodes
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
+from zktui.maintenance.resume.restore_work import is_command_needed
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
@@ -68,6 +74,24 @@ def require_takeover_allowed(
         )
 
 
+def require_command(run_id: str, options: Options) -> None:
+    """Raise `CommandMissingError` unless the options hold the text of the --exec command."""
+    if options.exec is None or not options.exec.template:
+        raise CommandMissingError(
+            f"Run {run_id} uses --exec, and its command is not stored on this machine. Nothing was changed.",
+            f"Give the command again: {command_hints.format_zktui('resume', '--exec', 'COMMAND')}",
+        )
+
+
+def _require_boot_ids(record: LeaseRecord, snapshot: ClusterSnapshot) -> None:
+    """Raise `RunStartError` if the reboot of a node that has not been drained yet could not be verified."""
+    for node in record.nodes if record.options.until is Until.REBOOTED else ():
+        observed = snapshot.target_nodes[node.name].value if node.name in snapshot.target_nodes else None
+        if node.health is None and observed is not None and not observed.info.boot_id:
+            text = f"{node.name} reports no boot ID, so its reboot cannot be verified. Nothing was changed."
+            raise RunStartError(text, "Resume without --until rebooted, or abort the run.")
+
+
 ReviewCheck = Callable[[ClusterSnapshot, Plan, Sequence[Ensemble]], Awaitable[Sequence[Finding]]]
 """A part of the review that is repeated before a run resumes, because no gate covers it."""
 
@@ -83,17 +107,18 @@ class RunLoader:
         self._holder = holder
 
     async def load_for_resume(
-        self, run: LeasedRun, hold: Hold | None = None, check: ReviewCheck | None = None
+        self, run: LeasedRun, changes: OptionChanges, check: ReviewCheck | None = None
     ) -> MachineState:
-        """Return the state from which the run continues, or raise `RunStartError`. `hold` replaces the run's own."""
+        """Return the state from which the run continues, or raise `RunStartError`."""
         record = run.record
         if record is None:
             abort_command, where_command = command_hints.format_zktui("abort"), command_hints.format_zktui("where")
             raise RunStartError(run.error, f"End it with {abort_command}, or by hand: {where_command}")
         if record.status is RunStatus.DONE:
             raise RunStartError(f"Run {run.run_id} is done.")
-        if hold is not None:
-            record = replace(record, options=replace(record.options, hold=hold))
+        record = replace(record, options=changes.apply(record.options))
+        if is_command_needed(record, run.events):
+            require_command(run.run_id, record.options)
         ensembles = await self._read_ensembles(record, allow_missing=False)
         names = list_remaining_nodes(record)
         scope = SnapshotScope(
@@ -106,6 +131,7 @@ class RunLoader:
         denied = [stop for stop in new_plan.stops if stop.code == "permission"]
         if denied:
             raise RunStartError(f"The run can't continue: {denied[0].text}.", "Ask for a role that allows it.")
+        _require_boot_ids(record, snapshot)
         findings = await check(snapshot, new_plan, ensembles) if check is not None else ()
         if stop := next((finding for finding in findings if finding.level is FindingLevel.STOP), None):
             advice = f"Fix that and resume, or end the run ({command_hints.format_zktui('abort')}) and start a new one."
@@ -146,6 +172,7 @@ class RunLoader:
             past_evictions=collect_evictions(run.events),
             takeover_versions={n: lease.resource_version for n, lease in own_leases.items() if lease.resource_version},
             same_clock=bool(run.events),
+            events=run.events,
             message=self._describe_takeover(run, record, abandoning=inputs.abandoning),
         )
         return replace(restore_state(record, completed), part=part)

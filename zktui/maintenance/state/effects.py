@@ -9,6 +9,8 @@ from msgspec import Struct
 from zktui.core.diagnosis.absences import AbsenceCause
 from zktui.core.interfaces import EvictionReceipt, Reply
 from zktui.core.kube.objects import DisruptionBudget, Lease, Node, PodKey, Taint, VolumeClaim
+from zktui.maintenance.model.node_work import ExecResult
+from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.model.run import JournalEvent, RunCommand
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
@@ -93,7 +95,29 @@ class SetTimer(Struct, frozen=True):
     at: float
 
 
-Effect = ReadSnapshot | Change | AppendEvent | SetTimer
+class StartExec(Struct, frozen=True):
+    """Start the --exec command for the node as it was read. Its result arrives as an `ExecEndedInput`."""
+
+    command: ExecCommand
+    node: Node
+    attempt: int
+
+
+class AttachExec(Struct, frozen=True):
+    """Follow a command that an earlier process started. Its result arrives as an `ExecEndedInput`."""
+
+    node: str
+    attempt: int
+
+
+class StopExec(Struct, frozen=True):
+    """Terminate the running command."""
+
+
+ExecEffect = StartExec | AttachExec | StopExec
+"""The command runs alongside reads and changes, because the Lease must be renewed meanwhile."""
+
+Effect = ReadSnapshot | Change | AppendEvent | SetTimer | ExecEffect
 
 
 class StartInput(Struct, frozen=True):
@@ -119,6 +143,10 @@ class CommandInput(Struct, frozen=True):
     command: RunCommand
 
 
+class ExecEndedInput(Struct, frozen=True):
+    result: ExecResult
+
+
 class TimerInput(Struct, frozen=True):
     pass
 
@@ -129,4 +157,4 @@ class JournalFailureInput(Struct, frozen=True):
     reason: str
 
 
-Input = StartInput | SnapshotInput | ReplyInput | CommandInput | TimerInput | JournalFailureInput
+Input = StartInput | SnapshotInput | ReplyInput | CommandInput | ExecEndedInput | TimerInput | JournalFailureInput

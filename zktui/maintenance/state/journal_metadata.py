@@ -12,7 +12,7 @@ from urllib.parse import urlsplit
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import get_string
-from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
+from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD, ExecCommand, Until
 from zktui.maintenance.model.run import Finding, Hold, JournalEvent, JsonValue, Options, Plan
 from zktui.maintenance.state.run_state import MachineState
 
@@ -47,14 +47,16 @@ def plan_to_json(state: MachineState) -> dict[str, JsonValue]:
 
 
 def options_to_json(options: Options) -> dict[str, JsonValue]:
-    """Return the options that differ from their defaults, keyed by field name."""
+    """Return the options that differ from their defaults, keyed by field name. The --exec command is left out."""
     changed: dict[str, JsonValue] = {}
     for name in Options.__struct_fields__:
-        value: JsonValue | Hold | frozenset[str] = getattr(options, name)
+        value: JsonValue | Hold | ExecCommand | frozenset[str] = getattr(options, name)
         if value == getattr(Options(), name):
             continue
         if isinstance(value, Hold):
             changed[name] = f"{value.seconds:g} s" if value.kind.value == "seconds" else value.kind.value
+        elif isinstance(value, ExecCommand | Until):
+            changed[name] = value.value if isinstance(value, Until) else True
         else:
             changed[name] = [*sorted(value)] if isinstance(value, frozenset) else value
     return changed

@@ -10,7 +10,7 @@ import json
 from collections.abc import Mapping, Sequence
 from typing import Any, get_type_hints
 
-from msgspec import Struct
+from msgspec import Struct, ValidationError
 from msgspec.structs import replace
 
 from zktui.core.kube.objects import Lease, PodKey
@@ -33,10 +33,13 @@ from zktui.maintenance.model.run import (
     RunStatus,
 )
 from zktui.maintenance.model.unknown_servers import ReplacementTracker
+from zktui.maintenance.state import work_record
 from zktui.maintenance.state.run_state import Intent, MachineState
 from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
 
 RECORD_VERSION = 1
+WORK_RECORD_VERSION = 2
+"""The version of an unfinished run with --exec or --until, which zktui 0.1 must not resume without that work."""
 MAX_RECORD_BYTES = 200_000
 PLACEHOLDER_UID = "00000000-0000-0000-0000-000000000000"
 
@@ -78,16 +81,22 @@ class LeaseRecord(Struct, frozen=True):
     owner_groups: tuple[Any, ...] = ()
     """The result of `owner_groups_to_json` for each ensemble, in order. Empty if each is a single StatefulSet."""
 
+    def get_step(self, node: NodeRun) -> NodeStep:
+        """Return the node's step, or the step at which it was stopped."""
+        return self.stopped_step if node.step is NodeStep.STOPPED and self.stopped_step is not None else node.step
+
 
 def encode_record(state: MachineState, *, comparable: bool = False) -> str:
     """Encode the state as one line of JSON. `comparable` omits messages and times, so that records can be compared."""
     run = state.run
+    status = state.closing or run.status
+    has_work = run.plan.options.has_work and status is not RunStatus.DONE
     document: dict[str, JsonValue] = {
-        "v": RECORD_VERSION,
+        "v": WORK_RECORD_VERSION if has_work and _is_unfinished(state) else RECORD_VERSION,
         "run": run.id,
         "who": state.holder,
         "started": round(state.start_timestamp, 1) if not comparable else 0,
-        "status": (state.closing or run.status).value,
+        "status": status.value,
         "at": run.current,
         "ensembles": [list(e.key) for e in state.ensembles],
         "nodes": [_encode_node(state, node, comparable=comparable) for node in run.nodes],
@@ -97,6 +106,7 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
     owner_groups = [owner_groups_to_json(ensemble) for ensemble in state.ensembles]
     optional: dict[str, JsonValue] = {
         "crews": [*owner_groups] if any(owner_groups) else None,
+        "work": work_record.work_options_to_json(run.plan.options) if has_work else None,
         "sent": [*sorted(state.evicted & recorded_uids)],
         "overrides": [[uid, gate.value] for uid, gate in sorted(state.overrides)],
         "doing": list(state.intent) if state.intent is not None else None,
@@ -107,6 +117,11 @@ def encode_record(state: MachineState, *, comparable: bool = False) -> str:
     }
     document.update((key, value) for key, value in optional.items() if value)
     return json.dumps(document, ensure_ascii=False, separators=(",", ":"))
+
+
+def _is_unfinished(state: MachineState) -> bool:
+    """Return whether the run can be resumed, and has not been ended for good by `zktui abort`."""
+    return not (state.closing or state.run.status).has_ended or (bool(state.run.cordoned) and not state.abandoning)
 
 
 def _select_recorded_pods(node: NodeRun) -> tuple[PodRun, ...]:
@@ -128,6 +143,10 @@ def _encode_node(state: MachineState, node: NodeRun, *, comparable: bool) -> Jso
         fields["stopped"] = node.durations[-1][0].value
     if node.note and not comparable:
         fields["note"] = node.note
+    if node.health is not None and not node.step.is_finished:
+        fields["before"] = work_record.node_info_to_json(node.health.before)
+    if node.work is not None and not node.step.is_finished:
+        fields["work"] = work_record.work_to_json(node.work)
     pods: list[JsonValue] = [_encode_pod(state, pod, comparable=comparable) for pod in _select_recorded_pods(node)]
     if pods:
         fields["pods"] = pods
@@ -149,6 +168,8 @@ def _encode_pod(state: MachineState, pod: PodRun, *, comparable: bool) -> JsonVa
         fields["server"] = _encode_tracker(pod.unknown_server)
     if pod.tracker is not None:
         fields["line"] = _encode_tracker(pod.tracker)
+    if pod.outage_accepted:
+        fields["outage"] = True
     if pod.watermark is not None and not comparable:
         fields["zxid"], fields["znodes"] = pod.watermark.zxid, pod.watermark.znodes
     return fields
@@ -165,7 +186,7 @@ def _encode_options(options: Options) -> JsonValue:
     defaults = Options()
     for name in Options.__struct_fields__:
         value: JsonValue | Hold | frozenset[str] = getattr(options, name)
-        if value == getattr(defaults, name):
+        if name in work_record.WORK_OPTIONS or value == getattr(defaults, name):
             continue
         if isinstance(value, Hold):
             fields[name] = [value.kind.value, value.seconds]
@@ -224,16 +245,16 @@ def decode_record(text: str) -> LeaseRecord:
     try:
         document: Any = json.loads(text)
         version = document["v"]
-        if isinstance(version, int) and version > RECORD_VERSION:
+        if isinstance(version, int) and version > WORK_RECORD_VERSION:
             raise NewerRecordError(
-                f"it was written by a newer zktui (state version {version}; this one knows {RECORD_VERSION})"
+                f"it was written by a newer zktui (state version {version}; this one knows {WORK_RECORD_VERSION})"
             )
-        if version != RECORD_VERSION:
+        if version != RECORD_VERSION and (version != WORK_RECORD_VERSION or "work" not in document):
             raise LeaseRecordError(f"its version is {version!r}")
         return _decode_document(document)
     except LeaseRecordError as error:
         raise type(error)(f"The state of the run can't be used: {error}.") from error
-    except (ValueError, KeyError, TypeError, IndexError, AttributeError, RecursionError) as error:
+    except (ValueError, ValidationError, KeyError, TypeError, IndexError, AttributeError, RecursionError) as error:
         reason = f"{type(error).__name__}: {error}"
         raise LeaseRecordError(f"The state of the run is corrupted ({reason[:80]}).") from error
 
@@ -246,12 +267,13 @@ def _decode_document(document: Mapping[str, Any]) -> LeaseRecord:
         raise LeaseRecordError(f"it is at node {current} of {len(nodes)}")
     stopped = document["nodes"][current].get("stopped") if current < len(nodes) else None
     intent = _expect_strings(document["doing"], 2) if "doing" in document else None
+    options = _decode_options(document["options"])
     return LeaseRecord(
         _expect_str(document["run"]),
         _expect_str(document["who"]),
         _expect_number(document["started"]),
         RunStatus(document["status"]),
-        _decode_options(document["options"]),
+        work_record.add_work_options(options, document["work"]) if "work" in document else options,
         ensembles,
         nodes,
         current,
@@ -277,6 +299,8 @@ def _decode_node(fields: Mapping[str, Any], ensembles: Sequence[EnsembleKey]) ->
         cordoned_by_us=fields.get("cordoned", False) is True,
         since=_expect_number(since) if since is not None else None,
         note=_expect_str(fields.get("note", "")),
+        health=work_record.health_from_json(fields["before"]) if "before" in fields else None,
+        work=work_record.work_from_json(fields["work"]) if "work" in fields else None,
     )
 
 
@@ -296,6 +320,7 @@ def _decode_pod(fields: Mapping[str, Any], ensembles: Sequence[EnsembleKey]) -> 
         unknown_server=_decode_tracker(fields["server"]) if "server" in fields else None,
         tracker=_decode_tracker(fields["line"]) if "line" in fields else None,
         watermark=_decode_watermark(fields) if "zxid" in fields else None,
+        outage_accepted=fields.get("outage") is True,
     )
 
 
@@ -317,7 +342,7 @@ def _decode_options(fields: Mapping[str, Any]) -> Options:
     values: dict[str, Any] = {}
     for name, value in fields.items():
         option_type = types.get(name)
-        if option_type is None:
+        if option_type is None or name in work_record.WORK_OPTIONS:
             raise LeaseRecordError(f"it has the option {name!r}, which this zktui does not know")
         if option_type is Hold:
             values[name] = Hold(HoldKind(value[0]), _expect_number(value[1]))

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from zktui.core.kube.objects import Lease, Node, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, EnsembleKey
+from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.run import (
     Action,
     GateName,
@@ -81,10 +82,13 @@ class Heartbeat(Struct, frozen=True):
     """The observed state of the kubelet's Lease for a node that was held."""
 
     node: str = ""
-    existed: bool = False
+    version: str | None = None
+    """The resourceVersion that was last read, or None if the Lease has never been read."""
+    counted_since: float | None = None
+    """The time from which renewals are counted, or None while they are not."""
     baseline: str | None = None
-    """The first resourceVersion read after the hold. Empty if the Lease had been deleted."""
-    renewed: bool = False
+    """The last resourceVersion read since then. Empty if the Lease had been deleted."""
+    renewals: int = 0
     unavailable: bool = False
     """The Lease cannot be read or never existed."""
     overridden: bool = False
@@ -175,6 +179,12 @@ class MachineState(Struct, frozen=True):
     pending_remediations: tuple[Remediation, ...] = ()
     """The remaining changes of the requested action, in order."""
     heartbeat: Heartbeat = Heartbeat()
+    reboot_seen: tuple[str, float] | None = None
+    """The current node's new boot ID, and the time at which it was first read."""
+    journaled_wait: str = ""
+    """The last wait for --exec or --until that was journaled."""
+    released_at: float | None = None
+    """The time at which the user last ended a hold."""
     cordon_attempts: int = 0
     cordon_retry_at: float = float("-inf")
     """The earliest time for the next cordon or uncordon, after one was rejected."""
@@ -254,6 +264,12 @@ class StepContext:
         return node
 
     @property
+    def work(self) -> NodeWork:
+        work = self.node.work
+        assert work is not None, "only called once the node's work has begun"
+        return work
+
+    @property
     def timestamp(self) -> float:
         """The current time in epoch seconds, derived from the latest snapshot."""
         return self.state.to_timestamp(self.now)
@@ -270,6 +286,14 @@ class StepContext:
     def update_node(self, **fields: Any) -> None:
         """Update the current node."""
         self._replace_node(replace(self.node, **fields))
+
+    def update_work(self, **fields: Any) -> None:
+        """Update the current node's work."""
+        self.update_node(work=replace(self.work, **fields))
+
+    def move_to_next_node(self) -> None:
+        self.update_run(current=self.run.current + 1)
+        self.update(pods_listed=False)
 
     def update_named_node(self, name: str, **fields: Any) -> None:
         """Update the run's node with this name."""

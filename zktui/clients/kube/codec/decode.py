@@ -22,6 +22,7 @@ from zktui.core.kube.objects import (
     DisruptionBudget,
     Lease,
     Node,
+    NodeInfo,
     OwnerReference,
     PersistentVolume,
     Pod,
@@ -118,6 +119,8 @@ def decode_node(item: structs.Node) -> Node:
     meta, status = item.metadata, item.status
     allocatable = status.allocatable or {}
     ready = find_condition(status.conditions, "Ready")
+    info = status.node_info or structs.NodeSystemInfo()
+    addresses = (a.address for kind in ("InternalIP", "ExternalIP") for a in status.addresses or () if a.type == kind)
     return Node(
         name=meta.name,
         uid=meta.uid,
@@ -137,6 +140,9 @@ def decode_node(item: structs.Node) -> Node:
         },
         created_at=parse_timestamp(meta.creation_timestamp),
         pressures=tuple(c.type for c in status.conditions or () if c.status == "True" and c.type != "Ready"),
+        info=NodeInfo(info.boot_id, info.kernel_version, info.kubelet_version),
+        address=next(addresses, ""),
+        provider_id=item.spec.provider_id,
     )
 
 

@@ -278,9 +278,23 @@ class Taint(WireStruct):
 class NodeSpec(WireStruct):
     unschedulable: bool = False
     taints: list[Taint] | None = None
+    provider_id: str = msgspec.field(default="", name="providerID")
+
+
+class NodeAddress(WireStruct):
+    type: str = ""
+    address: str = ""
+
+
+class NodeSystemInfo(WireStruct):
+    boot_id: str = msgspec.field(default="", name="bootID")
+    kernel_version: str = ""
+    kubelet_version: str = ""
 
 
 class NodeStatus(WireStruct):
+    addresses: list[NodeAddress] | None = None
+    node_info: NodeSystemInfo | None = None
     allocatable: StringMap | None = None
     conditions: list[Condition] | None = None
 

@@ -1,0 +1,75 @@
+"""The state machine's steps for the --exec command: starting it, taking its result, and stopping it."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from zktui.maintenance.engine import lease_renewal
+from zktui.maintenance.gates.exec_checks import find_exec_blocker
+from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
+from zktui.maintenance.model.run import JsonValue
+from zktui.maintenance.state.effects import AttachExec, StartExec, StopExec
+from zktui.maintenance.state.run_state import MachineState, StepContext, find_node
+from zktui.maintenance.state.work_record import EXEC_INTENT
+
+
+def is_start_due(state: MachineState) -> bool:
+    """Return whether the command starts as soon as its checks pass on a snapshot that is read for them."""
+    node = state.run.node
+    work = node.active_work if node is not None else None
+    return work is not None and work.is_start_due and state.run.plan.options.exec is not None
+
+
+def start_command(ctx: StepContext, work: NodeWork, *, has_leases: bool) -> str:
+    """Announce the command in the Lease, and start it after the next snapshot. Return why it cannot start, or ""."""
+    command, scope, node = ctx.run.plan.options.exec, ctx.state.scope, find_node(ctx.snapshot, ctx.node.name)
+    assert command is not None and command.template, "a run that needs a command is not started without one"
+    if scope is None or not scope.for_gates or not scope.uncached:
+        return ""  # that snapshot follows immediately
+    blocker = find_exec_blocker(ctx) or ("" if has_leases else "the run's Lease could not be renewed")
+    if blocker or node is None:
+        ctx.update(intent=None)
+        return blocker
+    ctx.update_work(boot_id=node.info.boot_id)
+    if not lease_renewal.announce_intent(ctx, EXEC_INTENT, node.name):
+        return ""
+    attempt = work.attempts + 1
+    ctx.update(intent=None)
+    ctx.update_node(work=NodeWork(node.info.boot_id, attempt, ExecResult(ExecStatus.RUNNING)))
+    suffix = f" (attempt {attempt})" if attempt > 1 else ""
+    ctx.record("exec", f"Running the command for {node.name}{suffix}", data={"attempt": attempt})
+    ctx.effects.append(StartExec(command, node, attempt))
+    return ""
+
+
+def attach_to_command(ctx: StepContext) -> None:
+    """Follow the command that an earlier process of this run has started, or may have."""
+    node = ctx.run.node
+    if node is not None and node.work is not None and node.work.is_running:
+        ctx.effects.append(AttachExec(node.name, node.work.attempts))
+
+
+def stop_command(ctx: StepContext) -> None:
+    """Stop the command if it is running. The run does not end before the command has."""
+    if ctx.run.has_running_command and not ctx.run.stopping_command:
+        text = f"Stopping the command for {ctx.node.name}: SIGTERM now, SIGKILL in 10 s. Remote work may continue"
+        ctx.update_run(stopping_command=True, message=text)
+        ctx.record("note", text)
+        ctx.effects.append(StopExec())
+
+
+def on_command_ended(ctx: StepContext, result: ExecResult) -> None:
+    work = ctx.node.work
+    assert work is not None, "the run stays on a node while its command is running"
+    ctx.update_node(work=replace(work, result=result))
+    ctx.update_run(stopping_command=False)
+    data: dict[str, JsonValue] = {"attempt": work.attempts, "status": result.status.value, "exitCode": result.exit_code}
+    ctx.record("exec-result", describe_result(ctx.node.name, result), data=data)
+
+
+def describe_result(node: str, result: ExecResult) -> str:
+    if result.status is ExecStatus.UNKNOWN:
+        return f"The outcome of the command for {node} is unknown: {result.reason or 'it was interrupted'}"
+    if result.exit_code is None:
+        return f"The command for {node} failed: {result.reason or 'it could not be started'}"
+    return f"The command for {node} exited with code {result.exit_code}"

@@ -1,0 +1,77 @@
+"""The HOLD step of a drained node: the work of --exec and --until, if there is any, and then the hold itself."""
+
+from __future__ import annotations
+
+from zktui.maintenance.engine import node_health, node_work
+from zktui.maintenance.model.node_work import WorkOutcome
+from zktui.maintenance.model.run import HoldKind, NodeStep, PodStep
+from zktui.maintenance.state.run_state import StepContext, describe_gone_node, is_node_gone
+
+REPEAT_GUARD = 5.0
+"""Seconds after the user has released one node in which a release of the next is taken for a repeated key press."""
+MIN_VISIBLE_HOLD = 2.0
+"""Seconds for which each later hold lasts at least, because a press before that was meant for the previous node."""
+
+
+def enter_hold(ctx: StepContext) -> None:
+    """Begin to hold the drained node, unless it only has to stay cordoned."""
+    name = ctx.node.name
+    if _stays_cordoned(ctx) and not ctx.run.plan.options.has_work:
+        _leave_cordoned(ctx)
+        return
+    ctx.enter_node_step(NodeStep.HOLD, _describe_hold(ctx))
+    node_work.begin_work(ctx)
+    state = "is ready for maintenance" if ctx.node.active_work is not None else "is yours"
+    ctx.record("hold", ctx.node.note if is_node_gone(ctx) else f"{name} {state}: {ctx.node.note}")
+
+
+def advance_hold(ctx: StepContext, *, has_leases: bool) -> None:
+    """Advance the work and then the hold. At its end, the node is either in UNCORDON or left cordoned."""
+    if ctx.node.work is None:
+        node_work.begin_work(ctx)  # a resume can add --exec or --until
+    if ctx.node.active_work is not None:
+        node_work.advance_work(ctx, has_leases=has_leases)
+    if not ctx.node.is_held:
+        return
+    node, hold = ctx.node, ctx.run.plan.options.hold
+    elapsed = ctx.now - (node.since if node.since is not None else ctx.now)
+    if _stays_cordoned(ctx) or (node.work is not None and node.work.outcome is WorkOutcome.LEFT_CORDONED):
+        node_health.record_health(ctx)
+        _leave_cordoned(ctx)
+    elif hold.kind is HoldKind.SECONDS and elapsed >= hold.seconds:
+        ctx.enter_node_step(NodeStep.UNCORDON)
+    else:
+        is_timed = hold.kind is HoldKind.SECONDS
+        remaining = f", {hold.seconds - elapsed:.0f} s more" if is_timed else " until you uncordon it"
+        ctx.set_message(f"{node.name} is held{remaining}: {_describe_hold(ctx)}")
+
+
+def _stays_cordoned(ctx: StepContext) -> bool:
+    return ctx.run.is_on_last_node and ctx.run.plan.options.hold.kind is HoldKind.LEAVE
+
+
+def _leave_cordoned(ctx: StepContext) -> None:
+    ctx.enter_node_step(NodeStep.LEFT_CORDONED)
+    text = describe_gone_node(ctx) if is_node_gone(ctx) else f"{ctx.node.name} stays cordoned, as asked"
+    ctx.record("note" if ctx.node.work is not None else "drained", text)
+    ctx.move_to_next_node()
+
+
+def get_release_delay(ctx: StepContext) -> float:
+    """Return the seconds until the user can release the held node, or 0 if that is possible now."""
+    node, released_at = ctx.run.node, ctx.state.released_at
+    if node is None or not node.is_held or node.since is None or released_at is None:
+        return 0.0
+    return max(0.0, released_at + REPEAT_GUARD - ctx.now, node.since + MIN_VISIBLE_HOLD - ctx.now)
+
+
+def _describe_hold(ctx: StepContext) -> str:
+    """Describe the state of the held node, including members that wait for it and the autoscaler risk."""
+    waiting = [p.pod.name for p in ctx.node.pods if p.step is PodStep.UNSCHEDULABLE]
+    if is_node_gone(ctx):
+        suffix = f"; {', '.join(waiting)} waits for another node" if waiting else ""
+        return f"{describe_gone_node(ctx)}: nothing is there to hold{suffix}"
+    text = "cordoned and empty, it is a candidate for removal by an autoscaler"
+    if ctx.run.plan.options.keep_node and ctx.node.cordoned_by_us:
+        text = "autoscalers are asked to spare it while it is cordoned"
+    return f"{', '.join(waiting)} waits for its uncordon; {text}" if waiting else text

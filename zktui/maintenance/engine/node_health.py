@@ -1,0 +1,75 @@
+"""Tracks a drained node's readiness, boot ID and versions, for the live view and for the report."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from zktui.core.kube.objects import NodeInfo
+from zktui.maintenance.model.node_work import NodeHealth
+from zktui.maintenance.model.run import JsonValue, NodeStep
+from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
+from zktui.maintenance.state.work_record import node_info_to_json
+
+TRACKED_STEPS = (NodeStep.DRAINED, NodeStep.HOLD, NodeStep.UNCORDON)
+
+
+def start_tracking(ctx: StepContext) -> None:
+    """Take the current node's values from the latest snapshot as those before the maintenance, unless it has some."""
+    node = find_node(ctx.snapshot, ctx.node.name)
+    if ctx.node.health is None and node is not None and not is_node_gone(ctx):
+        ctx.update_node(health=NodeHealth(node.info, node.info, node.ready))
+
+
+def track_health(ctx: StepContext) -> None:
+    """Fold the latest snapshot into the current node's health, and journal any change."""
+    node = ctx.run.node
+    observation = ctx.snapshot.target_nodes.get(node.name) if node is not None else None
+    if node is None or node.step not in TRACKED_STEPS or observation is None:
+        return
+    start_tracking(ctx)
+    old = ctx.node.health
+    if old is None:
+        return
+    if is_node_gone(ctx):
+        new = replace(old, gone=True, ready=None, heartbeat_at=None, read_error="")
+    elif observation.value is None:
+        new = replace(old, read_error=observation.reason)
+    else:
+        new = replace(old, after=observation.value.info, ready=observation.value.ready, read_error="")
+    if new != old:
+        ctx.update_node(health=new)
+    if (new.after, new.ready, new.gone) != (old.after, old.ready, old.gone):
+        record_health(ctx)
+
+
+def record_health(ctx: StepContext) -> None:
+    """Journal the current node's health. The report shows the last such event of each node."""
+    health = ctx.node.health
+    if health is None:
+        return
+    age = round(max(0.0, ctx.now - health.heartbeat_at), 1) if health.heartbeat_at is not None else None
+    data: dict[str, JsonValue] = {
+        "before": node_info_to_json(health.before),
+        "after": None if health.gone else node_info_to_json(health.after),
+        "ready": health.ready is True,
+        "gone": health.gone,
+        "heartbeatAge": age,
+    }
+    ctx.record("node", f"{ctx.node.name}: {_describe_health(health)}", data=data)
+
+
+def _describe_health(health: NodeHealth) -> str:
+    if health.gone:
+        return "deleted"
+    parts = ["Ready" if health.ready else "NotReady"]
+    if health.before.boot_id:
+        parts.append("boot ID changed" if health.has_rebooted else "boot ID unchanged")
+    return ", ".join([*parts, *_describe_versions(health.before, health.after)])
+
+
+def _describe_versions(before: NodeInfo, after: NodeInfo) -> list[str]:
+    versions = (
+        ("kernel", before.kernel_version, after.kernel_version),
+        ("kubelet", before.kubelet_version, after.kubelet_version),
+    )
+    return [f"{name} {new}" if old == new else f"{name} {old} → {new}" for name, old, new in versions if new]

@@ -1,0 +1,172 @@
+"""The work on a drained node: first --exec, then --until, and the user's choices if either does not succeed."""
+
+from __future__ import annotations
+
+from zktui.maintenance.engine import exec_steps, lease_renewal, until
+from zktui.maintenance.engine.finish import fail_run, pause_run
+from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice, WorkOutcome
+from zktui.maintenance.model.options import Until
+from zktui.maintenance.model.run import NodeStep, RunCommand, RunStatus
+from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, is_node_gone
+from zktui.util.text import format_age
+
+
+def _get_wait_key(ctx: StepContext) -> str:
+    """Return the key of --hold-timeout in `wait_started`. It cannot collide with a node name."""
+    return f"{ctx.node.name} work"
+
+
+def begin_work(ctx: StepContext) -> None:
+    """Begin the current node's work if the run has any, or restart its timeout after a second drain."""
+    node = ctx.node
+    if node.work is None and ctx.run.plan.options.has_work:
+        ctx.update_node(work=NodeWork(node.health.after.boot_id if node.health is not None else ""))
+        if node.health is not None and ctx.run.plan.options.exec is None:
+            # Without a command, someone else may have rebooted the node as soon as it was empty.
+            ctx.update_work(boot_id=node.health.before.boot_id)
+    if ctx.node.active_work is not None:
+        ctx.start_wait(_get_wait_key(ctx))
+
+
+def advance_work(ctx: StepContext, *, has_leases: bool) -> None:
+    """Take the next step of the current node's work, which must be in progress."""
+    if _get_wait_key(ctx) not in ctx.state.wait_started:
+        ctx.start_wait(_get_wait_key(ctx))
+    if exec_steps.is_start_due(ctx.state) and _advance_start(ctx, has_leases=has_leases):
+        return
+    work = ctx.work
+    if work.is_running:
+        _wait(ctx, f"Running the command for {ctx.node.name}", journal=False)
+    elif problem := _find_problem(ctx, work):
+        _ask_user(ctx, problem)
+    elif reason := until.find_unmet_reason(ctx, work):
+        # The boot ID must be in the Lease before anyone is told that the node can be rebooted.
+        _wait(ctx, reason, _list_choices(ctx, work), journal=not has_leases or lease_renewal.store_progress(ctx))
+    elif work.failure_accepted and ctx.run.plan.options.until is None:
+        finish_work(ctx, WorkOutcome.OVERRIDDEN)
+    elif work.result.status is ExecStatus.NOT_STARTED and ctx.run.plan.options.exec is not None:
+        finish_work(ctx, WorkOutcome.NODE_GONE)
+    else:
+        finish_work(ctx, WorkOutcome.COMPLETED)
+
+
+def _advance_start(ctx: StepContext, *, has_leases: bool) -> bool:
+    """Try to start the command. Return False once it has started, or has become unnecessary or impossible."""
+    work, name = ctx.work, ctx.node.name
+    if is_node_gone(ctx) or (work.is_settled_by_until(ctx.run.plan.options) and until.has_taken_effect(ctx, work)):
+        ctx.update(intent=None)
+        ctx.update_work(retry_requested=False)
+        return False
+    node = find_node(ctx.snapshot, name)
+    if node is not None and not node.unschedulable:
+        ctx.update(intent=None, pods_listed=False)
+        ctx.enter_node_step(NodeStep.ACQUIRE)
+        pause_run(ctx, f"{name} was uncordoned by someone else, so its command was not started", "Resume to drain it")
+        return True
+    blocker = exec_steps.start_command(ctx, work, has_leases=has_leases)
+    if ctx.work.is_running:
+        ctx.start_wait(_get_wait_key(ctx))  # a wait for its checks must not cut the command short
+        return False
+    reason = f"Waiting to start the command for {name}: {blocker}" if blocker else f"Starting the command for {name}"
+    _wait(ctx, reason, journal=bool(blocker))
+    return True
+
+
+def _find_problem(ctx: StepContext, work: NodeWork) -> str:
+    """Return why the work needs a choice from the user, or "" if it does not."""
+    options = ctx.run.plan.options
+    is_unsettled = not work.failure_accepted and not work.is_settled_by_until(options)
+    if work.result.status in (ExecStatus.FAILED, ExecStatus.UNKNOWN) and is_unsettled:
+        return exec_steps.describe_result(ctx.node.name, work.result)
+    if options.until is Until.REBOOTED and is_node_gone(ctx):
+        return f"{describe_gone_node(ctx)}, so --until rebooted cannot be met"
+    if options.until is Until.REBOOTED and not work.boot_id:
+        return f"{ctx.node.name} reported no boot ID after its drain, so --until rebooted cannot be met"
+    return ""
+
+
+def _list_choices(ctx: StepContext, work: NodeWork) -> tuple[WorkChoice, ...]:
+    options, gone = ctx.run.plan.options, is_node_gone(ctx)
+    is_settled = work.is_settled_by_until(options) and until.has_taken_effect(ctx, work)
+    has_failed = work.result.status in (ExecStatus.FAILED, ExecStatus.UNKNOWN) and not is_settled
+    can_retry = has_failed and not gone and options.exec is not None and bool(options.exec.template)
+    # No later member could be evicted while one of this node's members waits for the uncordon.
+    is_needed = not ctx.run.is_on_last_node and any(pod.member and pod.step.is_down for pod in ctx.node.pods)
+    allowed = {WorkChoice.RETRY: can_retry, WorkChoice.CONTINUE: True, WorkChoice.LEAVE: not gone and not is_needed}
+    return tuple(choice for choice, is_allowed in allowed.items() if is_allowed)
+
+
+def _ask_user(ctx: StepContext, problem: str) -> None:
+    """Wait for the user's choice, without a timeout."""
+    if problem != ctx.work.problem:
+        ctx.record("note", f"{problem}. Waiting for a decision")
+    ctx.update_work(problem=problem, waiting_for="", choices=_list_choices(ctx, ctx.work))
+    ctx.set_message(problem)
+
+
+def _wait(ctx: StepContext, reason: str, choices: tuple[WorkChoice, ...] = (), *, journal: bool = True) -> None:
+    """Wait for the command or for --until, and fail the run once --hold-timeout has passed."""
+    # A detail in parentheses can change with every snapshot.
+    summary = reason.partition(" (")[0]
+    if journal and summary != ctx.state.journaled_wait:
+        ctx.update(journaled_wait=summary)
+        ctx.record("work", reason)
+    ctx.update_work(problem="", waiting_for=reason, choices=choices)
+    ctx.set_message(reason)
+    limit = ctx.run.plan.options.hold_timeout
+    if 0 < limit <= ctx.get_wait_time(_get_wait_key(ctx)) and ctx.state.pending_effect is None:
+        exec_steps.stop_command(ctx)
+        ctx.update_run(blocked=True)
+        detail = "The command was still running" if ctx.work.is_running else reason
+        fail_run(ctx, f"--hold-timeout {format_age(limit)} expired on {ctx.node.name}. {detail}")
+
+
+def get_time_left(ctx: StepContext) -> float | None:
+    """Return the seconds until --hold-timeout expires, or None if it does not apply."""
+    limit = ctx.run.plan.options.hold_timeout
+    return limit - ctx.get_wait_time(_get_wait_key(ctx)) if limit > 0 and not ctx.work.problem else None
+
+
+def finish_work(ctx: StepContext, outcome: WorkOutcome) -> None:
+    name, condition = ctx.node.name, ctx.run.plan.options.until
+    texts = {
+        WorkOutcome.COMPLETED: f"{name} has been {condition}" if condition else f"The command for {name} is complete",
+        WorkOutcome.OVERRIDDEN: f"Continuing without proof that the work on {name} is complete",
+        WorkOutcome.LEFT_CORDONED: f"{name} is left cordoned, and its work is incomplete",
+        WorkOutcome.NODE_GONE: f"{name} no longer exists, so the command was not run for it",
+    }
+    ctx.record("work", texts[outcome], data={"outcome": outcome.value, "until": condition and condition.value})
+    ctx.update(intent=None)
+    ctx.update_work(outcome=outcome, problem="", waiting_for="", choices=(), retry_requested=False)
+    ctx.enter_node_step(NodeStep.HOLD, ctx.node.note)  # the hold itself begins now
+    ctx.set_message(texts[outcome])
+
+
+def apply_choice(ctx: StepContext, command: RunCommand) -> None:
+    """Apply the user's choice if it is on offer for the node that the command names."""
+    node, choice = ctx.run.node, command.choice
+    work = node.active_work if node is not None and node.name == command.node else None
+    if work is not None and work.problem and choice is WorkChoice.STOP:
+        ctx.update_run(blocked=work.result.status is not ExecStatus.FAILED or work.failure_accepted)
+        fail_run(ctx, work.problem)
+    elif work is None or choice is None or choice not in work.choices or ctx.run.aborting:
+        ctx.update_run(message=f"That choice no longer applies to {command.node}. Nothing was changed")
+    elif ctx.run.status is RunStatus.PAUSED:
+        ctx.update_run(message="The run is paused. Resume it first")
+    else:
+        text = f"The user chose “{choice}” for {command.node}. {work.problem or work.waiting_for}"
+        ctx.record("override", text, data={"choice": choice.value})
+        _carry_out_choice(ctx, work, choice)
+
+
+def _carry_out_choice(ctx: StepContext, work: NodeWork, choice: WorkChoice) -> None:
+    is_command_problem = work.problem == exec_steps.describe_result(ctx.node.name, work.result)
+    if choice is WorkChoice.LEAVE:
+        finish_work(ctx, WorkOutcome.LEFT_CORDONED)
+    elif choice is WorkChoice.CONTINUE and not is_command_problem:
+        finish_work(ctx, WorkOutcome.OVERRIDDEN)
+    else:
+        is_retry = choice is WorkChoice.RETRY
+        ctx.update_work(retry_requested=is_retry, failure_accepted=not is_retry, problem="", choices=())
+        ctx.start_wait(_get_wait_key(ctx))
+        ctx.set_message(f"{'Retrying' if is_retry else 'Continuing after'} the command for {ctx.node.name}")

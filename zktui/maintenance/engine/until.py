@@ -1,0 +1,87 @@
+"""The conditions of --until: the node has rebooted, or it has been replaced."""
+
+from __future__ import annotations
+
+from zktui.core.kube.objects import Pod
+from zktui.maintenance.engine.node_heartbeat import count_renewals_since
+from zktui.maintenance.model.node_work import NodeWork
+from zktui.maintenance.model.options import Until
+from zktui.maintenance.model.run import PodRun, PodStep
+from zktui.maintenance.snapshot.recreation import find_successors
+from zktui.maintenance.state.run_state import MachineState, StepContext, find_node, is_node_gone
+
+
+def has_taken_effect(ctx: StepContext, work: NodeWork) -> bool:
+    """Return whether the reboot or the deletion was observed, even if the node or its members are not back yet."""
+    if ctx.run.plan.options.until is Until.REPLACED:
+        return is_node_gone(ctx)
+    health = ctx.node.health
+    boot_id = health.after.boot_id if health is not None and not health.gone else ""
+    return ctx.run.plan.options.until is Until.REBOOTED and bool(work.boot_id) and boot_id not in ("", work.boot_id)
+
+
+def find_unmet_reason(ctx: StepContext, work: NodeWork) -> str:
+    """Return a sentence on what --until is still waiting for, or "" if it is met or was not given."""
+    name, until = ctx.node.name, ctx.run.plan.options.until
+    if until is None:
+        return ""
+    observation = ctx.snapshot.target_nodes.get(name)
+    if observation is None or (observation.value is None and not observation.absent):
+        return f"Waiting to read {name}: {observation.reason if observation is not None else 'not read yet'}"
+    if until is Until.REBOOTED:
+        return _find_reboot_reason(ctx, work)
+    if not is_node_gone(ctx):
+        return f"Waiting for {name} to be replaced: its Node object still exists"
+    return next((reason for pod in _list_displaced(ctx.state) if (reason := _find_member_reason(ctx, pod))), "")
+
+
+def _find_reboot_reason(ctx: StepContext, work: NodeWork) -> str:
+    name, node = ctx.node.name, find_node(ctx.snapshot, ctx.node.name)
+    if node is None or not has_taken_effect(ctx, work):
+        ctx.update(reboot_seen=None)
+        return f"Waiting for {name} to reboot: its boot ID has not changed"
+    # The old kubelet renews its Lease while it shuts down, so only renewals after the new boot ID count.
+    seen = ctx.state.reboot_seen
+    if seen is None or seen[0] != node.info.boot_id:
+        seen = (node.info.boot_id, ctx.now)
+        ctx.update(reboot_seen=seen)
+    renewals = count_renewals_since(ctx, seen[1])
+    if node.ready is not True:
+        return f"{name} has rebooted. Waiting for it to become Ready"
+    return f"{name} has rebooted. Waiting for a heartbeat from its kubelet" if renewals == 0 else ""
+
+
+def _list_displaced(state: MachineState) -> list[PodRun]:
+    node = state.run.node
+    return [pod for pod in node.pods if pod.member and pod.step.is_deleted] if node is not None else []
+
+
+def _list_successors(state: MachineState, pod: PodRun) -> list[Pod]:
+    """Return the pods that now stand in for the member. Its first successor may have been replaced since."""
+    ensemble = state.get_ensemble(pod.ensemble)
+    if ensemble is None or state.snapshot is None:
+        return []
+    return [p for p in find_successors(pod.pod, pod.tracker, state.snapshot.get_member_pods(ensemble)) if p.node]
+
+
+def list_successor_nodes(state: MachineState) -> tuple[str, ...]:
+    """Return the other nodes that the next snapshot must read to evaluate `Until.REPLACED`."""
+    node = state.run.node
+    if state.run.plan.options.until is not Until.REPLACED or node is None or node.active_work is None:
+        return ()
+    return tuple(successor.node for pod in _list_displaced(state) for successor in _list_successors(state, pod))
+
+
+def _find_member_reason(ctx: StepContext, pod: PodRun) -> str:
+    prefix = f"{ctx.node.name} was deleted. Waiting for {pod.pod.name}"
+    if pod.step is not PodStep.REJOINED:
+        return f"{prefix} to rejoin ({pod.note})" if pod.note else f"{prefix} to rejoin"
+    reports = ctx.snapshot.reports
+    successors = (p for p in _list_successors(ctx.state, pod) if not p.is_terminating)
+    serving = [p for p in successors if p.uid in reports and reports[p.uid].is_serving(ctx.now)]
+    if not serving:
+        return f"{prefix} to serve"
+    hosts = (find_node(ctx.snapshot, p.node) for p in serving)
+    if not any(host is not None and host.ready is True for host in hosts):
+        return f"{prefix}: its node {serving[0].node} is not known to be Ready"
+    return ""

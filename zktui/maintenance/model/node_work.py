@@ -1,0 +1,123 @@
+"""The state of a drained node: the work of --exec and --until, and the node's health before and after it."""
+
+from __future__ import annotations
+
+import enum
+
+from msgspec import Struct
+
+from zktui.core.kube.objects import NodeInfo
+from zktui.maintenance.model.options import Options, Until
+
+SSH_DISCONNECT_CODE = 255
+"""The exit code of ssh when its connection fails or is cut off, as by a reboot."""
+
+
+class ExecStatus(enum.StrEnum):
+    NOT_STARTED = "not-started"
+    RUNNING = "running"
+    SUCCEEDED = "succeeded"
+    FAILED = "failed"
+    UNKNOWN = "unknown"
+    """The command was stopped, ran on another machine, or ended without leaving an exit code."""
+
+
+class ExecResult(Struct, frozen=True):
+    """How one attempt of the --exec command ended."""
+
+    status: ExecStatus
+    exit_code: int | None = None
+    reason: str = ""
+    """Why there is no exit code. It never quotes the command or its output."""
+
+
+class WorkChoice(enum.StrEnum):
+    """What the user can do about work that has failed or is still awaited."""
+
+    RETRY = "retry"
+    """Run the command again."""
+    CONTINUE = "continue"
+    """Accept a failed command and go on to --until, or else stop waiting. The heartbeat check still follows."""
+    LEAVE = "leave"
+    """Leave the node cordoned and go on to the next one."""
+    STOP = "stop"
+    """Stop the run because of `NodeWork.problem`. A front end sends this if it has nobody to ask."""
+
+
+class WorkOutcome(enum.StrEnum):
+    COMPLETED = "completed"
+    """The --until condition was met or, without one, the command succeeded."""
+    OVERRIDDEN = "overridden"
+    """The user went on without that proof."""
+    LEFT_CORDONED = "left-cordoned"
+    NODE_GONE = "node-gone"
+    """The node was deleted before the command could start."""
+
+
+class NodeWork(Struct, frozen=True):
+    """The progress of --exec and --until on one node. Both are part of the HOLD step, and precede the hold itself."""
+
+    boot_id: str = ""
+    """The boot ID that must change for `Until.REBOOTED`. It is read again right before each attempt."""
+    attempts: int = 0
+    """The number of times that the command was started."""
+    result: ExecResult = ExecResult(ExecStatus.NOT_STARTED)
+    """The state of the latest attempt."""
+    failure_accepted: bool = False
+    """Whether the user chose to go on to --until although the command failed."""
+    outcome: WorkOutcome | None = None
+    """None while the work is in progress."""
+    retry_requested: bool = False
+    resumed_after_failure: bool = False
+    """Whether the command failed before the run was resumed. A met --until then makes a retry unnecessary."""
+    waiting_for: str = ""
+    """A sentence on what the work is waiting for, or "" if it has a `problem` or has ended."""
+    problem: str = ""
+    """A sentence on why the work cannot go on without the user's choice, or "" if it can."""
+    choices: tuple[WorkChoice, ...] = ()
+    """What the user can do now. Without a `problem`, the work also goes on by itself."""
+
+    @property
+    def is_running(self) -> bool:
+        return self.result.status is ExecStatus.RUNNING
+
+    @property
+    def is_start_due(self) -> bool:
+        """Whether the command, if the run has one, has yet to be started or retried."""
+        return self.outcome is None and (self.retry_requested or self.result.status is ExecStatus.NOT_STARTED)
+
+    def is_settled_by_until(self, options: Options) -> bool:
+        """Return whether the command did not report success, so that only --until can show whether it worked."""
+        if options.until is None:
+            return False
+        was_cut_off = options.until is Until.REBOOTED and self.result.exit_code == SSH_DISCONNECT_CODE
+        return was_cut_off or self.result.status is ExecStatus.UNKNOWN or self.resumed_after_failure
+
+
+class NodeHealth(Struct, frozen=True):
+    """A node's state from the end of its drain until its uncordon."""
+
+    before: NodeInfo
+    after: NodeInfo
+    """The values that were last read."""
+    ready: bool | None = True
+    gone: bool = False
+    """Whether the node was deleted, or replaced by another one of the same name."""
+    heartbeat_at: float | None = None
+    """The monotonic time of the kubelet's last Lease renewal, or None if that is unknown. Only for display."""
+    read_error: str = ""
+    """Why the latest read of the node failed, so that the other fields may be out of date."""
+
+    @property
+    def has_rebooted(self) -> bool:
+        return bool(self.before.boot_id and self.after.boot_id) and self.before.boot_id != self.after.boot_id
+
+
+class ExecOutput(Struct, frozen=True):
+    """The latest output of the --exec command, as lines that are safe to display."""
+
+    node: str = ""
+    attempt: int = 0
+    lines: tuple[str, ...] = ()
+    total: int = 0
+    """The number of lines in this attempt so far, including those that no longer fit in `lines`."""

@@ -1,0 +1,70 @@
+"""How a resumed run continues the work of --exec and --until, and which options the user can change for it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
+from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.run import JournalEvent, NodeRun
+from zktui.maintenance.state.lease_record import LeaseRecord
+from zktui.maintenance.state.work_record import EXEC_INTENT
+
+
+def restore_work(record: LeaseRecord, node: NodeRun, events: Sequence[JournalEvent]) -> NodeWork | None:
+    """Return the node's work as the resumed run finds it. `events` is empty unless the record's writer was local.
+
+    An announced command counts as running, unless the writer's journal shows that it never started. Its files then
+    show its real state. A command that is known to have failed is run again, and no other is.
+    """
+    work, options = node.work, record.options
+    if work is None or work.outcome is not None:
+        return work
+    if record.intent == (EXEC_INTENT, node.name):
+        attempt = work.attempts + 1
+        started = (e.data.get("attempt") for e in events if e.kind == "exec" and e.node == node.name)
+        if not events or attempt in started:
+            return NodeWork(work.boot_id, attempt, ExecResult(ExecStatus.RUNNING))
+    if _has_failed(work, options):
+        return replace(work, retry_requested=True, resumed_after_failure=True)
+    return work
+
+
+def _has_failed(work: NodeWork, options: Options) -> bool:
+    is_settled = work.failure_accepted or work.is_settled_by_until(options)
+    return work.result.status is ExecStatus.FAILED and not is_settled
+
+
+def is_command_needed(record: LeaseRecord, events: Sequence[JournalEvent]) -> bool:
+    """Return whether the resumed run will start the command without being asked to retry it."""
+    if record.options.exec is None:
+        return False
+    for node in record.nodes[record.current :]:
+        work, step = restore_work(record, node, events), record.get_step(node)
+        if step.is_finished or step.is_releasing or node.name == record.skipping:
+            continue
+        if work is None or work.is_start_due:
+            return True
+    return False
+
+
+def describe_next_work(record: LeaseRecord, node: NodeRun) -> str:
+    """Describe in one sentence how the held node's work would continue, or return "" if it has none left."""
+    work, options, name = node.work, record.options, node.name
+    if not options.has_work or (work is not None and work.outcome is not None):
+        return ""
+    work = work or NodeWork()
+    then = f", then wait until it has been {options.until}" if options.until is not None else ""
+    if work.is_running or record.intent == (EXEC_INTENT, name):
+        return f"Wait for the command for {name}, without starting it again{then}."
+    if work.result.status is ExecStatus.NOT_STARTED and options.exec is not None:
+        return f"Run the command for {name}{then}."
+    if _has_failed(work, options):
+        unless = f", unless the node has been {options.until}" if options.until is not None else ""
+        return f"Run the failed command for {name} again{unless}."
+    if options.until is not None:
+        return f"Wait until {name} has been {options.until}."
+    is_unknown = work.result.status is ExecStatus.UNKNOWN and not work.failure_accepted
+    return f"Ask whether to repeat the command for {name}, whose outcome is unknown." if is_unknown else ""
