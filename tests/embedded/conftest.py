@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.scenarios.api import RawApiClient
-from tests.scenarios.cluster import ScenarioCluster
+from tests.scenarios.cluster import FAST_HEARTBEAT, ScenarioCluster
 from zktui.demo.kubelet.zk_distribution import find_java
 
 SLEEPER_SOURCE = """
@@ -22,7 +22,7 @@ public class HostSleeper {
 @pytest.fixture(scope="session")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Generator[ScenarioCluster]:
     """Provide four nodes and three members in quorum. Each test must leave the ensemble healthy."""
-    cluster = ScenarioCluster(tmp_path_factory.mktemp("cluster"))
+    cluster = ScenarioCluster(tmp_path_factory.mktemp("cluster"), 4, 3, *FAST_HEARTBEAT)
     try:
         yield cluster.wait_for_quorum()
     finally:

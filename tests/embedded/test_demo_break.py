@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import subprocess
 from collections.abc import Generator
+from pathlib import Path
 
 import pytest
 
 from tests.deadline import DEADLINE
 from tests.scenarios.api import RawApiClient
-from tests.scenarios.cluster import ScenarioCluster, wait_for
+from tests.scenarios.cluster import ScenarioCluster, run_command, wait_for
 from tests.scenarios.waits import PODS_PATH, index_members, kubectl, require_kubectl, wait_for_healthy
 
 
@@ -74,6 +75,43 @@ def test_stopped_node_stops_its_member_and_restarts_same_pod(cluster: ScenarioCl
     assert f"{node} is started" in run_break(cluster, f"start-node={node}")
     wait_for("the node to be Ready", lambda: read_ready_status() == "True")
     assert api.get(f"{PODS_PATH}/{pod}")["metadata"]["uid"] == uid, "the pod must be restarted, not recreated"
+
+
+def run_node_command(cluster: ScenarioCluster, command: str, node: str) -> None:
+    result = run_command(["sh", "-c", command.replace("{node}", node)], cluster.build_env())
+    assert result.code == 0, result
+
+
+def test_rebooted_node_restarts_its_member_and_stays_ready(cluster: ScenarioCluster, api: RawApiClient) -> None:
+    member = cluster.find_member("follower")
+    pod, node = member["pod"], member["node"]
+    nodes = api.get("/api/v1/nodes")
+    before = next(item for item in nodes["items"] if item["metadata"]["name"] == node)
+    run_node_command(cluster, cluster.get_reboot_command(), node)
+    for event in api.watch("/api/v1/nodes", nodes["metadata"]["resourceVersion"], int(DEADLINE)):
+        status = event["object"]["status"]
+        assert ("Ready", "True") in [(condition["type"], condition["status"]) for condition in status["conditions"]]
+        is_same_node = event["object"]["metadata"]["uid"] == before["metadata"]["uid"]
+        if is_same_node and status["nodeInfo"]["bootID"] != before["status"]["nodeInfo"]["bootID"]:
+            break
+    else:
+        pytest.fail(f"{node} did not report a new boot ID")
+    wait_for("the member to restart", lambda: read_restart_count(cluster, pod) == member["restarts"] + 1)
+    assert index_members(wait_for_healthy(cluster))[pod]["uid"] == member["uid"]
+
+
+def test_member_of_replaced_node_serves_on_the_new_node_with_its_volume(tmp_path: Path) -> None:
+    """There is no spare node, so only the replacement can take the member."""
+    own = ScenarioCluster(tmp_path, 1, 1)
+    try:
+        own.wait_for_quorum()
+        assert own.zktui("znode", "create", "/kept", "value").code == 0
+        run_node_command(own, own.get_replace_command(), "node-1")
+        wait_for("zk-0 on node-2", lambda: [m["node"] for m in own.read_ensemble()["members"]] == ["node-2"])
+        own.wait_for_quorum()
+        assert own.zktui("znode", "get", "/kept").out.strip() == "value"
+    finally:
+        own.stop()
 
 
 def test_api_server_failure_and_restart(cluster: ScenarioCluster) -> None:

@@ -6,6 +6,7 @@ import contextlib
 import json
 import os
 import pty
+import shlex
 import shutil
 import signal
 import subprocess
@@ -25,6 +26,8 @@ T = TypeVar("T")
 
 CLUSTER_KIND = os.environ.get("ZKTUI_CLUSTER", "embedded")
 """The cluster that the scenarios run against: embedded, real or kwok."""
+FAST_HEARTBEAT = ("--heartbeat", "1")
+"""The options of a `ScenarioCluster` whose nodes renew their Leases every second instead of every ten."""
 
 
 @dataclass(frozen=True)
@@ -116,6 +119,21 @@ class ScenarioCluster:
 
     def kubectl(self, *arguments: str, timeout: float = 2 * CLUSTER_DEADLINE) -> CommandResult:
         return run_command(["kubectl", *arguments], self.build_env(), timeout=timeout)
+
+    def get_reboot_command(self) -> str:
+        """Return a command for `--exec` that reboots `{node}`. It returns before the node is back."""
+        return self._build_break_command("reboot-node")
+
+    def get_replace_command(self) -> str:
+        """Return a command for `--exec` that deletes `{node}`. A node with a new name joins a few seconds later.
+
+        Other scenarios expect the original names, so use this on a cluster that is not shared.
+        """
+        return self._build_break_command("replace-node")
+
+    def _build_break_command(self, fault: str) -> str:
+        command = [sys.executable, "-m", "zktui", "demo", "--write-kubeconfig", str(self.kubeconfig), "--break"]
+        return f"{shlex.join(command)} {fault}={{node}}"
 
     def read_ensemble(self) -> Any:
         """Return the only ensemble in `zktui status -o json`."""

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from tests.scenarios.api import RawApiClient
-from tests.scenarios.cluster import CLUSTER_KIND, ScenarioCluster, wait_for
+from tests.scenarios.cluster import CLUSTER_KIND, FAST_HEARTBEAT, ScenarioCluster, wait_for
 from tests.scenarios.extra_ensembles import NODES, run_kubectl
 from tests.scenarios.faults import DemoFaultInjector, FaultInjector, RbacFaultInjector
 from tests.scenarios.waits import require_kubectl, restore_cluster, wait_for_healthy
@@ -69,7 +69,7 @@ def cluster(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
 
 def _start_cluster(folder: Path) -> ScenarioCluster:
     if CLUSTER_KIND == "embedded":
-        return ScenarioCluster(folder)
+        return ScenarioCluster(folder, 4, 3, *FAST_HEARTBEAT)
     if CLUSTER_KIND == "kwok":
         from tests.e2e import requirements, scenario_cluster
 

@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import NoReturn
 
 from zktui.demo.cluster import ISOLATION_MODES, DemoCluster, IsolationError
+from zktui.demo.controllers.node_heartbeat import LEASE_RENEW_INTERVAL
 from zktui.demo.fault_client import FaultApiError, call_fault_api
 from zktui.demo.kubelet import zk_distribution
 from zktui.demo.kubelet.network import NoAddressError
@@ -71,6 +72,13 @@ def build_parser() -> argparse.ArgumentParser:
         metavar="WHAT[=TARGET]",
         help="break something in the running rehearsal of $KUBECONFIG or --write-kubeconfig, such as "
         "kill-member=leader; `list` tells what, `nothing` makes all of it whole again",
+    )
+    parser.add_argument(
+        "--heartbeat",
+        type=_make_range_parser(1, 20),
+        default=LEASE_RENEW_INTERVAL,
+        metavar="SECONDS",
+        help="interval at which each node renews its Lease (default: 10)",
     )
     parser.add_argument("--until-eof", action="store_true", help="also end when standard input is closed")
     parser.add_argument("--jsonl", action="store_true", help="report as JSON lines, each with its `state`")
@@ -144,6 +152,7 @@ async def _run(args: argparse.Namespace) -> None:
         fake_pods=args.sleeping,
         isolation=args.contain,
         keep_dir=args.keep,
+        heartbeat_seconds=args.heartbeat,
         on_progress=partial(report_state, args, StartupState.PROGRESS),
     )
     exit_hint = "" if args.jsonl else "; Ctrl-C ends"

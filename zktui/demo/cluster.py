@@ -21,7 +21,12 @@ from zktui.demo.controllers.deployment import DeploymentController
 from zktui.demo.controllers.disruption import DisruptionController
 from zktui.demo.controllers.endpoints import EndpointsController
 from zktui.demo.controllers.garbage_collector import GarbageCollector
-from zktui.demo.controllers.node_heartbeat import LEASE_NAMESPACE, NodeHeartbeatController, register_node
+from zktui.demo.controllers.node_heartbeat import (
+    LEASE_NAMESPACE,
+    LEASE_RENEW_INTERVAL,
+    NodeHeartbeatController,
+    register_node,
+)
 from zktui.demo.controllers.node_lifecycle import NodeLifecycleController
 from zktui.demo.controllers.pv_binder import PROVISIONER, STORAGE_CLASS, PersistentVolumeController
 from zktui.demo.controllers.replicaset import ReplicaSetController
@@ -36,6 +41,7 @@ from zktui.demo.kubelet.kubelet import Kubelet
 from zktui.demo.kubelet.network import ClusterNetwork
 from zktui.demo.kubelet.process import ProcessSupervisor
 from zktui.demo.kubelet.sandbox import NamespaceSandbox, detect_sandbox
+from zktui.demo.node_faults import NodeFaults
 from zktui.demo.state_dir import NotWritableError, StateDir
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.field_manager import LAST_APPLIED_ANNOTATION, FieldManager
@@ -49,6 +55,7 @@ CLIENT_SIDE_APPLY_MANAGER = "kubectl-client-side-apply"
 ISOLATION_MODES = ("auto", "namespaces", "emulation")
 """The ways to isolate pods from the machine's other processes. `auto` uses namespaces where they are allowed."""
 
+KUBELET_VERSION = str(VERSION_INFO["gitVersion"])
 INITIAL_NAMESPACES = ("default", "kube-system", "kube-public", LEASE_NAMESPACE)
 
 
@@ -92,8 +99,8 @@ class DemoCluster:
 
     `keep_dir` holds the members' volumes, which then outlive the cluster and are reused by the next one. Without it,
     they are in a temporary directory. With `members` at 0, the cluster starts empty. `fake_pods` is the number of
-    simulated pods, which run no process. `isolation` is one of `ISOLATION_MODES`. `on_progress` receives messages for
-    the user.
+    simulated pods, which run no process. `isolation` is one of `ISOLATION_MODES`. `heartbeat_seconds` is the interval
+    at which each node renews its Lease. `on_progress` receives messages for the user.
 
     Before anything runs, entering may raise `MissingSoftwareError`, `NoAddressError`, `IsolationError`,
     `StateDirInUseError` or `NotWritableError`.
@@ -107,12 +114,14 @@ class DemoCluster:
         fake_pods: int = 0,
         isolation: str = "auto",
         keep_dir: Path | None = None,
+        heartbeat_seconds: float = LEASE_RENEW_INTERVAL,
         on_progress: Callable[[str], None] | None = None,
     ) -> None:
         self.store = ObjectStore()
         self._node_count, self._member_count, self._keep_dir = nodes, members, keep_dir
         self._on_progress = on_progress or _ignore_progress
         self._fake_pod_count, self._isolation = fake_pods, isolation
+        self._heartbeat_seconds = heartbeat_seconds
         self._controller_tasks: list[asyncio.Task[None]] = []
         self._state_dir: StateDir | None = None
         self._supervisor = ProcessSupervisor()
@@ -187,10 +196,13 @@ class DemoCluster:
                 GarbageCollector,
             )
         ]
-        controllers.append(NodeHeartbeatController(self.store, events, self._kubelet.stopped_nodes))
+        controllers.append(
+            NodeHeartbeatController(self.store, events, self._kubelet.stopped_nodes, self._heartbeat_seconds)
+        )
         controllers.append(PersistentVolumeController(self.store, events, root))
         self._controller_tasks = [asyncio.ensure_future(controller.run()) for controller in controllers]
-        self._faults = FaultManager(self.store, self._kubelet, self._server)
+        node_faults = NodeFaults(self.store, events, self._kubelet, self._network, KUBELET_VERSION)
+        self._faults = FaultManager(self.store, self._kubelet, self._server, node_faults)
         self._server.control_handler = fault_api.make_handler(self._faults)
         await self._server.start()
         self._on_progress(f"Kubernetes API on {self._server.url}, {self._node_count} nodes")
@@ -216,7 +228,7 @@ class DemoCluster:
         for name in INITIAL_NAMESPACES:
             self.store.create("namespaces", {"metadata": {"name": name}})
         for number in range(1, self._node_count + 1):
-            register_node(self.store, network, number, str(VERSION_INFO["gitVersion"]))
+            register_node(self.store, network, number, KUBELET_VERSION)
         annotations = {"storageclass.kubernetes.io/is-default-class": "true"}
         body = {"provisioner": PROVISIONER, "reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"}
         self.store.create(

@@ -9,6 +9,7 @@ import base64
 import json
 import ssl
 import urllib.error
+import urllib.parse
 import urllib.request
 from pathlib import Path
 from typing import Any
@@ -30,23 +31,27 @@ class FaultApiError(Exception):
 def call_fault_api(kubeconfig: Path, body: JsonObject | None = None) -> JsonObject:
     """Send one request to the cluster that a kubeconfig points to: a POST with `body`, or else a GET.
 
-    The kubeconfig is the only credential needed. Raise `FaultApiError` on failure.
+    The kubeconfig is the only credential needed. The request never leaves this machine, even if a real cluster has
+    the demo's name or a proxy is configured. Raise `FaultApiError` on failure.
     """
     try:
         config: Any = yaml.safe_load(kubeconfig.read_text())
         cluster = next(entry["cluster"] for entry in config["clusters"] if entry["name"] == CONTEXT_NAME)
         token = next(entry["user"]["token"] for entry in config["users"] if entry["name"] == CONTEXT_NAME)
-        ca_pem = base64.b64decode(cluster["certificate-authority-data"]).decode()
+        context = ssl.create_default_context(cadata=base64.b64decode(cluster["certificate-authority-data"]).decode())
+        url = urllib.parse.urlsplit(str(cluster["server"]))
+    except (KeyError, TypeError, ValueError, StopIteration, ssl.SSLError, yaml.YAMLError) as exc:
+        raise FaultApiError(f"{kubeconfig} is no rehearsal cluster's kubeconfig; {KUBECONFIG_HINT}") from exc
     except OSError as exc:
         raise FaultApiError(f"{kubeconfig} can't be read: {exc.strerror}; {KUBECONFIG_HINT}") from exc
-    except (KeyError, TypeError, ValueError, StopIteration, yaml.YAMLError) as exc:
-        raise FaultApiError(f"{kubeconfig} is no rehearsal cluster's kubeconfig; {KUBECONFIG_HINT}") from exc
+    if (url.scheme, url.hostname) != ("https", "127.0.0.1"):
+        raise FaultApiError(f"{kubeconfig} does not point to a demo cluster, so nothing was sent; {KUBECONFIG_HINT}")
     data = None if body is None else json.dumps(body).encode()
     headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
     request = urllib.request.Request(cluster["server"] + CONTROL_PATH, data=data, headers=headers)  # noqa: S310
-    context = ssl.create_default_context(cadata=ca_pem)
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
     try:
-        with urllib.request.urlopen(request, timeout=30, context=context) as reply:  # noqa: S310 - the demo's HTTPS URL
+        with opener.open(request, timeout=30) as reply:
             return json.load(reply)
     except urllib.error.HTTPError as exc:
         status: Any = json.load(exc)

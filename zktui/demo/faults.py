@@ -12,9 +12,10 @@ from dataclasses import dataclass
 from zktui.demo.apiserver.server import ApiServer
 from zktui.demo.kubelet import four_letter, network_partition
 from zktui.demo.kubelet.kubelet import Kubelet
+from zktui.demo.node_faults import NodeFaults
 from zktui.demo.storage.errors import ApiError, new_bad_request
 from zktui.demo.storage.store import ObjectStore
-from zktui.demo.storage.unstructured import JsonObject, get_name
+from zktui.demo.storage.unstructured import JsonObject, get_map, get_name
 
 LEADER = "leader"
 DEFAULT_API_FAULT_SECONDS = 20.0
@@ -34,6 +35,8 @@ class FaultSpec:
 FAULTS = (
     FaultSpec("stop-node", "node", "Stop a node: its kubelet falls silent and all its pods' processes end"),
     FaultSpec("start-node", "node", "Start a stopped node again"),
+    FaultSpec("reboot-node", "node", "Reboot a node; it is back in seconds, with a new boot ID and kernel"),
+    FaultSpec("replace-node", "node", "Delete a node; a new node with another name joins in seconds"),
     FaultSpec("cut-member", "member", "Cut a member off from everybody else's network"),
     FaultSpec("join-member", "member", "Join a cut-off member to the network again"),
     FaultSpec("freeze-member", "member", "Freeze a member's process; it keeps its connections and says nothing"),
@@ -48,8 +51,8 @@ FAULTS = (
 class FaultManager:
     """Injects faults and tracks the active ones. `heal_all` reverts them."""
 
-    def __init__(self, store: ObjectStore, kubelet: Kubelet, server: ApiServer) -> None:
-        self._store, self._kubelet, self._server = store, kubelet, server
+    def __init__(self, store: ObjectStore, kubelet: Kubelet, server: ApiServer, nodes: NodeFaults) -> None:
+        self._store, self._kubelet, self._server, self._nodes = store, kubelet, server, nodes
         self._partitions: dict[str, tuple[asyncio.Task[None], JsonObject]] = {}
         """The task and the pod object of each partition, by pod name. The pod may be deleted before it is healed."""
         self._frozen: set[str] = set()
@@ -62,7 +65,7 @@ class FaultManager:
             "nodes": [get_name(node) for node in self._store.list("nodes")[0]],
             "members": self._list_members(),
             "broken": {
-                "stopped": sorted(self._kubelet.stopped_nodes),
+                **self._nodes.build_status(),
                 "cut": sorted(self._partitions),
                 "frozen": sorted(self._frozen),
                 "api": self._server.active_fault,
@@ -98,16 +101,17 @@ class FaultManager:
 
     async def heal_all(self) -> None:
         """Revert every fault that was injected through this manager."""
-        for node in list(self._kubelet.stopped_nodes):
-            self._kubelet.set_node_power(node, on=True)
+        self._nodes.heal_all()
         for pod in list(self._partitions):
             await self._heal_partition(pod)
         for pod in list(self._frozen):
-            self._thaw(pod)
+            with contextlib.suppress(ApiError):  # the pod or its container may be gone
+                self._thaw(pod)
         self._server.clear_fault()
 
     async def close(self) -> None:
         """Stop the background tasks of the active faults."""
+        self._nodes.close()
         for pod in list(self._partitions):
             await self._heal_partition(pod)
         if self._restart_task is not None:
@@ -117,12 +121,19 @@ class FaultManager:
     # -- nodes -----------------------------------------------------------------------------------------
 
     def _inject_node_fault(self, name: str, node: str) -> str:
-        self._store.get("nodes", "", node)
-        on = name == "start-node"
-        if on != (node in self._kubelet.stopped_nodes):
-            raise new_bad_request(f"{node} {'runs' if on else 'is stopped already'}")
-        self._kubelet.set_node_power(node, on=on)
-        return f"{node} is started" if on else f"{node} is stopped: Unknown in 50 s, its pods evicted 5 min later"
+        actions = {
+            "stop-node": self._nodes.stop,
+            "start-node": self._nodes.start,
+            "reboot-node": self._nodes.reboot,
+            "replace-node": self._nodes.replace,
+        }
+        message = actions[name](node)
+        # Each of these faults leaves no frozen process on the node.
+        self._frozen = {pod for pod in self._frozen if self._get_node_name(pod) != node}
+        return message
+
+    def _get_node_name(self, pod: str) -> str:
+        return get_map(self._store.find("pods", "default", pod) or {}, "spec").get("nodeName", "")
 
     # -- members ---------------------------------------------------------------------------------------
 

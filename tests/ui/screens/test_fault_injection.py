@@ -50,6 +50,20 @@ async def test_selected_fault_is_applied_and_errors_are_shown(session: Session) 
         await wait_until(pilot, lambda: isinstance(app.screen, MainScreen))
 
 
+async def test_fault_that_ends_by_itself_leaves_the_title(session: Session) -> None:
+    injector = FakeFaultInjector()
+    injector.applied.append(KILL_LEADER)
+    async with ZktuiApp(session, fault_injector=injector).run_test(size=WIDE) as pilot:
+        await wait_for_paint(pilot)
+        await pilot.press("b")
+        await wait_until(pilot, lambda: "broken now" in read_screen(pilot))
+        await pilot.press("down")
+        injector.applied.clear()
+        await wait_until(pilot, lambda: "broken now" not in read_screen(pilot))
+        await pilot.press("enter")
+        await wait_until(pilot, lambda: injector.applied == [KILL_LEADER])
+
+
 async def test_fault_menu_is_in_palette(session: Session) -> None:
     app = ZktuiApp(session, fault_injector=FakeFaultInjector())
     async with app.run_test(size=WIDE) as pilot:

@@ -202,7 +202,7 @@ def test_invalid_option_prints_one_line_and_exits_2(capsys: pytest.CaptureFixtur
 
 
 def test_zktui_demo_accepts_and_forwards_demo_module_options(monkeypatch: pytest.MonkeyPatch):
-    not_forwarded = {"help", "until_eof", "jsonl", "prepare"}
+    not_forwarded = {"help", "until_eof", "jsonl", "prepare", "heartbeat"}
     demo_options = {action.dest for action in demo_main.build_parser()._actions} - not_forwarded
     args = parser.build_parser().parse_args(["demo", "--contain", "emulation"])
     assert demo_options <= set(vars(args))

@@ -27,6 +27,7 @@ from zktui.demo.fault_client import CONTROL_PATH
 from zktui.demo.faults import FaultManager
 from zktui.demo.kubelet import network_partition
 from zktui.demo.kubelet.process import ProcessSupervisor
+from zktui.demo.node_faults import NodeFaults
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.store import ObjectStore
@@ -173,7 +174,10 @@ class FakeKubelet:
 
 @pytest.fixture
 async def faults(store: ObjectStore, server: ApiServer) -> FaultManager:
-    manager = FaultManager(store, FakeKubelet(), server)  # pyright: ignore[reportArgumentType] - partial fake
+    store.create("namespaces", {"metadata": {"name": LEASE_NAMESPACE}})
+    kubelet: Any = FakeKubelet()
+    no_network: Any = None  # only replace-node needs one: see test_node_faults.py
+    manager = FaultManager(store, kubelet, server, NodeFaults(store, EventRecorder(store), kubelet, no_network, "v1"))
     server.control_handler = fault_api.make_handler(manager)
     return manager
 
@@ -259,13 +263,33 @@ async def test_fault_client_connects_through_kubeconfig(
     with pytest.raises(fault_client.FaultApiError, match="gone can't be read: No such file or directory; say with"):
         fault_client.call_fault_api(tmp_path / "gone")
     unreachable = yaml.safe_load(await asyncio.to_thread(kubeconfig.read_text))
-    unreachable["clusters"][0]["cluster"]["server"] = "https://127.0.0.1:1"
-    other.write_text(json.dumps(unreachable))
-    with pytest.raises(fault_client.FaultApiError, match="does not answer: Connection refused; it may have ended"):
-        fault_client.call_fault_api(other)
+    with socket.socket() as closed_port:
+        closed_port.bind(("127.0.0.1", 0))
+        unreachable["clusters"][0]["cluster"]["server"] = f"https://127.0.0.1:{closed_port.getsockname()[1]}"
+        other.write_text(json.dumps(unreachable))
+        with pytest.raises(fault_client.FaultApiError, match="does not answer: Connection refused; it may have ended"):
+            fault_client.call_fault_api(other)
     assert os.environ.get("KUBECONFIG") != str(other)
     monkeypatch.setenv("KUBECONFIG", f"{kubeconfig}{os.pathsep}{other}")
     assert await asyncio.to_thread(demo_main.main, ["--break", "list"]) == 0, "the first kubeconfig must be used"
+
+
+async def test_fault_client_contacts_neither_a_proxy_nor_another_cluster_of_the_same_name(
+    faults: FaultManager, server: ApiServer, kubeconfig: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with socket.create_server(("127.0.0.2", 0)) as listener:
+        address = f"127.0.0.2:{listener.getsockname()[1]}"
+        monkeypatch.setenv("https_proxy", f"http://{address}")
+        monkeypatch.setenv("no_proxy", "")
+        assert await asyncio.to_thread(fault_client.call_fault_api, kubeconfig) == faults.build_status()
+        config = server.build_kubeconfig()
+        config["clusters"][0]["cluster"]["server"] = f"https://{address}"
+        await asyncio.to_thread(kubeconfig.write_text, json.dumps(config))
+        with pytest.raises(fault_client.FaultApiError, match="does not point to a demo cluster, so nothing was sent"):
+            fault_client.call_fault_api(kubeconfig, {"break": "reboot-node", "target": "node-1"})
+        listener.setblocking(False)
+        with pytest.raises(BlockingIOError):
+            listener.accept()
 
 
 async def test_fault_injector_lists_and_applies_choices(faults: FaultManager, kubeconfig: Path) -> None:
@@ -273,6 +297,8 @@ async def test_fault_injector_lists_and_applies_choices(faults: FaultManager, ku
     choices, active_faults = await injector.list_choices()
     assert active_faults == ""
     assert {choice.name for choice in choices} >= {"nothing", "stop-node", "kill-member", "restart-api"}
+    for fault in ("reboot-node", "replace-node"):
+        assert [choice.target for choice in choices if choice.name == fault] == ["node-1", "node-2", "node-3", "node-4"]
     assert "start-node" not in {choice.name for choice in choices}, "no node is stopped"
     stop_node = next(choice for choice in choices if (choice.name, choice.target) == ("stop-node", "node-1"))
     assert (await injector.apply(stop_node)).startswith("node-1 is stopped")

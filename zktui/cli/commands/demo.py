@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 RANK = 130
 HELP = "start a live rehearsal cluster on this machine, with real ZooKeeper servers"
-EXAMPLES = ("", "--lessons", "--serve --write-kubeconfig demo.yaml", "--break list")
+EXAMPLES = ("", "--lessons", "--serve --write-kubeconfig demo.yaml", "--break list", "--break reboot-node=node-1")
 
 
 def add_flags(parser: Parser) -> None:
@@ -33,8 +33,8 @@ def add_flags(parser: Parser) -> None:
         "--break",
         dest="fault",
         metavar="WHAT[=TARGET]",
-        help="break something in the demo that $KUBECONFIG or --write-kubeconfig leads to, such as kill-member=leader; "
-        "`list` shows what can be broken, `nothing` repairs all of it",
+        help="break something in the demo that $KUBECONFIG or --write-kubeconfig leads to, such as kill-member=leader, "
+        "reboot-node=NODE or replace-node=NODE; `list` shows what can be broken, `nothing` repairs all of it",
     )
     parser.add_argument(
         "--contain",

@@ -1,23 +1,34 @@
-"""Node registration, heartbeats, and the taint for cordoned nodes."""
+"""Node registration, boots, heartbeats, and the taint for cordoned nodes."""
 
 from __future__ import annotations
 
 import platform
+import re
+import uuid
 from typing import Any, ClassVar
 
 from zktui.demo.controllers.base import Controller
 from zktui.demo.kubelet.fake_pods import FAKE_NODE_TAINT
-from zktui.demo.kubelet.kubelet import NODE_NUMBER_LABEL
+from zktui.demo.kubelet.kubelet import NODE_NUMBER_LABEL, get_node_number
 from zktui.demo.kubelet.network import MAX_ADDRESSABLE_NODES, ClusterNetwork
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.store import ObjectStore, deep_copy
 from zktui.demo.storage.times import format_now, format_now_micro, measure_age
-from zktui.demo.storage.unstructured import JsonObject, find_condition, get_list, get_map, get_meta, get_name
+from zktui.demo.storage.unstructured import (
+    JsonObject,
+    find_condition,
+    get_labels,
+    get_list,
+    get_map,
+    get_meta,
+    get_name,
+)
 
 LEASES = "leases.coordination.k8s.io"
 LEASE_NAMESPACE = "kube-node-lease"
 LEASE_RENEW_INTERVAL, STATUS_REPORT_INTERVAL = 10.0, 300.0
 """The kubelet's intervals, in seconds, for renewing the node's Lease and for reporting its conditions."""
+INITIAL_KERNEL_VERSION = "6.12.40-demo"
 UNSCHEDULABLE_TAINT = "node.kubernetes.io/unschedulable"
 INITIAL_CONDITIONS = (
     ("MemoryPressure", "False", "KubeletHasSufficientMemory", "kubelet has sufficient memory available"),
@@ -27,9 +38,16 @@ INITIAL_CONDITIONS = (
 )
 
 
-def register_node(store: ObjectStore, network: ClusterNetwork, number: int, version: str) -> None:
-    """Create `node-N` as its kubelet would register it. `version` is the kubelet version, such as v1.34.0."""
-    name = f"node-{number}"
+def register_node(
+    store: ObjectStore, network: ClusterNetwork, suffix: int, version: str, *, replaces: JsonObject | None = None
+) -> JsonObject:
+    """Create `node-SUFFIX` as its kubelet would register it, and return it. `version` is the kubelet version.
+
+    A node that `replaces` a deleted one has a newer kernel, and takes over its labels and its addresses, so that the
+    cluster never runs out of them.
+    """
+    name = f"node-{suffix}"
+    number = suffix if replaces is None else get_node_number(replaces)
     arch = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
     labels = {
         "kubernetes.io/hostname": name,
@@ -39,6 +57,8 @@ def register_node(store: ObjectStore, network: ClusterNetwork, number: int, vers
         "topology.kubernetes.io/zone": f"rehearsal-{'abc'[(number - 1) % 3]}",
         NODE_NUMBER_LABEL: str(number),
     }
+    if replaces is not None:
+        labels = {**get_labels(replaces), "kubernetes.io/hostname": name}
     timestamp = format_now()
     capacity = {"cpu": "4", "memory": "4Gi", "pods": "110", "ephemeral-storage": "100Gi"}
     status: JsonObject = {
@@ -61,9 +81,9 @@ def register_node(store: ObjectStore, network: ClusterNetwork, number: int, vers
         ],
         "nodeInfo": {
             "architecture": arch,
-            "bootID": "",
+            "bootID": str(uuid.uuid4()),
             "containerRuntimeVersion": "rehearsal://1",
-            "kernelVersion": platform.release(),
+            "kernelVersion": INITIAL_KERNEL_VERSION if replaces is None else _get_next_kernel_version(replaces),
             "kubeProxyVersion": "",
             "kubeletVersion": version,
             "machineID": name,
@@ -73,10 +93,49 @@ def register_node(store: ObjectStore, network: ClusterNetwork, number: int, vers
         },
     }
     cidr = network.get_node_cidr(number)
-    spec: JsonObject = {"podCIDR": cidr, "podCIDRs": [cidr]}
+    spec: JsonObject = {"podCIDR": cidr, "podCIDRs": [cidr], "providerID": f"zktui-demo:///i-{uuid.uuid4().hex[:17]}"}
     if number > MAX_ADDRESSABLE_NODES:
         spec["taints"] = [FAKE_NODE_TAINT]
-    store.create("nodes", {"metadata": {"name": name, "labels": labels}, "spec": spec, "status": status})
+    return store.create("nodes", {"metadata": {"name": name, "labels": labels}, "spec": spec, "status": status})
+
+
+def report_boot(store: ObjectStore, events: EventRecorder, node: JsonObject) -> None:
+    """Do what a kubelet does when its node has booted again: renew the Lease, and post the new boot ID and kernel."""
+    name, boot_id = get_name(node), str(uuid.uuid4())
+    renew_lease(store, node)
+    status = deep_copy(get_map(node, "status"))
+    status["nodeInfo"] = {
+        **get_map(status, "nodeInfo"),
+        "bootID": boot_id,
+        "kernelVersion": _get_next_kernel_version(node),
+    }
+    for condition in get_list(status, "conditions"):
+        condition["lastHeartbeatTime"] = format_now()
+    store.update_status("nodes", {"metadata": {"name": name}, "status": status})
+    message = f"Node {name} has been rebooted, boot id: {boot_id}"
+    events.record(node, "Warning", "Rebooted", message, component="kubelet", host=name)
+
+
+def _get_next_kernel_version(node: JsonObject) -> str:
+    """Return the patch release that follows the node's kernel."""
+    current = get_map(node, "status", "nodeInfo").get("kernelVersion", "")
+    match = re.fullmatch(r"(\d+\.\d+\.)(\d{1,9})(.*)", current)
+    return f"{match[1]}{int(match[2]) + 1}{match[3]}" if match else INITIAL_KERNEL_VERSION
+
+
+def renew_lease(store: ObjectStore, node: JsonObject, min_age: float = 0.0) -> None:
+    """Create the node's Lease, or renew it if its last renewal is at least `min_age` seconds old."""
+    name = get_name(node)
+    lease = store.find(LEASES, LEASE_NAMESPACE, name)
+    if lease is None:
+        owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": get_meta(node)["uid"]}
+        metadata = {"name": name, "namespace": LEASE_NAMESPACE, "ownerReferences": [owner]}
+        spec = {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": format_now_micro()}
+        store.create(LEASES, {"metadata": metadata, "spec": spec})
+    elif _is_older_than(get_map(lease, "spec").get("renewTime"), min_age):
+        updated = deep_copy(lease)
+        updated["spec"] = {**get_map(lease, "spec"), "renewTime": format_now_micro()}
+        store.update(LEASES, updated)
 
 
 class NodeHeartbeatController(Controller):
@@ -84,18 +143,25 @@ class NodeHeartbeatController(Controller):
 
     watched_resources: ClassVar[frozenset[str]] = frozenset({"nodes"})
 
-    def __init__(self, store: ObjectStore, events: EventRecorder, stopped_nodes: set[str] | None = None) -> None:
+    def __init__(
+        self,
+        store: ObjectStore,
+        events: EventRecorder,
+        stopped_nodes: set[str] | None = None,
+        renew_interval: float = LEASE_RENEW_INTERVAL,
+    ) -> None:
         """`stopped_nodes` holds the names of the nodes that send no heartbeats."""
         super().__init__(store, events)
         self._stopped_nodes = stopped_nodes if stopped_nodes is not None else set[str]()
+        self._renew_interval = renew_interval
 
     def reconcile(self) -> float | None:
         for node in self.store.list("nodes")[0]:
             self._sync_unschedulable_taint(node)
             if get_name(node) not in self._stopped_nodes:
-                self._renew_lease(node)
+                renew_lease(self.store, node, self._renew_interval)
                 self._report_status(self.store.get("nodes", "", get_name(node)))
-        return LEASE_RENEW_INTERVAL / 2
+        return self._renew_interval / 2
 
     def _sync_unschedulable_taint(self, node: JsonObject) -> None:
         cordoned = bool(get_map(node, "spec").get("unschedulable"))
@@ -113,19 +179,6 @@ class NodeHeartbeatController(Controller):
         message = f"Node {get_name(node)} status is now: Node{'Not' if cordoned else ''}Schedulable"
         reason = f"Node{'Not' if cordoned else ''}Schedulable"
         self.events.record(node, "Normal", reason, message, component="kubelet", host=get_name(node))
-
-    def _renew_lease(self, node: JsonObject) -> None:
-        name = get_name(node)
-        lease = self.store.find(LEASES, LEASE_NAMESPACE, name)
-        if lease is None:
-            owner = {"apiVersion": "v1", "kind": "Node", "name": name, "uid": get_meta(node)["uid"]}
-            metadata = {"name": name, "namespace": LEASE_NAMESPACE, "ownerReferences": [owner]}
-            spec = {"holderIdentity": name, "leaseDurationSeconds": 40, "renewTime": format_now_micro()}
-            self.store.create(LEASES, {"metadata": metadata, "spec": spec})
-        elif _is_older_than(get_map(lease, "spec").get("renewTime"), LEASE_RENEW_INTERVAL):
-            updated = deep_copy(lease)
-            updated["spec"] = {**get_map(lease, "spec"), "renewTime": format_now_micro()}
-            self.store.update(LEASES, updated)
 
     def _report_status(self, node: JsonObject) -> None:
         ready = find_condition(node, "Ready")

@@ -32,6 +32,12 @@ log = logging.getLogger(__name__)
 def _noop() -> None: ...
 
 
+def get_node_number(node: JsonObject) -> int:
+    """Return the number that determines the addresses of the node and its pods. Nodes that a user created share one."""
+    label = get_labels(node).get(NODE_NUMBER_LABEL, "")
+    return int(label) if label.isdecimal() else 254
+
+
 def _describe_missing_previous(container: str, pod: str) -> str:
     return f'previous terminated container "{container}" in pod "{pod}" not found'
 
@@ -112,7 +118,7 @@ class Kubelet:
         node = self._deps.store.find("nodes", "", get_map(pod, "spec")["nodeName"])
         if node is None:
             return
-        worker = PodWorker(self._deps, pod, int(get_labels(node).get(NODE_NUMBER_LABEL, "254")))
+        worker = PodWorker(self._deps, pod, get_node_number(node))
         key = (get_namespace(pod), get_name(pod))
         predecessor = self._tasks.get(self._latest_uids.get(key, ""))
         self._workers[uid], self._latest_uids[key] = worker, uid

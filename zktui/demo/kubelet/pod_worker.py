@@ -78,9 +78,9 @@ class PodWorker:
     async def _run_containers(self) -> None:
         for spec in get_list(self._pod, "spec", "containers"):
             self.containers[spec["name"]] = ContainerRunner(
-                self._deps, self._pod, spec, self.files, self._ip, self._hosts_file, self._sync_status
+                self._deps, self._pod, spec, self.files, self._ip, self._hosts_file, self._on_container_change
             )
-        self._sync_status()
+        self._on_container_change()
         if self._terminating.is_set():
             return
         async with asyncio.TaskGroup() as group:
@@ -88,6 +88,11 @@ class PodWorker:
                 group.create_task(runner.run())
         # A finished pod remains, with its logs, until it is deleted.
         await self._terminating.wait()
+
+    def _on_container_change(self) -> None:
+        if self._powered_off:  # a container that was still being created has missed the power-off
+            self.set_power(on=False)
+        self._sync_status()
 
     def terminate(self, grace: float) -> None:
         """Stop the containers of a terminating pod within `grace` seconds. A later call can only shorten that."""

@@ -7,6 +7,7 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.screen import ModalScreen
+from textual.timer import Timer
 
 from zktui.core.interfaces import FaultChoice, FaultInjector
 from zktui.tui.support.text import Span
@@ -17,6 +18,9 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.pane import GridPane
 from zktui.tui.widgets.table import Grid, TableLayout, TableRow, build_cell
 from zktui.util.errors import ZktuiError
+
+REFRESH_SECONDS = 1.0
+"""The interval at which the menu is reloaded while a fault is active. Some, such as a reboot, end by themselves."""
 
 FAULTS_TABLE = TableLayout[FaultChoice](
     (Column("WHAT", 13), lambda choice: build_cell(choice.name, Tone.STRONG)),
@@ -49,6 +53,7 @@ class FaultMenuScreen(ErrorBoundaryMixin, ModalScreen[None]):
         self._choices: dict[str, FaultChoice] = {}
         self._grid = Grid(FAULTS_TABLE.columns, empty_message="Asking the rehearsal cluster …")
         self._pane = GridPane(self._grid)
+        self._refresh_timer: Timer | None = None
 
     def compose(self) -> ComposeResult:
         yield self._pane
@@ -57,7 +62,12 @@ class FaultMenuScreen(ErrorBoundaryMixin, ModalScreen[None]):
     def on_mount(self) -> None:
         self._update_title("")
         self._grid.focus()
-        self.run_worker(self._load_choices, name="break", exclusive=True)
+        self._reload()
+
+    def _reload(self) -> None:
+        if self._refresh_timer is not None:
+            self._refresh_timer.stop()
+        self.run_worker(self._load_choices, name="list faults", group="list faults", exclusive=True)
 
     def _update_title(self, active_faults: str) -> None:
         note = (
@@ -76,6 +86,8 @@ class FaultMenuScreen(ErrorBoundaryMixin, ModalScreen[None]):
         self._choices = {row.uid: choice for row, choice in zip(rows, choices, strict=True)}
         self._grid.set_rows(rows)
         self._update_title(active_faults)
+        if active_faults:
+            self._refresh_timer = self.set_timer(REFRESH_SECONDS, self._reload)
 
     def action_choose(self) -> None:
         self._grid.action_choose()
@@ -93,4 +105,4 @@ class FaultMenuScreen(ErrorBoundaryMixin, ModalScreen[None]):
             self.notify(str(error), severity="warning", markup=False)
         else:
             self.notify(message, markup=False)
-        await self._load_choices()
+        self._reload()
