@@ -434,9 +434,9 @@ def serve_demo(options: Sequence[str]) -> int:
 
 def run_demo(settings: Settings, options: Sequence[str]) -> int:
     """Start a demo cluster and run the interactive program on it. Return the program's exit code."""
-    from zktui.cli.demo_launcher import DemoFaultInjector, launch_demo
+    from zktui.cli.demo_launcher import DemoFaultInjector, export_demo_environment, launch_demo
 
-    with launch_demo(options) as kubeconfig:
+    with launch_demo(options) as kubeconfig, export_demo_environment(kubeconfig):
         demo_settings = replace(settings, kubeconfig=str(kubeconfig), context=None, namespace=None)
         code = run_interactive(demo_settings, DemoFaultInjector(kubeconfig))
         terminal.write_stdout("Stopping the demo cluster ...\n")

@@ -7,6 +7,9 @@ from __future__ import annotations
 
 import asyncio
 import json
+import os
+import shlex
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -25,6 +28,8 @@ REPAIRED_STATES = {"start-node": "stopped", "join-member": "cut", "thaw-member":
 """For each repair action, the key under which the demo lists the broken objects that the action repairs."""
 MAX_NODE_CHOICES = 12
 """The maximum number of nodes offered as targets, which keeps the menu usable."""
+ZKTUI_COMMAND = shlex.join([sys.executable, "-m", "zktui"])
+"""A shell command that runs this installation of zktui, whether or not it is on the PATH."""
 STOP_TIMEOUT = 20.0
 """Seconds to wait for the demo's servers to stop. After that the demo is killed, and its servers die with it."""
 
@@ -54,6 +59,12 @@ class DemoFaultInjector:
     async def apply(self, choice: FaultChoice) -> str:
         body = {"mend": True} if choice.name == REPAIR_ALL else {"break": choice.name, "target": choice.target}
         return str((await self._request(body))["done"])
+
+    def build_node_command(self, fault: str) -> str:
+        if shutil.which("zktui") == str(_get_wrapper_path(self._kubeconfig)):
+            return f"zktui demo --break {fault}={{node}}"
+        # The wrapper cannot be run if the temporary directory is mounted noexec.
+        return f"{ZKTUI_COMMAND} demo --break {fault}={{node}}"
 
     async def _request(self, body: dict[str, Any] | None) -> dict[str, Any]:
         from zktui.demo.fault_client import FaultApiError, call_fault_api  # noqa: PLC0415  # loaded on first use
@@ -89,6 +100,34 @@ def launch_demo(options: Sequence[str]) -> Generator[Path]:
             yield kubeconfig
         finally:
             _stop_process(process)
+
+
+@contextmanager
+def export_demo_environment(kubeconfig: Path) -> Generator[None]:
+    """Within the block, point child processes at the demo from `launch_demo`, and put this zktui on their PATH.
+
+    A maintenance command that calls `kubectl` or `zktui` then reaches the demo, and not the user's current cluster.
+    """
+    # Command hints omit --kubeconfig if it equals $KUBECONFIG, but they are pasted into shells that have another one.
+    alias = kubeconfig.with_name("exported-kubeconfig")
+    alias.symlink_to(kubeconfig)
+    wrapper = _get_wrapper_path(kubeconfig)
+    wrapper.parent.mkdir()
+    wrapper.write_bytes(os.fsencode(f'#!/bin/sh\nexec {ZKTUI_COMMAND} "$@"\n'))
+    wrapper.chmod(0o700)
+    exported = {"KUBECONFIG": str(alias), "PATH": os.pathsep.join([str(wrapper.parent), *os.get_exec_path()])}
+    previous = {name: os.environ[name] for name in exported if name in os.environ}
+    os.environ.update(exported)
+    try:
+        yield
+    finally:
+        for name in exported:
+            del os.environ[name]
+        os.environ.update(previous)
+
+
+def _get_wrapper_path(kubeconfig: Path) -> Path:
+    return kubeconfig.parent / "bin" / "zktui"
 
 
 def _wait_until_ready(process: subprocess.Popen[str], kubeconfig: Path) -> None:

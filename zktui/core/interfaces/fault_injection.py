@@ -25,3 +25,7 @@ class FaultInjector(Protocol):
     async def apply(self, choice: FaultChoice) -> str:
         """Inject or repair the fault, and return a description of the change. Raises ZktuiError if it is rejected."""
         ...
+
+    def build_node_command(self, fault: str) -> str:
+        """Return a command for `--exec` that injects a node fault, such as `reboot-node`, into `{node}`."""
+        ...
