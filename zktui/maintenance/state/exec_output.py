@@ -1,6 +1,7 @@
 """The output file of an --exec command: its header, following it as it grows, and trimming it afterwards.
 
 The command can print anything, at any rate. Every read is bounded, and every line is made safe to display.
+It can also overwrite the file, header included: on Linux, `echo text > /dev/stderr` opens it again and truncates it.
 """
 
 from __future__ import annotations
@@ -20,6 +21,8 @@ MAX_READ_BYTES = 64 << 10
 MAX_LINES_PER_READ = 2000
 MAX_LINE_LENGTH = 1000
 SKIPPED_MARKER = "[output skipped]"
+OVERLAP_BYTES = 256
+"""The number of bytes that each read repeats, to detect that the file was overwritten."""
 
 
 def format_header(command: str) -> bytes:
@@ -30,9 +33,11 @@ def format_header(command: str) -> bytes:
 class OutputReader:
     """Reads the lines that were added to an output file since the last read."""
 
-    def __init__(self, path: Path) -> None:
+    def __init__(self, path: Path, header: bytes) -> None:
         self._path = path
-        self._offset = 0
+        self._offset = len(header)
+        self._overlap = header[-OVERLAP_BYTES:]
+        """The bytes that the file had just before `_offset`."""
         self._partial = b""
         """The start of a line whose end has not been written yet."""
 
@@ -51,15 +56,17 @@ class OutputReader:
         return [*marker, *(sanitize(text, tab_size=8) for text in redacted)]
 
     def _read_new_bytes(self) -> tuple[bytes, bool]:
-        """Return the newest unread bytes after the header, and whether older ones were skipped."""
+        """Return the newest unread bytes, and whether older ones were skipped."""
         try:
             with self._path.open("rb") as file:
-                unread = self._offset or len(file.readline(MAX_KEPT_BYTES))
+                file.seek(self._offset - len(self._overlap))
+                unread = self._offset if file.read(len(self._overlap)) == self._overlap else 0
                 start = max(unread, os.fstat(file.fileno()).st_size - MAX_READ_BYTES)
                 file.seek(start)
                 data = file.read(MAX_READ_BYTES)
         except OSError:
             return b"", False
+        self._overlap = ((self._overlap if start == self._offset else b"") + data)[-OVERLAP_BYTES:]
         self._offset = start + len(data)
         return data, start > unread
 
@@ -69,15 +76,15 @@ def _decode_line(line: bytes) -> str:
     return text if len(text) <= MAX_LINE_LENGTH else f"{text[:MAX_LINE_LENGTH]}…"
 
 
-def trim_output(path: Path) -> None:
+def trim_output(path: Path, header: bytes) -> None:
     """Keep only the header and the last lines. Never raises."""
     with contextlib.suppress(OSError):
         with path.open("rb") as file:
-            header = file.readline(MAX_KEPT_BYTES)
+            has_header = file.read(len(header)) == header
             size = os.fstat(file.fileno()).st_size
-            file.seek(max(len(header), size - MAX_KEPT_BYTES))
+            file.seek(max(len(header) if has_header else 0, size - MAX_KEPT_BYTES))
             tail = file.read(MAX_KEPT_BYTES)
         line_limit = KEPT_LINES + tail.endswith(b"\n")
         kept = header + b"\n".join(tail.rsplit(b"\n", line_limit)[-line_limit:])
-        if len(kept) < size:
+        if len(kept) < size or not has_header:
             replace_private_file(path, kept)

@@ -1,7 +1,8 @@
 """The process of an --exec command, which survives zktui and which a later zktui can find again.
 
 A small supervising shell leads a new session and runs the command. It holds the lock on the status file for as long as
-it lives, and writes its process group and then the command's exit code to that file.
+it lives, and writes its process group and then the command's exit code to that file. The file's first line is a copy of
+the output's header.
 """
 
 from __future__ import annotations
@@ -21,20 +22,23 @@ from zktui.core.kube.objects import Node
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus
 from zktui.maintenance.model.options import ExecCommand
 from zktui.maintenance.state.exec_files import create_private_file, get_output_path, get_status_path
-from zktui.maintenance.state.exec_output import OutputReader, format_header, trim_output
+from zktui.maintenance.state.exec_output import MAX_KEPT_BYTES, OutputReader, format_header, trim_output
 from zktui.maintenance.state.journal import has_live_writer
 
 KILL_DELAY = 10.0
 """Seconds between SIGTERM and SIGKILL."""
 POLL_INTERVAL = 0.2
 SHELL = "/bin/sh"
-SUPERVISOR_SCRIPT = f'trap : TERM; echo "group $$" >&0; {SHELL} -c "$1" </dev/null; echo "exit $?" >&0'
-"""The status file is the supervisor's standard input, so neither the command nor its children inherit the lock."""
+SUPERVISOR_SCRIPT = f'trap exit TERM; echo "group $$" >&0; {SHELL} -c "$1" </dev/null; echo "exit $?" >&0'
+"""The status file is the supervisor's standard input, so neither the command nor its children inherit the lock.
+
+After SIGTERM from anyone, the shell waits for the command and exits without a code, because the outcome is unknown.
+"""
 MAX_STATUS_BYTES = 4096
 
 STOPPED = ExecResult(ExecStatus.UNKNOWN, reason="it was stopped, and remote work may continue")
 NOT_FOUND = ExecResult(ExecStatus.UNKNOWN, reason="this machine has no record of it, and it may still be running")
-LOST = ExecResult(ExecStatus.UNKNOWN, reason="it ended without an exit code")
+LOST = ExecResult(ExecStatus.UNKNOWN, reason="it left no exit code, and may still be running")
 
 
 class ExecProcess(Protocol):
@@ -103,6 +107,8 @@ class _ShellProcess:
                 os.fdopen(create_private_file(self._status_path, os.O_RDWR), "wb") as status,
             ):
                 output.write(format_header(command))
+                status.write(format_header(command))
+                status.flush()
                 fcntl.flock(status, fcntl.LOCK_EX | fcntl.LOCK_NB)
                 self._child = subprocess.Popen(  # noqa: S603 - the user's own command
                     [SHELL, "-c", SUPERVISOR_SCRIPT, "zktui-exec", command],
@@ -120,7 +126,8 @@ class _ShellProcess:
     async def wait(self, on_output: Callable[[list[str]], None]) -> ExecResult:
         if self._spawn_error:
             return ExecResult(ExecStatus.FAILED, reason=f"it could not be started: {self._spawn_error}")
-        reader = OutputReader(self._output_path)
+        header, _ = await asyncio.to_thread(self._read_status)
+        reader = OutputReader(self._output_path, header)
         try:
             while self._is_active():
                 self._continue_stop()
@@ -132,7 +139,7 @@ class _ShellProcess:
         if self._child is not None:
             await asyncio.to_thread(self._child.wait)
         on_output(await asyncio.to_thread(reader.read_lines, final=True))
-        await asyncio.to_thread(trim_output, self._output_path)
+        await asyncio.to_thread(trim_output, self._output_path, header)
         return self._read_result()
 
     def stop(self) -> None:
@@ -157,7 +164,7 @@ class _ShellProcess:
         """Send a requested SIGTERM as soon as the group is known. Its ID can be trusted only while its leader lives."""
         if self._kill_at is None or self._stopped_group is not None or not self._is_supervisor_alive():
             return
-        group = self._child.pid if self._child is not None else self._read_status().get("group", 0)
+        group = self._child.pid if self._child is not None else self._read_status()[1].get("group", 0)
         if group > 1:
             with contextlib.suppress(OSError), self._status_path.open("a", encoding="ascii") as status:
                 status.write(f"stopped {signal.SIGTERM.value}\n")
@@ -174,16 +181,19 @@ class _ShellProcess:
             return False
         return True
 
-    def _read_status(self) -> dict[str, int]:
+    def _read_status(self) -> tuple[bytes, dict[str, int]]:
+        """Return the status file's header and its entries."""
         try:
-            with self._status_path.open(encoding="ascii", errors="replace") as status:
-                entries = [line.partition(" ") for line in status.read(MAX_STATUS_BYTES).splitlines()]
+            with self._status_path.open("rb") as status:
+                header = status.readline(MAX_KEPT_BYTES)
+                text = status.read(MAX_STATUS_BYTES).decode("ascii", errors="replace")
         except OSError:
-            return {}
-        return {key: int(value) for key, _, value in entries if value.isdecimal()}
+            return b"", {}
+        entries = [line.partition(" ") for line in text.splitlines()]
+        return header, {key: int(value) for key, _, value in entries if value.isdecimal()}
 
     def _read_result(self) -> ExecResult:
-        status = self._read_status()
+        _, status = self._read_status()
         if self._stopped_group is not None or "stopped" in status:
             return STOPPED
         if "exit" in status:
