@@ -18,6 +18,7 @@ from zktui.core import command_hints
 from zktui.maintenance.engine.finish import describe_command
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.options import NO_HOLD
 from zktui.maintenance.model.run import (
     CommandKind,
@@ -33,7 +34,8 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.maintenance.service import MaintenanceService
 from zktui.maintenance.snapshot.drain_filters import BUDGET_NEVER_CODE
-from zktui.maintenance.state.journal import to_json
+from zktui.maintenance.state.exec_files import get_output_path
+from zktui.maintenance.state.journal import FileJournal, to_json
 from zktui.session import Session
 from zktui.util.errors import (
     EXIT_BLOCKED,
@@ -93,9 +95,9 @@ async def run_maintain(session: Session, request: MaintainRequest) -> int:
     return await _RunFollower(engine, jsonl=request.output != "text").follow()
 
 
-async def follow_run(engine: Engine, *, jsonl: bool) -> int:
+async def follow_run(engine: Engine, *, jsonl: bool, suggest_resume: bool) -> int:
     """Follow a run in a plain terminal from its first event to its end, and return its exit code."""
-    return await _RunFollower(engine, jsonl=jsonl).follow()
+    return await _RunFollower(engine, jsonl=jsonl, suggest_resume=suggest_resume).follow()
 
 
 async def attach_to_run(engine: Engine) -> int:
@@ -179,8 +181,9 @@ async def _confirm_plan(plan: Plan) -> bool:
 class _RunFollower:
     """Drives one run to its end, and prints its events to a plain terminal."""
 
-    def __init__(self, engine: Engine, *, jsonl: bool, last_seq: int = 0) -> None:
+    def __init__(self, engine: Engine, *, jsonl: bool, last_seq: int = 0, suggest_resume: bool = True) -> None:
         self._engine = engine
+        self._suggest_resume = suggest_resume
         self._jsonl = jsonl
         self._last_seq = last_seq
         self._output_position = ("", 0, 0)
@@ -201,7 +204,8 @@ class _RunFollower:
         self._print_new_events()
         run = self._engine.run
         if not run.status.has_ended:
-            warn(f"Left before the run had ended.{sanitize(describe_command(run))} {_describe_cordoned(run)}")
+            warn(f"The run is unfinished.{sanitize(describe_command(run))} {_describe_cordoned(run)}")
+            self._print_next_steps(run)
             return EXIT_INTERRUPTED
         return self._report_result(run)
 
@@ -214,7 +218,23 @@ class _RunFollower:
             echo(sanitize(run.message))
         if run.cordoned:
             warn(_describe_cordoned(run))
+        if run.cordoned and run.plan.options.has_work and run.status is not RunStatus.DONE:
+            self._print_next_steps(run)
         return code
+
+    def _print_next_steps(self, run: Run) -> None:
+        """Print where the output of an unfinished command is, and how to continue the run."""
+        node, journal = run.node, self._engine.journal
+        work = node.work if node is not None and node.work is not None and node.work.outcome is None else None
+        if node is not None and work is not None and isinstance(journal, FileJournal):
+            path = get_output_path(journal.path.parents[1], run.id, node.name, work.attempts)
+            if path.exists():
+                warn(f"Output of the command: {sanitize(str(path))}")
+        hint = f"To continue the run: {sanitize(command_hints.format_zktui('resume', run.id))}"
+        if work is not None and work.result.status is ExecStatus.UNKNOWN and run.plan.options.until is None:
+            hint += " (in a terminal, because it asks whether to repeat the command)"
+        if self._suggest_resume:
+            warn(hint)
 
     async def _print_progress(self) -> None:
         loop = asyncio.get_running_loop()
@@ -263,7 +283,8 @@ class _RunFollower:
             # A lost terminal is not a decision to interrupt an upgrade. The command survives, and a resume awaits it.
             self._force_quit.set()
         elif self._interrupt_count == 1:
-            warn(f"\n{signum.name}: stopping after what is in flight. Once more leaves at once.")
+            effect = "kill the command and exit" if self._engine.run.has_running_command else "exit without waiting"
+            warn(f"\n{signum.name}: aborting the run. Press Ctrl-C again to {effect}.")
             self._engine.send_command(RunCommand(CommandKind.ABORT))
         else:
             self._force_quit.set()

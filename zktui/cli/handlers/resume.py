@@ -59,6 +59,8 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
         command = request.changes.apply(run.options).exec
         if command is not None and command.template and not request.abort:
             echo(f"  Command: {sanitize(redact_secrets(command.template))}")
+        if command is not None and request.abort:
+            echo("  If the --exec command is still running on this machine, it will be stopped.")
     confirmation = request.confirmation or await _prompt_takeover(run)
     if not request.yes and not confirmation and not await _confirm(run, request):
         warn("Nothing was changed.")
@@ -73,7 +75,7 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
         raise UsageError(error.message, error.hint) from error
     except RunStartError as error:
         raise BlockedError(error.message, error.hint) from error
-    code = await follow_run(engine, jsonl=request.output != "text")
+    code = await follow_run(engine, jsonl=request.output != "text", suggest_resume=not request.abort)
     aborted = request.abort and engine.run.status is RunStatus.ABORTED
     return EXIT_OK if aborted else code
 

@@ -10,14 +10,14 @@ from zktui.cli.handlers.console import discard_pending_input, is_interactive, re
 from zktui.cli.handlers.output import echo, warn
 from zktui.core import command_hints
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice
+from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice, WorkOutcome
 from zktui.maintenance.model.run import CommandKind, Run, RunCommand, RunStatus
 from zktui.util.text import sanitize
 
 _CHOICE_TEXTS = {
-    WorkChoice.RETRY: "retry to run the command again",
-    WorkChoice.CONTINUE: "continue to go on regardless",
-    WorkChoice.LEAVE: "leave to keep the node cordoned and go on to the next",
+    WorkChoice.RETRY: "Run the command again",
+    WorkChoice.CONTINUE: "Continue with this node as if its work had succeeded",
+    WorkChoice.LEAVE: "Leave this node cordoned and go on to the next one",
 }
 
 
@@ -28,6 +28,8 @@ class RunPrompt(Struct, frozen=True):
     answers: dict[str, RunCommand]
     fallback: RunCommand | None = None
     """The command to send if nobody can answer. Without one, the run keeps waiting."""
+    menu: tuple[str, ...] = ()
+    """The lines that follow the text and explain the answers."""
 
 
 def find_prompt(run: Run) -> RunPrompt | None:
@@ -40,13 +42,17 @@ def find_prompt(run: Run) -> RunPrompt | None:
     name = run.node.name
     if run.node.active_work is not None:
         return _find_work_prompt(name, run.node.active_work)
-    if run.node.is_held and not run.release_locked:
-        text = f"{name} is drained and yours. Press Enter to uncordon it: "
+    if run.node.is_held and not run.release_locked and not _is_left_cordoned(run.node.work):
+        text = f"{name} is drained. Press Enter to uncordon it when its maintenance is done: "
         return RunPrompt(text, {"": RunCommand(CommandKind.UNCORDON)})
     if run.awaiting_node:
         text = f"To uncordon {name} without waiting for it, type its name: "
         return RunPrompt(text, {name: RunCommand(CommandKind.UNCORDON, confirmation=name, node=name)})
     return None
+
+
+def _is_left_cordoned(work: NodeWork | None) -> bool:
+    return work is not None and work.outcome is WorkOutcome.LEFT_CORDONED
 
 
 def _find_work_prompt(name: str, work: NodeWork) -> RunPrompt | None:
@@ -56,11 +62,13 @@ def _find_work_prompt(name: str, work: NodeWork) -> RunPrompt | None:
     if not work.choices:
         return None
     answers = {choice.value: RunCommand(CommandKind.CHOOSE, node=name, choice=choice) for choice in work.choices}
-    options = f"Type {'; '.join(_CHOICE_TEXTS[choice] for choice in work.choices)}; or press Ctrl-C to abort: "
+    lines = (f"  {choice.value:<10}{_CHOICE_TEXTS[choice]}" for choice in work.choices)
+    menu = (*lines, "Type your choice, or press Ctrl-C to abort: ")
     if not work.problem:
-        return RunPrompt(f"The command for {name} did not report success, and zktui keeps waiting. {options}", answers)
+        text = f"The command for {name} did not report success, which is normal if it was cut off. Still waiting."
+        return RunPrompt(f"{text} No answer is needed, but you can choose:", answers, menu=menu)
     stop = RunCommand(CommandKind.CHOOSE, node=name, choice=WorkChoice.STOP)
-    return RunPrompt(f"{work.problem}. {options}", answers, stop)
+    return RunPrompt(f"{work.problem}. {name} stays cordoned until you choose:", answers, stop, menu)
 
 
 async def prompt_user(engine: Engine) -> None:
@@ -94,7 +102,7 @@ async def _read_answers(engine: Engine, prompt: RunPrompt) -> None:
     """Ask until the prompt no longer applies or the input ends."""
     discard_pending_input()
     while find_prompt(engine.run) == prompt:
-        echo(f"\n{sanitize(prompt.text)}")
+        echo("\n".join(("", sanitize(prompt.text), *prompt.menu)))
         if (line := await read_line()) is None:
             return
         if (command := prompt.answers.get(line.strip()) or prompt.answers.get("")) is not None:
