@@ -14,10 +14,9 @@ from tests.bench import resource_usage, tools
 from tests.bench.page import ResultsPage
 from tests.bench.test_idle import SETTLE_SECONDS
 from tests.bench.test_start import add_cost_rows
+from tests.release import CHECKOUT, RELEASE, build_import_env, extract_release
 from tests.scenarios.cluster import ScenarioCluster
 
-RELEASE = "4ae89d2"
-CHECKOUT = Path(__file__).parents[2]
 SECTION = f"Beside the release at commit {RELEASE}"
 ROUNDS, LARGE_ROUNDS = 21, 3
 
@@ -25,20 +24,12 @@ ROUNDS, LARGE_ROUNDS = 21, 3
 @pytest.fixture(scope="session")
 def sources(tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
     """The source directory of each version, byte-compiled. Both run with this interpreter and its libraries."""
-    archive = subprocess.run(["git", "archive", RELEASE, "zktui"], cwd=CHECKOUT, capture_output=True, check=False)
-    if archive.returncode:
-        pytest.skip(f"this clone does not have commit {RELEASE}")
-    released = tmp_path_factory.mktemp("release")
-    subprocess.run(["tar", "-x"], cwd=released, input=archive.stdout, check=True)
+    released = extract_release(tmp_path_factory.mktemp("release"))
     for source in (CHECKOUT, released):
         subprocess.run([sys.executable, "-m", "compileall", "-q", source / "zktui"], check=True)
         locate = [sys.executable, "-c", "import zktui; print(zktui.__file__)"]
         assert Path(subprocess.check_output(locate, env=build_import_env(source), text=True)).is_relative_to(source)
     return {"checkout": CHECKOUT, RELEASE: released}
-
-
-def build_import_env(source: Path) -> dict[str, str]:
-    return {"PYTHONPATH": str(source), "PYTHONSAFEPATH": "1"}
 
 
 def test_release_start_and_status(small_cluster: ScenarioCluster, sources: dict[str, Path], page: ResultsPage) -> None:

@@ -132,6 +132,7 @@ INTERACTIVE_COMMANDS = {"", "demo", "serve"}
 """These open the screen, where only a key press changes anything. tests/ui covers their read-only mode."""
 WRITE_CASES = (
     WriteCase("maintain", "{node} --yes --probe-writes"),
+    WriteCase("maintain", "{node} --yes --exec true --until rebooted"),
     WriteCase("deploy", "--name other --yes"),
     WriteCase("deploy", "--cpu 123m --force --yes"),
     WriteCase("set-resources", "--requests cpu=123m --yes"),

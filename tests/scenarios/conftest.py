@@ -12,10 +12,12 @@ from pathlib import Path
 
 import pytest
 
+from tests.gated_command import GatedCommand
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CLUSTER_KIND, FAST_HEARTBEAT, ScenarioCluster, wait_for
 from tests.scenarios.extra_ensembles import NODES, run_kubectl
 from tests.scenarios.faults import DemoFaultInjector, FaultInjector, RbacFaultInjector
+from tests.scenarios.node_work import EmptyNode
 from tests.scenarios.waits import require_kubectl, restore_cluster, wait_for_healthy
 from tests.scenarios.znode_client import ZnodeTestClient
 from zktui.demo.cluster import DemoCluster
@@ -133,3 +135,15 @@ def empty_cluster(
         yield started
     finally:
         started.stop()
+
+
+@pytest.fixture
+def empty_node(cluster: ScenarioCluster, api: RawApiClient) -> EmptyNode:
+    return EmptyNode(cluster, api)
+
+
+@pytest.fixture
+def gated(tmp_path: Path) -> Generator[GatedCommand]:
+    command = GatedCommand(tmp_path)
+    yield command
+    command.release()

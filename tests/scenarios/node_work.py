@@ -1,0 +1,69 @@
+"""What the scenarios of --exec and --until share: a node to work on, as the API server shows it."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+from collections.abc import Generator
+from contextlib import contextmanager
+from typing import Any
+
+from tests.gated_command import GatedCommand
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import CommandResult, ScenarioCluster, wait_for
+from tests.scenarios.test_resume import start_maintenance
+from tests.scenarios.waits import LEASE_PATH, wait_for_healthy
+
+NODES_PATH = "/api/v1/nodes"
+
+
+class EmptyNode:
+    """The node without a member, whose drain takes no time."""
+
+    def __init__(self, cluster: ScenarioCluster, api: RawApiClient) -> None:
+        self._cluster = cluster
+        self._api = api
+        used = {member["node"] for member in wait_for_healthy(cluster)["members"]}
+        self.name: str = min(read_boot_ids(api).keys() - used)
+
+    @property
+    def is_cordoned(self) -> bool:
+        return is_cordoned(self._api, self.name)
+
+    @property
+    def boot_id(self) -> str:
+        return read_boot_ids(self._api)[self.name]
+
+    def maintain(self, *arguments: str) -> CommandResult:
+        return self._cluster.zktui("maintain", self.name, "--yes", *arguments)
+
+    @contextmanager
+    def start_command(
+        self, gated: GatedCommand, *arguments: str, then: str = "true"
+    ) -> Generator[subprocess.Popen[bytes]]:
+        """Start a run with the gated command in the background, and yield it once the command is running."""
+        with start_maintenance(self._cluster, self.name, "--exec", gated.build(then), *arguments) as process:
+            wait_for("the command to start", lambda: gated.started or process.poll() is not None, interval=0.05)
+            assert process.poll() is None
+            yield process
+
+
+def read_boot_ids(api: RawApiClient) -> dict[str, str]:
+    return {node["metadata"]["name"]: node["status"]["nodeInfo"]["bootID"] for node in api.get(NODES_PATH)["items"]}
+
+
+def is_cordoned(api: RawApiClient, name: str) -> bool:
+    return api.get(f"{NODES_PATH}/{name}")["spec"].get("unschedulable", False)
+
+
+def uncordon(api: RawApiClient, name: str) -> None:
+    api.patch(f"{NODES_PATH}/{name}", {"spec": {"unschedulable": None}})
+
+
+def decode_state(lease: Any) -> Any:
+    return json.loads(lease["metadata"]["annotations"]["zktui/state"])
+
+
+def read_state(api: RawApiClient) -> Any:
+    """Return the run's state as the Lease stores it."""
+    return decode_state(api.get(LEASE_PATH))

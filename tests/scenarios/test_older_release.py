@@ -1,0 +1,89 @@
+"""The last release, run on the Leases and journals that this version leaves. It knows neither --exec nor --until."""
+
+from __future__ import annotations
+
+import sys
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from tests.gated_command import GatedCommand
+from tests.release import build_import_env, extract_release
+from tests.scenarios.api import RawApiClient
+from tests.scenarios.cluster import CommandResult, ScenarioCluster, run_command
+from tests.scenarios.node_work import EmptyNode, decode_state, read_state, uncordon
+from tests.scenarios.test_resume import kill, kill_during_hold, start_maintenance
+from tests.scenarios.waits import LEASE_PATH, LEASES_PATH
+
+pytestmark = pytest.mark.no_nodes
+
+Release = Callable[..., CommandResult]
+
+
+@pytest.fixture(scope="module")
+def source(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return extract_release(tmp_path_factory.mktemp("release"))
+
+
+@pytest.fixture
+def release(source: Path, cluster: ScenarioCluster) -> Release:
+    """Run the release's zktui with the same kubeconfig and state folder."""
+    environment = {**cluster.build_env(), **build_import_env(source)}
+    return lambda *arguments: run_command([sys.executable, "-m", "zktui", *arguments], environment)
+
+
+def assert_cannot_resume(release: Release, api: RawApiClient, empty_node: EmptyNode) -> None:
+    lease = api.get(LEASE_PATH)
+    for arguments in (("--yes",), ("--take-over", decode_state(lease)["run"], "--hold", "0")):
+        result = release("resume", *arguments)
+        assert result.code == 3 and "newer zktui" in result.err, result
+    assert api.get(LEASE_PATH) == lease and empty_node.is_cordoned
+
+
+def assert_can_start(release: Release, empty_node: EmptyNode) -> None:
+    result = release("maintain", empty_node.name, "--yes")
+    assert (result.code, empty_node.is_cordoned) == (0, False), result
+
+
+def test_release_refuses_killed_run_and_starts_after_it_is_done(
+    release: Release, cluster: ScenarioCluster, api: RawApiClient, empty_node: EmptyNode, gated: GatedCommand
+) -> None:
+    with empty_node.start_command(gated, "--until", "rebooted", then=cluster.get_reboot_command()) as process:
+        kill(process)
+    assert_cannot_resume(release, api, empty_node)
+    gated.release()
+    assert cluster.zktui("resume", "--yes").code == 0
+
+    run_id = read_state(api)["run"]
+    listing, report = release("runs"), release("runs", run_id)
+    assert (listing.code, listing.err, report.code, report.err) == (0, "", 0, ""), (listing, report)
+    assert "done" in next(line for line in listing.out.splitlines() if run_id in line).split()
+    assert empty_node.name in report.out
+    assert_can_start(release, empty_node)
+
+
+@pytest.mark.parametrize(
+    "options", [("--exec", "exit 7"), ("--until", "rebooted", "--hold-timeout", "1s")], ids=" ".join
+)
+def test_release_refuses_failed_run_and_starts_after_it_is_aborted(
+    release: Release, cluster: ScenarioCluster, api: RawApiClient, empty_node: EmptyNode, options: tuple[str, ...]
+) -> None:
+    assert empty_node.maintain(*options).code in (1, 3)
+    assert_cannot_resume(release, api, empty_node)
+    assert cluster.zktui("abort", "--yes").code == 0
+    uncordon(api, empty_node.name)
+    assert_can_start(release, empty_node)
+
+
+def test_release_resumes_run_without_these_options(
+    release: Release, cluster: ScenarioCluster, api: RawApiClient, empty_node: EmptyNode
+) -> None:
+    version = api.get(LEASES_PATH)["metadata"]["resourceVersion"]
+    with start_maintenance(cluster, empty_node.name, "--hold", "600") as process:
+        kill_during_hold(cluster, api, process, "")
+    states = [decode_state(event["object"]) for event in api.watch(LEASES_PATH, version, 1)]
+    assert {state["v"] for state in states} == {1}
+
+    result = release("resume", "--yes", "--hold", "0")
+    assert (result.code, empty_node.is_cordoned) == (0, False), result
