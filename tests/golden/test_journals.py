@@ -5,11 +5,15 @@ import json
 import math
 import shutil
 
+from msgspec.structs import replace
+
 from tests.golden.compare import assert_golden, describe_documents, parse_documents
 from tests.golden.samples import PROBE_SUMMARY, STORED, parse_command
 from tests.ui.maintenance.run_states import make_review_plan
 from tests.unit.core.discovery.test_merge_groups import ZOO_PODS, make_owner_groups
+from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.engine.test_recorder import ALL_NODES, FAST_OPTIONS, make_recording_harness
+from tests.unit.maintenance.engine.work_helpers import REBOOT, choose, make_work_harness, set_script, wait_for_choices
 from tests.unit.maintenance.schedules.test_schedules import DIRECTED, make_schedule
 from tests.unit.maintenance.state.test_lease_record import make_state
 from tests.unit.maintenance.state.test_stored_ensemble import ZOO_CONFIG
@@ -23,7 +27,8 @@ from zktui.cli.handlers.runs import RunsRequest, show_runs
 from zktui.clients.kube.api.event_recorder import _build_event
 from zktui.core.discovery.merge_groups import merge_owner_groups
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.options import Options
+from zktui.maintenance.model.node_work import WorkChoice
+from zktui.maintenance.model.options import ExecCommand, Options
 from zktui.maintenance.model.plan import FindingLevel
 from zktui.maintenance.state.journal import to_json
 from zktui.maintenance.state.journal_metadata import options_to_json
@@ -33,7 +38,7 @@ from zktui.maintenance.state.stored_ensemble import owner_groups_to_json
 ALL_OPTIONS = """
     --grace-period 5 --timeout 9 --delete-emptydir-data --ignore-daemonsets --force --pod-selector a=b
     --skip-wait-for-delete-timeout 7 --accept-outage --spare 0 --dwell 3 --hold 2 --no-cordon-ahead --keep-node
-    --no-probe --probe-writes --acknowledge emptydir
+    --no-probe --probe-writes --acknowledge emptydir --exec reboot --until rebooted --hold-timeout 60
 """
 
 
@@ -54,8 +59,9 @@ def test_options_from_flags_to_lease_and_journal():
     options = resolve_options(build_request(parse_command(f"maintain node-1 {ALL_OPTIONS}")), 1)
     record = encode_record(make_state(options))
     stored = {"lease": json.loads(record)["options"], "journal": options_to_json(options)}
+    stored["lease"] |= {f"work.{key}": value for key, value in json.loads(record)["work"].items()}
     assert all(len(values) == len(options.__struct_fields__) for values in stored.values()), "add it to ALL_OPTIONS"
-    assert decode_record(record).options == options
+    assert decode_record(record).options == replace(options, exec=ExecCommand())
     assert_golden(
         "options", [f"{label}: {key} = {json.dumps(stored[label][key])}" for label in stored for key in stored[label]]
     )
@@ -75,6 +81,20 @@ async def test_maintenance(tmp_path, capsys):
     lines |= describe_documents("stream", [result]) | describe_events("journal", engine.journal.events)
     lines |= describe_documents("event", [_build_event(event, 0.0) for event in harness.event_recorder.events])
     assert_golden("maintain", lines)
+
+
+async def test_maintenance_with_work(tmp_path, capsys):
+    """The first command fails and is retried."""
+    harness = make_work_harness(tmp_path, code=1, reboots=False)
+    engine = await start_run(harness, ("node-2",), REBOOT)
+    await wait_for_choices(harness, engine)
+    set_script(harness)
+    choose(engine, WorkChoice.RETRY)
+    await wait_for_run_end(harness)
+    lines = describe_documents("plan", [build_plan_document(engine.run.plan)])
+    show_runs(tmp_path, RunsRequest("last", "json"))
+    lines |= describe_documents("runs -o json", parse_documents(capsys.readouterr().out))
+    assert_golden("maintain-work", lines | describe_events("journal", engine.journal.events))
 
 
 def test_journal_lines_of_runs_with_faults():

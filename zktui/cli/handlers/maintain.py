@@ -235,7 +235,7 @@ class _RunFollower:
         printed = False
         for event in self._engine.journal.tail(self._last_seq):
             self._last_seq = event.seq
-            if event.kind == "exec-result":
+            if event.kind == "exec-end":
                 self._print_new_output()
             if self._jsonl:
                 echo_json(to_json(event))

@@ -64,7 +64,7 @@ def on_command_ended(ctx: StepContext, result: ExecResult) -> None:
     ctx.update_node(work=replace(work, result=result))
     ctx.update_run(stopping_command=False)
     data: dict[str, JsonValue] = {"attempt": work.attempts, "status": result.status.value, "exitCode": result.exit_code}
-    ctx.record("exec-result", describe_result(ctx.node.name, result), data=data)
+    ctx.record("exec-end", describe_result(ctx.node.name, result), data=data)
 
 
 def describe_result(node: str, result: ExecResult) -> str:

@@ -4,8 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
-from zktui.core.kube.objects import NodeInfo
-from zktui.maintenance.model.node_work import NodeHealth
+from zktui.maintenance.model.node_work import NodeHealth, describe_node
 from zktui.maintenance.model.run import JsonValue, NodeStep
 from zktui.maintenance.state.run_state import StepContext, find_node, is_node_gone
 from zktui.maintenance.state.work_record import node_info_to_json
@@ -43,9 +42,9 @@ def track_health(ctx: StepContext) -> None:
 
 
 def record_health(ctx: StepContext) -> None:
-    """Journal the current node's health. The report shows the last such event of each node."""
+    """Journal the current node's health if it is known. The report shows the last such event of each node."""
     health = ctx.node.health
-    if health is None:
+    if health is None or health.read_error:
         return
     age = round(max(0.0, ctx.now - health.heartbeat_at), 1) if health.heartbeat_at is not None else None
     data: dict[str, JsonValue] = {
@@ -55,21 +54,5 @@ def record_health(ctx: StepContext) -> None:
         "gone": health.gone,
         "heartbeatAge": age,
     }
-    ctx.record("node", f"{ctx.node.name}: {_describe_health(health)}", data=data)
-
-
-def _describe_health(health: NodeHealth) -> str:
-    if health.gone:
-        return "deleted"
-    parts = ["Ready" if health.ready else "NotReady"]
-    if health.before.boot_id:
-        parts.append("boot ID changed" if health.has_rebooted else "boot ID unchanged")
-    return ", ".join([*parts, *_describe_versions(health.before, health.after)])
-
-
-def _describe_versions(before: NodeInfo, after: NodeInfo) -> list[str]:
-    versions = (
-        ("kernel", before.kernel_version, after.kernel_version),
-        ("kubelet", before.kubelet_version, after.kubelet_version),
-    )
-    return [f"{name} {new}" if old == new else f"{name} {old} → {new}" for name, old, new in versions if new]
+    text = "deleted" if health.gone else describe_node(health.before, health.after, ready=health.ready is True)
+    ctx.record("node", f"{ctx.node.name}: {text}", data=data)

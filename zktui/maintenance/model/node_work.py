@@ -113,6 +113,19 @@ class NodeHealth(Struct, frozen=True):
         return bool(self.before.boot_id and self.after.boot_id) and self.before.boot_id != self.after.boot_id
 
 
+def describe_node(before: NodeInfo, after: NodeInfo, *, ready: bool) -> str:
+    """Describe a node's readiness, and whether its boot ID and its versions have changed."""
+    parts = ["Ready" if ready else "NotReady"]
+    if before.boot_id and after.boot_id:
+        parts.append("boot ID unchanged" if before.boot_id == after.boot_id else "boot ID changed")
+    versions = (
+        ("kernel", before.kernel_version, after.kernel_version),
+        ("kubelet", before.kubelet_version, after.kubelet_version),
+    )
+    parts += [f"{name} {new}" if old in ("", new) else f"{name} {old} → {new}" for name, old, new in versions if new]
+    return ", ".join(parts)
+
+
 class ExecOutput(Struct, frozen=True):
     """The latest output of the --exec command, as lines that are safe to display."""
 

@@ -394,7 +394,7 @@ class JournalEvent(Struct, frozen=True):
     """The type of event.
 
     The types include plan, claim, renew, release, gate, cordon, evict, reply, gone, placed, rejoined, drained, hold,
-    exec, exec-result, work, node, uncordon, verified, budget, quorum, pause, resume, abort, override, failed, done,
+    exec, exec-end, work, node, uncordon, verified, budget, quorum, pause, resume, abort, override, failed, done,
     proof and note. `renew` only extends the Lease, so readers may omit it.
     """
     text: str

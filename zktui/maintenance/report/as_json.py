@@ -9,8 +9,10 @@ from zktui.core.kube.unstructured import dump_json
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.blind_spots import BlindSpot, sum_seconds
 from zktui.maintenance.report.model import BudgetPoint, EvictionRecord, JournalMessage, NodeTimeline, RunReport
+from zktui.maintenance.report.node_work import NodeEvidence
 from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_UNKNOWN, Election, Outage, QuorumPeriod
 from zktui.maintenance.state.journal_metadata import parse_context
+from zktui.maintenance.state.work_record import node_info_to_json
 
 Document = dict[str, JsonValue]
 
@@ -106,6 +108,21 @@ def _encode_node(node: NodeTimeline) -> Document:
         "held": node.held_at,
         "uncordoned": node.uncordoned_at,
         "verified": node.verified_at,
+        "maintenance": _encode_evidence(node.evidence) if node.evidence is not None else None,
+    }
+
+
+def _encode_evidence(evidence: NodeEvidence) -> Document:
+    command: Document = {"attempts": evidence.attempts, "status": evidence.exec_status, "exitCode": evidence.exit_code}
+    return {
+        "outcome": evidence.outcome or None,
+        "exec": command if evidence.exec_status else None,
+        "ready": evidence.ready,
+        "deleted": evidence.gone,
+        "heartbeatAge": evidence.heartbeat_age,
+        "bootIdChanged": evidence.boot_id_changed,
+        "before": node_info_to_json(evidence.before) if evidence.before is not None else None,
+        "after": node_info_to_json(evidence.after) if evidence.after is not None else None,
     }
 
 

@@ -10,6 +10,7 @@ from zktui.maintenance.model.run import JournalEvent
 MARKER_KINDS = frozenset(
     {
         *("cordon", "evict", "gone", "placed", "rejoined", "drained", "hold", "uncordon", "verified"),
+        *("exec", "exec-end", "work"),
         *("pause", "resume", "abort", "override", "failed", "done", "note"),
     }
 )

@@ -19,6 +19,7 @@ from zktui.maintenance.report.blind_spots import (
     find_unprobed_periods,
     find_unwatched_periods,
 )
+from zktui.maintenance.report.node_work import NodeEvidence, collect_evidence
 from zktui.maintenance.report.outages import (
     Election,
     Outage,
@@ -63,7 +64,7 @@ class EvictionRecord(Struct, frozen=True):
 
 
 class NodeTimeline(Struct, frozen=True):
-    """The times of the steps that were performed on one node."""
+    """The times of the steps that were performed on one node, and the evidence of its maintenance."""
 
     name: str
     cordoned_at: float | None = None
@@ -71,6 +72,7 @@ class NodeTimeline(Struct, frozen=True):
     held_at: float | None = None
     uncordoned_at: float | None = None
     verified_at: float | None = None
+    evidence: NodeEvidence | None = None
 
 
 class BudgetPoint(Struct, frozen=True):
@@ -253,9 +255,9 @@ def _build_node_timelines(events: Sequence[JournalEvent], planned: Sequence[str]
             name = get_string(event.data, "node") if "unschedulable" in event.data else ""
         if event.kind in _NODE_STEP_KINDS and name:
             times_by_node.setdefault(name, {})[event.kind] = event.timestamp
-    return tuple(
-        NodeTimeline(name, *(times.get(step) for step in _NODE_STEP_KINDS)) for name, times in times_by_node.items()
-    )
+    timelines = (NodeTimeline(name, *map(times.get, _NODE_STEP_KINDS)) for name, times in times_by_node.items())
+    evidence = collect_evidence(events)
+    return tuple(replace(timeline, evidence=evidence.get(timeline.name)) for timeline in timelines)
 
 
 def _build_eviction_records(events: Sequence[JournalEvent], members: frozenset[str]) -> tuple[EvictionRecord, ...]:

@@ -12,6 +12,7 @@ from zktui.core.kube.unstructured import get_objects, get_string, get_strings
 from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.maintenance.report.blind_spots import BlindSpot, format_coverage_caveat
 from zktui.maintenance.report.model import JournalMessage, RunReport
+from zktui.maintenance.report.node_work import describe_evidence
 from zktui.maintenance.report.outages import (
     BELOW_MAJORITY,
     LEADERLESS,
@@ -73,6 +74,7 @@ def build_outline(report: RunReport) -> tuple[ReportSection, ...]:
         _build_summary_section(report),
         _build_plan_section(report),
         _build_nodes_section(report),
+        _build_evidence_section(report),
         _build_moves_section(report),
         _build_quorum_section(report),
         _build_clients_section(report),
@@ -152,6 +154,19 @@ def _build_nodes_section(report: RunReport) -> ReportSection:
         for n in report.nodes
     ]
     return ReportSection("Nodes", ("node", "cordoned", "drained", "held", "uncordoned", "verified"), tuple(rows))
+
+
+def _build_evidence_section(report: RunReport) -> ReportSection:
+    """Build a line for each node, because kernel versions and real node names do not fit into one table row."""
+    lines = [
+        ReportLine(
+            f"{node.name}: {describe_evidence(node.evidence)}",
+            style=TextStyle.WARNING if node.evidence.needs_attention else TextStyle.PLAIN,
+        )
+        for node in report.nodes
+        if node.evidence is not None
+    ]
+    return ReportSection("Node maintenance", lines=tuple(lines))
 
 
 def _build_moves_section(report: RunReport) -> ReportSection:

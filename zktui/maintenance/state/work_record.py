@@ -84,4 +84,4 @@ def health_from_json(before: Any) -> NodeHealth:
     """Return a node's health as it was at the end of its drain. Raises `msgspec.ValidationError`."""
     stored = msgspec.convert(before, _StoredInfo)
     info = NodeInfo(stored.boot_id, stored.kernel_version, stored.kubelet_version)
-    return NodeHealth(info, info)
+    return NodeHealth(info, info, read_error="not read since the run was resumed")

@@ -26,6 +26,7 @@ from zktui.cli.main import main
 from zktui.cli.parser import build_parser
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.objects import Node
+from zktui.maintenance.model.options import NO_HOLD, OptionChanges
 from zktui.maintenance.model.read_errors import ReadFailure
 from zktui.maintenance.model.run import Hold, HoldKind, NodeRun, NodeStep, Options, RunStatus, UnfinishedRun
 from zktui.maintenance.resume.from_journals import JournaledRun
@@ -261,7 +262,7 @@ def test_check_resumable_rejects_without_terminal(
     [
         (RUN, ResumeRequest(yes=True)),
         (FOREIGN_RUN, ResumeRequest(confirmation=RUN.run_id)),
-        (replace(RUN, options=Options()), ResumeRequest(yes=True, hold=Hold(HoldKind.SECONDS, 0.0))),
+        (replace(RUN, options=Options()), ResumeRequest(yes=True, changes=OptionChanges(NO_HOLD))),
         (replace(RUN, options=Options(), blocking_reason="It is corrupted."), ResumeRequest(yes=True, abort=True)),
     ],
 )

@@ -21,6 +21,7 @@ from zktui.maintenance.model.errors import (
     RunStartError,
     RunStillHeldError,
 )
+from zktui.maintenance.model.options import NO_HOLD, OptionChanges
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
     STATE_ANNOTATION,
@@ -224,7 +225,7 @@ async def test_live_run_never_becomes_free(tmp_path: Path) -> None:
     unfinished = await get_unfinished_run(harness, remote)
     assert unfinished.status == RunStatus.ABORTED
     assert (unfinished.free, unfinished.confirmation, unfinished.holder) == (True, "", "")
-    await harness.run_until_complete(remote.resume(unfinished, hold=Hold(HoldKind.SECONDS, 0.0)))
+    await harness.run_until_complete(remote.resume(unfinished, changes=OptionChanges(NO_HOLD)))
     await assert_run_completes(harness, remote)
 
 
@@ -484,7 +485,7 @@ async def test_detached_run_is_unfinished_and_free(tmp_path: Path) -> None:
     await asyncio.sleep(0)
     unfinished = await get_unfinished_run(harness, harness.service)
     assert unfinished.free and unfinished.confirmation == ""
-    await harness.run_until_complete(harness.service.resume(unfinished, hold=Hold(HoldKind.SECONDS, 0.0)))
+    await harness.run_until_complete(harness.service.resume(unfinished, changes=OptionChanges(NO_HOLD)))
     await assert_run_completes(harness, harness.service)
 
 
@@ -516,7 +517,7 @@ async def test_deleted_node_needs_no_uncordon(tmp_path: Path) -> None:
     service = make_service(harness, tmp_path)
     unfinished = await get_unfinished_run(harness, service)
     assert unfinished.cordoned == ()
-    await harness.run_until_complete(service.resume(unfinished, hold=Hold(HoldKind.SECONDS, 0.0)))
+    await harness.run_until_complete(service.resume(unfinished, changes=OptionChanges(NO_HOLD)))
     await assert_run_completes(harness, service)
 
 

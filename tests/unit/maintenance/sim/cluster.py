@@ -8,6 +8,7 @@ the conversion to API objects.
 from __future__ import annotations
 
 import functools
+import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
@@ -270,6 +271,13 @@ class SimWorld(SimControllers):
         renewals = int(min(self.now, self.nodes[name].powered_off_at) / self.heartbeat_interval)
         return Success(Lease("kube-node-lease", name, resource_version=str(renewals)), self.now)
 
+    def boot_node(self, name: str) -> None:
+        """Bring a node up with a new boot ID and a newer kernel."""
+        node = self.nodes[name]
+        number = int(node.info.boot_id.rpartition("-")[2]) + 1
+        node.info = replace(node.info, boot_id=f"boot-{number}", kernel_version=f"6.1.0-{number}")
+        node.ready, node.powered_off_at, node.version = True, math.inf, node.version + 1
+
     def delete_node(self, name: str, *, replaced: bool) -> None:
         """Delete a node and its pods. With `replaced`, a new node registers under the same name."""
         old = self.nodes.pop(name)
@@ -292,6 +300,7 @@ class SimWorld(SimControllers):
             annotations=dict(node.annotations),
             taints=node.taints,
             pod_limit=110,
+            info=node.info,
         )
 
     def get_statefulset(self) -> StatefulSet:

@@ -10,7 +10,7 @@ import math
 from dataclasses import dataclass, field
 
 from tests.unit.maintenance.sim.servers import SimPod, SimServers
-from zktui.core.kube.objects import Taint
+from zktui.core.kube.objects import NodeInfo, Taint
 from zktui.core.zookeeper.types import parse_ordinal
 
 EPOCH = 1_800_000_000.0
@@ -18,6 +18,9 @@ PROBE_FAILURE_DELAY = 3.0
 """The seconds that a readiness probe takes to detect a frozen process."""
 DISRUPTED_POD_TIMEOUT = 120.0
 """The seconds for which the disruption controller counts a granted eviction whose pod still exists."""
+
+
+FIRST_BOOT = NodeInfo("boot-1", "6.1.0-1", "v1.37.2")
 
 
 def parse_uid_serial(uid: str) -> int:
@@ -34,6 +37,7 @@ class SimNode:
     ready: bool = True
     powered_off_at: float = math.inf
     """When the node was powered off. Its kubelet stops renewing its Lease at once, while `ready` lags behind."""
+    info: NodeInfo = FIRST_BOOT
     cordoned_by_engine: bool = False
     taints: tuple[Taint, ...] = ()
     annotations: dict[str, str] = field(default_factory=dict[str, str])

@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import TypeVar
 
 from tests.unit.maintenance.sim.cluster import NAMESPACE, SimWorld
+from tests.unit.maintenance.sim.commands import FakeLauncher
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import (
@@ -52,6 +53,12 @@ class VirtualClock:
         self._sequence += 1
         heapq.heappush(self._sleepers, (self._now + seconds, self._sequence, future))
         await future
+
+    def call_later(self, seconds: float, action: Callable[[], None]) -> None:
+        future = asyncio.get_running_loop().create_future()
+        future.add_done_callback(lambda _: action())
+        self._sequence += 1
+        heapq.heappush(self._sleepers, (self._now + seconds, self._sequence, future))
 
     async def advance_until(self, condition: Callable[[], bool], timeout: float = 600.0) -> None:
         """Advance virtual time until `condition` holds. Raise AssertionError after `timeout` virtual seconds."""
@@ -240,14 +247,19 @@ class Harness:
         self.clock = VirtualClock(self.world)
         self.cluster = FakeKubeClient(self.world, self.clock)
         self.members = FakeMemberClient(self.world, self.clock)
-        self.service = MaintenanceService(
+        self.launcher = FakeLauncher(self.clock)
+        self.service = self.create_service(self.state_dir, self.launcher)
+
+    def create_service(self, state_dir: Path, launcher: FakeLauncher | None, holder: str = "ann@laptop"):
+        return MaintenanceService(
             self.cluster,
             self.members,
             self.clock,
             self.build_view,
-            state_folder=self.state_dir,
-            holder="ann@laptop",
+            state_folder=state_dir,
+            holder=holder,
             read_only=self.read_only,
+            launcher=launcher,
         )
 
     def build_view(self) -> ClusterView:
@@ -266,7 +278,5 @@ class Harness:
         return task.result()
 
 
-def make_harness(
-    state_dir: Path, seed: int = 1, *, read_only: bool = False, ordered: bool = True, spare_nodes: int = 1
-) -> Harness:
-    return Harness(SimWorld(random.Random(seed), ordered=ordered, spare_nodes=spare_nodes), state_dir, read_only)
+def make_harness(state_dir: Path, seed: int = 1, *, read_only: bool = False, **world) -> Harness:
+    return Harness(SimWorld(random.Random(seed), **world), state_dir, read_only)

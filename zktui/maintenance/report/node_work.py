@@ -1,0 +1,108 @@
+"""What a run's journal proves about each drained node: its command, and its state before and after the maintenance."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from zktui.core.kube.objects import NodeInfo
+from zktui.core.kube.unstructured import get_string
+from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome, describe_node
+from zktui.maintenance.model.run import JournalEvent, JsonValue
+
+
+class NodeEvidence(Struct, frozen=True):
+    """The last recorded state of one node. A value is None if the journal does not have it."""
+
+    attempts: int = 0
+    exec_status: str = ""
+    """The `ExecStatus` of the last attempt, or "" if the command was never started."""
+    exit_code: int | None = None
+    outcome: str = ""
+    """The `WorkOutcome`, or "" if the run had no work for the node or did not finish it."""
+    before: NodeInfo | None = None
+    after: NodeInfo | None = None
+    ready: bool | None = None
+    gone: bool = False
+    heartbeat_age: float | None = None
+
+    @property
+    def needs_attention(self) -> bool:
+        """Whether the node was last seen NotReady, or its work did not complete."""
+        has_work = bool(self.exec_status or self.outcome)
+        return self.ready is False or (has_work and self.outcome != WorkOutcome.COMPLETED)
+
+    @property
+    def boot_id_changed(self) -> bool | None:
+        if self.before is None or self.after is None or not (self.before.boot_id and self.after.boot_id):
+            return None
+        return self.before.boot_id != self.after.boot_id
+
+
+def collect_evidence(events: Sequence[JournalEvent]) -> dict[str, NodeEvidence]:
+    """Return the evidence by node name. Nodes that were never held, and journals of zktui 0.1, have none."""
+    evidence: dict[str, NodeEvidence] = {}
+    for event in events:
+        if event.kind in ("exec", "exec-end", "node") or (event.kind == "work" and "outcome" in event.data):
+            evidence[event.node] = _apply_event(evidence.get(event.node, NodeEvidence()), event)
+    return evidence
+
+
+def _apply_event(evidence: NodeEvidence, event: JournalEvent) -> NodeEvidence:
+    data = event.data
+    if event.kind == "work":
+        return replace(evidence, outcome=get_string(data, "outcome"))
+    if event.kind == "node":
+        age, gone = data.get("heartbeatAge"), data.get("gone") is True
+        return replace(
+            evidence,
+            before=_parse_info(data.get("before")),
+            after=_parse_info(data.get("after")),
+            ready=None if gone else data.get("ready") is True,
+            gone=gone,
+            heartbeat_age=age if isinstance(age, int | float) else None,
+        )
+    attempt, exit_code = data.get("attempt"), data.get("exitCode")
+    return replace(
+        evidence,
+        attempts=attempt if isinstance(attempt, int) else evidence.attempts,
+        exec_status=get_string(data, "status") or ExecStatus.UNKNOWN.value,  # until its end is journaled
+        exit_code=exit_code if isinstance(exit_code, int) else None,
+    )
+
+
+def _parse_info(fields: JsonValue) -> NodeInfo | None:
+    if not isinstance(fields, Mapping):
+        return None
+    return NodeInfo(*(get_string(fields, key) for key in ("bootId", "kernelVersion", "kubeletVersion")))
+
+
+def describe_evidence(evidence: NodeEvidence) -> str:
+    """Describe the node's command, its last recorded state and what has changed, in one line."""
+    parts = [_describe_command(evidence)] if evidence.exec_status else []
+    if evidence.gone:
+        parts.append("node deleted")
+    elif evidence.before is not None and evidence.after is not None:
+        parts.append(describe_node(evidence.before, evidence.after, ready=evidence.ready is True))
+    if evidence.heartbeat_age is not None:
+        parts.append(f"last heartbeat {evidence.heartbeat_age:.0f} s earlier")
+    if evidence.outcome in _OUTCOME_TEXTS:
+        parts.append(_OUTCOME_TEXTS[evidence.outcome])
+    return "; ".join(parts)
+
+
+_OUTCOME_TEXTS = {
+    WorkOutcome.OVERRIDDEN.value: "the user continued without proof of completion",
+    WorkOutcome.LEFT_CORDONED.value: "left cordoned with its work incomplete",
+    WorkOutcome.NODE_GONE.value: "the command was not run",
+}
+
+
+def _describe_command(evidence: NodeEvidence) -> str:
+    if evidence.exit_code is not None:
+        result = f"command exited with code {evidence.exit_code}"
+    else:
+        result = "command failed to start" if evidence.exec_status == ExecStatus.FAILED else "command's outcome unknown"
+    return f"{result} (attempt {evidence.attempts})" if evidence.attempts > 1 else result
