@@ -56,7 +56,7 @@ def describe_events(label, events):
 
 def test_options_from_flags_to_lease_and_journal():
     """The stored names of the options are derived from field names."""
-    options = resolve_options(build_request(parse_command(f"maintain node-1 {ALL_OPTIONS}")), 1)
+    options = resolve_options(build_request(parse_command(f"maintain node-1 --plan {ALL_OPTIONS}")), 1)
     record = encode_record(make_state(options))
     stored = {"lease": json.loads(record)["options"], "journal": options_to_json(options)}
     stored["lease"] |= {f"work.{key}": value for key, value in json.loads(record)["work"].items()}

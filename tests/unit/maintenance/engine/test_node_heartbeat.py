@@ -65,8 +65,8 @@ async def test_heartbeat_override_requires_node_name(tmp_path):
     await advance_time(harness, 5)
     assert is_waiting(harness)
     prompt = find_prompt(engine.run)
-    assert prompt.answer == "node-4"
-    engine.send_command(prompt.command)
+    assert list(prompt.answers) == ["node-4"]
+    engine.send_command(prompt.answers["node-4"])
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
     assert [event.kind for event in engine.journal.events].count("override") == 1
 

@@ -184,11 +184,16 @@ def freeze_followers(harness):
 @pytest.mark.parametrize("disturb", [take_over_cordon, put_member_on_node, freeze_followers])
 async def test_cluster_is_read_again_after_the_announcement(tmp_path, disturb):
     harness = make_work_harness(tmp_path)
+    put_lease = harness.world.put_lease
+
+    def disturb_at_announcement(lease, *, create):
+        reply = put_lease(lease, create=create)
+        if read_record(harness).get("doing") == ["exec", "node-4"]:
+            disturb(harness)
+        return reply
+
+    harness.world.put_lease = disturb_at_announcement
     await start_run(harness, ("node-4",), replace(REBOOT, hold_timeout=20.0))
-    await harness.clock.advance_until(
-        lambda: bool(harness.world.leases) and read_record(harness).get("doing") == ["exec", "node-4"]
-    )
-    disturb(harness)
     run = await wait_for_run_end(harness)
     assert not harness.launcher.processes
     assert (get_exit_code(run), is_cordoned(harness, "node-4")) == (3, True)

@@ -188,7 +188,7 @@ async def test_newer_cordon_by_another_run_is_left_in_place(tmp_path: Path) -> N
     node = harness.world.nodes["node-2"]
     node.annotations[RUN_ANNOTATION], node.version = "run-of-bob", node.version + 1
     await harness.clock.advance_until(
-        lambda: engine.journal.events[-1].text == "node-2: nothing to undo, its cordon is someone else's", 9
+        lambda: any("nothing to undo, its cordon is someone else's" in e.text for e in engine.journal.events), 9
     )
     assert node.unschedulable and node.annotations[RUN_ANNOTATION] == "run-of-bob"
     assert engine.run.cordoned == ()

@@ -11,9 +11,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any
 
+from tests.unit.maintenance.schedules.faults import COMMAND_KINDS
 from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.maintenance.model.eviction_result import EvictionOutcome, classify_reply
-from zktui.maintenance.model.run import CommandKind, GateName, GateStatus, NodeStep, PodStep, RunStatus
+from zktui.maintenance.model.run import GateName, GateStatus, NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.effects import (
     CommandInput,
     CordonNode,
@@ -108,7 +109,7 @@ def _label_reply(reply: Reply[Any]) -> str:
 def iter_required_points() -> Iterable[CoveragePoint]:
     """Yield every command and kind of input in every active step, and every reply, gate status and transition."""
     for step in ACTIVE_STEPS:
-        for command in CommandKind:
+        for command in COMMAND_KINDS:
             yield "input", step.value, command.value
         yield "input", step.value, SnapshotInput.__name__
         yield "input", step.value, JournalFailureInput.__name__

@@ -452,6 +452,8 @@ USER_COMMANDS: dict[str, FaultAction] = {
     "override": send_override,
     "act": send_remediation,
 }
-TARGETED_KINDS = (*(kind.value for kind in CommandKind), "override", "override", "disk-full", "delete-successor")
+COMMAND_KINDS = tuple(kind for kind in CommandKind if kind is not CommandKind.CHOOSE)
+"""These schedules have no --exec or --until. test_node_work.py has the random schedules for those."""
+TARGETED_KINDS = (*(kind.value for kind in COMMAND_KINDS), "override", "override", "disk-full", "delete-successor")
 """The kinds of fault that can target a step."""
 FAULT_ACTIONS: dict[str, FaultAction] = {**MEMBER_FAULTS, **NODE_FAULTS, **RUN_FAULTS, **USER_COMMANDS}

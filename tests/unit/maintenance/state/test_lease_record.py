@@ -13,6 +13,7 @@ from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, r
 from zktui.core.kube.labels import Selector
 from zktui.core.kube.objects import PodKey, StatefulSet
 from zktui.core.zookeeper.types import Ensemble
+from zktui.maintenance.model.options import ExecCommand, Until
 from zktui.maintenance.model.run import (
     DrainAction,
     GateName,
@@ -110,7 +111,9 @@ def test_record_round_trips() -> None:
 
 def test_every_option_round_trips() -> None:
     """This also covers future fields of `Options`. A run must resume with the options that it started with."""
-    for field in fields(Options):
+    work = Options(exec=ExecCommand(), until=Until.REPLACED, hold_timeout=2.5)
+    assert decode_record(encode_record(make_state(work))).options == work
+    for field in (field for field in fields(Options) if field.name not in ("exec", "until", "hold_timeout")):
         default: object = getattr(Options(), field.name)
         candidates: tuple[Any, ...] = (not default, "x", 2, 2.5, Hold(HoldKind.LEAVE), frozenset({"a", "b"}))
         kind = int if default is None else type(default)
@@ -122,7 +125,23 @@ def test_every_option_round_trips() -> None:
 def test_record_of_newer_version_is_rejected() -> None:
     document = json.loads(encode_record(make_state()))
     with pytest.raises(LeaseRecordError, match="written by a newer zktui"):
-        decode_record(json.dumps({**document, "v": 2, "nodes": "another shape"}))
+        decode_record(json.dumps({**document, "v": 3, "nodes": "another shape"}))
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"work": {"exec": "rm -rf /", "until": None, "timeout": 1}},
+        {"work": {"exec": True, "until": None, "timeout": 1, "command": "rm -rf /"}},
+        {"work": {"exec": True, "until": "melted", "timeout": 1}},
+        {"options": {"exec": "rm -rf /"}},
+        {"options": {"exec": ["rm -rf /"]}},
+        {"v": 2},
+    ],
+)
+def test_record_never_supplies_a_command(change) -> None:
+    with pytest.raises(LeaseRecordError):
+        decode_record(json.dumps(json.loads(encode_record(make_state())) | change))
 
 
 def test_record_with_unknown_option_is_rejected() -> None:
