@@ -38,7 +38,7 @@ def apply_command(ctx: StepContext, command: RunCommand) -> None:
         case CommandKind.REMEDIATE:
             remediate.request_remediation(ctx, command)
         case CommandKind.CHOOSE:
-            node_work.apply_choice(ctx, command)
+            _choose(ctx, command)
 
 
 def _describe_in_flight(ctx: StepContext) -> str:
@@ -111,6 +111,14 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
     elif command.node:
         text = f"{command.node} was not cordoned by this run: type its name to have it uncordoned"
         ctx.update_run(message=text)
+
+
+def _choose(ctx: StepContext, command: RunCommand) -> None:
+    """Apply a choice about the work. If that ends the work, go on at once, so that no hold appears by accident."""
+    had_work = ctx.run.node is not None and ctx.node.active_work is not None
+    node_work.apply_choice(ctx, command)
+    if had_work and ctx.node.is_held:
+        hold.advance_hold(ctx, has_leases=False)
 
 
 def _set_note(ctx: StepContext, command: RunCommand) -> None:

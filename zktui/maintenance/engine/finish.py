@@ -95,8 +95,8 @@ def describe_command(run: Run) -> str:
         return ""
     if node.work.is_running and not run.stopping_command:
         return f" The command for {node.name} keeps running."
-    if node.work.is_running or node.work.result.status is ExecStatus.UNKNOWN:
-        return f" The command for {node.name} did not finish, and remote work may continue."
+    if node.work.is_running or (node.work.result.status is ExecStatus.UNKNOWN and not node.work.problem):
+        return f" The command for {node.name} was interrupted, and remote work may continue."
     return ""
 
 

@@ -120,7 +120,7 @@ def _waiting_reason(ctx: StepContext, node: Node) -> str:
         return ""
     if renewals:
         return f"Waiting for a second heartbeat from {node.name}, because the node may still be shutting down"
-    return f"Waiting for a heartbeat from {node.name}: its kubelet has not renewed its Lease since the hold ended"
+    return f"Waiting for a heartbeat from {node.name} before uncordoning it: its kubelet must renew its Lease"
 
 
 def _get_required_renewals(ctx: StepContext) -> int:

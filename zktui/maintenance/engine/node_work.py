@@ -98,8 +98,8 @@ def _list_choices(ctx: StepContext, work: NodeWork) -> tuple[WorkChoice, ...]:
 
 def _ask_user(ctx: StepContext, problem: str) -> None:
     """Wait for the user's choice, without a timeout."""
-    if problem != ctx.work.problem:
-        ctx.record("note", f"{problem}. Waiting for a decision")
+    if problem not in (ctx.work.problem, exec_steps.describe_result(ctx.node.name, ctx.work.result)):
+        ctx.record("note", problem)  # the command's result is already in the journal
     ctx.update_work(problem=problem, waiting_for="", choices=_list_choices(ctx, ctx.work))
     ctx.set_message(problem)
 

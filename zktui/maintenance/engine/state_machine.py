@@ -275,7 +275,8 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
     if ctx.state.abandoning:
         if has_leases:
             exec_steps.stop_command(ctx)
-            close_run(ctx, RunStatus.ABORTED, "Abandoned: nothing was changed")
+            reason = "Abandoned" if ctx.run.stopping_command else "Abandoned: nothing was changed"
+            close_run(ctx, RunStatus.ABORTED, reason)
         return
     if ctx.state.resume_message and not ctx.state.acquired_namespaces:
         return  # another process that resumes the run at the same time may acquire the Lease first
@@ -313,12 +314,14 @@ def _finish(ctx: StepContext) -> None:
     if looking and ctx.get_wait_time(_FINAL_WAIT_KEY) < FINAL_ELECTION_TIMEOUT:
         ctx.set_message(f"every node is done; {join_names(looking)} still look{'s' * (not looking[1:])} for a leader")
         return
-    skipped = [node.name for node in ctx.run.nodes if _was_skipped(node)]
-    close_run(ctx, RunStatus.DONE, f"{DONE_MESSAGE} but {', '.join(skipped)}, skipped" if skipped else DONE_MESSAGE)
+    close_run(ctx, RunStatus.DONE, _describe_completion(ctx.run))
 
 
-def _was_skipped(node: NodeRun) -> bool:
-    return node.step is NodeStep.SKIPPED or (node.work is not None and node.work.outcome is WorkOutcome.LEFT_CORDONED)
+def _describe_completion(run: Run) -> str:
+    skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED]
+    incomplete = [n.name for n in run.nodes if n.work is not None and n.work.outcome is WorkOutcome.LEFT_CORDONED]
+    text = f"{DONE_MESSAGE} but {', '.join(skipped)}, skipped" if skipped else DONE_MESSAGE
+    return f"{text}. The work on {', '.join(incomplete)} is incomplete" if incomplete else text
 
 
 def _is_looking(ctx: StepContext, pod: Pod) -> bool:

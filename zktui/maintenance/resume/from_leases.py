@@ -38,7 +38,7 @@ from zktui.maintenance.resume.restore import (
     list_members_down,
     list_remaining_nodes,
 )
-from zktui.maintenance.resume.restore_work import is_command_needed
+from zktui.maintenance.resume.restore_work import is_command_needed, may_be_running
 from zktui.maintenance.state.exec_files import load_command
 from zktui.maintenance.state.journal import (
     JournalError,
@@ -381,6 +381,11 @@ def build_manual_commands(
         target = target if selector or is_statefulset else ("pods", "-o", "wide")
         lines.append(command_hints.format_kubectl("get", *target, namespace=key.namespace))
     keep_node = record is not None and record.options.keep_node
+    lines += [
+        f"# the --exec command for {shlex.quote(node.name)} may still be running: check before you uncordon it"
+        for node in nodes
+        if record is not None and may_be_running(record, node)
+    ]
     lines += format_uncordon_commands(cordoned, keep_node=keep_node)
     if run.lease.resource_version:
         lines.append(command_hints.format_kubectl("delete", "lease", LEASE_NAME, namespace=run.lease.namespace))

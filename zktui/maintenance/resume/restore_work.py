@@ -37,6 +37,15 @@ def _has_failed(work: NodeWork, options: Options) -> bool:
     return work.result.status is ExecStatus.FAILED and not is_settled
 
 
+def may_be_running(record: LeaseRecord, node: NodeRun) -> bool:
+    """Return whether the record leaves open that the node's command, or remote work that it began, is running."""
+    work = node.work
+    is_open = (
+        work is not None and work.outcome is None and work.result.status in (ExecStatus.RUNNING, ExecStatus.UNKNOWN)
+    )
+    return is_open or record.intent == (EXEC_INTENT, node.name)
+
+
 def is_command_needed(record: LeaseRecord, events: Sequence[JournalEvent]) -> bool:
     """Return whether the resumed run will start the command without being asked to retry it."""
     if record.options.exec is None:

@@ -289,6 +289,7 @@ async def test_leave_keeps_the_cordon_and_goes_on(tmp_path):
     assert engine.run.node.work.problem, "a choice for another node is ignored"
     set_script(harness)
     choose(engine, WorkChoice.LEAVE)
+    engine.send_command(RunCommand(CommandKind.UNCORDON))
     run = await wait_for_run_end(harness)
     assert (run.status, run.cordoned, run.nodes[1].step) == (RunStatus.DONE, ("node-4",), NodeStep.VERIFIED)
 

@@ -128,6 +128,7 @@ async def test_other_machine_needs_the_command_only_to_start_it(tmp_path, nodes,
     move_to_other_machine(harness, tmp_path)
     run = await find_free_run(harness)
     assert (run.needs_command, run.options.exec) == (needed, ExecCommand())
+    assert any("may still be running" in line for line in run.manual_commands)
     if needed:
         with pytest.raises(CommandMissingError):
             await resume(harness)
