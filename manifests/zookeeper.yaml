@@ -3,6 +3,8 @@
 #   that needs podManagementPolicy Parallel and published not-ready addresses, or the first member would wait
 #   for a quorum that is never started
 # - the JVM forgets a moved member's old address within a second, and a failed lookup at once
+# - a deleted pod lingers for 5 s after its server stops, so that its address refuses connections and clients move
+#   on at once; without a pod, the address does not respond and clients wait for their connect timeout
 # - anti-affinity that matches its own pods, and one budget
 apiVersion: v1
 kind: Service
@@ -70,9 +72,29 @@ data:
       <root level="@log_level@"><appender-ref ref="CONSOLE"/></root>
     </configuration>
   # The command line of the Kubernetes tutorial's image, for the official one: writes zoo.cfg and myid, and
-  # becomes the server.
+  # runs the server. With ZK_LINGER_SECONDS, the script stays as the server's parent and lingers after SIGTERM.
+  # Without it, as in a pod that is older than this ConfigMap, the server replaces the script.
   start-zookeeper: |
     #!/usr/bin/env bash
+    if [[ ${ZK_LINGER_SECONDS:-} =~ ^[1-9][0-9]{0,3}$ ]]; then
+      stopping=
+      trap 'stopping=1' TERM
+      # The child runs the rest of this script, and becomes the server.
+      ZK_LINGER_SECONDS=0 "$BASH" "$0" "$@" &
+      server=$!
+      stop() { trap '' TERM; stopping=1; kill "$server" 2> /dev/null; }
+      trap stop TERM
+      [ -z "$stopping" ] || stop
+      # SIGTERM interrupts the first wait. Later ones are ignored, so the second returns the server's exit code.
+      wait "$server"
+      wait "$server"
+      code=$?
+      # After a crash, exit at once, so that the kubelet restarts the container without delay.
+      [ -z "$stopping" ] || sleep "$ZK_LINGER_SECONDS"
+      exit "$code"
+    elif [ "${ZK_LINGER_SECONDS:-0}" != 0 ]; then
+      echo "start-zookeeper: ignoring ZK_LINGER_SECONDS, which must be a whole number from 0 to 9999" >&2
+    fi
     set -eu
     servers=1 data_dir=/var/lib/zookeeper/data data_log_dir=/var/lib/zookeeper/data/log conf_dir=/conf
     client_port=2181 server_port=2888 election_port=3888 tick_time=2000 init_limit=10 sync_limit=5
@@ -191,6 +213,10 @@ spec:
               value: >-
                 -Dsun.net.inetaddr.ttl=1 -Djava.security.properties=/opt/scripts/dns.security
                 -Dzookeeper.fastleader.maxNotificationInterval=2000
+            # Seconds for which the pod keeps its address after the server stops. Keep it below the grace period.
+            # zktui reads this variable to tell which running pods linger.
+            - name: ZK_LINGER_SECONDS
+              value: "5"
           ports:
             - {name: client, containerPort: 2181}
             - {name: server, containerPort: 2888}

@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shlex
+import signal
 import socket
 import subprocess
 import threading
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
@@ -73,6 +76,101 @@ def test_start_script_preserves_shell_metacharacters(scripts_dir: Path, tmp_path
         *make_start_flags(tmp_path, commands_whitelist="*, a&b$(c)\\1"),
     )
     assert "4lw.commands.whitelist=*, a&b$(c)\\1\n" in (tmp_path / "conf" / "zoo.cfg").read_text()
+
+
+# Each stub reports that it has started, and then blocks on a FIFO until the test lets it continue.
+BLOCKING_STUBS = {
+    "zkServer.sh": """#!/usr/bin/env bash
+trap 'echo stopping; read -r _ < "$FIFO"; exit 7' TERM
+echo "server $$"
+while :; do read -r -t 0.05 _ <> "$FIFO.idle"; done
+""",
+    "sleep": '#!/bin/sh\necho "sleep $1"\nread -r _ < "$FIFO"\n',
+}
+
+
+class RunningScript:
+    def __init__(self, process: subprocess.Popen[str], fifo: Path) -> None:
+        self.process, self._fifo = process, fifo
+
+    def read_line(self) -> str:
+        assert self.process.stdout is not None
+        return self.process.stdout.readline().strip()
+
+    def read_server_pid(self) -> int:
+        return int(self.read_line().removeprefix("server "))
+
+    def unblock_stub(self) -> None:
+        self._fifo.write_text("\n")
+
+    def finish(self) -> tuple[int, str]:
+        """Return the exit code and the remaining output."""
+        output, _ = self.process.communicate(timeout=DEADLINE)
+        return self.process.returncode, output
+
+
+@contextlib.contextmanager
+def start_script(scripts_dir: Path, linger: str | None, **stubs: str) -> Iterator[RunningScript]:
+    for name, text in {**BLOCKING_STUBS, **stubs}.items():
+        (scripts_dir / "bin" / name).write_text(text)
+        (scripts_dir / "bin" / name).chmod(0o755)
+    fifo = scripts_dir / "fifo"
+    os.mkfifo(fifo)
+    os.mkfifo(f"{fifo}.idle")
+    env = {"PATH": f"{scripts_dir / 'bin'}:{os.environ['PATH']}", "FIFO": str(fifo)}
+    env |= {} if linger is None else {"ZK_LINGER_SECONDS": linger}
+    argv = [str(scripts_dir / "start-zookeeper"), *make_start_flags(scripts_dir.parent)]
+    with subprocess.Popen(
+        argv, env=env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, start_new_session=True
+    ) as process:
+        try:
+            yield RunningScript(process, fifo)
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+
+
+def test_sigterm_stops_server_then_lingers_and_returns_its_exit_code(scripts_dir: Path) -> None:
+    with start_script(scripts_dir, "5") as script:
+        server = script.read_server_pid()
+        assert server != script.process.pid
+        script.process.terminate()
+        assert script.read_line() == "stopping"
+        script.process.terminate()
+        script.unblock_stub()
+        assert script.read_line() == "sleep 5"
+        with pytest.raises(ProcessLookupError):
+            os.kill(server, 0)
+        os.killpg(script.process.pid, signal.SIGTERM)
+        script.unblock_stub()
+        assert script.finish() == (7, "")
+
+
+@pytest.mark.parametrize(("number", "exit_code"), [(signal.SIGTERM, 7), (signal.SIGKILL, 137)])
+def test_script_does_not_linger_when_only_the_server_is_killed(scripts_dir: Path, number: int, exit_code: int) -> None:
+    with start_script(scripts_dir, "5") as script:
+        os.kill(script.read_server_pid(), number)
+        if number == signal.SIGTERM:
+            assert script.read_line() == "stopping"
+            script.unblock_stub()
+        assert script.finish() == (exit_code, "")
+
+
+def test_sigterm_before_server_starts_is_not_lost(scripts_dir: Path) -> None:
+    blocked_mkdir = '#!/bin/sh\necho preparing\nexec > /dev/null\nread -r _ <> "$FIFO.idle"\n'
+    with start_script(scripts_dir, "5", mkdir=blocked_mkdir) as script:
+        assert script.read_line() == "preparing"
+        script.process.terminate()
+        assert script.read_line() == "sleep 5"
+        script.unblock_stub()
+        assert script.finish() == (143, "")
+
+
+@pytest.mark.parametrize("linger", [None, "", "0", "05", "-5", "2.5", "5s", " 5", "5\n", "10000", "$(id)"])
+def test_server_replaces_script_without_valid_linger(scripts_dir: Path, linger: str | None) -> None:
+    """A pod from before the upgrade has no variable, and runs the new script when its container restarts."""
+    with start_script(scripts_dir, linger) as script:
+        assert script.read_server_pid() == script.process.pid
 
 
 @pytest.mark.parametrize(
