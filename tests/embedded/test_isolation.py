@@ -81,8 +81,10 @@ async def test_pod_can_kill_only_its_own_server(cluster: DemoCluster, host_jvm: 
     rows = [line.split(maxsplit=7) for line in out.splitlines()[1:]]
     assert code == 0
     assert [(row[0], row[1], row[2]) for row in rows[:1]] == [("zookeep+", "1", "0")]
-    assert rows[0][7].startswith("java -Xmx512m ") and "QuorumPeerMain /opt/zookeeper/conf/zoo.cfg" in rows[0][7]
-    assert [row[7] for row in rows[1:]] == ["ps -efww"]
+    assert rows[0][7].startswith("bash /opt/scripts/start-zookeeper --servers=2 ")
+    assert rows[1][2] == "1"
+    assert rows[1][7].startswith("java -Xmx512m ") and "QuorumPeerMain /opt/zookeeper/conf/zoo.cfg" in rows[1][7]
+    assert [row[7] for row in rows[2:]] == ["ps -efww"]
 
     assert await exec_in_pod(cluster, "zk-0", "pkill", "java") == ("", 0)
     terminated = (await wait_for_restart(cluster, "zk-0", 1))["lastState"]["terminated"]

@@ -59,12 +59,13 @@ def test_zoo_cfg_has_tutorial_settings(cluster: ScenarioCluster, api: RawApiClie
         assert line in lines
 
 
-def test_server_runs_as_pid_1_and_zookeeper_user(cluster: ScenarioCluster, api: RawApiClient) -> None:
+def test_server_runs_below_start_script_as_zookeeper_user(cluster: ScenarioCluster, api: RawApiClient) -> None:
     wait_for_healthy(cluster)
     header, *rows = [line.split(maxsplit=7) for line in api.exec("default", "zk-0", "ps", "-ef").out.splitlines()]
     assert header == ["UID", "PID", "PPID", "C", "STIME", "TTY", "TIME", "CMD"]
     (server,) = [row for row in rows if "QuorumPeerMain" in row[7]]
-    assert (server[0], server[1], server[2]) == ("zookeep+", "1", "0")
+    assert (server[0], server[2]) == ("zookeep+", "1")
+    assert rows[0][:3] == ["zookeep+", "1", "0"] and rows[0][7].startswith("bash /opt/scripts/start-zookeeper ")
     listing = api.exec("default", "zk-0", "ls", "-ld", "/var/lib/zookeeper/data").out.split()
     assert listing[0].startswith("drwx")
     assert listing[2:4] == ["zookeeper", "zookeeper"]

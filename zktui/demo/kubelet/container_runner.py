@@ -10,13 +10,14 @@ import signal
 import time
 import uuid
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path, PurePosixPath
 
 from zktui.demo.certificates import CertificateAuthority
 from zktui.demo.kubelet.container import RunningContainer, get_run_as_ids
 from zktui.demo.kubelet.container_log import ContainerLog
+from zktui.demo.kubelet.linger import build_parent_script, get_idle_linger, get_script_linger
 from zktui.demo.kubelet.network import ClusterNetwork
 from zktui.demo.kubelet.prober import run_probe_loop
 from zktui.demo.kubelet.process import ChildProcess, ProcessSupervisor
@@ -35,6 +36,7 @@ from zktui.demo.kubelet.zk_start_script import (
     StartScriptLauncher,
     get_container_argv,
     is_start_command,
+    keeps_shell,
     parse_start_command,
 )
 from zktui.demo.storage.events import EventRecorder
@@ -312,18 +314,23 @@ class ContainerRunner:
     async def _start_process(self, command: list[str], server: ServerConfig | None) -> ChildProcess:
         """Start the process, in its own namespaces if available. There, a wrapping shell is kept as PID 1."""
         shell = server.get_shell_command(self.spec) if server is not None else []
+        linger = server.linger if server is not None else 0
         sandbox, cwd = self._deps.sandbox, self._files.pod_dir
         if sandbox is None:
-            return await self._deps.supervisor.spawn(command, cwd=cwd, ignores_sigterm=bool(shell))
+            return await self._deps.supervisor.spawn(
+                command, cwd=cwd, ignores_sigterm=bool(shell) and not linger, linger=linger
+            )
         uid, gid = get_run_as_ids(self._pod, self.spec)
         if server is None:
             wrapped = sandbox.wrap_command(command, uid, gid)
         else:
             private_dir, title = self._files.get_private_dir(self.spec), server.format_command_line(self.spec)
-            wrapped = sandbox.wrap_server(command, title, shell, private_dir, uid, gid)
+            wrapped = sandbox.wrap_server(command, title, shell, private_dir, uid, gid, linger)
         return await self._deps.supervisor.spawn(wrapped, cwd=cwd, sandboxed=True)
 
     def _resolve_command(self) -> tuple[list[str], ServerConfig | None]:
+        if linger := get_idle_linger(self.spec):
+            return _build_idle_command(build_parent_script('"$0" "$1"', linger)), None
         if has_custom_config(self._pod):
             if not is_server_container(self._pod, self.spec):
                 return _build_idle_command(PAUSE_SCRIPT), None
@@ -336,6 +343,8 @@ class ContainerRunner:
         image = PurePosixPath(str(self.spec.get("image", ""))).name
         if is_start_command(argv):
             config = parse_start_command(self._pod, argv)
+            if not keeps_shell(self.spec):
+                config = replace(config, linger=get_script_linger(self.spec, self._files, argv[0]))
             launcher = StartScriptLauncher(config, self._pod, self.spec, self._files, self._ip, self._hosts_file)
             launcher.write_files()
             return launcher.build_command(self._deps.distribution), config

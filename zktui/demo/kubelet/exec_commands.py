@@ -313,9 +313,11 @@ async def _run_kill(container: RunningContainer, args: list[str]) -> CommandResu
     processes = exec_coreutils.list_processes(container)
     if int(args[0]) not in processes:
         return CommandResult(stderr=f"kill: ({args[0]}): No such process\n", exit_code=1)
-    # PID 1 has no default signal handlers, so a shell there survives a signal from its own namespace.
+    # PID 1 has no default signal handlers, so a shell there survives SIGTERM unless it has a trap for it.
     if container.main_process.is_running and processes[int(args[0])] == "java":
         container.main_process.send_signal(signal.SIGTERM)
+    elif int(args[0]) == 1 and container.server is not None and container.server.linger:
+        container.main_process.terminate()
     return CommandResult()
 
 

@@ -115,6 +115,8 @@ def list_processes(container: RunningContainer) -> dict[int, str]:
     """Return the container's program names by PID, without the command being executed."""
     if container.server is None:
         return {1: "sleep"}
+    if container.server.linger and not container.main_process.is_running:
+        return {1: "sh", 8: "sleep"}
     return {1: "sh", 7: "java"} if container.server.get_shell_command(container.spec) else {1: "java"}
 
 
@@ -124,7 +126,7 @@ async def run_ps(container: RunningContainer, args: list[str]) -> CommandResult:
     commands = {"sleep": "sleep"}
     if container.server is not None:
         shell = " ".join(container.server.get_shell_command(container.spec))
-        commands = {"java": container.server.format_command_line(container.spec), "sh": shell}
+        commands |= {"java": container.server.format_command_line(container.spec), "sh": shell}
     rows = [(pid, 0 if pid == 1 else 1, started, commands[name]) for pid, name in list_processes(container).items()]
     rows.append((42, 0, now, " ".join(["ps", *args])))
     name = USER_NAMES.get(container.uid, str(container.uid))

@@ -70,7 +70,7 @@ def _parse_pipeline(container: RunningContainer, argv: Sequence[str]) -> list[li
 def _build_cmdline_files(container: RunningContainer) -> dict[str, str]:
     arguments = {"sleep": ["sleep"]}
     if (server := container.server) is not None:
-        arguments = {
+        arguments |= {
             "java": server.format_command_line(container.spec).split(),
             "sh": server.get_shell_command(container.spec),
         }

@@ -75,10 +75,12 @@ class ProcessSupervisor:
         merge_stderr: bool = True,
         ignores_sigterm: bool = False,
         sandboxed: bool = False,
+        linger: float = 0.0,
     ) -> ChildProcess:
         """Start `command` in its own session, so that a terminal's Ctrl-C reaches only this process.
 
         `ignores_sigterm` imitates a program behind a PID 1 that does not forward SIGTERM, so `terminate` has no effect.
+        `linger` imitates a PID 1 that forwards SIGTERM, and then outlives the program by this many seconds.
         `sandboxed` means that `command` only waits for a PID 1 in new namespaces (see `sandbox.py`). Raise `OSError`
         if the program cannot be started.
         """
@@ -94,7 +96,7 @@ class ProcessSupervisor:
             preexec_fn=(lambda: _die_with_parent(parent_pid)) if IS_LINUX else None,
             limit=MAX_LINE_BYTES,
         )
-        child = ChildProcess(process, self._on_child_exit, ignores_sigterm, sandboxed)
+        child = ChildProcess(process, self._on_child_exit, ignores_sigterm, sandboxed, linger)
         self._children.add(child)
         self._notify_watchdog("+", child)
         return child
@@ -128,15 +130,25 @@ class ChildProcess:
     """A running child process. It is awaited from the start, so that it never remains a zombie."""
 
     def __init__(
-        self, process: Process, on_exit: Callable[[ChildProcess], None], ignores_sigterm: bool, sandboxed: bool
+        self,
+        process: Process,
+        on_exit: Callable[[ChildProcess], None],
+        ignores_sigterm: bool,
+        sandboxed: bool,
+        linger: float,
     ) -> None:
         self._process = process
         self._ignores_sigterm, self._sandboxed = ignores_sigterm, sandboxed
         self._on_exit = on_exit
+        self._linger, self._terminated, self._killed = linger, False, asyncio.Event()
         self._waiter = asyncio.ensure_future(self._reap())
 
     async def _reap(self) -> int:
         code = await self._process.wait()
+        if self._linger and self._terminated:
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._killed.wait(), self._linger)
+                code = -signal.SIGKILL
         self._on_exit(self)
         return code if code >= 0 else 128 - code
 
@@ -173,6 +185,8 @@ class ChildProcess:
 
     def send_signal(self, signum: int) -> None:
         """Send a signal to the process that does the work. Do nothing if it has exited."""
+        if signum == signal.SIGKILL:
+            self._killed.set()
         if signum != signal.SIGKILL:
             self._send_if_running(os.kill, self.pid, signum)
         elif self._sandboxed and (init_pid := self.init_pid) is not None:
@@ -189,6 +203,7 @@ class ChildProcess:
     def terminate(self) -> None:
         """Send SIGTERM to the container's PID 1."""
         if not self._ignores_sigterm and (init_pid := self.init_pid) is not None:
+            self._terminated = True
             self._send_if_running(os.kill, init_pid, signal.SIGTERM)
 
     async def stop(self, grace: float) -> int:

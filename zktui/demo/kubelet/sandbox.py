@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from zktui.demo.kubelet import container_init
+from zktui.demo.kubelet.linger import build_parent_script
 from zktui.demo.kubelet.process import IS_LINUX, ChildProcess, ProcessSupervisor
 
 USER_NAMES = {0: "root", 1000: "zookeeper"}
@@ -67,12 +68,19 @@ class NamespaceSandbox:
         return [self.nsenter, f"--target={init_pid}", *NSENTER_FLAGS, *command]
 
     def wrap_server(
-        self, command: Sequence[str], title: str, shell: Sequence[str], private_dir: Path, uid: int, gid: int
+        self,
+        command: Sequence[str],
+        title: str,
+        shell: Sequence[str],
+        private_dir: Path,
+        uid: int,
+        gid: int,
+        linger: int = 0,
     ) -> list[str]:
         """Wrap a JVM command as `wrap_command` does, so that `ps` shows it as `title`.
 
-        The real arguments go into a file in `private_dir`. `shell` is the container's own command if a shell remains
-        PID 1 (see `keeps_shell`), and is empty otherwise.
+        The real arguments go into a file in `private_dir`. `shell` is the command line of a shell that remains PID 1,
+        and is empty if there is none. The shell forwards SIGTERM only if `linger` is set.
         """
         args_file = private_dir / "java.args"
         args_file.write_text("".join(f'"{_escape_java_arg(arg)}"\n' for arg in command[1:]))
@@ -80,9 +88,8 @@ class NamespaceSandbox:
         if not shell:
             return self.wrap_command(java_argv, uid, gid, title)
         script = private_dir / "command.sh"
-        script.write_text(
-            shlex.join([sys.executable, "-I", "-S", "-c", EXEC_AS_SCRIPT, title, *java_argv]) + "\nexit $?\n"
-        )
+        java = shlex.join([sys.executable, "-I", "-S", "-c", EXEC_AS_SCRIPT, title, *java_argv])
+        script.write_text(build_parent_script(java, linger) if linger else f"{java}\nexit $?\n")
         return self.wrap_command(["sh", str(script)], uid, gid, " ".join(shell))
 
 

@@ -106,6 +106,10 @@ class CustomConfig:
     def format_command_line(self, _container: JsonObject) -> str:
         return self.title or format_image_command(self.config_path, "-Xmx512m")
 
+    @property
+    def linger(self) -> int:
+        return 0
+
     def get_shell_command(self, _container: JsonObject) -> list[str]:
         """Return an empty list, because the shells that an arbitrary image's scripts leave running are unknown."""
         return []

@@ -107,6 +107,11 @@ class ServerConfig(Protocol):
         """The path of zoo.cfg in the container."""
         ...
 
+    @property
+    def linger(self) -> int:
+        """The seconds for which PID 1 outlives the server after SIGTERM."""
+        ...
+
     def format_command_line(self, container: JsonObject, /) -> str:
         """Return the command line that `ps` shows."""
         ...
@@ -124,6 +129,7 @@ class StartScriptConfig:
     ordinal: int
     set_name: str
     domain: str
+    linger: int = 0
 
     @property
     def myid(self) -> int:
@@ -138,6 +144,8 @@ class StartScriptConfig:
         return f"{self.flags['conf_dir']}/zoo.cfg"
 
     def get_shell_command(self, container: JsonObject) -> list[str]:
+        if self.linger:
+            return ["bash", *get_container_argv(container)]
         return [*get_list(container, "command"), *get_list(container, "args")] if keeps_shell(container) else []
 
     def format_command_line(self, container: JsonObject) -> str:
