@@ -12,6 +12,7 @@ from tests.ui.fakes import NOW, TIMESTAMP
 from zktui.core.interfaces import ProbeSession, ProbeSummary
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
+from zktui.maintenance.model.client_impact import ClientImpact
 from zktui.maintenance.model.run import (
     POWERED_OFF_CONFIRMATION,
     Action,
@@ -113,7 +114,7 @@ def make_plan(options: Options | None = None, findings: tuple[Finding, ...] = ()
         ),
         make_steps(),
         "This order takes 2 evictions and 1 election less than the order given.",
-        4.0,
+        ClientImpact(("zk-0", "zk-1", "zk-2")),
         6.0,
     )
 

@@ -15,6 +15,7 @@ from tests.ui.maintenance import run_states
 from zktui.core.interfaces import ProbeSession, ProbeSummary
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus, WeightedQuorum
 from zktui.core.zookeeper.types import ServerMode
+from zktui.maintenance.model.client_impact import ClientImpact
 from zktui.maintenance.model.run import (
     POWERED_OFF_CONFIRMATION,
     BudgetSample,
@@ -560,20 +561,18 @@ def test_review_shows_affected_clients_and_session_expiry_risk() -> None:
     text = join_rows(plan_view.build_rows(run_states.make_review_plan(), narrow=False))
     assert "zk-2  31 connections, 6 watches, 2 ephemeral znodes" in text
     assert "zk-0  9 connections" in text
-    assert "about 4.0 s; a session may time out after 6.0 s." in text
-    borderline_text = join_rows(
-        plan_view.build_rows(replace(run_states.make_review_plan(), expected_gap=6.0), narrow=False)
-    )
-    assert (
-        " · A client is without its member for about 6.0 s; a session may time out after 6.0 s: one with"
-        in borderline_text
-    )
+    assert " · Evicted pods linger" in text
+    assert " · Shortest known session timeout: 6.0 s." in text
+    assert "may expire" not in text
+    assert "ClusterIP Service is not measured" in text
     unreported_member = replace(run_states.make_member(0), connections=None, watches=None, ephemerals=None)
     base = run_states.make_review_plan()
-    long_gap_plan = replace(base, nodes=(replace(base.nodes[1], members=(unreported_member,)),), expected_gap=8.0)
+    impact = ClientImpact(not_lingering=(("zk-0", "no variable"),))
+    long_gap_plan = replace(base, nodes=(replace(base.nodes[1], members=(unreported_member,)),), client_impact=impact)
     text = join_rows(plan_view.build_rows(long_gap_plan, narrow=False))
     assert "zk-0  not reported" in text
-    assert "some may expire, and their ephemeral znodes go too" in text
+    assert " ! zk-0 will not linger after eviction (no variable)." in text
+    assert " ! Shortest known session timeout: 6.0 s. Such sessions may expire" in text
 
 
 def test_review_shows_order_savings_and_nodes_cordoned_ahead() -> None:

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 
 from zktui.cli.handlers.output import TextColumn, format_table
 from zktui.core.kube.objects import PodKey
+from zktui.maintenance.model.client_impact import PROBE_LIMITS
 from zktui.maintenance.model.run import (
     DrainAction,
     Finding,
@@ -18,6 +19,7 @@ from zktui.maintenance.model.run import (
     PlanStep,
     PodDrainVerdict,
 )
+from zktui.maintenance.state.journal_metadata import client_impact_to_json
 from zktui.util.text import format_count, sanitize
 
 MARKS = {FindingLevel.INFO: "·", FindingLevel.WARN: "!", FindingLevel.STOP: "✗"}
@@ -28,7 +30,7 @@ def format_plan(plan: Plan) -> str:
     """Format the whole review: the node order, members, placements, findings and verdict."""
     lines = [_format_headline(plan)]
     lines += [f"  · {sanitize(reason)}" for reason in plan.order_reasons]
-    lines += [f"  · {sanitize(note)}" for note in (plan.savings, _describe_client_gap(plan)) if note]
+    lines += [f"  · {sanitize(note)}" for note in (plan.savings, *_describe_clients(plan)) if note]
     for number, node in enumerate(plan.nodes, 1):
         lines += ["", *_format_node(number, node, describe_missing_budget(plan), _build_name_formatter(plan))]
     if plan.findings:
@@ -54,13 +56,10 @@ def _format_headline(plan: Plan) -> str:
     return f"{nodes} in this order, {evictions}, {format_count(plan.elections, 'election')}"
 
 
-def _describe_client_gap(plan: Plan) -> str:
-    if plan.session_timeout is None:
-        return ""
-    return (
-        f"a client of a moved member is away for about {plan.expected_gap:g} s; "
-        f"the shortest session timeout known is {plan.session_timeout:g} s"
-    )
+def _describe_clients(plan: Plan) -> tuple[str, ...]:
+    if plan.client_impact is None or plan.session_timeout is None:
+        return ()
+    return plan.client_impact.describe(), f"Shortest known session timeout: {plan.session_timeout:g} s.", PROBE_LIMITS
 
 
 def describe_missing_budget(plan: Plan) -> str:
@@ -133,6 +132,8 @@ def build_plan_document(plan: Plan) -> Document:
         "saves": plan.savings or None,
         "clientGapSeconds": plan.expected_gap,
         "shortestSessionTimeoutSeconds": plan.session_timeout,
+        "clients": client_impact_to_json(plan.client_impact),
+        "probeLimits": PROBE_LIMITS,
         "cordonedAhead": list(plan.cordon_ahead),
         "unacknowledged": [finding.code for finding in plan.unacknowledged],
         "steps": [_build_step_document(step) for step in plan.steps],

@@ -11,6 +11,7 @@ from msgspec import Struct
 
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
+from zktui.maintenance.model.client_impact import ClientImpact
 from zktui.maintenance.model.options import Options
 
 GATE_CLOSED_CODE = "gate-closed"
@@ -239,10 +240,15 @@ class Plan(Struct, frozen=True):
     """The whole simulated run, with the PDB's allowance at each step."""
     savings: str = ""
     """A description of the evictions and elections saved compared with the user's node order, or "" if none."""
-    expected_gap: float = 0.0
-    """The expected interruption in seconds for a client of a moved member, or 0 if no member moves."""
+    client_impact: ClientImpact | None = None
+    """Whether the pods of the evicted members linger, or None if no member moves."""
     session_timeout: float | None = None
     """The shortest session timeout known to be possible, in seconds, or None if no member moves."""
+
+    @property
+    def expected_gap(self) -> float:
+        """The disconnection in seconds that clients should allow for at each eviction, or 0 if no member moves."""
+        return self.client_impact.worst_gap if self.client_impact is not None else 0.0
 
     @property
     def has_known_budgets(self) -> bool:

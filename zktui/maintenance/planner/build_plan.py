@@ -30,17 +30,15 @@ from zktui.maintenance.model.run import (
     PodDrainVerdict,
     RemedyKind,
 )
+from zktui.maintenance.planner.clients import assess_client_impact, check_sessions, find_shortest_session_timeout
 from zktui.maintenance.planner.gate_forecast import find_closed_gate
 from zktui.maintenance.planner.node_order import NodeOrder, count_elections, order_nodes
 from zktui.maintenance.planner.pdb_deadlock import find_deadlocks
 from zktui.maintenance.planner.preflight import (
-    CLIENT_GAP_SECONDS,
     check_ensemble,
     check_member,
     check_member_data,
     check_permissions,
-    check_sessions,
-    find_shortest_session_timeout,
 )
 from zktui.maintenance.planner.simulation import NodeVisit, SimulatedMove, Simulation
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -81,8 +79,14 @@ def build_plan(
         subject = f"{repeat_evictions} member{'s are' if repeat_evictions > 1 else ' is'}"
         text = f"{subject} evicted twice: no other room while the nodes are drained"
         findings.append(Finding(FindingLevel.WARN, text, "one more node that is not drained", "moves-twice"))
-    moved_ensembles = [e for e in plan_ensembles if any(m.ensemble == e.key for node in nodes for m in node.members)]
-    findings += [finding for ensemble in moved_ensembles for finding in check_sessions(snapshot, ensemble)]
+    moved_uids = {member.pod.uid for node in nodes for member in node.members}
+    moved = [
+        (ensemble, pods)
+        for ensemble in plan_ensembles
+        if (pods := [pod for pod in snapshot.get_member_pods(ensemble) if pod.uid in moved_uids])
+    ]
+    for ensemble, pods in moved:
+        findings += check_sessions(snapshot, ensemble, assess_client_impact(pods, options))
     plan = Plan(
         tuple(e.key for e in plan_ensembles),
         nodes,
@@ -94,8 +98,8 @@ def build_plan(
         order.reasons,
         tuple(simulation.steps),
         _describe_savings(simulation, snapshot, plan_ensembles, options, selections, requested),
-        CLIENT_GAP_SECONDS if moved_ensembles else 0.0,
-        min((find_shortest_session_timeout(snapshot, e)[0] for e in moved_ensembles), default=None),
+        assess_client_impact([pod for _, pods in moved for pod in pods], options) if moved else None,
+        min((find_shortest_session_timeout(snapshot, e)[0] for e, _ in moved), default=None),
     )
     gate_finding = find_closed_gate(snapshot, nodes, plan_ensembles, options) if plan.can_start else None
     return plan if gate_finding is None else replace(plan, findings=(*plan.findings, gate_finding))

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from zktui.core.interfaces import ProbeGap, ProbeSession, ProbeSummary
 from zktui.core.kube.unstructured import dump_json
+from zktui.maintenance.model.client_impact import PROBE_LIMITS
 from zktui.maintenance.model.run import JsonValue
 from zktui.maintenance.report.blind_spots import BlindSpot, sum_seconds
 from zktui.maintenance.report.model import BudgetPoint, EvictionRecord, JournalMessage, NodeTimeline, RunReport
@@ -83,6 +84,7 @@ def _encode_summary(report: RunReport) -> Document:
         "notKnown": _encode_outage_bounds(report, QUORUM_UNKNOWN),
         # This is unknown if part of the run was not probed. `probe` has the figures for the rest.
         "longestGap": round(report.probe.longest_gap, 3) if report.probe and fully_probed else None,
+        "probeLimits": PROBE_LIMITS if report.probe else None,
         "readings": report.poll_count or None if report.all_polls_counted else None,
         "widestStep": report.max_poll_interval if fully_polled else None,
         "cordoned": [*report.cordoned],

@@ -8,8 +8,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from msgspec import Struct
 
 from zktui.core.interfaces import ProbeSession
-from zktui.core.kube.unstructured import get_objects, get_string, get_strings
+from zktui.core.kube.unstructured import get_objects, get_string, get_strings, get_text
 from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.maintenance.model.client_impact import PROBE_LIMITS
 from zktui.maintenance.report.blind_spots import BlindSpot, format_coverage_caveat
 from zktui.maintenance.report.model import JournalMessage, RunReport
 from zktui.maintenance.report.outages import (
@@ -230,9 +231,12 @@ def _build_quorum_row(period: QuorumPeriod) -> tuple[ReportCell, ...]:
 
 def _build_clients_section(report: RunReport) -> ReportSection:
     title, probe = "What clients felt", report.probe
+    # Journals of zktui 0.1 do not record whether the pods lingered.
+    expected = get_text(report.plan, "clients", "message")
+    expectation = (ReportLine(f"Expected at the review: {expected}"),) if expected else ()
     if probe is None or not probe.sessions:
         line = ReportLine("Not measured, or the program ended before it could report it.")
-        return ReportSection(title, lines=(line,))
+        return ReportSection(title, lines=(line, *expectation))
     lines = [
         ReportLine(
             f"session of {gap.session}: {gap.seconds:.1f} s without an answer from {gap.lost_member or 'any member'} "
@@ -253,7 +257,8 @@ def _build_clients_section(report: RunReport) -> ReportSection:
     )
     headers = ("session of", "ended at", "operations", "failed", "longest gap", "expired", "writes")
     rows = tuple(map(_build_session_row, probe.sessions))
-    return ReportSection(title, headers, rows, (*lines, ReportLine(method, style=TextStyle.MUTED)))
+    notes = (ReportLine(text, style=TextStyle.MUTED) for text in (method, PROBE_LIMITS))
+    return ReportSection(title, headers, rows, (*lines, *expectation, *notes))
 
 
 def _build_session_row(session: ProbeSession) -> tuple[ReportCell, ...]:

@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
 from zktui.core.kube.unstructured import get_string
+from zktui.maintenance.model.client_impact import ClientImpact
 from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
 from zktui.maintenance.model.run import Finding, Hold, JournalEvent, JsonValue, Options, Plan
 from zktui.maintenance.state.run_state import MachineState
@@ -41,8 +42,21 @@ def plan_to_json(state: MachineState) -> dict[str, JsonValue]:
         "reasons": [*plan.order_reasons],
         "saves": plan.savings,
         "gap": plan.expected_gap,
+        "clients": client_impact_to_json(plan.client_impact),
         "options": options_to_json(plan.options),
         "findings": [_finding_to_json(finding) for finding in _list_unique_findings(plan)],
+    }
+
+
+def client_impact_to_json(impact: ClientImpact | None) -> JsonValue:
+    """Encode what clients can expect, for the journal and for `--plan -o json`."""
+    if impact is None:
+        return None
+    return {
+        "linger": impact.coverage.value,
+        "lingering": [*impact.lingering],
+        "notLingering": [{"pod": name, "message": reason} for name, reason in impact.not_lingering],
+        "message": impact.describe(),
     }
 
 

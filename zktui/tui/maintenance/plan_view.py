@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from zktui.maintenance.model.client_impact import PROBE_LIMITS
 from zktui.maintenance.model.run import (
     Action,
     DrainAction,
@@ -211,16 +212,17 @@ def build_client_impact_rows(plan: Plan) -> list[PageRow]:
         phrases = [format_count(number, singular, plural) for number, singular, plural in metrics if number is not None]
         cells.append([Span(f"   {member.pod.name}"), Span(", ".join(phrases) or "not reported", Tone.DIM)])
     rows = [build_row(line) for line in format_table(cells)]
-    if plan.session_timeout is not None:
-        if plan.expected_gap < plan.session_timeout:
-            sign, tone, caveat = OK_MARK, Tone.SAFE, ""
-        elif plan.expected_gap == plan.session_timeout:  # an observed gap is not an upper bound
-            sign, tone, caveat = "·", Tone.DIM, ": one with that timeout may expire, and its ephemeral znodes go too"
-        else:
-            sign, tone, caveat = "!", Tone.WAITING, ": some may expire, and their ephemeral znodes go too"
-        gap, timeout = format_duration(plan.expected_gap), format_duration(plan.session_timeout)
-        text = f"A client is without its member for about {gap}; a session may time out after {timeout}{caveat}."
-        rows.append(build_row([Span(f" {sign} ", tone)], [Span(text)]))
+    if (impact := plan.client_impact) is not None and plan.session_timeout is not None:
+        # A measured gap is not an upper bound, so no session timeout is marked as safe.
+        warning, note = Span(" ! ", Tone.WAITING), Span(" · ", Tone.DIM)
+        timeout = f"Shortest known session timeout: {format_duration(plan.session_timeout)}."
+        is_at_risk = plan.session_timeout <= impact.worst_gap
+        risk = " Such sessions may expire and lose their ephemeral znodes." if is_at_risk else ""
+        rows += [
+            build_row([warning if impact.not_lingering else note], [Span(impact.describe())]),
+            build_row([warning if is_at_risk else note], [Span(timeout + risk)]),
+            build_row([note], [Span(PROBE_LIMITS, Tone.DIM)]),
+        ]
     return rows
 
 

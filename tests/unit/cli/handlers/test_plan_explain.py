@@ -39,7 +39,7 @@ def test_client_impact_pluralizes_and_omits_unknown_counts() -> None:
 def test_plan_shows_order_savings_and_client_impact() -> None:
     text = format_plan(make_drain_plan(make_world(), ALL_NODES))
     assert "up to 1 eviction and 1 election fewer than in the order given" in text
-    assert "away for about 4 s; the shortest session timeout known is 1 s" in text
+    assert "Shortest known session timeout: 1 s." in text
 
 
 def test_plan_is_no_go_until_finding_is_acknowledged() -> None:

@@ -1,0 +1,111 @@
+"""Tests of what the review and the report say that clients can expect."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+from msgspec.structs import replace
+
+from tests.golden.samples import PROBE_SUMMARY
+from tests.unit.maintenance.plan_helpers import (
+    ALL_NODES,
+    PLAN_OPTIONS,
+    edit_members,
+    get_finding_codes,
+    make_drain_plan,
+    make_world,
+)
+from tests.unit.maintenance.report.test_report import make_event
+from zktui.cli.handlers.plan_format import build_plan_document, format_plan
+from zktui.core.kube.objects import Pod
+from zktui.core.zookeeper.types import MemberSessions
+from zktui.maintenance.model.client_impact import PROBE_LIMITS
+from zktui.maintenance.model.run import FindingLevel, Plan
+from zktui.maintenance.report.as_json import to_document
+from zktui.maintenance.report.markdown import to_markdown
+from zktui.maintenance.report.model import build_report
+from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.maintenance.state.journal_metadata import client_impact_to_json
+
+MEMBERS = ("zk-0", "zk-1", "zk-2")
+DEFAULT_SESSIONS = MemberSessions(min_timeout=4000)
+
+
+def make_plan(
+    lingering: tuple[str, ...],
+    nodes: tuple[str, ...] = ALL_NODES,
+    sessions: MemberSessions = DEFAULT_SESSIONS,
+    grace_period: int | None = None,
+) -> Plan:
+    world = make_world()
+
+    def add_variable(pod: Pod) -> Pod:
+        container = replace(pod.spec.containers[0], env=(("ZK_LINGER_SECONDS", "5"),))
+        return replace(pod, spec=replace(pod.spec, containers=(container,))) if pod.name in lingering else pod
+
+    def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        snapshot = edit_members(world, add_variable)(snapshot)
+        return replace(snapshot, sessions={pod.uid: sessions for pod in world.list_members()})
+
+    return make_drain_plan(world, nodes, replace(PLAN_OPTIONS, grace_period=grace_period), edit)
+
+
+@pytest.mark.parametrize(
+    ("lingering", "coverage", "gap", "statement"),
+    [
+        (MEMBERS, "all", 3.5, "can still wait for its whole session timeout (10.6 s in one run)"),
+        (("zk-0", "zk-2"), "mixed", 23.6, "(ZK_LINGER_SECONDS has no value in the pod spec); zk-0 and zk-2 will."),
+        ((), "none", 23.6, "zk-0, zk-1 and zk-2 will not linger after eviction (ZK_LINGER_SECONDS has no value"),
+    ],
+)
+def test_review_states_what_clients_can_expect(
+    lingering: tuple[str, ...], coverage: str, gap: float, statement: str
+) -> None:
+    plan = make_plan(lingering)
+    document: Any = build_plan_document(plan)
+    assert (document["clients"]["linger"], document["clientGapSeconds"]) == (coverage, gap)
+    assert document["clients"]["lingering"] == [*lingering]
+    assert statement in format_plan(plan) and statement in document["clients"]["message"]
+    assert PROBE_LIMITS in format_plan(plan)
+    assert document["go"]
+
+
+def test_only_evicted_members_count() -> None:
+    assert make_plan(("zk-1",), ("node-2",)).expected_gap == 3.5
+    plan = make_plan((), ("node-4",))
+    assert (plan.expected_gap, plan.session_timeout, build_plan_document(plan)["clients"]) == (0.0, None, None)
+
+
+def test_short_grace_period_cuts_linger_short() -> None:
+    assert "will not linger after eviction (--grace-period is 2," in format_plan(make_plan(MEMBERS, grace_period=2))
+
+
+@pytest.mark.parametrize(
+    ("lingering", "sessions", "timeout", "warned"),
+    [
+        (MEMBERS, MemberSessions(), 1.0, True),  # 2 x tickTime of 500 ms
+        (MEMBERS, MemberSessions(min_timeout=5000), 5.0, False),
+        (MEMBERS, MemberSessions(min_timeout=1000, shortest_timeout=3900), 3.9, True),
+        (MEMBERS, MemberSessions(min_timeout=1000, shortest_timeout=4000), 4.0, False),
+        ((), MemberSessions(min_timeout=1000, shortest_timeout=20000), 20.0, True),
+        ((), MemberSessions(min_timeout=1000, shortest_timeout=30000), 30.0, False),
+    ],
+)
+def test_shortest_session_timeout_is_compared_with_expected_gap(
+    lingering: tuple[str, ...], sessions: MemberSessions, timeout: float, warned: bool
+) -> None:
+    plan = make_plan(lingering, ("node-2",), sessions)
+    assert plan.session_timeout == timeout
+    assert ("session-timeout" in get_finding_codes(plan, FindingLevel.WARN)) is warned
+
+
+def test_report_repeats_only_a_recorded_expectation() -> None:
+    old = replace(make_event(1, "plan"), data={"gap": 4.0})
+    new = replace(old, data={"clients": client_impact_to_json(make_plan(()).client_impact)})
+    for probe in (PROBE_SUMMARY, None):
+        assert "Expected at the review: zk-0, zk-1 and zk-2 will not linger" in to_markdown(build_report([new], probe))
+        assert "linger" not in to_markdown(build_report([old], probe))
+    report = build_report([old], PROBE_SUMMARY)
+    assert "The path through a ClusterIP Service is not measured." in to_markdown(report)
+    assert to_document(report)["probeLimits"] == PROBE_LIMITS

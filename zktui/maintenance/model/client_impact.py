@@ -1,0 +1,68 @@
+"""What clients can expect when members are evicted, and the measurements behind that statement.
+
+The figures are from evictions of the leader on a real cluster with another pod on every node. The clients had default
+settings and connected to pod addresses. Those for lingering pods cover both the start script and a second container.
+"""
+
+from __future__ import annotations
+
+import enum
+
+from msgspec import Struct
+
+from zktui.util.text import join_names
+
+LINGERING_WORST_GAP = 3.5
+NOT_LINGERING_WORST_GAP = 23.6
+
+_LINGERING_FIGURES = (
+    f"In tests, clients were then disconnected for a median of 0.7 to 1.4 s (worst {LINGERING_WORST_GAP} s). "
+    "kazoo with default settings and pod addresses can still wait for its whole session timeout (10.6 s in one run)."
+)
+_NOT_LINGERING_FIGURES = (
+    "In tests without lingering, kazoo clients were disconnected for a median of 10.4 s "
+    f"(worst {NOT_LINGERING_WORST_GAP} s) and some sessions expired; Java clients for 3.3 s (worst 8.1 s)."
+)
+PROBE_LIMITS = (
+    "zktui's probe can report shorter gaps than your clients see: it connects through the API server, never to a "
+    "deleted pod's address, and has its own back-off. The path through a ClusterIP Service is not measured."
+)
+
+
+class LingerCoverage(enum.StrEnum):
+    """Which of the evicted members' pods linger."""
+
+    ALL = "all"
+    MIXED = "mixed"
+    NONE = "none"
+
+
+class ClientImpact(Struct, frozen=True):
+    """The members that a plan evicts, divided by whether their pods linger."""
+
+    lingering: tuple[str, ...] = ()
+    not_lingering: tuple[tuple[str, str], ...] = ()
+    """The name of each other member, and the reason."""
+
+    @property
+    def coverage(self) -> LingerCoverage:
+        if not self.not_lingering:
+            return LingerCoverage.ALL
+        return LingerCoverage.MIXED if self.lingering else LingerCoverage.NONE
+
+    @property
+    def worst_gap(self) -> float:
+        """The longest disconnection in seconds that was measured for one eviction of such a pod."""
+        return NOT_LINGERING_WORST_GAP if self.not_lingering else LINGERING_WORST_GAP
+
+    def describe(self) -> str:
+        """State which pods linger, and what clients can expect as a result."""
+        if not self.not_lingering:
+            return f"Evicted pods linger, so their addresses refuse connections at once. {_LINGERING_FIGURES}"
+        names = join_names([name for name, _ in self.not_lingering])
+        reasons = "; ".join(dict.fromkeys(reason for _, reason in self.not_lingering))
+        others = f"; {join_names(self.lingering)} will" if self.lingering else ""
+        return (
+            f"{names} will not linger after eviction ({reasons}){others}. "
+            f"Clients that try a deleted pod's address wait for a timeout. {_NOT_LINGERING_FIGURES}"
+        )
