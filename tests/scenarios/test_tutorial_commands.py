@@ -111,11 +111,10 @@ def test_process_checks_match_tutorial_commands(cluster: ScenarioCluster, checks
         user, group = (identity.replace("(", " (") for identity in match.groups())
         assert get_evidence(checks, "process.user")[pod] == f"user {user}, group {group}, the server too"
         assert "java" in exec_in_pod(cluster, pod, "ps", "-elf")
-        first_process = exec_in_pod(cluster, pod, "ps", "-ef").splitlines()[1].split()
-        program = PurePosixPath(first_process[7]).name
-        assert get_evidence(checks, "process-failure.tree")[pod].startswith(
-            f"{first_process[1]} {program}, user {first_process[0]}"
-        )
+        rows = [line.split() for line in exec_in_pod(cluster, pod, "ps", "-ef").splitlines()[1:]]
+        chain = " > ".join(f"{row[1]} {PurePosixPath(row[7]).name}" for row in rows if "1" in row[1:3])
+        expected = f"{chain}, user {rows[0][0]}: the start script forwards SIGTERM"
+        assert get_evidence(checks, "process-failure.tree")[pod] == expected
         policy = kubectl(cluster, "get", "pod", pod, "-o", "jsonpath={.spec.restartPolicy}")
         assert get_evidence(checks, "process-failure.restart-policy")[pod] == f"restartPolicy {policy}"
         node = kubectl(cluster, "get", "pod", pod, "--template", "{{.spec.nodeName}}")

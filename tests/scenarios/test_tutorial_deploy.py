@@ -206,6 +206,7 @@ def test_deploy_accepts_original_tutorial_manifest(cluster: ScenarioCluster, api
         "process-failure.startup": "warn",
         "process-failure.question": "warn",
         "process-failure.tree": "warn",
+        "process-failure.linger": "warn",
     }
     pod_metadata = [item["metadata"] for item in api.get(f"/api/v1/namespaces/{namespace}/pods")["items"]]
     assert [m["name"] for m in sorted(pod_metadata, key=lambda m: m["creationTimestamp"])] == ["zk-0", "zk-1", "zk-2"]

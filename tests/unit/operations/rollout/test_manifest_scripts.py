@@ -9,7 +9,7 @@ import signal
 import socket
 import subprocess
 import threading
-from collections.abc import Iterator
+from collections.abc import Generator
 from pathlib import Path
 from typing import Any
 
@@ -110,7 +110,7 @@ class RunningScript:
 
 
 @contextlib.contextmanager
-def start_script(scripts_dir: Path, linger: str | None, **stubs: str) -> Iterator[RunningScript]:
+def start_script(scripts_dir: Path, linger: str | None, **stubs: str) -> Generator[RunningScript]:
     for name, text in {**BLOCKING_STUBS, **stubs}.items():
         (scripts_dir / "bin" / name).write_text(text)
         (scripts_dir / "bin" / name).chmod(0o755)

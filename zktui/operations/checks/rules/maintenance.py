@@ -7,11 +7,13 @@ reported as they are.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable
 
 from msgspec.structs import replace
 
 from zktui.core import command_hints
+from zktui.maintenance.model.client_impact import LINGERING_WORST_GAP
 from zktui.maintenance.model.plan import GATE_CLOSED_CODE
 from zktui.maintenance.model.run import (
     Finding,
@@ -62,6 +64,9 @@ def _check_start(preview: DrainPreview) -> Check:
     plan = preview.combined
     # The closed gate is listed below, with the member that it holds back.
     problems = [f for f in plan.findings if _to_check_result(f) is not CheckResult.PASS and f.code != GATE_CLOSED_CODE]
+    if plan.session_timeout is not None and plan.session_timeout >= math.ceil(LINGERING_WORST_GAP):
+        # Such sessions are at risk only because the pods do not linger, which has its own check.
+        problems = [f for f in problems if f.code != "session-timeout"]
     evidence = [_finding_to_evidence("", finding) for finding in problems]
     if plan.closed_gate is not None:  # A down voter only prevents a start if its own node cannot go first.
         evidence = [

@@ -1,8 +1,8 @@
 """Chapter 9: check what happens when a server exits, and whether an unresponsive one is detected.
 
 Sources: "Handling process failure", "Testing for liveness" and "Testing for readiness" in the Kubernetes tutorial,
-core/v1 ContainerStatus, and pid_namespaces(7) on the signals of PID 1. docs/maintenance.md lists what a StatefulSet
-needs for a readiness probe that tests for serving.
+and core/v1 ContainerStatus. docs/maintenance.md lists what a StatefulSet needs for a readiness probe that tests for
+serving.
 """
 
 from __future__ import annotations
@@ -14,8 +14,7 @@ from collections.abc import Callable, Iterable, Iterator
 from zktui.core import command_hints
 from zktui.core.interfaces import ExecResult
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_nested, get_objects, get_strings, get_text
-from zktui.core.zookeeper.processes import INIT_PROGRAMS, filter_server_processes, list_ancestry, parse_processes
+from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
 from zktui.core.zookeeper.types import Ensemble
 from zktui.operations.checks.inventory.model import Inventory, Lookup, find_server_container
 from zktui.operations.checks.inventory.peer_dns import list_peer_services
@@ -39,6 +38,7 @@ from zktui.operations.checks.rules.fixes import (
     list_groups_by_kind,
     list_patchable_groups,
 )
+from zktui.operations.checks.rules.shutdown import check_linger, check_process_tree
 from zktui.util.text import format_count
 
 PROBE_FIELDS = ("livenessProbe", "readinessProbe", "startupProbe")
@@ -56,7 +56,8 @@ def check_process_failure(inventory: Inventory) -> Iterable[Check]:
     yield _check_startup(inventory)
     yield _check_echo_probes(inventory)
     yield _check_exits(inventory)
-    yield _check_process_tree(inventory)
+    yield check_process_tree(inventory)
+    yield check_linger(inventory)
 
 
 def _evaluate_pods(
@@ -378,45 +379,3 @@ def _check_exits(inventory: Inventory) -> Check:
         "more than the limit. Exit code 143 and 137 come from outside: a probe, an operator, or the kubelet.",
         manual_command="kubectl get pod -w -l app=zk",
     )
-
-
-def _check_process_tree(inventory: Inventory) -> Check:
-    def evaluate(pod: Pod, document: Document) -> CheckEvidence:
-        output = inventory.get_inspection(pod.name).get_output("processes")
-        if output.value is None:
-            return CheckEvidence(pod.name, CheckResult.UNKNOWN, output.reason)
-        grace = get_nested(document, "spec", "terminationGracePeriodSeconds")
-        return _evaluate_process_tree(pod.name, output.value, grace)
-
-    return Check(
-        "process-failure.tree",
-        Chapter.PROCESS_FAILURE,
-        "The server receives SIGTERM",
-        _evaluate_pods(inventory, evaluate),
-        "Process 1 gets the SIGTERM of a pod that is to end, and a shell there keeps it to itself: the server is "
-        "killed once its grace is over, and each drain and restart takes as long. Begin the command with exec.",
-        manual_command="kubectl exec zk-0 -- ps -ef",
-    )
-
-
-def _evaluate_process_tree(member: str, listing: str, grace: object) -> CheckEvidence:
-    processes = parse_processes(listing)
-    servers = filter_server_processes(processes)
-    if not processes:
-        return CheckEvidence(member, CheckResult.UNKNOWN, "what ps prints there is not understood")
-    if len(servers) != 1:
-        return CheckEvidence(
-            member, CheckResult.FAIL, f"{len(servers)} ZooKeeper servers among {len(processes)} processes"
-        )
-    ancestry = list_ancestry(processes, servers[0])
-    chain = " > ".join(f"{p.pid} {p.program}" for p in ancestry)
-    root = ancestry[0]
-    # Processes started by exec and by probes have no parent in the container.
-    other_programs = [
-        p.program for p in processes if p not in ancestry and list_ancestry(processes, p)[0] is ancestry[0]
-    ]
-    message = f"{chain}, user {servers[0].user}" + (f", beside {', '.join(other_programs)}" if other_programs else "")
-    if root.is_server or root.program in INIT_PROGRAMS:
-        return CheckEvidence(member, CheckResult.PASS, message)
-    consequence = f": SIGTERM ends at {root.program}, and the kubelet kills after {grace or 30} s"
-    return CheckEvidence(member, CheckResult.WARN, message + consequence)

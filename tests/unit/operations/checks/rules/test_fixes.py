@@ -126,7 +126,7 @@ def test_only_expected_checks_fail(name: str) -> None:
 
 @pytest.mark.parametrize("name", TOPOLOGIES)
 def test_fix_commands_target_existing_objects(name: str) -> None:
-    """A fix creates an object, or changes an existing Service or an existing container of a workload."""
+    """A fix creates an object, adds the linger container, or changes an existing Service or container."""
     objects, report = check_topology(name)
     existing = {(obj["kind"].lower(), obj["metadata"]["name"]): obj for obj in objects}
     commands = [shlex.split(line) for check in report.checks for line in check.fix_commands]
@@ -144,7 +144,8 @@ def test_fix_commands_target_existing_objects(name: str) -> None:
             }
             body = json.loads(rest[-1]) if verb == "patch" else {}
             changed = body.get("spec", {}).get("template", {}).get("spec", {}).get("containers", ())
-            assert {container["name"] for container in changed} <= container_names
+            added = [container for container in changed if container["name"] not in container_names]
+            assert all(container["name"] == "linger" and container["image"] for container in added)
             assert verb == "patch" or rest[rest.index("-c") + 1] in container_names
 
 

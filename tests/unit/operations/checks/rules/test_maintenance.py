@@ -51,6 +51,17 @@ def run_maintenance_checks(
     return start, order
 
 
+@pytest.mark.parametrize(("timeout", "result"), [(3.0, CheckResult.WARN), (4.0, CheckResult.PASS)])
+def test_start_warns_of_session_timeout_only_if_lingering_would_not_help(timeout: float, result: CheckResult) -> None:
+    plans = {name: make_drain_plan(make_world(), (name,)) for name in NODES}
+    combined = make_drain_plan(make_world(), NODES)
+    findings = tuple(finding for finding in combined.findings if finding.code == "session-timeout")
+    assert findings
+    preview = DrainPreview(replace(combined, findings=findings, session_timeout=timeout), plans)
+    start, _ = check_maintenance(replace(make_healthy_inventory(), drain_preview=Lookup(preview, "")))
+    assert start.result is result
+
+
 def override_mode(cluster: SimWorld, name: str, mode: ServerMode) -> SnapshotEdit:
     uid = next(p.uid for p in cluster.list_members() if p.name == name)
 

@@ -71,7 +71,8 @@ def make_exec_probe(*command: str) -> dict[str, Any]:
 
 def test_healthy_ensemble_passes() -> None:
     checks = {c.code.partition(".")[2]: c for c in check_process_failure(make_healthy_inventory())}
-    assert list(checks) == ["restart-policy", "liveness", "readiness", "startup", "question", "exits", "tree"]
+    assert list(checks) == ["restart-policy", "liveness", "readiness", "startup", "question", "exits", "tree", "linger"]
+    assert checks.pop("linger").result is CheckResult.WARN, "the inventory is that of the released manifest"
     assert {c.result for c in checks.values()} == {CheckResult.PASS}
     texts = {name: c.evidence[1].text for name, c in checks.items()}
     assert texts == {

@@ -1,0 +1,174 @@
+"""Part of chapter 9: check that SIGTERM reaches the server, and that its pod then lingers.
+
+Source: pid_namespaces(7) on the signals of PID 1.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from zktui.core import command_hints
+from zktui.core.kube.objects import Pod
+from zktui.core.kube.unstructured import Document, get_mapping, get_nested
+from zktui.core.zookeeper.linger import LINGER_SECONDS, LINGER_VARIABLE, get_linger_seconds, no_linger_reason
+from zktui.core.zookeeper.processes import (
+    INIT_PROGRAMS,
+    Process,
+    filter_server_processes,
+    list_ancestry,
+    parse_processes,
+)
+from zktui.core.zookeeper.types import Ensemble
+from zktui.operations.checks.inventory.model import Inventory, find_server_container
+from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
+from zktui.operations.checks.rules.fixes import (
+    build_template_patch_command,
+    is_operator_managed,
+    list_group_pods,
+    list_patchable_groups,
+)
+
+LINGER_COMMAND = ("sh", "-c", f"trap 'sleep ${LINGER_VARIABLE}; exit 0' TERM; sleep infinity & wait")
+"""The command of a second container, which makes a pod linger whatever its server's image and scripts are."""
+_MANIFEST_SCRIPT = "/opt/scripts/start-zookeeper"
+_DEFAULT_GRACE_SECONDS = 30
+
+
+def check_process_tree(inventory: Inventory) -> Check:
+    return Check(
+        "process-failure.tree",
+        Chapter.PROCESS_FAILURE,
+        "The server receives SIGTERM",
+        tuple(_evaluate_process_tree(inventory, pod) for pod in inventory.pods),
+        "The kubelet sends SIGTERM to PID 1, and a shell does not forward it by default. The server is then killed "
+        "when the grace period ends, which delays every drain and restart. Begin the command with exec.",
+        manual_command="kubectl exec zk-0 -- ps -ef",
+    )
+
+
+def _evaluate_process_tree(inventory: Inventory, pod: Pod) -> CheckEvidence:
+    document = inventory.pod_documents.get(pod.name)
+    if document is None:
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "its pod could not be read")
+    output = inventory.get_inspection(pod.name).get_output("processes")
+    if output.value is None:
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, output.reason)
+    processes = parse_processes(output.value)
+    servers = filter_server_processes(processes)
+    if not processes:
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "what ps prints there is not understood")
+    if len(servers) != 1:
+        return CheckEvidence(
+            pod.name, CheckResult.FAIL, f"{len(servers)} ZooKeeper servers among {len(processes)} processes"
+        )
+    ancestry = list_ancestry(processes, servers[0])
+    chain = " > ".join(f"{p.pid} {p.program}" for p in ancestry)
+    root = ancestry[0]
+    # Processes started by exec and by probes have no parent in the container.
+    other_programs = [p.program for p in processes if p not in ancestry and list_ancestry(processes, p)[0] is root]
+    message = f"{chain}, user {servers[0].user}" + (f", beside {', '.join(other_programs)}" if other_programs else "")
+    if root.is_server or root.program in INIT_PROGRAMS:
+        return CheckEvidence(pod.name, CheckResult.PASS, message)
+    if _server_declares_linger(inventory, pod) and _has_forwarding_parent(ancestry):
+        return CheckEvidence(pod.name, CheckResult.PASS, f"{message}: the start script forwards SIGTERM")
+    grace = get_nested(document, "spec", "terminationGracePeriodSeconds") or _DEFAULT_GRACE_SECONDS
+    return CheckEvidence(
+        pod.name, CheckResult.WARN, f"{message}: SIGTERM ends at {root.program}, and the kubelet kills after {grace} s"
+    )
+
+
+def _server_declares_linger(inventory: Inventory, pod: Pod) -> bool:
+    name = inventory.ensemble.get_owner_group(pod).container
+    return any(container.name == name and get_linger_seconds(container) for container in pod.spec.containers)
+
+
+def _has_forwarding_parent(ancestry: Sequence[Process]) -> bool:
+    """Return whether one script, which receives SIGTERM, is the server's parent. A plain `sh -c` forwards nothing."""
+    parents = [process for process in ancestry[:-1] if process.program not in INIT_PROGRAMS]
+    return len(parents) == 1 and (parents[0].command.split()[1:2] != ["-c"] or "trap " in parents[0].command)
+
+
+def check_linger(inventory: Inventory) -> Check:
+    """Check that each pod lingers. The result is at worst a warning, so it never changes the exit code."""
+    evidence = tuple(_evaluate_linger(inventory, pod) for pod in inventory.pods)
+    advice = (
+        "A deleted pod's address does not respond, so clients wait for a timeout and can lose their sessions. A pod "
+        f"that lingers for {LINGER_SECONDS} s after its server stops refuses their connections instead. "
+    )
+    if any(_runs_manifest_script(pod) for pod in inventory.pods):
+        deploy = command_hints.format_zktui("deploy", "--diff", namespace=inventory.ensemble.namespace)
+        advice += (
+            f"zktui's manifest does this with its current start script and {LINGER_VARIABLE}={LINGER_SECONDS} in the "
+            f"pod template. Review the upgrade with {deploy} and your original options, then run it without --diff."
+        )
+    else:
+        place = "the operator's custom resource" if is_operator_managed(inventory) else "the pod template"
+        advice += (
+            f"In {place}, add a container with the server's image, {LINGER_VARIABLE}={LINGER_SECONDS} and the command "
+            f'sh -c "{LINGER_COMMAND[2]}".'
+        )
+    patches = (_build_linger_patch(inventory, group) for group in list_patchable_groups(inventory))
+    return Check(
+        "process-failure.linger",
+        Chapter.PROCESS_FAILURE,
+        "A deleted pod lingers, so that clients reconnect quickly",
+        evidence,
+        f"{advice} The server must receive SIGTERM, and terminationGracePeriodSeconds must exceed {LINGER_VARIABLE}.",
+        fix_commands=tuple(filter(None, patches)),
+        manual_command="kubectl get sts zk -o yaml",
+    )
+
+
+def _evaluate_linger(inventory: Inventory, pod: Pod) -> CheckEvidence:
+    if reason := no_linger_reason(pod):
+        return CheckEvidence(pod.name, CheckResult.WARN, reason)
+    declared = [c for c in (*pod.spec.containers, *pod.spec.sidecars) if get_linger_seconds(c) >= LINGER_SECONDS]
+    setting = f"{LINGER_VARIABLE}={max(map(get_linger_seconds, declared))}"
+    if _evaluate_process_tree(inventory, pod).result is CheckResult.WARN:
+        return CheckEvidence(pod.name, CheckResult.WARN, f"{setting} has no effect: the server does not get SIGTERM")
+    if [container.name for container in declared] == [inventory.ensemble.get_owner_group(pod).container]:
+        processes = parse_processes(inventory.get_inspection(pod.name).get_output("processes").value or "")
+        servers = filter_server_processes(processes)
+        if len(servers) == 1 and not _has_forwarding_parent(list_ancestry(processes, servers[0])):
+            message = f"{setting} has no effect: the server's parent is not a script that handles SIGTERM"
+            return CheckEvidence(pod.name, CheckResult.WARN, message)
+    return CheckEvidence(pod.name, CheckResult.PASS, f"{setting}, grace period {pod.spec.grace_period} s")
+
+
+def _runs_manifest_script(pod: Pod) -> bool:
+    return any(_MANIFEST_SCRIPT in word for container in pod.spec.containers for word in container.command)
+
+
+def _has_lingering_companion(group: Ensemble, pod: Pod) -> bool:
+    """Return whether the pod already has what the patch would add."""
+    others = (container for container in pod.spec.containers if container.name != group.container)
+    return not no_linger_reason(pod) and any(map(get_linger_seconds, others))
+
+
+def _build_linger_patch(inventory: Inventory, group: Ensemble) -> str:
+    """Return the command that adds the second container to the group, or "" if that is not the fix."""
+    pods = list_group_pods(inventory, group)
+    pod = next((p for p in pods if _evaluate_linger(inventory, p).result is CheckResult.WARN), None)
+    if pod is None or _runs_manifest_script(pod) or _has_lingering_companion(group, pod):
+        return ""
+    grace_patch = {"terminationGracePeriodSeconds": _DEFAULT_GRACE_SECONDS}
+    if no_linger_reason(pod) and not no_linger_reason(pod, _DEFAULT_GRACE_SECONDS):
+        return build_template_patch_command(group, grace_patch)
+    # The template, because admission webhooks add containers to a pod and rewrite its images.
+    containers = group.statefulset.template.containers
+    image = next((container.image for container in containers if container.name == group.container), "")
+    if not image:
+        return ""
+    linger: dict[str, object] = {
+        "name": "linger",
+        "image": image,
+        "command": LINGER_COMMAND,
+        "env": [{"name": LINGER_VARIABLE, "value": str(LINGER_SECONDS)}],
+    }
+    if security_context := get_mapping(find_server_container(inventory, pod), "securityContext"):
+        linger["securityContext"] = security_context
+    # A strategic merge patch sets the order. The first container stays the default for kubectl logs and exec.
+    spec: Document = {"containers": [*({"name": c.name} for c in containers if c.name != "linger"), linger]}
+    if pod.spec.grace_period <= LINGER_SECONDS:
+        spec = {**spec, **grace_patch}
+    return build_template_patch_command(group, spec)
