@@ -371,6 +371,16 @@ NODE_RULES = (
         "/scenarios/test_unhealthy_nodes.py::test_node_switched_off_during_hold_stays_cordoned",
     ),
     make_rule(
+        "--exec starts only under our cordon, without a member on the node and with quorum, read after its announcement",
+        "maintenance/engine/test_node_work.py::test_cluster_is_read_again_after_the_announcement",
+        "maintenance/schedules/test_node_work.py::test_command_runs_only_where_and_when_it_may",
+    ),
+    make_rule(
+        "a command whose outcome is unknown is never repeated without asking",
+        "maintenance/resume/test_restore_work.py::test_node_reboots_at_most_once_wherever_the_run_is_cut_off",
+        "maintenance/resume/test_restore_work.py::test_stopped_command_is_repeated_only_on_request",
+    ),
+    make_rule(
         "other pods that would use up their PDB and never come back stop the review",
         "maintenance/planner/test_pdb_deadlock.py::test_unplaceable_pods_are_counted_in_eviction_order",
         "/scenarios/test_unrecoverable.py::test_pinned_pods_under_one_pdb_are_reported_as_deadlock",
