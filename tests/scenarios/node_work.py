@@ -1,20 +1,25 @@
-"""What the scenarios of --exec and --until share: a node to work on, as the API server shows it."""
+"""What the scenarios of --exec and --until share: a node to work on, as the API server shows it, and a terminal."""
 
 from __future__ import annotations
 
 import json
 import subprocess
+import sys
 from collections.abc import Generator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from typing import Any
+
+import pytest
 
 from tests.gated_command import GatedCommand
 from tests.scenarios.api import RawApiClient
-from tests.scenarios.cluster import CommandResult, ScenarioCluster, wait_for
+from tests.scenarios.cluster import CommandResult, ScenarioCluster, has_tool, wait_for
+from tests.scenarios.terminal import Terminal
 from tests.scenarios.test_resume import start_maintenance
 from tests.scenarios.waits import LEASE_PATH, wait_for_healthy
 
 NODES_PATH = "/api/v1/nodes"
+CHOICE_PROMPT = "Type your choice"
 
 
 class EmptyNode:
@@ -46,6 +51,21 @@ class EmptyNode:
             wait_for("the command to start", lambda: gated.started or process.poll() is not None, interval=0.05)
             assert process.poll() is None
             yield process
+
+
+@contextmanager
+def open_terminal(cluster: ScenarioCluster, *arguments: str) -> Generator[Terminal]:
+    """Run zktui in a terminal that is large enough for all of its output."""
+    if not has_tool("tmux"):
+        pytest.skip("tmux is not on the PATH")
+    command = [sys.executable, "-m", "zktui", *arguments]
+    with closing(Terminal(command, cluster.build_env(), cluster.folder, columns=250, rows=250)) as terminal:
+        yield terminal
+
+
+def answer(terminal: Terminal, text: str, prompt_number: int = 1) -> None:
+    wait_for(f"prompt {prompt_number}", lambda: terminal.read_screen().count(CHOICE_PROMPT) == prompt_number)
+    terminal.press(text, "Enter")
 
 
 def read_boot_ids(api: RawApiClient) -> dict[str, str]:

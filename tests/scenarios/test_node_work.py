@@ -7,8 +7,7 @@ import os
 import shlex
 import signal
 import sys
-from collections.abc import Generator
-from contextlib import closing, contextmanager
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -16,28 +15,20 @@ import pytest
 from tests.deadline import CLUSTER_DEADLINE
 from tests.gated_command import GatedCommand, is_group_alive
 from tests.scenarios.api import RawApiClient
-from tests.scenarios.cluster import CLUSTER_KIND, FAST_HEARTBEAT, ScenarioCluster, has_tool, run_command, wait_for
-from tests.scenarios.node_work import NODES_PATH, EmptyNode, is_cordoned, read_boot_ids, read_state, uncordon
-from tests.scenarios.terminal import Terminal
+from tests.scenarios.cluster import CLUSTER_KIND, FAST_HEARTBEAT, ScenarioCluster, run_command, wait_for
+from tests.scenarios.node_work import (
+    CHOICE_PROMPT,
+    NODES_PATH,
+    EmptyNode,
+    answer,
+    is_cordoned,
+    open_terminal,
+    read_boot_ids,
+    read_state,
+    uncordon,
+)
 from tests.scenarios.test_resume import RUNS_DIR, find_newest_run, read_journal, start_maintenance
 from tests.scenarios.waits import LEASE_PATH, PODS_PATH, SHORT_DWELL, wait_for_healthy
-
-CHOICE_PROMPT = "Type your choice"
-
-
-@contextmanager
-def open_terminal(cluster: ScenarioCluster, *arguments: str) -> Generator[Terminal]:
-    """Run zktui in a terminal that is large enough for all of its output."""
-    if not has_tool("tmux"):
-        pytest.skip("tmux is not on the PATH")
-    command = [sys.executable, "-m", "zktui", *arguments]
-    with closing(Terminal(command, cluster.build_env(), cluster.folder, columns=250, rows=250)) as terminal:
-        yield terminal
-
-
-def answer(terminal: Terminal, text: str, prompt_number: int = 1) -> None:
-    wait_for(f"prompt {prompt_number}", lambda: terminal.read_screen().count(CHOICE_PROMPT) == prompt_number)
-    terminal.press(text, "Enter")
 
 
 def list_member_nodes(api: RawApiClient) -> list[str]:
@@ -172,10 +163,11 @@ def test_terminal_offers_to_leave_the_node_cordoned_and_go_on(
     command = gated.build(f"test {{node}} = {second}", gated=False)
     with open_terminal(cluster, "maintain", first, second, "--exec", command, "--yes", *SHORT_DWELL) as terminal:
         answer(terminal, "leave")
+        terminal.wait_for_text(f"{second} is next", without="Press Enter")
+        assert empty_node.is_cordoned
+        uncordon(api, first)  # it is the only node with room for the second one's member
         assert terminal.wait_for_exit(CLUSTER_DEADLINE) == 0
-        terminal.wait_for_text(f"kubectl uncordon {first}", without="Press Enter")
-    assert (gated.started, is_cordoned(api, first), is_cordoned(api, second)) == ([first, second], True, False)
-    uncordon(api, first)
+    assert gated.started == [first, second]
     wait_for_healthy(cluster)
 
 

@@ -13,8 +13,7 @@ from tests.deadline import DEADLINE
 from tests.gated_command import GatedCommand, is_group_alive
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import ScenarioCluster, run_command, wait_for
-from tests.scenarios.node_work import EmptyNode, read_state, uncordon
-from tests.scenarios.test_node_work import answer, open_terminal
+from tests.scenarios.node_work import EmptyNode, answer, open_terminal, read_state, uncordon
 from tests.scenarios.test_resume import kill
 from tests.scenarios.waits import LEASE_PATH
 

@@ -10,14 +10,14 @@ from zktui.cli.handlers.console import discard_pending_input, is_interactive, re
 from zktui.cli.handlers.output import echo, warn
 from zktui.core import command_hints
 from zktui.maintenance.engine.runner import Engine
-from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice, WorkOutcome
+from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice
 from zktui.maintenance.model.run import CommandKind, Run, RunCommand, RunStatus
 from zktui.util.text import sanitize
 
 _CHOICE_TEXTS = {
     WorkChoice.RETRY: "Run the command again",
     WorkChoice.CONTINUE: "Continue with this node as if its work had succeeded",
-    WorkChoice.LEAVE: "Leave this node cordoned and go on to the next one",
+    WorkChoice.LEAVE: "Leave this node cordoned and go on (later drains may need another spare node)",
 }
 
 
@@ -42,17 +42,13 @@ def find_prompt(run: Run) -> RunPrompt | None:
     name = run.node.name
     if run.node.active_work is not None:
         return _find_work_prompt(name, run.node.active_work)
-    if run.node.is_held and not run.release_locked and not _is_left_cordoned(run.node.work):
+    if run.node.is_held and not run.release_locked:
         text = f"{name} is drained. Press Enter to uncordon it when its maintenance is done: "
         return RunPrompt(text, {"": RunCommand(CommandKind.UNCORDON)})
     if run.awaiting_node:
         text = f"To uncordon {name} without waiting for it, type its name: "
         return RunPrompt(text, {name: RunCommand(CommandKind.UNCORDON, confirmation=name, node=name)})
     return None
-
-
-def _is_left_cordoned(work: NodeWork | None) -> bool:
-    return work is not None and work.outcome is WorkOutcome.LEFT_CORDONED
 
 
 def _find_work_prompt(name: str, work: NodeWork) -> RunPrompt | None:
