@@ -371,7 +371,7 @@ NODE_RULES = (
         "/scenarios/test_unhealthy_nodes.py::test_node_switched_off_during_hold_stays_cordoned",
     ),
     make_rule(
-        "--exec starts only under our cordon, without a member on the node and with quorum, read after its announcement",
+        "--exec starts only on a fresh read that shows our cordon, no member on the node, and quorum",
         "maintenance/engine/test_node_work.py::test_cluster_is_read_again_after_the_announcement",
         "maintenance/schedules/test_node_work.py::test_command_runs_only_where_and_when_it_may",
     ),
