@@ -1,4 +1,6 @@
-"""``python -m tests.e2e build|up|down|status``: manage a real local Kubernetes cluster, manually or for the tests.
+"""``python -m tests.e2e COMMAND``: manage a real local Kubernetes cluster, manually or for the tests.
+
+build, up, down and status act on the cluster. reboot, replace, poweroff and poweron act on one NODE.
 
 Exit codes: 0 success; 1 failure; 2 usage error; 75 skipped because of a missing requirement, which is printed.
 """
@@ -6,19 +8,26 @@ Exit codes: 0 success; 1 failure; 2 usage error; 75 skipped because of a missing
 from __future__ import annotations
 
 import argparse
+import signal
 import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
 
-from tests.e2e import cluster, gobuild, image_store, images, requirements, volumes
+from tests.e2e import cluster, gobuild, image_store, images, power, requirements, volumes
 from tests.e2e.cluster import KWOK, REAL, Cluster
 from tests.e2e.controlplane import ControlPlane
 
 EXIT_SKIPPED = 75
 PVC_NAMES = [f"datadir-zk-{ordinal}" for ordinal in range(7)]
 """The PVCs of manifests/zookeeper.yaml, plus those of four more members."""
+NODE_COMMANDS = {
+    "reboot": power.reboot,
+    "replace": power.replace,
+    "poweroff": power.power_off,
+    "poweron": power.power_on,
+}
 
 _start_time = time.monotonic()
 
@@ -38,9 +47,19 @@ def print_stdout(text: str) -> None:
 
 
 def main(argv: list[str]) -> int:
-    args = _build_parser().parse_args(argv)
+    parser = _build_parser()
+    args = parser.parse_intermixed_args(argv)
+    if (args.command in NODE_COMMANDS) != (args.node is not None):
+        parser.error(f"{args.command} {'needs a' if args.node is None else 'takes no'} NODE")
     test_cluster = Cluster(args.folder, persistent=True)
     try:
+        if args.command in NODE_COMMANDS:
+            # Stopping halfway could leave an unrecorded node. With SIG_IGN, the node would ignore the signals too.
+            for signum in (signal.SIGTERM, signal.SIGINT):
+                signal.signal(signum, lambda *_: None)
+            NODE_COMMANDS[args.command](args.folder, args.node)
+            log_progress(f"{args.command} {args.node}: done")
+            return 0
         if args.command == "down":
             log_progress(f"stopped {', '.join(test_cluster.down()) or 'nothing: no process was running'}")
             return 0
@@ -105,7 +124,8 @@ def _print_status(test_cluster: Cluster) -> int:
 
 def _build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m tests.e2e", description=__doc__)
-    parser.add_argument("command", choices=["build", "up", "down", "status"])
+    parser.add_argument("command", choices=["build", "up", "down", "status", *NODE_COMMANDS])
+    parser.add_argument("node", nargs="?", metavar="NODE", help="a node's name, such as node-2")
     parser.add_argument("--nodes", choices=[REAL, KWOK], default=REAL, help="real nodes, or nodes simulated by kwok")
     parser.add_argument("--count", type=int, default=4, help="number of nodes (default: 4)")
     parser.add_argument("--affinity", action="store_true", help="pin each volume to one node, like a local disk")

@@ -60,6 +60,7 @@ class Cluster:
 
     @property
     def is_running(self) -> bool:
+        self.registry.reload()
         return any(process.is_alive() for process in self.registry.processes)
 
     def describe_dead_process(self) -> str | None:
@@ -67,6 +68,7 @@ class Cluster:
 
         For a node, the logs of all its programs are included.
         """
+        self.registry.reload()
         for process in self.registry.processes:
             if not process.is_alive():
                 name = process.name.removesuffix("-init")
@@ -108,11 +110,12 @@ class Cluster:
 
     def down(self) -> list[str]:
         """Stop all processes, newest first, and clean up. Return the names of the stopped processes. Idempotent."""
-        stopped = self.registry.stop_all()
-        if index := self.registry.metadata.get("net"):
-            _release_resources(ClusterNetwork(int(index)), nodes.list_container_cgroups(self.folder))
-        if self.registry.metadata:
-            shutil.rmtree(self.folder)
+        with self.registry.lock():
+            stopped = self.registry.stop_all()
+            if index := self.registry.metadata.get("net"):
+                _release_resources(ClusterNetwork(int(index)), nodes.list_container_cgroups(self.folder))
+            if self.registry.metadata:
+                shutil.rmtree(self.folder)
         self.registry = ProcessRegistry(self.folder)
         if self._guard is not None:
             self._guard.dismiss()

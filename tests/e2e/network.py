@@ -50,6 +50,13 @@ class ClusterNetwork:
     def get_pod_cidr(self, number: int) -> str:
         return f"10.{self.index}.{number}.0/24"
 
+    def get_mac(self, number: int) -> str:
+        """Return the MAC address of a node, or of the bridge for 0.
+
+        They are fixed so that a reboot leaves no stale ARP entries. By default, a bridge takes one of its ports' MACs.
+        """
+        return f"02:00:0a:{self.index:02x}:00:{number:02x}"
+
     def get_veth_name(self, number: int) -> str:
         """Return the name of the host's end of a node's veth pair."""
         return f"{self.bridge}n{number}"
@@ -80,7 +87,7 @@ def find_missing_feature() -> str | None:
 
 def up(net: ClusterNetwork) -> None:
     """Create the bridge and give it the host's address."""
-    _run_ip("link", "add", net.bridge, "type", "bridge")
+    _run_ip("link", "add", net.bridge, "address", net.get_mac(0), "type", "bridge")
     _run_ip("address", "add", f"{net.host_ip}/24", "dev", net.bridge)
     _run_ip("link", "set", net.bridge, "up")
 
@@ -92,13 +99,19 @@ def connect_node(net: ClusterNetwork, number: int, count: int, pid: int) -> None
     nsenter = ("nsenter", "--net", "--target", str(pid))
     _run(*nsenter, "ip", "link", "set", "lo", "up")
     _run(*nsenter, "ip", "address", "add", f"{net.get_node_ip(number)}/24", "dev", "eth0")
-    _run(*nsenter, "ip", "link", "set", "eth0", "up")
+    _run(*nsenter, "ip", "link", "set", "eth0", "address", net.get_mac(number), "up")
     for other in range(1, count + 1):
         if other != number:
             _run(*nsenter, "ip", "route", "add", net.get_pod_cidr(other), "via", net.get_node_ip(other))
     # The setting is per network namespace, so only this cluster's pod traffic is forwarded.
     _run(*nsenter, "sh", "-c", "echo 1 > /proc/sys/net/ipv4/ip_forward")
-    _run_ip("route", "add", net.get_pod_cidr(number), "via", net.get_node_ip(number))
+    _run_ip("route", "replace", net.get_pod_cidr(number), "via", net.get_node_ip(number))
+
+
+def disconnect_node(net: ClusterNetwork, number: int) -> None:
+    """Remove a stopped node's veth pair. The route stays, so that packets for its pods never take the default route."""
+    # The kernel may have deleted the pair already, with the node's namespace.
+    subprocess.run(["ip", "link", "del", net.get_veth_name(number)], capture_output=True, check=False)
 
 
 def down(net: ClusterNetwork) -> None:

@@ -10,6 +10,9 @@ export PATH="$containerd:$kubernetes:/usr/local/sbin:/usr/local/bin:/usr/sbin:/u
 hostname "$name"
 # What containerd, CNI and the kubelet keep at fixed places is this node's own, and gone with it.
 for shared in /run /var/lib /var/log; do mount -t tmpfs -o mode=755 tmpfs "$shared"; done
+# The kernel has one boot id for all namespaces. A node needs its own, and a new one each time it starts.
+cat /proc/sys/kernel/random/uuid > /run/boot_id
+mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
 if [ ! -e "$folder/containerd" ]; then
   # Hard links where both are on one disk. What is written to, the databases, is the node's own; its identity as well.
   rm -rf "$folder/new"

@@ -6,7 +6,7 @@ import json
 import os
 import time
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -21,6 +21,7 @@ T = TypeVar("T")
 HERE = Path(__file__).parent
 CLUSTER_DOMAIN = "cluster.local"
 CGROUP_ROOT = Path("/sys/fs/cgroup")
+MACHINE_FILE = "machine.json"
 PRIVATE_DIRS = ("/run", "/var/lib", "/var/log")
 """Each node has a private mount at these paths, so files shared with the host must not be under them."""
 
@@ -37,6 +38,21 @@ class NodeConfig:
 
     def get_node_dir(self, number: int) -> Path:
         return self.registry.folder / get_node_name(number)
+
+
+@dataclass(frozen=True)
+class Machine:
+    """The settings needed to boot a configured node.
+
+    They are saved in the node's directory, because the process that reboots it has another HOME and cache.
+    """
+
+    number: int
+    count: int
+    net_index: int
+    kubernetes_dir: str
+    containerd_dir: str
+    store_dir: str
 
 
 def get_node_name(number: int) -> str:
@@ -60,14 +76,34 @@ def start(config: NodeConfig, number: int) -> None:
     (folder / "cni" / "10-bridge.conflist").write_text(json.dumps(_make_cni_config(config, number)))
     (folder / "resolv.conf").write_text(f"nameserver {config.net.host_ip}\n")
     (folder / "kubelet.json").write_text(json.dumps(_make_kubelet_config(config, number), indent=1))
-    command = [HERE / "node.sh", name, folder, gobuild.get_bin_dir("kubernetes"), gobuild.get_bin_dir("containerd")]
-    unshare = ["unshare", "--fork", "--kill-child", "--pid", "--mount", "--net", "--uts", "--mount-proc"]
-    unshare_process = config.registry.start(
-        name, [*unshare, *command, config.net.get_node_ip(number), image_store.get_store_dir()]
+    kubernetes_dir, containerd_dir = (str(gobuild.get_bin_dir(module)) for module in ("kubernetes", "containerd"))
+    machine = Machine(
+        number, config.count, config.net.index, kubernetes_dir, containerd_dir, str(image_store.get_store_dir())
     )
+    (folder / MACHINE_FILE).write_text(json.dumps(asdict(machine)))
+    boot(config.registry, machine)
+
+
+def boot(registry: ProcessRegistry, machine: Machine) -> None:
+    """Start a configured node in a new session, with a new boot id."""
+    name, net = get_node_name(machine.number), ClusterNetwork(machine.net_index)
+    command = [HERE / "node.sh", name, registry.folder / name, machine.kubernetes_dir, machine.containerd_dir]
+    unshare = ["unshare", "--fork", "--kill-child", "--pid", "--mount", "--net", "--uts", "--mount-proc"]
+    unshare_process = registry.start(name, [*unshare, *command, net.get_node_ip(machine.number), machine.store_dir])
     init_pid = _poll_until(f"{name}'s namespaces", lambda: _find_child_pid(unshare_process.pid))
-    config.registry.adopt(f"{name}-init", init_pid)
-    network.connect_node(config.net, number, config.count, init_pid)
+    registry.adopt(f"{name}-init", init_pid)
+    network.connect_node(net, machine.number, machine.count, init_pid)
+
+
+def halt(registry: ProcessRegistry, machine: Machine) -> None:
+    """Stop a node and everything on it, and keep its directory. Idempotent."""
+    name = get_node_name(machine.number)
+    for process in reversed(list(registry.processes)):
+        if process.name in (name, f"{name}-init"):
+            registry.stop(process)
+    network.disconnect_node(ClusterNetwork(machine.net_index), machine.number)
+    # After the next boot containerd forgets these containers, and `down` would not find their cgroups.
+    remove_cgroups(list_container_cgroups(registry.folder, name))
 
 
 def start_simulated(registry: ProcessRegistry, kubeconfig: Path) -> None:
@@ -108,12 +144,12 @@ def create_cgroups(name: str) -> None:
                     (folder / setting).write_text((folder.parent / setting).read_text())
 
 
-def list_container_cgroups(folder: Path) -> list[str]:
-    """Return the cgroups of all containers of the cluster in `folder`, from the state of each node's containerd.
+def list_container_cgroups(folder: Path, node: str = "node-*") -> list[str]:
+    """Return the cgroups of the containers of one node or all nodes in `folder`, from the state of their containerd.
 
     With cgroupsPerQOS off, the kubelet passes no parent cgroup, and containerd uses its namespace name as the parent.
     """
-    container_dirs = folder.glob("node-*/containerd/io.containerd.grpc.v1.cri/*/*")
+    container_dirs = folder.glob(f"{node}/containerd/io.containerd.grpc.v1.cri/*/*")
     return [f"k8s.io/{path.name}" for path in container_dirs]
 
 
@@ -152,7 +188,8 @@ def _poll_until(description: str, check: Callable[[], T | None], timeout: float 
 def _make_cni_config(config: NodeConfig, number: int) -> dict[str, Any]:
     ipam = {
         "type": "host-local",
-        "dataDir": "/run/cni",
+        # This survives a reboot, as on a real node, so that a new pod does not get a deleted pod's address.
+        "dataDir": str(config.get_node_dir(number) / "ipam"),
         "ranges": [[{"subnet": config.net.get_pod_cidr(number)}]],
         "routes": [{"dst": "0.0.0.0/0"}],
     }

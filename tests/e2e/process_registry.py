@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import signal
 import subprocess
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Generator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import asdict, dataclass
 from pathlib import Path
-from typing import Any, cast
+from typing import Any
 
 STOP_TIMEOUT = 10.0
 """Seconds between SIGTERM and SIGKILL."""
@@ -49,10 +51,38 @@ class ProcessRegistry:
         self._file = folder / "ledger.json"
         self.processes: list[ProcessRecord] = []
         self.metadata: dict[str, Any] = {}
-        if self._file.exists():
-            document = cast(dict[str, Any], json.loads(self._file.read_text()))
-            self.processes = [ProcessRecord(**entry) for entry in document["processes"]]
-            self.metadata = document["facts"]
+        self.reload()
+
+    def reload(self) -> None:
+        """Read the record again, because another process may have restarted a node or stopped the cluster."""
+        try:
+            document: dict[str, Any] = json.loads(self._file.read_text())
+        except FileNotFoundError:
+            document = {"processes": [], "facts": {}}
+        previous, self.processes = self.processes, [ProcessRecord(**entry) for entry in document["processes"]]
+        self.metadata = document["facts"]
+        for record in set(previous) - set(self.processes):
+            if not record.is_alive():  # this also reaps a child that the other process stopped
+                _children.pop(record.pid, None)
+
+    @contextmanager
+    def lock(self) -> Generator[None]:
+        """Reload the record, and keep out other processes that lock it until the block exits.
+
+        A node that is rebooting is therefore either recorded before `down` reads the record, or never started.
+        """
+        try:
+            descriptor = os.open(self.folder, os.O_RDONLY)
+        except FileNotFoundError:
+            descriptor = None
+        try:
+            if descriptor is not None:
+                fcntl.flock(descriptor, fcntl.LOCK_EX)
+            self.reload()
+            yield
+        finally:
+            if descriptor is not None:
+                os.close(descriptor)
 
     def update_metadata(self, **metadata: Any) -> None:
         """Record a change that must be undone. Call this before making the change, so that a crash leaves a trace."""

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import shlex
+import sys
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -12,7 +14,7 @@ import yaml
 from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import gobuild, requirements
 from tests.e2e.__main__ import build, log_progress, start_cluster
-from tests.e2e.cluster import KWOK, REAL, Cluster
+from tests.e2e.cluster import KWOK, REAL, REPO_ROOT, Cluster
 from tests.e2e.requirements import RequirementCheck
 from tests.scenarios.api import RawApiClient
 from tests.scenarios.cluster import CommandResult, ScenarioCluster, run_command, wait_for
@@ -113,6 +115,22 @@ class RealCluster(BuiltCluster):
         finally:
             api.close()
         return self
+
+    def get_reboot_command(self) -> str:
+        """Return a shell command for `--exec` that restarts `{node}` with a new boot id."""
+        return self._format_node_command("reboot")
+
+    def get_replace_command(self) -> str:
+        """Return a shell command for `--exec` after which `{node}` registers again with a new UID."""
+        return self._format_node_command("replace")
+
+    def get_power_off_command(self) -> str:
+        """Return a shell command for `--exec` that stops `{node}` until `power.power_on` is called."""
+        return self._format_node_command("poweroff")
+
+    def _format_node_command(self, action: str) -> str:
+        python = ["env", f"PYTHONPATH={REPO_ROOT}", sys.executable, "-P"]
+        return shlex.join([*python, "-m", "tests.e2e", action, "--folder", str(self.backend.folder)]) + " {node}"
 
     def _assert_alive(self) -> bool:
         """Fail if a process of the cluster has exited. Otherwise return True, for use in a wait condition."""
