@@ -1,4 +1,4 @@
-"""Four methods of draining every node once: zktui's wizard, headless zktui, a kubectl loop, and a manual order."""
+"""The methods of draining every node once: with zktui's wizard, with headless zktui, and with kubectl."""
 
 from __future__ import annotations
 
@@ -169,7 +169,16 @@ def drain_headless(harness: DrainHarness, folder: Path) -> DrainTiming:
 
     That includes the empty node, because the first evicted member can only move there.
     """
-    command = ("maintain", "--ensemble-nodes", "--yes", "--hold", "0", "-o", "jsonl")
+    return _run_maintain(harness, folder, "--hold", "0")
+
+
+def drain_and_reboot(harness: DrainHarness, folder: Path) -> DrainTiming:
+    """Run `zktui maintain` on the same nodes, and let it reboot each of them."""
+    return _run_maintain(harness, folder, "--exec", harness.cluster.get_reboot_command(), "--until", "rebooted")
+
+
+def _run_maintain(harness: DrainHarness, folder: Path, *options: str) -> DrainTiming:
+    command = ("maintain", "--ensemble-nodes", "--ignore-daemonsets", "--yes", *options, "-o", "jsonl")
     started_at = time.monotonic()
     result = harness.cluster.zktui(*command, timeout=4 * CLUSTER_DEADLINE)
     ended_at = time.monotonic()
@@ -199,6 +208,11 @@ def drain_with_wizard(harness: DrainHarness, folder: Path) -> DrainTiming:
             terminal.press("Space")
         terminal.wait_for_text("4 nodes, 3 members to move")
         terminal.press("Enter")
+        # The neighbour pods belong to a DaemonSet, and ignoring those is the first option.
+        terminal.wait_for_text("STOP", "--ignore-daemonsets")
+        terminal.press("o")
+        terminal.wait_for_text(re.compile(r"▸.*ignore-daemonsets"))
+        terminal.press("Space", "Enter")
         terminal.wait_for_text("READY", "1 election")
         terminal.press("s")
         terminal.wait_for_text("Drain ", "y ")
@@ -237,12 +251,14 @@ def _uncordon_until_done(terminal: Terminal) -> None:
 METHODS: dict[str, Callable[[DrainHarness, Path], DrainTiming]] = {
     "keys": drain_with_wizard,
     "headless": drain_headless,
+    "reboot": drain_and_reboot,
     "kubectl": drain_with_kubectl,
     "by-hand": drain_manually,
 }
 METHOD_LABELS = {
     "keys": "zktui, its wizard by keys",
     "headless": "`zktui maintain --ensemble-nodes --yes`",
+    "reboot": "`zktui maintain --ensemble-nodes --exec CMD --until rebooted`",
     "kubectl": "`kubectl drain` and `uncordon` in a loop",
     "by-hand": "a careful order by hand: the empty node first, the leader last, waiting for each `srvr`",
 }

@@ -1,8 +1,9 @@
 """``python -m tests.e2e.measure``: measure a rolling maintenance of all four nodes of the real cluster.
 
 Every run starts from the same state: node-4 is empty and every member is serving. Before a zktui run, every member has
-also been Ready for over a minute. A separate process (quorum_monitor.py) observes the ensemble. The results of all runs
-are saved in measured.jsonl next to this file, and docs/measured.md is generated from them.
+also been Ready for over a minute. A separate process (quorum_monitor.py) observes the ensemble. Every node has a
+neighbour pod, and kazoo and Java clients hold sessions (clients/fleet.py). The results of all runs are saved in
+measured.jsonl next to this file, and docs/measured.md is generated from them.
 
 Exit codes: 0 success; 1 a run failed, and the reason is printed; 75 a requirement is missing on this machine.
 """
@@ -26,11 +27,14 @@ import msgspec
 from tests.deadline import CLUSTER_DEADLINE
 from tests.e2e import measurement_report, requirements
 from tests.e2e.__main__ import EXIT_SKIPPED, log_progress, print_stderr
+from tests.e2e.clients.fleet import run_clients
 from tests.e2e.cluster import REPO_ROOT
 from tests.e2e.drain_methods import METHODS, DrainHarness, DrainTiming
 from tests.e2e.measurement_report import MeasuredRun
+from tests.e2e.neighbours import run_neighbours
 from tests.e2e.quorum_monitor import READY_MESSAGE
 from tests.e2e.quorum_stats import QuorumStats
+from tests.e2e.scenario_cluster import RealCluster
 from tests.e2e.shapes import SHAPES, ShapedCluster
 
 SETTLE_SECONDS = 65.0
@@ -86,15 +90,24 @@ def measure_once(
 ) -> MeasuredRun:
     """Measure one maintenance of all nodes. Raises AssertionError if the maintenance fails."""
     folder.mkdir(parents=True)
-    harness.reset(settle_seconds if method in measurement_report.ZKTUI_METHODS else 0.0)
-    cpu_usage = measure_cpu_usage()
-    if cpu_usage > MAX_IDLE_CPU_USAGE:
-        print_stderr(f"CPU usage is already {cpu_usage:.0%}, so this measurement is unreliable")
-    with monitor_ensemble(harness, folder / "client.log") as result:
-        timing = METHODS[method](harness, folder)
+    assert isinstance(harness.cluster, RealCluster)
+    is_zktui = method in (*measurement_report.ZKTUI_METHODS, measurement_report.REBOOT_METHOD)
+    with run_neighbours(harness, folder):
+        harness.reset(settle_seconds if is_zktui else 0.0)
+        cpu_usage = measure_cpu_usage()
+        if cpu_usage > MAX_IDLE_CPU_USAGE:
+            print_stderr(f"CPU usage is already {cpu_usage:.0%}, so this measurement is unreliable")
+        addresses = {name: member.address for name, member in harness.list_members().items()}
+        with (
+            run_clients(harness.cluster.backend, addresses, folder) as clients,
+            monitor_ensemble(harness, folder / "client.log") as result,
+        ):
+            timing = METHODS[method](harness, folder)
     assert result.stats is not None
     (folder / "verdict.json").write_text(json.dumps(result.stats.to_dict(), indent=1))
-    return _build_run(shape, method, timing, result.stats, cpu_usage)
+    run = _build_run(shape, method, timing, result.stats, cpu_usage)
+    version = json.loads(harness.kubectl("get", "--raw", "/version"))["gitVersion"]
+    return dataclasses.replace(run, clients=clients, kubernetes=version.removeprefix("v"))
 
 
 def measure_cpu_usage(seconds: float = 3.0) -> float:
@@ -144,7 +157,7 @@ def measure_repeatedly(
             log_progress(f"{shape}, {method}, run {number} of {run_count}")
             try:
                 run = measure_once(harness, shape, method, folder / f"{shape}-{method}-{number}")
-            except (AssertionError, subprocess.SubprocessError) as error:
+            except (AssertionError, TimeoutError, subprocess.SubprocessError) as error:
                 print_stderr(f"{shape}, {method}, run {number} failed: {error}")
                 run = measurement_report.make_failed_run(shape, method, str(error).partition("\n")[0])
             log_progress(json.dumps(dataclasses.asdict(run)))

@@ -12,11 +12,18 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
+import msgspec
+
 from tests.e2e import drain_methods, shapes
+from tests.e2e.clients.stats import ClientStats
 
 DATA_PATH = Path(__file__).parent / "measured.jsonl"
 PAGE_PATH = Path(__file__).parents[2] / "docs" / "measured.md"
 ZKTUI_METHODS, MANUAL_METHOD = ("keys", "headless"), "by-hand"
+REBOOT_METHOD = "reboot"
+"""The only method that also reboots the nodes, so its duration is not compared with the manual order."""
+MAX_DISCONNECTED_SECONDS = 3.0
+"""The goal for every client over a whole run, along with no expired session."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +58,10 @@ class MeasuredRun:
     """
     failed: str = ""
     """The reason the run failed, or "". The other fields of a failed run are meaningless."""
+    clients: list[ClientStats] = field(default_factory=list[ClientStats])
+    """One entry per kind of client. It is empty for a run without neighbour pods, session clients and linger."""
+    kubernetes: str = "1.37"
+    """The API server's version."""
 
     @property
     def seconds_without_stabilization(self) -> float:
@@ -93,7 +104,7 @@ def save_runs(new_runs: Sequence[MeasuredRun]) -> None:
 def load_runs() -> list[MeasuredRun]:
     if not DATA_PATH.exists():
         return []
-    return [MeasuredRun(**json.loads(line)) for line in DATA_PATH.read_text().splitlines()]
+    return [msgspec.json.decode(line, type=MeasuredRun) for line in DATA_PATH.read_text().splitlines()]
 
 
 def render_tables(runs: Sequence[MeasuredRun]) -> str:
@@ -116,7 +127,8 @@ def render_tables(runs: Sequence[MeasuredRun]) -> str:
                 cells = [_format_cell(metric, method_successes) for metric in METRICS]
                 lines.append(f"| {drain_methods.METHOD_LABELS[method]} | {count} | " + " | ".join(cells) + " |")
         successes = [run for run in shape_runs if not run.failed]
-        lines += [*_describe_ratio(successes), *_describe_noise(successes)]
+        lines += [*_describe_ratio(successes), *_describe_noise(successes), *_describe_setup(successes)]
+        lines += _render_client_table(successes)
     return "\n".join(lines) + "\n"
 
 
@@ -127,6 +139,36 @@ def _format_cell(metric: Metric, runs: Sequence[MeasuredRun]) -> str:
     unit = " s" if metric.name in METRICS_IN_SECONDS else ""
     median, worst = (f"{value:.{metric.digits}f}" for value in (statistics.median(values), max(values)))
     return f"{median}{unit}" if median == worst else f"{median}{unit} ({worst})"
+
+
+def _render_client_table(runs: Sequence[MeasuredRun]) -> list[str]:
+    """Return a row for each method and kind of client, over the clients of all its runs."""
+    rows: list[str] = []
+    for method, label in drain_methods.METHOD_LABELS.items():
+        kinds: dict[str, list[ClientStats]] = {}
+        for stats in (stats for run in runs if run.way == method for stats in run.clients):
+            kinds.setdefault(f"{stats.library}, {stats.settings}", []).append(stats)
+        for kind, results in kinds.items():
+            seconds = [value for stats in results for value in stats.disconnected]
+            expired = sum(stats.expired for stats in results)
+            goal = "met" if not expired and max(seconds) <= MAX_DISCONNECTED_SECONDS else "missed"
+            disconnected = f"{statistics.median(seconds):.1f} s ({max(seconds):.1f})"
+            rows.append(f"| {kind} | {label} | {len(seconds)} | {expired} | {disconnected} | {goal} |")
+    header = "| client | maintenance | clients | expired sessions | longest time disconnected | goal |"
+    return ["", header, "| --- " * 6 + "|", *rows] if rows else []
+
+
+def _describe_setup(runs: Sequence[MeasuredRun]) -> list[str]:
+    """Describe the Kubernetes version and the conditions of the runs, and name the methods if these differ."""
+    labels: dict[str, set[str]] = {}
+    for run in runs:
+        conditions = "with neighbour pods" if run.clients else "on otherwise empty nodes, with pods that do not linger"
+        setup = f"Measured on Kubernetes {run.kubernetes}, {conditions}"
+        labels.setdefault(setup, set()).add(drain_methods.METHOD_LABELS[run.way])
+    lines: list[str] = []
+    for setup, names in labels.items():
+        lines += ["", f"{setup}: {'; '.join(sorted(names))}." if len(labels) > 1 else f"{setup}."]
+    return lines
 
 
 def _describe_ratio(runs: Sequence[MeasuredRun]) -> list[str]:
@@ -144,28 +186,38 @@ def _describe_ratio(runs: Sequence[MeasuredRun]) -> list[str]:
 PAGE_HEADER = """\
 # What a rolling maintenance costs, measured
 
-Four real nodes, three members of ZooKeeper 3.9 on Kubernetes 1.37, a budget of `maxUnavailable: 1`; each node is
-drained and given back once. Figures are the median of the runs, and in brackets the worst. Made by
+The cluster has four real nodes, three members of ZooKeeper 3.9 and a PDB with `maxUnavailable: 1`. Each node is drained
+and uncordoned once. A cell shows the median, and the worst value in brackets.
 
 ```sh
 python -m tests.e2e.measure --shape all --way all --runs 5
 ```
 
-on one machine with two cores, so compare the lines of one table, not machines: how busy it was with other work, which
-makes every time longer, is told below each table.
+Everything runs on one machine with two cores, so compare the rows of one table, not machines. Other load makes every
+time longer, and is stated below each table.
 
-A program that knows nothing of zktui judges each run from outside: ten times a second it asks every member for its
-`srvr`, and all the while an ordinary client (kazoo, its settings untouched) makes twenty znodes a second.
+A monitor that is independent of zktui sends `srvr` to every member ten times a second. Meanwhile, a kazoo client with
+default settings creates twenty znodes a second.
 
-- **evictions**: pods that came back with another UID. **Elections**: by how much the epoch grew.
-- **below majority**: fewer than two of the three members said that they serve. In an election nobody does, so one
-  election is the least that a run can cost in which the leader has to move.
-- **without a leader**: no member said that it leads.
-- **longest gap in writes**: from one acknowledged write to the next, as that client felt it: the election, and its
-  own search for a member that serves.
-- **acknowledged writes lost**: looked for in the end through each member, after a `sync`.
-- **total**: until the last node is given back and every member serves. **Without dwell**: less the 10 s (syncLimit x
-  tickTime) for which zktui lets each member that it moved serve before it takes the next; the others do not wait so.
+- **evictions**: pods that came back with another UID.
+- **elections**: the increase of the epoch.
+- **below majority**: fewer than two of the three members were serving. No member serves during an election, so a run
+  that moves the leader costs at least that long.
+- **without a leader**: no member reported that it was the leader.
+- **longest gap in writes**: the time between two acknowledged writes, which includes the client's search for a member.
+- **acknowledged writes lost**: checked at the end through each member, after a `sync`.
+- **total**: until the last node is uncordoned and every member is serving.
+- **total without dwell**: less the 10 s (syncLimit x tickTime) for which zktui lets each moved member serve before it
+  evicts the next. The other methods do not wait.
+
+In the runs with neighbour pods, every node has a DaemonSet's pod, so a deleted member's address does not respond, and
+zktui runs with `--ignore-daemonsets`. Those runs also have kazoo and Java clients, with default settings and with the
+[tuned settings](clients.md). Each member starts with two clients of each kind. They resolve the members' pod names
+through the cluster's DNS, have a session timeout of 10 s, and read ten times a second. The path through a ClusterIP
+Service is not measured.
+
+- **longest time disconnected**: each client's longest time between two replies in a whole run.
+- **goal**: no expired session, and no client disconnected for more than 3 s.
 """
 
 

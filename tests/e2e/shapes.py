@@ -22,7 +22,7 @@ def make_tutorial_manifest() -> list[JsonObject]:
     """Return the project's manifest with the tutorial's settings, adapted to a ZooKeeper 3.9 image.
 
     The readiness probe checks liveness instead of serving, at the tutorial's long interval. Pods are created in order,
-    the headless Service lists only Ready pods, and the JVM uses its default DNS caching.
+    the headless Service lists only Ready pods, the JVM uses its default DNS caching, and pods do not linger.
     """
     objects = load_project_manifest()
     (service,) = (o for o in objects if o["metadata"]["name"] == "zk-hs")
@@ -47,7 +47,7 @@ SHAPE_TITLES = {
 }
 SHAPE_DESCRIPTIONS = {
     PROJECT_SHAPE: (
-        "`manifests/zookeeper.yaml` as it is: readiness means serving, not-ready addresses are published, the JVM's "
+        "`manifests/zookeeper.yaml`: readiness means serving, not-ready addresses are published, the JVM's "
         "DNS caches are short."
     ),
     TUTORIAL_SHAPE: (

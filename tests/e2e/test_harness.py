@@ -257,3 +257,36 @@ def test_down_cleans_up_after_killed_up(short_tmp_path: Path, live_cluster: Real
 
     assert_nothing_left(cluster_dir, processes, net)
     assert live_cluster.backend.describe_dead_process() is None, "the cleanup affected another cluster"
+
+
+def test_down_stops_node_that_another_process_rebooted(short_tmp_path: Path, live_cluster: RealCluster) -> None:
+    small = Cluster(short_tmp_path / "small")
+    plane = small.up(cluster.REAL, 1, lambda text: None)
+
+    def read_identity() -> tuple[str, str] | None:
+        found = cluster.list_objects(plane, "nodes")
+        return (found[0]["metadata"]["uid"], found[0]["status"]["nodeInfo"]["bootID"]) if found else None
+
+    def run_node_command(action: str) -> int:
+        command = [sys.executable, "-m", "tests.e2e", action, "node-1", "--folder", str(small.folder)]
+        environment = {"PATH": os.environ["PATH"], "HOME": str(short_tmp_path)}
+        with subprocess.Popen(command, cwd=cluster.REPO_ROOT, env=environment, start_new_session=True) as process:
+            code = process.wait(DEADLINE)
+        with pytest.raises(ProcessLookupError):  # nothing is left in the command's process group
+            os.killpg(process.pid, 0)
+        return code
+
+    try:
+        uid, boot_id = read_identity()
+        assert run_node_command("reboot") == 0
+        wait_for("a new boot id", lambda: read_identity()[1] != boot_id)
+        assert read_identity()[0] == uid
+        assert run_node_command("replace") == 0
+        assert wait_for("the node to register", read_identity)[0] != uid
+        registry = ProcessRegistry(small.folder)
+    finally:
+        small.down()
+
+    assert run_node_command("reboot") == 1
+    assert_nothing_left(small.folder, registry.processes, ClusterNetwork(int(registry.metadata["net"])))
+    assert live_cluster.backend.describe_dead_process() is None, "the cleanup affected another cluster"

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e import measurement_report, shapes
+from tests.e2e.clients.stats import ClientStats
 from tests.e2e.measurement_report import MeasuredRun
 
 RUN = MeasuredRun(
@@ -67,6 +68,23 @@ def test_duration_is_compared_with_manual_procedure() -> None:
     assert "times" not in measurement_report.render_tables([RUN])
 
 
+def test_each_kind_of_client_is_judged_separately_over_all_runs() -> None:
+    def make_run(expired: int, worst: float) -> MeasuredRun:
+        clients = [
+            ClientStats("kazoo", "default", expired, [1.0, 1.0]),
+            ClientStats("kazoo", "tuned", 0, [1.0, 3.0]),
+            ClientStats("Java", "default", 0, [1.0, worst]),
+        ]
+        return dataclasses.replace(RUN, way="reboot", clients=clients, kubernetes="1.34.3")
+
+    text = measurement_report.render_tables([RUN, make_run(0, 2.0), make_run(1, 3.2)])
+    assert find_row(text, "kazoo, default")[1:] == ["4", "1", "1.0 s (1.0)", "missed"]
+    assert find_row(text, "kazoo, tuned")[1:] == ["4", "0", "2.0 s (3.0)", "met"]
+    assert find_row(text, "Java, default")[1:] == ["4", "0", "1.5 s (3.2)", "missed"]
+    assert "1.34.3, with neighbour pods: `zktui maintain --ensemble-nodes --exec CMD --until rebooted`." in text
+    assert "empty nodes, with pods that do not linger: `zktui maintain --ensemble-nodes --yes`." in text
+
+
 def test_page_reports_machine_load() -> None:
     text = measurement_report.render_page(make_runs(busy=[0.1, 0.62], blind=[0.11, 0.4]))
     assert "36% of the processors were in use, the idle cluster included, and 62% at most" in text
@@ -78,7 +96,7 @@ def test_new_measurement_replaces_runs_of_same_shape_and_method(
 ) -> None:
     monkeypatch.setattr(measurement_report, "DATA_PATH", tmp_path / "measured.jsonl")
     monkeypatch.setattr(measurement_report, "PAGE_PATH", tmp_path / "measured.md")
-    other = dataclasses.replace(RUN, way="kubectl")
+    other = dataclasses.replace(RUN, way="kubectl", clients=[ClientStats("Java", "tuned", 0, [1.5])])
     measurement_report.save_runs([*make_runs(seconds=[90.0, 91.0]), other])
     measurement_report.save_runs([RUN])
     assert measurement_report.load_runs() == [other, RUN]

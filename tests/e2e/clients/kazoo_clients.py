@@ -1,0 +1,70 @@
+"""``python -m tests.e2e.clients.kazoo_clients default|tuned HOSTS ADDRESS...``: one kazoo session for each ADDRESS.
+
+`fleet.py` describes the output. The process exits when stdin is closed.
+"""
+
+from __future__ import annotations
+
+import logging
+import os
+import sys
+import threading
+import time
+from collections.abc import Callable
+from typing import Any
+
+from kazoo.client import KazooClient, KazooState
+from kazoo.exceptions import KazooException
+
+from tests.deadline import DEADLINE
+from tests.e2e.clients import tuned_kazoo
+
+READ_INTERVAL = 0.1
+FACTORIES = {"default": KazooClient, "tuned": tuned_kazoo.create_client}
+
+
+def report(event: str, number: int) -> None:
+    os.write(sys.stdout.fileno(), f"{event} {number} {time.monotonic():.3f}\n".encode())
+
+
+def connect_to(address: str, create_client: Callable[[str], Any], hosts: str) -> Any:
+    """Open sessions until one picks the member at `address`, which leaves the client's settings untouched."""
+    while True:
+        client = create_client(hosts)
+        client.start(timeout=DEADLINE)
+        if client._connection._socket.getpeername()[0] == address:
+            return client
+        client.stop()
+        client.close()
+
+
+def read_forever(number: int, client: Any) -> None:
+    def on_state(state: str) -> None:
+        if state == KazooState.LOST:  # kazoo then opens a new session by itself
+            report("expired", number)
+
+    client.add_listener(on_state)
+    while True:
+        try:
+            client.exists("/")
+        except KazooException:
+            pass
+        else:
+            report("reply", number)
+        time.sleep(READ_INTERVAL)
+
+
+def main(settings: str, hosts: str, *addresses: str) -> None:
+    logging.basicConfig(level=logging.INFO, format="%(asctime)s %(threadName)s %(message)s")
+
+    def run_session(number: int, address: str) -> None:
+        read_forever(number, connect_to(address, FACTORIES[settings], hosts))
+
+    for number, address in enumerate(addresses):
+        threading.Thread(target=run_session, args=(number, address), daemon=True).start()
+    sys.stdin.read()
+    os._exit(0)  # a normal exit would wait for kazoo's threads
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

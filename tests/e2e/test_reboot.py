@@ -1,0 +1,186 @@
+"""`zktui maintain --exec --until rebooted` on real nodes, judged by the quorum monitor, clients and the API server."""
+
+from __future__ import annotations
+
+import shlex
+import signal
+import subprocess
+import sys
+from collections.abc import Generator
+from contextlib import contextmanager
+from pathlib import Path
+
+import pytest
+
+from tests.deadline import CLUSTER_DEADLINE, DEADLINE
+from tests.e2e import power
+from tests.e2e.cluster import has_condition
+from tests.e2e.drain_methods import NODES, DrainHarness
+from tests.e2e.measure import measure_once, monitor_ensemble
+from tests.e2e.process_registry import ProcessRegistry
+from tests.e2e.quorum_stats import QuorumStats
+from tests.e2e.scenario_cluster import RealCluster
+from tests.e2e.shapes import PROJECT_SHAPE
+from tests.scenarios.cluster import wait_for
+from tests.scenarios.test_resume import start_maintenance
+from tests.scenarios.waits import SHORT_DWELL, restore_cluster
+
+SPARE_NODE = NODES[-1]
+
+
+@pytest.fixture
+def harness(live_cluster: RealCluster) -> Generator[DrainHarness]:
+    """A healthy cluster whose spare node is empty. Afterwards, every node is running and Ready again."""
+    harness = DrainHarness(live_cluster)
+    harness.reset(0.0)
+    yield harness
+    for node in NODES:
+        power.power_on(live_cluster.backend.folder, node)
+    wait_for("every node to be Ready", lambda: all(has_condition(n, "Ready") for n in read_nodes(harness).values()))
+    restore_cluster(live_cluster)
+
+
+def read_nodes(harness: DrainHarness) -> dict:
+    items = harness.cluster.kubectl("get", "nodes", "-o", "json").json()["items"]
+    return {node["metadata"]["name"]: node for node in items}
+
+
+def list_cordoned_nodes(harness: DrainHarness) -> list[str]:
+    return [name for name, node in read_nodes(harness).items() if node["spec"].get("unschedulable")]
+
+
+def read_lease_holder(harness: DrainHarness) -> str:
+    return harness.kubectl("get", "lease", "zktui-maintenance", "-o", "jsonpath={.spec.holderIdentity}")
+
+
+@contextmanager
+def watch_reboots(harness: DrainHarness, log: Path) -> Generator[list[str]]:
+    """Watch the nodes during the block. The list then has a node's name for each new boot id that it reported.
+
+    Fail if a node was not cordoned when it reported a new boot id.
+    """
+    template = r'jsonpath={.metadata.name},{.status.nodeInfo.bootID},{.spec.unschedulable}{"\n"}'
+    command = [harness.kubectl_path, "get", "nodes", "--watch", "-o", template]
+
+    def read_events() -> list[list[str]]:
+        return [line.split(",") for line in log.read_text().split("\n")[:-1]]
+
+    def is_current() -> bool:
+        current = {name: node["status"]["nodeInfo"]["bootID"] for name, node in read_nodes(harness).items()}
+        return {name: boot_id for name, boot_id, _ in read_events()} == current
+
+    rebooted: list[str] = []
+    with log.open("wb") as output, subprocess.Popen(command, env=harness.cluster.build_env(), stdout=output) as watch:
+        try:
+            wait_for("the watch to list the nodes", is_current, DEADLINE)
+            yield rebooted
+            wait_for("the watch to catch up", is_current, DEADLINE)
+        finally:
+            watch.kill()
+    boot_ids: dict[str, str] = {}
+    for name, boot_id, unschedulable in read_events():
+        if boot_ids.setdefault(name, boot_id) != boot_id:
+            assert unschedulable == "true", f"{name} was not cordoned when it reported a new boot id"
+            boot_ids[name] = boot_id
+            rebooted.append(name)
+
+
+def assert_no_write_lost(stats: QuorumStats) -> None:
+    assert stats.writes.acknowledged > 100
+    assert stats.writes.is_durable, stats.writes
+
+
+def test_one_command_reboots_every_node_with_three_evictions_and_one_election(
+    harness: DrainHarness, short_tmp_path: Path
+) -> None:
+    with watch_reboots(harness, short_tmp_path / "nodes.log") as rebooted:
+        run = measure_once(harness, PROJECT_SHAPE, "reboot", short_tmp_path / "run", settle_seconds=0.0)
+
+    assert sorted(rebooted) == [*NODES]
+    assert (run.evictions, run.elections) == (3, 1)
+    # The election is the only outage, and all members were serving just before it.
+    assert [outage[:2] for outage in run.trouble] == [[3, 1]]
+    assert run.acknowledged > 100
+    assert (run.lost, run.unchecked) == (0, 0)
+    assert {c.library: c.expired for c in run.clients if c.settings == "tuned"} == {"kazoo": 0, "Java": 0}
+    assert list_cordoned_nodes(harness) == []
+
+
+def test_run_killed_during_command_resumes_and_reboots_each_node_once(
+    harness: DrainHarness, short_tmp_path: Path
+) -> None:
+    cluster, leader = harness.cluster, harness.find_leader()
+    paused_node = next(member.node for member in harness.list_members().values() if member.name != leader)
+    calls, pause = short_tmp_path / "calls", short_tmp_path / f"pause-{paused_node}"
+    calls.touch()
+    pause.touch()
+    folder = shlex.quote(str(short_tmp_path))
+    # The pause also ends if the cluster is stopped, so that the command cannot outlive a test run that was killed.
+    is_paused = f"[ -e {folder}/pause-{{node}} ] && [ -e {shlex.quote(str(cluster.kubeconfig))} ]"
+    command = f"echo {{node}} >> {folder}/calls; while {is_paused}; do sleep 0.1; done; {cluster.get_reboot_command()}"
+
+    with (
+        watch_reboots(harness, short_tmp_path / "nodes.log") as rebooted,
+        monitor_ensemble(harness, short_tmp_path / "client.log") as result,
+    ):
+        try:
+            with start_maintenance(cluster, "--ensemble-nodes", "--exec", command, "--until", "rebooted") as process:
+                wait_for("the command to pause", lambda: paused_node in calls.read_text() or process.poll() is not None)
+                process.kill()
+                assert process.wait(DEADLINE) == -signal.SIGKILL
+            killed_holder = read_lease_holder(harness)
+            assert paused_node in list_cordoned_nodes(harness)
+
+            with start_resume(harness, command, short_tmp_path / "resume.log") as resume:
+                wait_for(
+                    "resume to take the Lease",
+                    lambda: read_lease_holder(harness) != killed_holder or resume.poll() is not None,
+                )
+                pause.unlink()
+                assert resume.wait(3 * CLUSTER_DEADLINE) == 0, (short_tmp_path / "resume.log").read_text()[-4000:]
+        finally:
+            pause.unlink(missing_ok=True)
+
+    assert sorted(calls.read_text().split()) == sorted(rebooted) == [*NODES]
+    assert (sorted(result.stats.evictions), result.stats.elections) == (["zk-0", "zk-1", "zk-2"], 1)
+    assert [(outage.serving_before, outage.epochs) for outage in result.stats.episodes] == [(3, 1)]
+    assert_no_write_lost(result.stats)
+    assert list_cordoned_nodes(harness) == []
+
+
+@contextmanager
+def start_resume(harness: DrainHarness, exec_command: str, log: Path) -> Generator[subprocess.Popen[bytes]]:
+    command = [sys.executable, "-m", "zktui", "resume", "--yes", "--exec", exec_command]
+    environment = harness.cluster.build_env()
+    with (
+        log.open("wb") as output,
+        subprocess.Popen(command, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output) as process,
+    ):
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+def test_node_that_never_returns_stops_run_with_quorum_intact(harness: DrainHarness, short_tmp_path: Path) -> None:
+    cluster, before = harness.cluster, harness.list_members()
+    # The spare node is first and returns. The next one, which had a member, stays off.
+    reboot, power_off = cluster.get_reboot_command(), cluster.get_power_off_command()
+    command = f"if [ {{node}} = {SPARE_NODE} ]; then {reboot}; else {power_off}; fi"
+    options = ("--exec", command, "--until", "rebooted", "--hold-timeout", f"{2 * DEADLINE:.0f}s", *SHORT_DWELL)
+
+    with (
+        watch_reboots(harness, short_tmp_path / "nodes.log") as rebooted,
+        monitor_ensemble(harness, short_tmp_path / "client.log") as result,
+    ):
+        outcome = cluster.zktui("maintain", "--ensemble-nodes", "--yes", *options)
+
+    assert outcome.code == 3, outcome
+    assert rebooted == [SPARE_NODE]
+    (evicted,) = result.stats.evictions
+    dead_node = before[evicted].node
+    assert dead_node not in [process.name for process in ProcessRegistry(cluster.backend.folder).processes]
+    assert dead_node in list_cordoned_nodes(harness)
+    assert (result.stats.elections, result.stats.episodes) == (0, ())
+    assert result.stats.whole_since is not None, "a member is not serving"
+    assert_no_write_lost(result.stats)
