@@ -1,4 +1,6 @@
+import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.net.Socket;
 import java.util.Collection;
 import org.apache.zookeeper.client.ConnectStringParser;
 import org.apache.zookeeper.client.HostProvider;
@@ -11,11 +13,20 @@ public class FastHostProvider implements HostProvider {
         hosts = new StaticHostProvider(new ConnectStringParser(connectString).getServerAddresses());
     }
 
-    // The connect timeout is the session timeout divided by size(): 10 s / 20 = 0.5 s.
-    public int size() { return 20; }
+    public InetSocketAddress next(long spinDelay) {
+        for (int i = 0; i < size(); i++) {
+            InetSocketAddress address = hosts.next(0);
+            try (Socket probe = new Socket()) {
+                probe.connect(address, 500);
+                return address;
+            } catch (IOException unreachable) {
+                // Try the next member at once.
+            }
+        }
+        return hosts.next(spinDelay);
+    }
 
-    // Do not pause for a second after each pass through the list.
-    public InetSocketAddress next(long spinDelay) { return hosts.next(0); }
+    public int size() { return hosts.size(); }
 
     public void onConnected() { hosts.onConnected(); }
 
