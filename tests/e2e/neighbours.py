@@ -42,5 +42,7 @@ def run_neighbours(harness: DrainHarness, folder: Path) -> Generator[None]:
     try:
         harness.kubectl("rollout", "status", "daemonset/neighbour", timeout)
         yield
+        # The figures hold only if the pods came back on every node that was rebooted.
+        harness.kubectl("rollout", "status", "daemonset/neighbour", timeout)
     finally:
         harness.kubectl("delete", "-f", str(path), "--cascade=foreground", timeout)
