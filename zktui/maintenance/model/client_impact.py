@@ -17,7 +17,7 @@ NOT_LINGERING_WORST_GAP = 23.6
 
 _LINGERING_FIGURES = (
     f"In tests, clients were then disconnected for a median of 0.7 to 1.4 s (worst {LINGERING_WORST_GAP} s). "
-    "kazoo with default settings and pod addresses can still wait for its whole session timeout (10.6 s in one run)."
+    "kazoo with default settings and pod addresses can still wait for its whole session timeout and lose its session."
 )
 _NOT_LINGERING_FIGURES = (
     "In tests without lingering, kazoo clients were disconnected for a median of 10.4 s "
