@@ -164,9 +164,9 @@ def test_terminal_offers_to_leave_the_node_cordoned_and_go_on(
     with open_terminal(cluster, "maintain", first, second, "--exec", command, "--yes", *SHORT_DWELL) as terminal:
         answer(terminal, "leave")
         terminal.wait_for_text(f"{second} is next", without="Press Enter")
-        assert empty_node.is_cordoned
-        uncordon(api, first)  # it is the only node with room for the second one's member
         assert terminal.wait_for_exit(CLUSTER_DEADLINE) == 0
+    assert empty_node.is_cordoned
+    uncordon(api, first)
     assert gated.started == [first, second]
     wait_for_healthy(cluster)
 

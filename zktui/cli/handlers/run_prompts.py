@@ -16,8 +16,8 @@ from zktui.util.text import sanitize
 
 _CHOICE_TEXTS = {
     WorkChoice.RETRY: "Run the command again",
-    WorkChoice.CONTINUE: "Continue with this node as if its work had succeeded",
-    WorkChoice.LEAVE: "Leave this node cordoned and go on (later drains may need another spare node)",
+    WorkChoice.CONTINUE: "Go on with this node anyway",
+    WorkChoice.LEAVE: "Leave this node cordoned and go on (without a spare, later members are down until their node is back)",
 }
 
 

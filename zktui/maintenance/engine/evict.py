@@ -18,7 +18,7 @@ from zktui.maintenance.gates.recovery import check_node_ready
 from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.model.eviction_result import EvictionOutcome, EvictionResult, classify_reply
 from zktui.maintenance.model.grace_period import resolve_grace_period
-from zktui.maintenance.model.run import Gate, GateName, GateStatus, HoldKind, PodRun, PodStep
+from zktui.maintenance.model.run import Gate, GateName, GateStatus, HoldKind, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.drain_filters import check_delete_timeout
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.run_state import StepContext, find_node, find_pod
@@ -115,6 +115,7 @@ def evaluate_member_gates(ctx: StepContext, pod: PodRun) -> tuple[Gate, ...]:
         ctx.state.evicted,
         ctx.state.rejections.get(pod.pod.uid, ("", "")),
         stays_cordoned=run.plan.options.hold.kind is HoldKind.LEAVE and run.is_on_last_node,
+        left_cordoned=frozenset(n.name for n in run.nodes if n.step is NodeStep.LEFT_CORDONED),
     )
     closed_since: Mapping[GateName, float | None] = {gate.name: gate.closed_since for gate in pod.gates}
     return tuple(

@@ -84,6 +84,8 @@ class GateInput(Struct, frozen=True):
     """Descriptions of disruptions by others that the user has overridden."""
     has_options: bool = True
     """Whether the command takes --spare and --accept-outage, so that a closed gate may recommend them."""
+    left_cordoned: frozenset[str] = frozenset()
+    """The earlier nodes of the run that the user chose to leave cordoned."""
 
 
 def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) -> tuple[Gate, ...]:
@@ -106,6 +108,7 @@ def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) ->
             now,
             stays_cordoned=request.stays_cordoned,
             options=request.options,
+            left_cordoned=request.left_cordoned,
         ),
         settled,
         alone,

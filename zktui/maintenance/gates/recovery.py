@@ -169,8 +169,12 @@ def evaluate_placement_gate(
     *,
     stays_cordoned: bool,
     options: Options,
+    left_cordoned: frozenset[str] = frozenset(),
 ) -> Gate:
-    """Require a node that can take the member. Waiting for the uncordon is allowed only if the plan predicted it."""
+    """Require a node that can take the member.
+
+    Waiting for the uncordon is allowed only if the plan predicted it, or if the user left the spare node cordoned.
+    """
     name = GateName.PLACEMENT
     for observation, subject in ((snapshot.nodes, "nodes"), *_list_storage_observations(snapshot, pod)):
         if not observation.is_fresh(now):
@@ -197,6 +201,10 @@ def evaluate_placement_gate(
         text = f"nowhere to land{pinned_note}: it stays Pending until someone uncordons, as planned"
         return Gate(name, GateStatus.OK, text, at)
     cordoned = [other for other in find_uncordon_candidates(pod, snapshot) if other != node]
+    if not stays_cordoned and (spare := next((other for other in cordoned if other in left_cordoned), "")):
+        return Gate(
+            name, GateStatus.OK, f"{spare} was left cordoned, so {pod.name} stays Pending until {node} is back", at
+        )
     if cordoned:
         action = Action(ActionKind.UNCORDON, cordoned[0], f"uncordon {cordoned[0]} so that {pod.name} can land there")
         reason = "nowhere to land now, though the review found room"

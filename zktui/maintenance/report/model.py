@@ -67,12 +67,12 @@ class NodeTimeline(Struct, frozen=True):
     """The times of the steps that were performed on one node, and the evidence of its maintenance."""
 
     name: str
+    evidence: NodeEvidence | None = None
     cordoned_at: float | None = None
     drained_at: float | None = None
     held_at: float | None = None
     uncordoned_at: float | None = None
     verified_at: float | None = None
-    evidence: NodeEvidence | None = None
 
 
 class BudgetPoint(Struct, frozen=True):
@@ -255,9 +255,11 @@ def _build_node_timelines(events: Sequence[JournalEvent], planned: Sequence[str]
             name = get_string(event.data, "node") if "unschedulable" in event.data else ""
         if event.kind in _NODE_STEP_KINDS and name:
             times_by_node.setdefault(name, {})[event.kind] = event.timestamp
-    timelines = (NodeTimeline(name, *map(times.get, _NODE_STEP_KINDS)) for name, times in times_by_node.items())
     evidence = collect_evidence(events)
-    return tuple(replace(timeline, evidence=evidence.get(timeline.name)) for timeline in timelines)
+    return tuple(
+        NodeTimeline(name, evidence.get(name), *(times.get(step) for step in _NODE_STEP_KINDS))
+        for name, times in times_by_node.items()
+    )
 
 
 def _build_eviction_records(events: Sequence[JournalEvent], members: frozenset[str]) -> tuple[EvictionRecord, ...]:

@@ -281,9 +281,10 @@ async def test_continue_after_a_failure_still_waits_for_the_reboot(tmp_path):
     assert (run.status, run.nodes[0].work.outcome) == (RunStatus.DONE, WorkOutcome.OVERRIDDEN)
 
 
-async def test_leave_keeps_the_cordon_and_goes_on(tmp_path):
-    harness = make_work_harness(tmp_path, code=1, reboots=False, spare_nodes=2)
-    engine = await start_run(harness, ("node-4", "node-2"), REBOOT)
+@pytest.mark.parametrize("spare_nodes", [1, 2])
+async def test_leave_keeps_the_cordon_and_goes_on(tmp_path, spare_nodes):
+    harness = make_work_harness(tmp_path, code=1, reboots=False, spare_nodes=spare_nodes)
+    engine = await start_run(harness, ALL_NODES, REBOOT)
     await wait_for_choices(harness, engine)
     choose(engine, WorkChoice.LEAVE, "node-2")
     assert engine.run.node.work.problem, "a choice for another node is ignored"
