@@ -17,7 +17,7 @@ from zktui.util.text import sanitize
 _CHOICE_TEXTS = {
     WorkChoice.RETRY: "Run the command again",
     WorkChoice.CONTINUE: "Go on with this node anyway",
-    WorkChoice.LEAVE: "Leave this node cordoned and go on (without a spare, later members are down until their node is back)",
+    WorkChoice.LEAVE: "Leave this node cordoned and go on (members may then stay Pending longer)",
 }
 
 

@@ -67,12 +67,12 @@ class NodeTimeline(Struct, frozen=True):
     """The times of the steps that were performed on one node, and the evidence of its maintenance."""
 
     name: str
-    evidence: NodeEvidence | None = None
     cordoned_at: float | None = None
     drained_at: float | None = None
     held_at: float | None = None
     uncordoned_at: float | None = None
     verified_at: float | None = None
+    evidence: NodeEvidence | None = None
 
 
 class BudgetPoint(Struct, frozen=True):
@@ -256,10 +256,12 @@ def _build_node_timelines(events: Sequence[JournalEvent], planned: Sequence[str]
         if event.kind in _NODE_STEP_KINDS and name:
             times_by_node.setdefault(name, {})[event.kind] = event.timestamp
     evidence = collect_evidence(events)
-    return tuple(
-        NodeTimeline(name, evidence.get(name), *(times.get(step) for step in _NODE_STEP_KINDS))
-        for name, times in times_by_node.items()
-    )
+    return tuple(_build_timeline(name, times, evidence.get(name)) for name, times in times_by_node.items())
+
+
+def _build_timeline(name: str, times: Mapping[str, float], evidence: NodeEvidence | None) -> NodeTimeline:
+    cordoned, drained, held, uncordoned, verified = (times.get(kind) for kind in _NODE_STEP_KINDS)
+    return NodeTimeline(name, cordoned, drained, held, uncordoned, verified, evidence)
 
 
 def _build_eviction_records(events: Sequence[JournalEvent], members: frozenset[str]) -> tuple[EvictionRecord, ...]:
