@@ -31,6 +31,7 @@ from zktui.tui.screens.theme_choice import resolve_initial_theme, save_theme
 from zktui.tui.screens.too_small import TooSmallScreen, is_too_small
 from zktui.tui.support import timezone
 from zktui.tui.support.repaint import Painter
+from zktui.tui.support.run_attention import AttentionBell
 from zktui.tui.support.terminal_diff import TerminalDiffFilter
 from zktui.tui.support.text import Span
 from zktui.tui.support.textual_internals import clear_styles_cache
@@ -78,6 +79,7 @@ class ZktuiApp(OrderedKeysApp):
         self.next_settings: Settings | None = None
         """The settings to reopen the app with, if it exits to switch to another context or namespace."""
         self._alarm = QuorumAlarm(self.bell)
+        self._attention_bell = AttentionBell(self.bell)
         self._main: MainScreen | None = None
         self.output_filter = self._diff_filter = TerminalDiffFilter()
         for theme in THEMES:
@@ -149,8 +151,10 @@ class ZktuiApp(OrderedKeysApp):
 
     def _update_alarm(self, view: ClusterView) -> None:
         engine = self.session.engine
+        run = engine.run if engine is not None else None
         with self._catch_errors("update the alarm"):
-            self._alarm.update(engine.run if engine is not None else None, view)
+            self._alarm.update(run, view)
+            self._attention_bell.update(run)
 
     def intercept_error(self, error: Exception) -> bool:
         if isinstance(error, WorkerFailed) and self._report_crash is not None:

@@ -24,6 +24,7 @@ from tests.ui.maintenance.driver import SMALL, WIDE, WizardDriver
 from zktui.core.deltas import SourceKind
 from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.model.errors import NoNodesError, RunInProgressError, RunStartError
+from zktui.maintenance.model.options import OptionChanges
 from zktui.maintenance.model.read_errors import ReadFailure
 from zktui.maintenance.model.run import (
     POWERED_OFF_CONFIRMATION,
@@ -66,6 +67,7 @@ class FakeMaintenanceService:
     def __init__(self, plan: Plan | None = None, *, read_only: bool = False) -> None:
         self.plan = plan or run_states.make_review_plan()
         self.read_only = read_only
+        self.can_exec = True
         self.engine: run_states.FakeEngine | None = None
         self.reviews: list[tuple[tuple[str, ...], Options]] = []
         self.start_error: RunInProgressError | None = None
@@ -76,6 +78,7 @@ class FakeMaintenanceService:
         self.scan_count = 0
         self.takeovers: list[tuple[str, str, str]] = []
         """The action, run ID and confirmation of each call to `resume` or `abandon`."""
+        self.resume_changes: list[OptionChanges | None] = []
         self.action_error: RunStartError | None = None
         self.notes: list[str] = []
         """The note that each run was started with."""
@@ -104,7 +107,10 @@ class FakeMaintenanceService:
         self.plan = run_states.make_review_plan()
         return "Done: a budget for zk."
 
-    async def resume(self, run: UnfinishedRun, confirmation: str = "") -> run_states.FakeEngine:
+    async def resume(
+        self, run: UnfinishedRun, confirmation: str = "", *, changes: OptionChanges | None = None
+    ) -> run_states.FakeEngine:
+        self.resume_changes.append(changes)
         return self._take_over("resume", run, confirmation)
 
     async def abandon(self, run: UnfinishedRun, confirmation: str = "") -> run_states.FakeEngine:

@@ -15,6 +15,7 @@ from zktui.tui.ensemble.health_bar import HealthLine, format_voter_count, get_he
 from zktui.tui.ensemble.pdb import budgets_unknown_reason, build_allowed_span, build_tolerance_span
 from zktui.tui.support import timezone
 from zktui.tui.support.member_problems import FirstSeenTracker, KeySuggestion
+from zktui.tui.support.run_attention import describe_work
 from zktui.tui.support.text import Span, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.status_line import PART_GAP, StatusBar, StatusLine, StatusPart
@@ -123,10 +124,14 @@ def build_run_parts(run: Run | None, unfinished_count: int = 0) -> tuple[StatusP
         return (StatusPart((Span(f"⚠ {label}", Tone.BLOCKED), Span(" u", Tone.KEY))),)
     position = f"maintenance {run.current + 1}/{len(run.nodes)}"
     step = f" {run.node.step}" if run.node is not None else ""
+    work = run.node.active_work if run.node is not None else None
     if run.blocked_gates:
         span = Span(f"✗ {position} blocked", Tone.BLOCKED)
     elif run.status is RunStatus.PAUSED or run.pausing:
         span = Span(f"‖ {position} paused", Tone.WAITING)
+    elif work is not None:
+        sign, tone = ("✗", Tone.BLOCKED) if work.problem else ("▸", Tone.WAITING)
+        span = Span(f"{sign} {position} {describe_work(work, run.plan.options)}", tone)
     else:
         span = Span(f"▸ {position}{step}", Tone.WAITING)
     return (StatusPart((span, Span(" m", Tone.KEY))),)

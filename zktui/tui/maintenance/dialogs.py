@@ -14,6 +14,7 @@ from textual.screen import ModalScreen
 from textual.widgets import Input, Static
 
 from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, NodeStep, PodRun, Run
+from zktui.maintenance.state.exec_process import KILL_DELAY
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen
@@ -54,6 +55,9 @@ def build_forced_uncordon_dialog(node: str, run: Run) -> ConfirmScreen:
 
 def build_abort_dialog(run: Run) -> ConfirmScreen:
     lines = [_build_line("No other change is sent. The request already sent will finish and be reported.")]
+    if run.node is not None and run.has_running_command:
+        stop = f"The command for {run.node.name} gets SIGTERM, and SIGKILL after {KILL_DELAY:.0f} s."
+        lines.append(_build_line(f"! {stop} Remote work that it started may continue.", Tone.WAITING))
     if run.cordoned:
         verb, pronoun = ("stay", "them") if run.cordoned[1:] else ("stays", "it")
         names = join_names(run.cordoned)

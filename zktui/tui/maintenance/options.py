@@ -14,7 +14,8 @@ from textual.screen import ModalScreen
 from textual.widgets import Static
 
 from zktui.core.kube.labels import parse_selector
-from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD, Hold, HoldKind, Options
+from zktui.maintenance.model.options import NO_HOLD, OPTION_SPECS_BY_FIELD, ExecCommand, Hold, HoldKind, Options, Until
+from zktui.tui.maintenance.work_dialogs import COMMAND_EXAMPLE
 from zktui.tui.support.format import format_duration
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
@@ -23,8 +24,25 @@ from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.prompt import Prompt
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout
+from zktui.util.redact import redact_secrets
 
 MAX_DIGITS = 6
+FRAME_HEIGHT = 8
+"""The dialog's lines besides the options: border, padding, header, summary, prompt and keys."""
+
+
+class OptionsDraft(Struct, frozen=True):
+    """The options while they are being edited."""
+
+    options: Options = Options()
+    is_hold_chosen: bool = False
+    """Whether the user has set the hold. Otherwise it is zero with --exec or --until, and asks without them."""
+
+    def apply(self, options: Options) -> OptionsDraft:
+        """Return the draft after an edit of one option."""
+        if self.is_hold_chosen or options.hold != self.options.hold:
+            return OptionsDraft(options, is_hold_chosen=True)
+        return OptionsDraft(replace(options, hold=NO_HOLD if options.has_work else Hold()))
 
 
 class OptionEditor(Struct, frozen=True):
@@ -66,14 +84,15 @@ def _format_hold(options: Options) -> str:
         case HoldKind.ASK:
             return "until u"
         case HoldKind.SECONDS:
-            return format_duration(options.hold.seconds)
+            return format_duration(options.hold.seconds) if options.hold.seconds else "none"
         case HoldKind.LEAVE:
             return "left cordoned"
 
 
 def _list_hold_presets(options: Options) -> Sequence[Options]:
     timed_holds = [Hold(HoldKind.SECONDS, seconds) for seconds in (60.0, 300.0, 900.0, 3600.0)]
-    return [replace(options, hold=hold) for hold in (Hold(), *timed_holds, Hold(HoldKind.LEAVE))]
+    first_holds = (NO_HOLD, Hold()) if options.has_work else (Hold(),)
+    return [replace(options, hold=hold) for hold in (*first_holds, *timed_holds, Hold(HoldKind.LEAVE))]
 
 
 def _list_timeout_presets(options: Options) -> Sequence[Options]:
@@ -105,6 +124,14 @@ def _list_grace_period_presets(options: Options) -> Sequence[Options]:
 def _with_pod_selector(options: Options, text: str) -> Options:
     parse_selector(text)
     return replace(options, pod_selector=text.strip())
+
+
+def _with_command(options: Options, text: str) -> Options:
+    return replace(options, exec=ExecCommand(text) if text.strip() else None)
+
+
+def _list_hold_timeout_presets(options: Options) -> Sequence[Options]:
+    return [replace(options, hold_timeout=limit) for limit in (Options().hold_timeout, 3600.0, 0.0, 300.0, 900.0)]
 
 
 OPTION_EDITORS = (
@@ -169,7 +196,35 @@ OPTION_EDITORS = (
     _build_flag_editor("keep_node", danger=False),
     _build_flag_editor("probe", danger=False),
     _build_flag_editor("probe_writes", danger=False),
+    OptionEditor(
+        "exec",
+        lambda options: redact_secrets(options.exec.template) if options.exec is not None else "none",
+        lambda options: [options],
+        get_text=lambda options: options.exec.template if options.exec is not None else "",
+        with_text=_with_command,
+        placeholder=COMMAND_EXAMPLE,
+    ),
+    OptionEditor(
+        "until",
+        lambda options: options.until or "none",
+        lambda options: [replace(options, until=until) for until in (None, *Until)],
+    ),
+    OptionEditor(
+        "hold_timeout",
+        lambda options: format_duration(options.hold_timeout) if options.hold_timeout else "none",
+        _list_hold_timeout_presets,
+        lambda options, seconds: replace(options, hold_timeout=float(seconds)),
+        lambda options: options.hold_timeout,
+    ),
 )
+WORK_FIELDS = ("exec", "until", "hold_timeout", "hold")
+"""The options for a drained node, in the order in which they apply."""
+
+
+def list_editors(*, can_exec: bool, work_only: bool = False) -> list[OptionEditor]:
+    """Return the editors to offer: all, or those of `WORK_FIELDS`."""
+    editors = {editor.field: editor for editor in OPTION_EDITORS if can_exec or editor.field != "exec"}
+    return [editors[field] for field in (WORK_FIELDS if work_only else editors) if field in editors]
 
 
 class OptionGrid(Grid):
@@ -187,7 +242,7 @@ class OptionGrid(Grid):
     ]
 
 
-class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
+class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
     """Edits the options and returns them, or None if the user presses Escape."""
 
     ERROR_SUBJECT = "The list of options"
@@ -198,24 +253,27 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
     DEFAULT_CSS = """
     OptionsScreen { align: center middle; background: $background 60%; }
     OptionsScreen > Vertical {
-        width: 78; max-width: 98%; height: auto;
+        width: 78; max-width: 98%; max-height: 100%;
         background: $background; border: round $primary; border-title-style: bold; padding: 1 1 0 1;
     }
-    OptionsScreen Grid { height: 16; }
+    OptionsScreen Grid { height: 1fr; }
     OptionsScreen #summary { height: 1; margin: 1 0 0 0; padding: 0 2; color: $text-muted; }
     OptionsScreen #keys { padding: 0 2; height: auto; }
     """
 
-    def __init__(self, options: Options) -> None:
+    def __init__(self, draft: OptionsDraft, editors: Sequence[OptionEditor], title: str = "Options") -> None:
         super().__init__()
-        self.options = options
+        self._draft = draft
+        self._editors = editors
+        self._title = title
         self._prompt = Prompt()
         self._typing = False
         """Whether the next digit continues the current number rather than starting a new one."""
 
     def compose(self) -> ComposeResult:
         with Vertical() as box:
-            box.border_title = "Options"
+            box.border_title = self._title
+            box.styles.height = len(self._editors) + FRAME_HEIGHT
             yield OptionGrid(OPTIONS_TABLE.columns, id="options")
             yield Static(id="summary")
             yield self._prompt
@@ -225,13 +283,21 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
             ]
             yield Static(to_content(*hints), id="keys")
 
+    @property
+    def options(self) -> Options:
+        return self._draft.options
+
+    def _apply(self, options: Options) -> None:
+        self._draft = self._draft.apply(options)
+        self._paint()
+
     def on_mount(self) -> None:
         self._paint()
         self.query_one(Grid).focus()
 
     def _paint(self) -> None:
         self.query_one(Grid).set_rows(
-            [OPTIONS_TABLE.build_row(editor.name, editor, self.options) for editor in OPTION_EDITORS]
+            [OPTIONS_TABLE.build_row(editor.name, editor, self.options) for editor in self._editors]
         )
         self.query_one("#summary", Static).update(to_content(self._current_editor.summary))
 
@@ -241,7 +307,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
 
     @property
     def _current_editor(self) -> OptionEditor:
-        return OPTION_EDITORS[self.query_one(Grid).cursor_line]
+        return self._editors[self.query_one(Grid).cursor_line]
 
     def action_cycle_value(self, step: int) -> None:
         self._typing = False
@@ -251,8 +317,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
             return
         presets = list(editor.list_presets(self.options))
         index = presets.index(self.options) if self.options in presets else 0 if step < 0 else -1
-        self.options = presets[(index + step) % len(presets)]
-        self._paint()
+        self._apply(presets[(index + step) % len(presets)])
 
     def action_digit(self, digit: str) -> None:
         was_typing, self._typing = self._typing, True
@@ -267,10 +332,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
         if editor.with_seconds is None or editor.get_seconds is None:
             return
         digits = edit(int(editor.get_seconds(self.options)))[:MAX_DIGITS]
-        self.options = (
-            editor.with_seconds(self.options, int(digits)) if digits else editor.list_presets(self.options)[0]
-        )
-        self._paint()
+        self._apply(editor.with_seconds(self.options, int(digits)) if digits else editor.list_presets(self.options)[0])
 
     def on_prompt_changed(self, event: Prompt.Changed) -> None:
         self._parse_text(event.text)
@@ -278,8 +340,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
     def on_prompt_submitted(self, event: Prompt.Submitted) -> None:
         """Apply the text. If it is invalid, keep the option, and show the error until the cursor moves."""
         if (options := self._parse_text(event.text)) is not None:
-            self.options = options
-            self._paint()
+            self._apply(options)
 
     def on_prompt_cancelled(self) -> None:
         self._paint()
@@ -289,7 +350,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
 
     def _parse_text(self, text: str) -> Options | None:
         """Return the options with this text applied. If it is invalid, show the error and return None."""
-        editor = next(editor for editor in OPTION_EDITORS if editor.name == self._prompt.purpose)
+        editor = next(editor for editor in self._editors if editor.name == self._prompt.purpose)
         assert editor.with_text is not None, "only what takes words is asked for"
         help_line = self.query_one("#summary", Static)
         try:
@@ -304,7 +365,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[Options | None]):
         self.dismiss(None)
 
     def action_done(self) -> None:
-        self.dismiss(self.options)
+        self.dismiss(self._draft)
 
 
 def _build_value_cell(editor: OptionEditor, options: Options) -> TableCell:

@@ -17,10 +17,10 @@ from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Action, FindingLevel, Options, Plan
 from zktui.maintenance.model.unknown_servers import get_confirmation
 from zktui.session import Session
-from zktui.tui.maintenance import dialogs, plan_view
+from zktui.tui.maintenance import dialogs, plan_view, work_review
 from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.dialogs import NoteScreen
-from zktui.tui.maintenance.options import OptionsScreen
+from zktui.tui.maintenance.options import OptionsDraft, OptionsScreen, list_editors
 from zktui.tui.maintenance.panels.gates import build_note_rows
 from zktui.tui.maintenance.panels.safety import Headline, Severity
 from zktui.tui.maintenance.panels.status_banner import StatusBanner
@@ -39,6 +39,8 @@ class ReviewDraft(Struct, frozen=True):
     options: Options = Options()
     note: str = ""
     """The reason for the run, shown to anyone who looks at it."""
+    is_hold_chosen: bool = False
+    """See `OptionsDraft`."""
 
 
 class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
@@ -54,12 +56,14 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
         Binding("n", "note", "Note"),
         Binding("r", "reload", "Review again"),
         Binding("escape", "back", "Back"),
+        Binding(work_review.WORK_KEY, "work", "Exec and until"),
     ]
 
     def __init__(self, session: Session, nodes: Sequence[str], draft: ReviewDraft) -> None:
         super().__init__(session)
         self._node_names = tuple(nodes)
         self._options = draft.options
+        self._is_hold_chosen = draft.is_hold_chosen
         self._note = draft.note
         self.plan: Plan | None = None
         """The displayed plan, or None while it is being built."""
@@ -107,7 +111,9 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
         result_rows = (
             [build_row(" ", [self._remediation_result]), build_row()] if self._remediation_result is not None else []
         )
-        page.show([*result_rows, *build_note_rows(self._note), *plan_view.build_rows(self.plan, self.is_narrow)])
+        work_rows = work_review.build_review_rows(self.plan, can_exec=self.session.maintenance.can_exec)
+        plan_rows = plan_view.build_rows(self.plan, self.is_narrow)
+        page.show([*result_rows, *build_note_rows(self._note), *work_rows, *plan_rows])
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         if action == "start":
@@ -184,11 +190,22 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
         self.action_reload()
 
     def action_options(self) -> None:
-        get_app(self).push_screen(OptionsScreen(self._options), self._apply_options)
+        self._edit_options("Options", work_only=False)
 
-    def _apply_options(self, options: Options | None) -> None:
-        if options is not None and options != self._options:
-            self._options = options
+    def action_work(self) -> None:
+        self._edit_options("After each drain", work_only=True)
+
+    def _edit_options(self, title: str, *, work_only: bool) -> None:
+        editors = list_editors(can_exec=self.session.maintenance.can_exec, work_only=work_only)
+        draft = OptionsDraft(self._options, self._is_hold_chosen)
+        get_app(self).push_screen(OptionsScreen(draft, editors, title), self._apply_options)
+
+    def _apply_options(self, draft: OptionsDraft | None) -> None:
+        if draft is None:
+            return
+        self._is_hold_chosen = draft.is_hold_chosen
+        if draft.options != self._options:
+            self._options = draft.options
             self.action_reload()
 
     def action_note(self) -> None:
@@ -216,7 +233,7 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
         self.dismiss(engine)
 
     def action_back(self) -> None:
-        self.dismiss(ReviewDraft(self._options, self._note))
+        self.dismiss(ReviewDraft(self._options, self._note, self._is_hold_chosen))
 
 
 def _build_start_dialog(plan: Plan, note: str) -> ConfirmScreen:
@@ -227,6 +244,7 @@ def _build_start_dialog(plan: Plan, note: str) -> ConfirmScreen:
     lines: list[PageRow] = [
         build_row("", [Span(f"zktui will cordon and drain {names}{suffix}.", Tone.STRONG)]),
         build_row("", [Span(cost.capitalize())]),
+        *work_review.build_dialog_rows(plan.options, [node.name for node in plan.nodes]),
         build_row("", [Span("You can pause or stop it at any time; a request already sent will finish.", Tone.DIM)]),
     ]
     lines += [build_row([Span("Note: ", Tone.DIM)], [Span(note)])] if note else []

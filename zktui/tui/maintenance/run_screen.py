@@ -1,4 +1,4 @@
-"""The run screen, which shows a run's steps, gates, PDB, ensemble and journal.
+"""The run screen, which shows a run's steps, gates, PDB, ensemble, journal and command output.
 
 The screen reads an engine and sends it commands. It owns no part of the run, which continues if the screen is closed.
 """
@@ -18,14 +18,15 @@ from textual.widgets import Static
 from zktui.core.cache.view import EnsembleView
 from zktui.core.interfaces import ProbeSummary
 from zktui.core.zookeeper.types import EnsembleKey, Member
+from zktui.maintenance.model.node_work import ExecOutput, WorkChoice
 from zktui.maintenance.model.run import BudgetSample, CommandKind, NodeStep, Run, RunCommand, RunStatus
 from zktui.maintenance.state.journal import Journal
 from zktui.session import Session
-from zktui.tui.maintenance import dialogs
+from zktui.tui.maintenance import dialogs, work_dialogs
 from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.dialogs import NoteScreen
 from zktui.tui.maintenance.logs import LogsScreen
-from zktui.tui.maintenance.panels import gates, journal, pdb, steps, summary
+from zktui.tui.maintenance.panels import gates, journal, pdb, steps, summary, work
 from zktui.tui.maintenance.panels.safety import build_run_headline, build_safety_indicator
 from zktui.tui.maintenance.panels.status_banner import StatusBanner, build_stats
 from zktui.tui.support import timezone
@@ -38,9 +39,9 @@ from zktui.tui.widgets.page import Page, PageRow
 from zktui.util.text import format_time
 
 MAX_PAINTS_PER_SECOND = 10
-TABS = ("now", "steps", "budget", "journal")
+TABS = ("now", "steps", "budget", "journal", "output")
 PANE_KEYS = Binding.Group("Panes")
-UNSKIPPABLE_STEPS = (NodeStep.HOLD, NodeStep.UNCORDON, NodeStep.REJOIN, NodeStep.VERIFIED, NodeStep.LEFT_CORDONED)
+UNSKIPPABLE_STEPS = (NodeStep.UNCORDON, NodeStep.REJOIN, NodeStep.VERIFIED, NodeStep.LEFT_CORDONED)
 """The steps from which the node is released anyway."""
 
 
@@ -57,6 +58,8 @@ class RunHandle(Protocol):
     def journal(self) -> Journal: ...
     @property
     def probe(self) -> ProbeSummary | None: ...
+    @property
+    def exec_output(self) -> ExecOutput: ...
     def send_command(self, command: RunCommand) -> None: ...
     def subscribe(self) -> AbstractAsyncContextManager[asyncio.Event]: ...
 
@@ -74,6 +77,7 @@ class RunScreen(WizardScreen[None]):
         Binding("s", "skip", "Skip"),
         Binding("n", "note", "Note"),
         Binding("a", "abort", "Abort"),
+        *(Binding(key, f"choose('{choice}')", label.capitalize()) for choice, (key, label) in work.CHOICE_KEYS.items()),
         Binding("l", "logs", "Logs"),
         Binding("d,escape", "back", "Detach", key_display="d"),
         Binding("enter,d,escape", "close", "Close", key_display="⏎"),
@@ -87,24 +91,31 @@ class RunScreen(WizardScreen[None]):
     RunScreen #right { width: 37; }
     RunScreen #chart { height: 11; }
     RunScreen #ensemble { height: 1fr; }
-    RunScreen #journal { height: 9; }
-    RunScreen.-tall #journal { height: 40%; }
+    RunScreen #bottom { height: 9; }
+    RunScreen #bottom > Page { width: 1fr; }
+    RunScreen #output { display: none; margin-left: 1; }
+    RunScreen.-has-output #output, RunScreen.output #output { display: block; }
+    RunScreen.-tall #bottom, RunScreen.-has-output #bottom { height: 40%; }
     RunScreen.-narrow #tabs { display: block; }
     RunScreen.-narrow #panes, RunScreen.-narrow #steps, RunScreen.-narrow #right { width: 1fr; }
     RunScreen.-narrow #now { margin: 0; }
     RunScreen.-narrow #panes > * { display: none; }
     RunScreen.-narrow.now #now, RunScreen.-narrow.steps #steps, RunScreen.-narrow.budget #right { display: block; }
-    RunScreen.-narrow #journal { height: 5; }
+    RunScreen.-narrow #bottom { height: 5; }
     RunScreen.-narrow #chart { height: 9; }
-    RunScreen.-narrow.budget #journal { display: none; }
-    RunScreen.-narrow.journal #panes { display: none; }
-    RunScreen.-narrow.journal #journal { height: 1fr; }
+    RunScreen.-narrow.budget #bottom { display: none; }
+    RunScreen.-narrow.journal #panes, RunScreen.-narrow.output #panes { display: none; }
+    RunScreen.-narrow.journal #bottom, RunScreen.-narrow.output #bottom { height: 1fr; }
+    RunScreen.-narrow #output { margin: 0; }
+    RunScreen.-narrow.steps #output, RunScreen.-narrow.journal #output { display: none; }
+    RunScreen.-narrow.now.-has-output #journal, RunScreen.-narrow.output #journal { display: none; }
     """
 
     def __init__(self, session: Session, engine: RunHandle) -> None:
         super().__init__(session)
         self._engine = engine
         self._binding_state: tuple[bool | None, ...] = ()
+        self._painted_output: ExecOutput | None = None
         self.last_event_seq = 0
         """The sequence number of the last journal event that is displayed."""
         self.painted_run: Run | None = None
@@ -121,7 +132,9 @@ class RunScreen(WizardScreen[None]):
                     yield _build_page("chart", "Budget")
                     yield _build_page("ensemble", "Ensemble")
             zone = timezone.get_zone_abbreviation(self.session.clock.timestamp())
-            yield _build_page("journal", f"Journal ({zone})", follow=True)
+            with Horizontal(id="bottom"):
+                yield _build_page("journal", f"Journal ({zone})", follow=True)
+                yield _build_page("output", "Output", follow=True)
 
     def on_mount(self) -> None:
         super().on_mount()
@@ -182,6 +195,7 @@ class RunScreen(WizardScreen[None]):
         width = self.query_one("#ensemble", Page).scrollable_content_region.width
         self._update_page("ensemble", pdb.build_member_rows(members, run, now, width), ensemble_title)
         self._update_journal()
+        self._update_output(run)
         self._update_bindings()
         self.painted_run = run
 
@@ -205,6 +219,17 @@ class RunScreen(WizardScreen[None]):
             self.query_one("#journal", Page).extend(journal.build_rows(events))
             self.last_event_seq = events[-1].seq
 
+    def _update_output(self, run: Run) -> None:
+        """Update the command's output. Its pane appears by itself while the run is on the node that it belongs to."""
+        if run.plan.options.exec is None:
+            return
+        output = self._engine.exec_output
+        is_current = run.node is not None and run.node.name == output.node and run.status is not RunStatus.DONE
+        self.set_class(is_current, "-has-output")
+        if output is not self._painted_output:
+            self._painted_output = output
+            self._update_page("output", work.build_output_rows(output), work.format_output_title(output))
+
     def _get_start_timestamp(self, run: Run, now: float) -> float:
         """Return when the run began, in seconds since the epoch."""
         return self.session.clock.timestamp() - (now - (run.started_at if run.started_at is not None else now))
@@ -223,7 +248,10 @@ class RunScreen(WizardScreen[None]):
     def _update_bindings(self) -> None:
         """Refresh the footer if the available actions have changed."""
         names = ("pause", "resume", "uncordon", "remediate", "override", "skip", "note", "abort", "back", "close")
-        states = tuple(self.check_action(name, ()) for name in names)
+        states = (
+            *(self.check_action(name, ()) for name in names),
+            *(self.check_action("choose", (choice,)) for choice in work.CHOICE_KEYS),
+        )
         if states != self._binding_state:
             self._binding_state = states
             self.refresh_bindings()
@@ -242,7 +270,7 @@ class RunScreen(WizardScreen[None]):
             case "abort":
                 return active
             case "uncordon":
-                held = run.node is not None and run.node.step is NodeStep.HOLD
+                held = run.node is not None and run.node.is_held
                 offered = held or gates.find_uncordon_action(run) is not None
                 return active and offered and run.status is not RunStatus.PAUSED
             case "override":
@@ -251,7 +279,12 @@ class RunScreen(WizardScreen[None]):
             case "remediate":
                 return active and gates.find_remediation(run) is not None
             case "skip":
-                return active and run.node is not None and run.node.step not in UNSKIPPABLE_STEPS
+                skippable = run.node is not None and run.node.step not in UNSKIPPABLE_STEPS and not run.node.is_held
+                return active and skippable and not run.has_running_command
+            case "choose":
+                return parameters[0] in work.list_choices(run)
+            case "tab":
+                return parameters[0] in self._tabs
             case "note":
                 return not run.status.has_ended
             case "back":
@@ -270,7 +303,7 @@ class RunScreen(WizardScreen[None]):
     def action_uncordon(self) -> None:
         """Uncordon the held node, or else, after a confirmation, the node that a blocked gate names."""
         run = self._engine.run
-        if run.node is not None and run.node.step is NodeStep.HOLD:
+        if run.node is not None and run.node.is_held:
             self._send(RunCommand(CommandKind.UNCORDON, node=run.node.name))
         elif action := gates.find_uncordon_action(run):
             command = RunCommand(CommandKind.UNCORDON, confirmation=action.target, node=action.target)
@@ -285,7 +318,32 @@ class RunScreen(WizardScreen[None]):
             )
 
     def action_skip(self) -> None:
-        self._confirm_and_send(dialogs.build_skip_dialog(self._engine.run), RunCommand(CommandKind.SKIP))
+        run = self._engine.run
+        if run.node is not None and run.node.active_work is not None:
+            self._confirm_work_command(work_dialogs.build_skip_dialog(run, run.node), RunCommand(CommandKind.SKIP))
+        else:
+            self._confirm_and_send(dialogs.build_skip_dialog(run), RunCommand(CommandKind.SKIP))
+
+    def action_choose(self, name: str) -> None:
+        """Confirm and apply a choice about the current node's work."""
+        run, choice = self._engine.run, WorkChoice(name)
+        if run.node is not None and run.node.active_work is not None:
+            self._confirm_work_command(
+                work_dialogs.build_choice_dialog(choice, run, run.node, run.node.active_work),
+                RunCommand(CommandKind.CHOOSE, node=run.node.name, choice=choice),
+            )
+
+    def _confirm_work_command(self, dialog: ConfirmScreen, command: RunCommand) -> None:
+        """Send the command if the user confirms, unless the work has moved on, which would change its meaning."""
+        asked = _identify_work(self._engine.run)
+
+        def on_answered(confirmed: bool | None) -> None:
+            if confirmed and _identify_work(self._engine.run) == asked:
+                self._send(command)
+            elif confirmed:
+                self.notify("The run moved on while the question was open. Nothing was changed.", severity="warning")
+
+        get_app(self).push_screen(dialog, on_answered)
 
     def action_abort(self) -> None:
         self._confirm_and_send(dialogs.build_abort_dialog(self._engine.run), RunCommand(CommandKind.ABORT))
@@ -334,19 +392,31 @@ class RunScreen(WizardScreen[None]):
     def action_close(self) -> None:
         self.dismiss()
 
+    @property
+    def _tabs(self) -> tuple[str, ...]:
+        return tuple(tab for tab in TABS if tab != "output" or self._engine.run.plan.options.exec is not None)
+
     def action_tab(self, name: str) -> None:
         """Focus a pane, and bring it to the front if the panes are tabs."""
         for tab in TABS:
             self.set_class(tab == name, tab)
         self.query_one("#chart" if name == "budget" else f"#{name}").focus()
         spans = [Span(" ")]
-        for number, tab in enumerate(TABS, 1):
+        for number, tab in enumerate(self._tabs, 1):
             is_active = tab == name
             spans += [Span(f" {number} ", Tone.KEY), Span(f"{tab}  ", Tone.STRONG if is_active else Tone.DIM)]
         # In the tabbed layout, the footer has no room for these keys.
         spans += [Span(" l ", Tone.KEY), Span("logs  ", Tone.DIM), Span(" d ", Tone.KEY), Span("leave", Tone.DIM)]
         self.query_one("#tabs", Static).update(to_content(*spans))
         self.call_after_refresh(self.guard_callback(self.paint))
+
+
+def _identify_work(run: Run) -> tuple[str, int, str] | None:
+    """Return the node, attempt and problem of the work in progress."""
+    node = run.node
+    if node is None or node.active_work is None:
+        return None
+    return node.name, node.active_work.attempts, node.active_work.problem
 
 
 def _build_page(name: str, title: str, *, follow: bool = False) -> Page:

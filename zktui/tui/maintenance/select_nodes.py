@@ -17,6 +17,7 @@ from zktui.core.kube.objects import Node
 from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.options import Options
 from zktui.session import Session
 from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.review import ReviewDraft, ReviewScreen
@@ -73,10 +74,10 @@ class SelectNodesScreen(WizardScreen[None]):
     SelectNodesScreen.-narrow #selection { width: 1fr; height: 1fr; min-height: 6; margin-left: 0; }
     """
 
-    def __init__(self, session: Session, ensemble_key: EnsembleKey | None) -> None:
+    def __init__(self, session: Session, ensemble_key: EnsembleKey | None, options: Options | None = None) -> None:
         super().__init__(session)
         self._ensemble_key = ensemble_key
-        self._draft = ReviewDraft()
+        self._draft = ReviewDraft(options or Options())
         self._prompt = Prompt()
         self._marks_before_selector: frozenset[str] = frozenset()
         self._selection_error = ""

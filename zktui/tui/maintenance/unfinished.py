@@ -3,19 +3,23 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
 from typing import ClassVar
 
+from msgspec.structs import replace
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Vertical
 
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.run import NodeStep, RunStatus, UnfinishedRun
+from zktui.maintenance.model.options import ExecCommand, OptionChanges, Options
+from zktui.maintenance.model.run import NodeRun, NodeStep, RunStatus, UnfinishedRun
+from zktui.maintenance.planner.work_checks import EXEC_UNAVAILABLE_REASON
 from zktui.maintenance.state.lease import parse_holder
 from zktui.session import Session
+from zktui.tui.maintenance import work_dialogs, work_review
 from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.panels.safety import Headline, Severity
 from zktui.tui.maintenance.panels.status_banner import StatusBanner
@@ -37,11 +41,13 @@ from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout
+from zktui.util.redact import redact_secrets
 from zktui.util.text import format_count, format_time, join_names
 
 SCAN_INTERVAL = 2.0
 """The seconds between two scans of the Leases. A Lease has expired once it was seen unchanged for its duration."""
 BLANK_ROW = build_row()
+Takeover = Callable[[], Awaitable[Engine]]
 
 
 class UnfinishedScreen(WizardScreen[None]):
@@ -92,9 +98,13 @@ class UnfinishedScreen(WizardScreen[None]):
 
     @property
     def selected_run(self) -> UnfinishedRun | None:
-        """The run under the cursor."""
+        """The run under the cursor. A session that cannot run commands neither resumes nor sees one."""
         uid = self.query_one(Grid).cursor_uid
-        return next((run for run in self.runs if _get_row_uid(run) == uid), next(iter(self.runs), None))
+        run = next((run for run in self.runs if _get_row_uid(run) == uid), next(iter(self.runs), None))
+        if run is None or run.options.exec is None or self.session.maintenance.can_exec:
+            return run
+        reason = run.blocking_reason or f"{EXEC_UNAVAILABLE_REASON}. Resume the run in a terminal."
+        return replace(run, options=replace(run.options, exec=None), blocking_reason=reason)
 
     def on_grid_cursor_moved(self) -> None:
         self._takeover_error = ""
@@ -132,10 +142,28 @@ class UnfinishedScreen(WizardScreen[None]):
         return super().check_action(action, parameters)
 
     def action_resume(self) -> None:
-        if (run := self.selected_run) is not None:
-            lines = [build_row("", [Span(run.next_step, Tone.STRONG)])]
-            lines.append(build_row("", [Span("What was evicted already is not evicted again.", Tone.DIM)]))
-            self._confirm_takeover(run, "Resume this run?", "resume it", lines, resume=True)
+        """Confirm the resume. First ask for the run's command if it is needed and this machine does not have it."""
+        if (run := self.selected_run) is None:
+            return
+
+        def on_command(command: ExecCommand | None) -> None:
+            if command is not None:
+                self._confirm_resume(run, OptionChanges(exec=command))
+
+        if run.needs_command and (run.options.exec is None or not run.options.exec.template):
+            get_app(self).push_screen(work_dialogs.build_command_form(), on_command)
+        else:
+            self._confirm_resume(run, OptionChanges())
+
+    def _confirm_resume(self, run: UnfinishedRun, changes: OptionChanges) -> None:
+        nodes = [node.name for node in run.nodes if _has_work_left(node)]
+        lines = [
+            build_row("", [Span(run.next_step, Tone.STRONG)]),
+            *work_review.build_dialog_rows(changes.apply(run.options), nodes),
+            build_row("", [Span("What was evicted already is not evicted again.", Tone.DIM)]),
+        ]
+        resume = partial(self.session.maintenance.resume, run, run.confirmation, changes=changes)
+        self._confirm_takeover(run, "Resume this run?", "resume it", lines, resume)
 
     def action_abort(self) -> None:
         if (run := self.selected_run) is not None:
@@ -143,12 +171,13 @@ class UnfinishedScreen(WizardScreen[None]):
                 build_row("", [Span("No other change is made: this marks the run aborted and releases its lease.")])
             ]
             if run.cordoned:
-                warning = f"{join_names(run.cordoned)} stays cordoned: nothing is uncordoned automatically."
+                warning = f"{_describe_cordoned(run)}: nothing is uncordoned automatically."
                 lines.append(build_row("", [Span(f"! {warning}", Tone.WAITING)]))
-            self._confirm_takeover(run, "End this run?", "end it", lines, resume=False)
+            abandon = partial(self.session.maintenance.abandon, run, run.confirmation)
+            self._confirm_takeover(run, "End this run?", "end it", lines, abandon)
 
     def _confirm_takeover(
-        self, run: UnfinishedRun, title: str, yes_label: str, lines: list[PageRow], *, resume: bool
+        self, run: UnfinishedRun, title: str, yes_label: str, lines: list[PageRow], take_over: Takeover
     ) -> None:
         if run.confirmation:
             warning = f"! {parse_holder(run.holder).identity or 'Somebody'} may still be working on it. If so, "
@@ -156,23 +185,19 @@ class UnfinishedScreen(WizardScreen[None]):
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
-                self.run_worker(
-                    partial(self._take_over, run, resume=resume), name="wizard: take over", group="takeover"
-                )
+                self.run_worker(partial(self._take_over, take_over), name="wizard: take over", group="takeover")
 
         get_app(self).push_screen(
             ConfirmScreen(title, lines, yes_label, confirmation=run.confirmation, danger=bool(run.confirmation)),
             on_answered,
         )
 
-    async def _take_over(self, run: UnfinishedRun, *, resume: bool) -> None:
-        service = self.session.maintenance
+    async def _take_over(self, take_over: Takeover) -> None:
         self._busy = True
         self._takeover_error = ""
         self.refresh_bindings()
         try:
-            take_over = service.resume if resume else service.abandon
-            engine: Engine = await take_over(run, run.confirmation)
+            engine = await take_over()
         except RunStartError as error:
             self._takeover_error = f"{error.message} {error.hint}".strip()
             self._busy = False
@@ -190,6 +215,15 @@ def _get_row_uid(run: UnfinishedRun) -> str:
 
 def _is_resumable(run: UnfinishedRun | None) -> bool:
     return run is not None and not run.blocking_reason
+
+
+def _has_work_left(node: NodeRun) -> bool:
+    is_past_work = node.step.is_finished or node.step.is_releasing
+    return not is_past_work and (node.work is None or node.work.outcome is None)
+
+
+def _describe_cordoned(run: UnfinishedRun) -> str:
+    return f"{join_names(run.cordoned)} {'stay' if run.cordoned[1:] else 'stays'} cordoned"
 
 
 def _describe_holder(run: UnfinishedRun) -> str:
@@ -231,7 +265,7 @@ def build_unfinished_headline(run: UnfinishedRun | None, now: float) -> Headline
         message = f"{run.holder or 'Somebody'} holds it, renewed {format_duration(now - run.renewed)} ago. {expiry}"
         return Headline(Severity.WAITING, "…", "HELD", message)
     if run.status.has_ended:
-        message = f"It {run.status.value}, and {join_names(run.cordoned)} stays cordoned."
+        message = f"It {run.status.value}, and {_describe_cordoned(run)}."
         return Headline(Severity.WAITING, "!", "LEFT BEHIND", message)
     return Headline(Severity.WAITING, "!", "UNATTENDED", f"This run is not active. {run.next_step}")
 
@@ -247,6 +281,7 @@ def build_rows(run: UnfinishedRun, now: float) -> list[PageRow]:
     ]
     if run.note:
         rows.append(_build_field("note", [Span(run.note, Tone.STRONG)]))
+    rows += _build_work_fields(run.options)
     cordoned = Span(join_names(run.cordoned, "nothing"), Tone.WAITING if run.cordoned else Tone.SAFE)
     rows.append(_build_field("cordoned", [cordoned]))
     if run.members_down:
@@ -259,6 +294,17 @@ def build_rows(run: UnfinishedRun, now: float) -> list[PageRow]:
             for line in run.manual_commands
         ]
     return [*rows, BLANK_ROW, build_row([Span(" Nodes", Tone.STRONG)]), *_build_node_rows(run)]
+
+
+def _build_work_fields(options: Options) -> list[PageRow]:
+    rows: list[PageRow] = []
+    if options.exec is not None:
+        command = redact_secrets(options.exec.template)
+        text = Span(command, Tone.KEY) if command else Span("not stored on this machine", Tone.WAITING)
+        rows.append(_build_field("command", [text]))
+    if options.until is not None:
+        rows.append(_build_field("until", [Span(options.until.value)]))
+    return rows
 
 
 def _build_choice_rows(run: UnfinishedRun) -> list[PageRow]:

@@ -12,7 +12,8 @@ from textual.screen import ModalScreen
 from textual.widgets import Static
 
 from zktui.core import command_hints
-from zktui.maintenance.model.run import NodeStep, Run
+from zktui.maintenance.model.run import Run
+from zktui.tui.support.run_attention import describe_work
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
@@ -74,11 +75,16 @@ def _describe_position(run: Run) -> str:
     node = run.node
     if node is None:
         return position
-    return f"{position}, {node.name}, {'yours' if node.step is NodeStep.HOLD else node.step.value}"
+    if node.active_work is not None:
+        return f"{position}, {node.name}, {describe_work(node.active_work, run.plan.options)}"
+    return f"{position}, {node.name}, {'yours' if node.is_held else node.step.value}"
 
 
 def _describe_leftovers(run: Run) -> list[str]:
-    """Describe the cordoned nodes and missing members that remain if the run is left unattended."""
+    """Describe the cordoned nodes, running command and missing members that remain if the run is left unattended."""
     lines = [f"Cordoned by it: {', '.join(run.cordoned)}." if run.cordoned else "It has cordoned nothing."]
+    if run.node is not None and run.has_running_command and not run.stopping_command:
+        lines.append(f"The command for {run.node.name} keeps running after zktui exits.")
+        lines.append("Only an abort stops it (SIGTERM), and remote work may continue.")
     missing = [pod.pod.name for node in run.nodes for pod in node.pods if pod.member and pod.step.is_possibly_down]
     return [*lines, f"Not back yet: {', '.join(missing)}."] if missing else lines

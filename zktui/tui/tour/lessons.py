@@ -1,4 +1,4 @@
-"""The lessons: the chapters of Kubernetes' tutorial "Running ZooKeeper", followed by four incidents."""
+"""The lessons: the chapters of Kubernetes' tutorial "Running ZooKeeper", four incidents, and a reboot of all nodes."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.types import ServerMode
 from zktui.operations.checks.model import Chapter
 
-LessonAction = Literal["kill", "freeze-leader", "stop-node", "drain", "freeze-majority", "repair"]
+LessonAction = Literal["kill", "freeze-leader", "stop-node", "drain", "freeze-majority", "repair", "open-wizard"]
 
 
 class LessonState(NamedTuple):
@@ -30,6 +30,8 @@ class LessonState(NamedTuple):
     cordoned: bool
     maintained: bool
     """Whether a maintenance completed during this lesson."""
+    rebooted_nodes: int
+    """The number of nodes that this maintenance rebooted with --exec."""
 
 
 class LessonStep(Struct, frozen=True):
@@ -87,6 +89,7 @@ _REPAIR_STEP = LessonStep(
     "repair",
 )
 
+# The stored progress is an index into this tuple, so new lessons go at the end.
 LESSONS = (
     Lesson(
         Chapter.DEPLOY.title,
@@ -246,6 +249,19 @@ LESSONS = (
                 "Press `b`, choose `thaw-member` for each one that is frozen, then `esc`.",
                 _WATCH_COMMAND,
                 lambda state: is_healthy(state.current),
+            ),
+        ),
+    ),
+    Lesson(
+        "Reboot every node",
+        "--exec runs a command for each drained node, and --until rebooted waits for its new boot ID. "
+        "Here ! fills in both; x in the review edits them.",
+        (
+            LessonStep(
+                "Press `!`, `e`, `enter`, `s`, `y`, and watch. At DONE, press `enter`.",
+                "get nodes -o wide -w",
+                lambda state: state.rebooted_nodes >= max(1, len(state.current.members)),
+                "open-wizard",
             ),
         ),
     ),

@@ -14,9 +14,11 @@ from zktui.core import command_hints
 from zktui.core.cache.view import ClusterView, EnsembleView
 from zktui.core.interfaces import FaultChoice, FaultInjector, Success
 from zktui.core.zookeeper.types import ServerMode
+from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Options, Until
 from zktui.maintenance.model.run import RunStatus
 from zktui.operations.checks.model import Chapter
 from zktui.session import Session
+from zktui.tui.maintenance import open_wizard
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
@@ -72,7 +74,7 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         """
         self._current, self._initial = ensemble, self._initial or ensemble
         step, engine = self.step, self._session.engine
-        if step is None or (step.action and not self._triggered):
+        if step is None or (step.action not in (None, "open-wizard") and not self._triggered):
             return
         maintained = (
             engine is not None
@@ -81,7 +83,11 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
         )
         checked_chapters = [chapter for chapter, at in checked.items() if at >= self._started_at]
         cordoned = any(node.unschedulable for node in view.nodes)
-        state = LessonState(ensemble, self._initial, screen_name, checked_chapters, znode, cordoned, maintained)
+        nodes = engine.run.nodes if engine is not None and maintained else ()
+        rebooted = sum(1 for n in nodes if n.work and n.work.attempts and n.health and n.health.has_rebooted)
+        state = LessonState(
+            ensemble, self._initial, screen_name, checked_chapters, znode, cordoned, maintained, rebooted
+        )
         if step.is_done(state):
             self._step_index, self._triggered = self._step_index + 1, False
             self._paint()
@@ -120,6 +126,11 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
             return
         if step.action != "repair" and not (is_healthy(current) and current.quorum.failure_tolerance):
             self.notify("Wait until all members serve. b, then enter, repairs what is broken.", severity="warning")
+            return
+        if step.action == "open-wizard":  # It changes nothing, so it can be repeated.
+            command = ExecCommand(self._injector.build_node_command("reboot-node"))
+            options = Options(exec=command, until=Until.REBOOTED, hold=NO_HOLD)
+            open_wizard(get_app(self), self._session, current.key, options)
             return
         self._triggered, self._initial = True, current
         self.run_worker(partial(self._apply_action, step.action, current), name="apply action")

@@ -121,6 +121,7 @@ class Page(LineView):
         """Wrap the rows again, except for the first `unchanged` rows."""
         width = self.scrollable_content_region.width
         if width <= 0:
+            self._width = 0  # The page is hidden, so all rows have to be wrapped when it is shown again.
             return
         if width != self._width:
             unchanged, self._width = 0, width

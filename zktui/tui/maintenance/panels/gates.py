@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
-from zktui.maintenance.model.run import Action, ActionKind, Gate, GateStatus, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.maintenance.model.run import Action, ActionKind, Gate, GateStatus, NodeRun, PodRun, PodStep, Run, RunStatus
+from zktui.tui.maintenance.panels import node_health, work
 from zktui.tui.support.format import (
     OK_MARK,
     STOP_MARK,
@@ -12,6 +13,7 @@ from zktui.tui.support.format import (
     format_key_hint,
     format_progress_bar,
 )
+from zktui.tui.support.run_attention import describe_work
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
@@ -191,11 +193,7 @@ def build_hold_rows(run: Run, now: float) -> list[PageRow]:
     hold = run.plan.options.hold
     rows = [
         build_row(" ", [Span(f"{node.name} is drained. ", Tone.STRONG), Span("Do your work on it now.")]),
-        BLANK_ROW,
-        build_row(
-            [Span(" resume, then" if run.status is RunStatus.PAUSED else " press"), *format_key_hint(UNCORDON_KEY, "")],
-            [Span(f"when you are done: uncordon {node.name} and go on", Tone.STRONG)],
-        ),
+        _build_release_row(run, node.name),
     ]
     if not run.note:
         hint = "to say who works on it, and until when"
@@ -206,9 +204,23 @@ def build_hold_rows(run: Run, now: float) -> list[PageRow]:
         bar = format_progress_bar(elapsed, hold.seconds)
         countdown = f"or wait: uncordoned automatically in {format_duration(remaining)}  {bar}"
         rows.append(build_row(" ", [Span(countdown, Tone.DIM)]))
-    unschedulable = [pod for pod in node.pods if pod.member and pod.step is PodStep.UNSCHEDULABLE]
-    rows.append(BLANK_ROW)
-    for pod in unschedulable:
+    return [*rows, BLANK_ROW, *node_health.build_rows(node.health, now), *_build_drained_rows(run, node, now)]
+
+
+def _build_release_row(run: Run, name: str) -> PageRow:
+    if run.release_locked:
+        text = "is ignored for a few seconds: the previous node was only just released"
+        return build_row(format_key_hint(UNCORDON_KEY, ""), [Span(text, Tone.WAITING)])
+    return build_row(
+        [Span(" resume, then" if run.status is RunStatus.PAUSED else " press"), *format_key_hint(UNCORDON_KEY, "")],
+        [Span(f"when you are done: uncordon {name} and go on", Tone.STRONG)],
+    )
+
+
+def _build_drained_rows(run: Run, node: NodeRun, now: float) -> list[PageRow]:
+    """Build the rows for the members that have left the node, and for the engine's note on it."""
+    rows: list[PageRow] = []
+    for pod in (pod for pod in node.pods if pod.member and pod.step is PodStep.UNSCHEDULABLE):
         downtime = f", away for {format_duration(now - pod.evicted_at)}" if pod.evicted_at is not None else ""
         text = f"{pod.pod.name} has nowhere else to run and waits for the uncordon{downtime}."
         rows.append(build_row([Span(f" {WAIT_MARK} ", Tone.WAITING)], [Span(text)]))
@@ -252,7 +264,9 @@ def build_note_rows(note: str) -> list[PageRow]:
 def build_interruption_rows(run: Run) -> list[PageRow]:
     """Build the rows that explain a pause or an abort in progress. They go above the pane's other content."""
     if run.aborting:
-        in_flight = run.in_flight or "nothing is in flight"
+        in_flight = (
+            "waiting for the command to exit" if run.stopping_command else run.in_flight or "nothing is in flight"
+        )
         return [
             build_row([Span(" ■ ", Tone.BLOCKED)], [Span(f"The run is being stopped: {in_flight}.", Tone.STRONG)]),
             BLANK_ROW,
@@ -314,10 +328,14 @@ def build_pane(run: Run, now: float) -> tuple[str, list[PageRow]]:
     head = [*build_note_rows(run.note), *build_interruption_rows(run)]
     if run.gates:
         return format_title(run, now), [*head, *build_gate_rows(run, now), *build_other_pods_rows(run)]
-    if node is not None and node.step is NodeStep.HOLD:
+    if node is not None and node.active_work is not None:
+        title = f"{node.name}: {describe_work(node.active_work, run.plan.options)}"
+        return title, [*head, *work.build_rows(run, node, node.active_work, now), *_build_drained_rows(run, node, now)]
+    if node is not None and node.is_held:
         return f"{node.name} is yours", [*head, *build_hold_rows(run, now)]
     if node is not None and run.awaiting_node:
-        return f"Waiting for {node.name}", [*head, *build_awaiting_node_rows(run), *build_rejoined_rows(run)]
+        rows = [*build_awaiting_node_rows(run), *node_health.build_rows(node.health, now), *build_rejoined_rows(run)]
+        return f"Waiting for {node.name}", [*head, *rows]
     moving = [pod for pod in (node.pods if node else ()) if pod.member and pod.step.is_possibly_down]
     rows = [*head, *build_activity_rows(run)]
     for pod in moving:

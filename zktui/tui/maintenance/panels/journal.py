@@ -22,6 +22,7 @@ EVENT_TONES = {
     "budget": Tone.DIM,
     "cordon": Tone.STRONG,
     "evict": Tone.STRONG,
+    "exec": Tone.STRONG,
     "uncordon": Tone.STRONG,
 }
 

@@ -9,8 +9,10 @@ from msgspec import Struct
 
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.core.zookeeper.types import EnsembleKey
+from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.ensemble.alarm import has_unplanned_loss
+from zktui.tui.maintenance.panels.work import describe_wait, is_unverified
 from zktui.tui.support.format import format_duration
 from zktui.util.text import join_names
 
@@ -98,8 +100,14 @@ def build_run_headline(run: Run, quorum: QuorumStatus | None, now: float) -> Hea
 
 
 def _build_done_headline(run: Run) -> Headline:
-    """Summarize a completed run. Skipped nodes are named, so that the user does not take them for maintained."""
-    skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED]
+    """Summarize a completed run. It names skipped and unverified nodes, so that nobody takes them for maintained."""
+    unverified = [node.name for node in run.nodes if is_unverified(node)]
+    skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED and node.name not in unverified]
+    if unverified:
+        reason = f"Work not verified on {join_names(unverified)}" + (
+            f". Skipped: {join_names(skipped)}" if skipped else ""
+        )
+        return Headline(Severity.WAITING, "!", "DONE", _describe_ending(run, reason))
     if not skipped:
         return Headline(Severity.SAFE, "✔", "DONE", _describe_ending(run, "Every node of the plan is done"))
     verb = "was" if len(skipped) == 1 else "were"
@@ -121,6 +129,8 @@ def _build_active_headline(run: Run, quorum: QuorumStatus | None, now: float) ->
     if quorum is not None and quorum.health is QuorumHealth.NO_QUORUM:
         message = f"{quorum.describe().capitalize()}. Nothing is evicted until it is back."
         return Headline(Severity.BLOCKED, "✖", "NO QUORUM", message)
+    if run.stopping_command:
+        return Headline(Severity.WAITING, "■", "STOPPING", "The command received SIGTERM. Remote work may continue.")
     if run.aborting:
         return Headline(Severity.WAITING, "■", "STOPPING", run.in_flight or "The run ends after the change under way.")
     if run.status is RunStatus.PAUSED:
@@ -132,7 +142,9 @@ def _build_active_headline(run: Run, quorum: QuorumStatus | None, now: float) ->
     if run.blocked_gates:
         gate = run.blocked_gates[0]
         return Headline(Severity.BLOCKED, "■", "BLOCKED", f"{gate.name.value.capitalize()}: {gate.evidence}")
-    if run.node is not None and run.node.step is NodeStep.HOLD:
+    if run.node is not None and run.node.active_work is not None:
+        return _build_work_headline(run.node.name, run.node.active_work)
+    if run.node is not None and run.node.is_held:
         return _build_hold_headline(run, quorum, now)
     if run.awaiting_node:
         return Headline(Severity.WAITING, "…", "WAITING", f"{run.awaiting_node}.")
@@ -153,8 +165,19 @@ def _build_active_headline(run: Run, quorum: QuorumStatus | None, now: float) ->
     return Headline(Severity.SAFE, "▸", "WORKING", run.message or "Every member serves.")
 
 
+def _build_work_headline(name: str, work: NodeWork) -> Headline:
+    message = describe_wait(name, work)
+    if work.problem:
+        return Headline(Severity.BLOCKED, "■", "DECISION NEEDED", message)
+    if work.is_running:
+        return Headline(Severity.SAFE, "▸", "WORKING", message)
+    return Headline(Severity.WAITING, "…", "WAITING", message)
+
+
 def _build_hold_headline(run: Run, quorum: QuorumStatus | None, now: float) -> Headline:
     name = run.node.name if run.node else ""
+    if run.release_locked:
+        return Headline(Severity.WAITING, "…", "DRAINED", f"{name} is drained. It can be uncordoned in a few seconds.")
     message = f"{name} is drained and yours: press u when you are done with it."
     down = list_members_down(run)
     if quorum is not None and quorum.health is QuorumHealth.UNKNOWN:

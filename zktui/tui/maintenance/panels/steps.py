@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import NodePlan, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
+from zktui.tui.maintenance.panels.work import is_unverified
 from zktui.tui.support.format import (
     CURRENT_MARK,
     LEADER_MARK,
@@ -36,6 +38,7 @@ STEP_LABELS = {
     NodeStep.UNCORDON: "uncordon",
     NodeStep.REJOIN: "rejoin",
 }
+WORK_LABEL = "work"
 POD_STEP_LABELS = {
     PodStep.PENDING: "",
     PodStep.GATE: "gates",
@@ -64,7 +67,7 @@ def build_rows(run: Run, now: float) -> list[PageRow]:
         plan = plans.get(node.name)
         rows.append(_build_node_row(node, plan, is_current and not run.status.has_ended))
         if is_current and run.status is not RunStatus.DONE:
-            rows += _build_step_rows(node, now, run.status.has_ended, run.ended_at)
+            rows += _build_step_rows(run, node, now)
     return rows
 
 
@@ -87,6 +90,8 @@ def _build_node_row(node: NodeRun, plan: NodePlan | None, is_current: bool) -> P
             body.append(Span("  skipped", Tone.DIM))
         case _:
             sign = Span(f" {CURRENT_MARK} ", Tone.STRONG) if is_current else Span("   ")
+    if is_unverified(node) and node.step in (NodeStep.VERIFIED, NodeStep.LEFT_CORDONED):
+        sign = Span(" ! ", Tone.WAITING)
     total = sum(seconds for _, seconds in node.durations)
     if total and node.step in (NodeStep.VERIFIED, NodeStep.LEFT_CORDONED):
         body.append(Span(f"  {format_duration(total)}", Tone.DIM))
@@ -101,23 +106,38 @@ def _describe_node_pods(node: NodeRun, plan: NodePlan | None) -> str:
     return ", ".join(members) or (format_count(others, "pod") if others else "no member")
 
 
-def _build_step_rows(node: NodeRun, now: float, ended: bool, ended_at: float | None) -> list[PageRow]:
-    durations: dict[NodeStep, float] = {}
-    for step, seconds in node.durations:
-        durations[step] = durations.get(step, 0.0) + seconds
+def _build_step_rows(run: Run, node: NodeRun, now: float) -> list[PageRow]:
+    labels = [STEP_LABELS[step] for step in STEP_ORDER]
+    if run.plan.options.has_work:
+        labels.insert(STEP_ORDER.index(NodeStep.HOLD), WORK_LABEL)
+    current = WORK_LABEL if node.active_work is not None else STEP_LABELS.get(node.step)
+    durations = _sum_durations(node)
     rows: list[PageRow] = []
-    for step in STEP_ORDER:
-        is_current = step is node.step
-        elapsed = durations.get(step)
+    for label in labels:
+        is_current, elapsed, finished = label == current, durations.get(label), label in durations
+        if label == WORK_LABEL:
+            finished = node.work is not None and node.work.outcome is WorkOutcome.COMPLETED
         if is_current and node.since is not None:
-            elapsed = (elapsed or 0.0) + (ended_at if ended_at is not None else now) - node.since
-        rows.append(_build_step_row(step, is_current and not ended, elapsed, step in durations))
-        if step is NodeStep.DRAIN and is_current:
+            elapsed = (elapsed or 0.0) + (run.ended_at if run.ended_at is not None else now) - node.since
+        rows.append(_build_step_row(label, is_current and not run.status.has_ended, elapsed, finished))
+        if node.step is NodeStep.DRAIN and is_current:
             rows += _build_pod_rows(node)
     return rows
 
 
-def _build_step_row(step: NodeStep, is_current: bool, elapsed: float | None, finished: bool) -> PageRow:
+def _sum_durations(node: NodeRun) -> dict[str, float]:
+    """Return the seconds spent in each completed step, by label. The work is part of HOLD, and precedes the hold."""
+    holds = [index for index, (step, _) in enumerate(node.durations) if step is NodeStep.HOLD]
+    is_past_hold = node.work is not None and node.work.outcome is not None and node.step is not NodeStep.HOLD
+    work = holds[:-1] if is_past_hold else holds if node.work is not None else []
+    durations: dict[str, float] = {}
+    for index, (step, seconds) in enumerate(node.durations):
+        label = WORK_LABEL if index in work else STEP_LABELS.get(step, step.value)
+        durations[label] = durations.get(label, 0.0) + seconds
+    return durations
+
+
+def _build_step_row(label: str, is_current: bool, elapsed: float | None, finished: bool) -> PageRow:
     if is_current:
         sign, tone = CURRENT_MARK, Tone.STRONG
     elif finished:
@@ -129,7 +149,7 @@ def _build_step_row(step: NodeStep, is_current: bool, elapsed: float | None, fin
     return build_row(
         [
             mark,
-            *pad_cell(Span(STEP_LABELS[step], tone), LABEL_WIDTH),
+            *pad_cell(Span(label, tone), LABEL_WIDTH),
             *pad_cell(Span(time, Tone.DIM), TIME_WIDTH, "right"),
         ],
         focus=is_current,

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from zktui.maintenance.model.run import NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.maintenance.state.node_annotations import format_uncordon_commands
+from zktui.tui.maintenance.panels.node_health import format_version_change
 from zktui.tui.maintenance.panels.safety import list_members_down
+from zktui.tui.maintenance.panels.work import format_outcome, is_unverified
 from zktui.tui.support.format import OK_MARK, STOP_MARK, WAIT_MARK, CellContent, format_duration, format_table
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
@@ -39,7 +41,7 @@ def build_rows(run: Run) -> list[PageRow]:
     if run.note:
         rows += [build_row([Span(" note  ", Tone.DIM)], [Span(run.note, Tone.STRONG)]), BLANK_ROW]
     rows += [build_row(line) for line in format_table([_build_node_cells(node) for node in run.nodes])]
-    rows += [BLANK_ROW, *_build_member_rows(run), *_build_total_rows(run)]
+    rows += [BLANK_ROW, *_build_work_rows(run), *_build_member_rows(run), *_build_total_rows(run)]
     return [*rows, *_build_cordoned_rows(run), *_build_missing_member_rows(run)]
 
 
@@ -47,10 +49,32 @@ def _build_node_cells(node: NodeRun) -> list[CellContent]:
     sign, tone, label = NODE_OUTCOMES.get(node.step, (STOP_MARK, Tone.BLOCKED, f"stopped in {node.step.value}"))
     if node.step is NodeStep.STOPPED:
         label = "stopped"
+    if is_unverified(node) and sign == OK_MARK:
+        sign, tone = "!", Tone.WAITING
     duration = sum(seconds for _, seconds in node.durations)
     note = f"  {node.note}" if node.note else ""
     time = f"{format_duration(duration) if duration else '':>12}"
     return [[Span(f" {sign} ", tone), Span(node.name)], Span(label, tone), Span(f"{time}{note}", Tone.DIM)]
+
+
+def _build_work_rows(run: Run) -> list[PageRow]:
+    """Build a row for each node with --exec or --until: how its work ended, and the versions that changed."""
+    cells: list[list[CellContent]] = []
+    for node in run.nodes:
+        if (outcome := format_outcome(node, run.plan.options)) is None:
+            continue
+        spans = [outcome]
+        if node.health is not None and not node.health.gone:
+            before, after = node.health.before, node.health.after
+            versions = (
+                ("kernel", before.kernel_version, after.kernel_version),
+                ("kubelet", before.kubelet_version, after.kubelet_version),
+            )
+            for name, old, new in versions:
+                spans += [Span(f" · {name} ", Tone.DIM), *format_version_change(old, new)] if old != new else []
+        cells.append([Span(f"   {node.name}"), spans])
+    # The first three spans are the padded name, beside which the rest wraps.
+    return [*(build_row(line[:3], line[3:]) for line in format_table(cells)), BLANK_ROW] if cells else []
 
 
 def _build_member_rows(run: Run) -> list[PageRow]:

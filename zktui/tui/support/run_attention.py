@@ -1,0 +1,54 @@
+"""When a maintenance run needs the user, and the bell that announces it on any screen."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterator
+
+from zktui.maintenance.model.node_work import NodeWork, WorkChoice
+from zktui.maintenance.model.options import Options, Until
+from zktui.maintenance.model.run import HoldKind, Run, RunStatus
+
+
+def describe_work(work: NodeWork, options: Options) -> str:
+    """Describe the work in progress in a few words, for a title or a status line."""
+    if work.problem:
+        return "decision needed"
+    if work.is_running:
+        return "running the command"
+    if options.exec is not None and work.is_start_due:
+        return "command pending"
+    waits = {Until.REBOOTED: "waiting for reboot", Until.REPLACED: "waiting for replacement", None: "command ended"}
+    return waits[options.until]
+
+
+def _iter_needs(run: Run) -> Iterator[Hashable]:
+    """Yield a key for each reason why the run needs the user. A key stays equal for as long as its reason lasts."""
+    if run.status is RunStatus.FAILED:
+        yield "failed", run.ended_at
+    node = run.node
+    if run.status.has_ended or run.aborting:
+        return
+    if run.status is RunStatus.PAUSED and run.reason:
+        yield "paused", run.reason
+    if node is None:
+        return
+    if run.blocked_gates:
+        yield "blocked", node.name
+    if node.is_held and run.plan.options.hold.kind is not HoldKind.SECONDS:
+        yield "held", node.name
+    if (work := node.active_work) is not None and (work.problem or WorkChoice.RETRY in work.choices):
+        yield "work", node.name, work.attempts, bool(work.problem), work.failure_accepted
+
+
+class AttentionBell:
+    """Rings once each time that the run comes to need the user."""
+
+    def __init__(self, ring: Callable[[], object]) -> None:
+        self._ring = ring
+        self._needs = frozenset[Hashable]()
+
+    def update(self, run: Run | None) -> None:
+        previous = self._needs
+        self._needs = frozenset[Hashable](_iter_needs(run) if run is not None else ())
+        if self._needs - previous:
+            self._ring()
