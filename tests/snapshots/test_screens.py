@@ -15,7 +15,7 @@ from tests.ui.checks import sample_reports
 from tests.ui.checks.test_pane import open_checks_pane, run_checks_in_pane, select_row
 from tests.ui.fakes import FakeWorld
 from tests.ui.helpers import read_screen, wait_for_paint
-from tests.ui.maintenance import run_states
+from tests.ui.maintenance import run_states, work_states
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.service import MaintenanceService
@@ -42,17 +42,27 @@ async def test_main(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int
 @pytest.mark.parametrize("size", SIZES)
 @pytest.mark.parametrize("state", ["gates", "blocked-landing", "hold", "done"])
 async def test_wizard(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int, int], state: str) -> None:
+    assert await read_run_screen(tmp_path, run_states.make_engine(run_states.STATES[state]()), size) == snapshot
+
+
+@pytest.mark.parametrize("size", [(80, 23), (140, 40)])
+@pytest.mark.parametrize("state", ["running", "failed", "held"])
+async def test_work(tmp_path: Path, snapshot: SnapshotAssertion, size: tuple[int, int], state: str) -> None:
+    assert await read_run_screen(tmp_path, work_states.make_engine(work_states.STATES[state]()), size) == snapshot
+
+
+async def read_run_screen(folder: Path, engine: run_states.FakeEngine, size: tuple[int, int]) -> str:
     world = FakeWorld()
     world.set_ensemble()
     service = FakeMaintenanceService()
-    service.engine = run_states.make_engine(run_states.STATES[state]())
-    app = ZktuiApp(world.make_session(tmp_path, maintenance=cast(MaintenanceService, service)))
+    service.engine = engine
+    app = ZktuiApp(world.make_session(folder, maintenance=cast(MaintenanceService, service)))
     async with app.run_test(size=size) as pilot:
         app.push_screen(RunScreen(app.session, service.engine))
         while not isinstance(app.screen, RunScreen):
             await pilot.pause()
         await wait_for_paint(pilot)
-        assert read_screen(pilot) == snapshot
+        return read_screen(pilot)
 
 
 @pytest.mark.parametrize("size", [*SIZES, LARGE])

@@ -26,6 +26,24 @@ def start_tour(tmp_path):
     return Terminal([sys.executable, "-m", "zktui", "demo", "--lessons"], inherited_env | test_env, tmp_path, 80, 23)
 
 
+def complete_reboot_lesson(terminal):
+    """Reboot all four nodes. No key is pressed between the start of the run and its end."""
+    steps = [
+        ("", ("Reboot every node", *HEALTHY_TEXTS)),
+        ("!", ("Which nodes?",)),
+        ("e Enter", ("READY", "reboot-node=node-4", "Wait until rebooted")),
+        ("s", ("y start",)),
+        ("y", ("node 2 of 4",)),
+        ("", ("node 3 of 4",)),
+        ("", ("node 4 of 4",)),
+        ("", ("✔ DONE", "No node is left cordoned", "rebooted · kernel")),
+        ("Enter", ("That was the last lesson",)),
+    ]
+    for keys, texts in steps:
+        terminal.press(*keys.split())
+        terminal.wait_for_text(*texts, deadline=CLUSTER_DEADLINE)
+
+
 @pytest.mark.sample
 def test_tour_starts_at_first_lesson(tmp_path):
     terminal = start_tour(tmp_path)
@@ -120,7 +138,9 @@ def test_every_lesson_can_be_completed(tmp_path):  # noqa: PLR0915  # one user, 
         inject_fault("▸ 2/2")
         press_and_wait("b", "broken now: frozen")
         press_and_wait("Enter", "in this rehearsal")
-        press_and_wait("Escape", "That was the last lesson")
+        press_and_wait("Escape")
+        go_to_next_lesson()
+        complete_reboot_lesson(terminal)
         press_and_wait("<", f"Lesson {len(LESSONS) - 1} of")
         press_and_wait("q")
         assert terminal.wait_for_exit(CLUSTER_DEADLINE) == 0

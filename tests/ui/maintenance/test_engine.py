@@ -11,8 +11,9 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from tests.ui import fakes
+from tests.ui.helpers import list_notifications
 from tests.ui.maintenance.driver import WIDE, WizardDriver
-from tests.unit.maintenance.sim.cluster import SimPod
+from tests.unit.maintenance.sim.cluster import SimNode, SimPod
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.cache.store import Store
 from zktui.core.deltas import ConfigUpdate, PollResult, Reset, SourceKind
@@ -66,13 +67,19 @@ class SimulatedWizardDriver(WizardDriver):
         assert isinstance(screen, RunScreen)
         await self.wait_until(lambda: screen.painted_run is self.engine.run)
 
-    async def review_node(self, node: str) -> None:
-        """Select one node with keys and review it, with DaemonSets ignored."""
+    async def review_nodes(self, *nodes: str) -> None:
+        """Select the nodes with keys and review them."""
         grid = self.app.screen.query_one(Grid)
-        await self.wait_until(lambda: len(grid.rows) == 4)
-        row_index = next(n for n, row in enumerate(grid.rows) if row.cells[0].text == node)
-        await self.press(*["down"] * row_index, "space", "enter")
+        await self.wait_until(lambda: len(grid.rows) == len(self.harness.world.nodes))
+        for node in nodes:
+            row_index = next(n for n, row in enumerate(grid.rows) if row.cells[0].text == node)
+            await self.press("home", *["down"] * row_index, "space")
+        await self.press("enter")
         await self.wait_for_review()
+
+    async def review_node(self, node: str) -> None:
+        """Review one node, with DaemonSets ignored."""
+        await self.review_nodes(node)
         assert self.banner_label == "STOP"
         assert "--ignore-daemonsets" in self.read_page("plan")
         await self.press("o")
@@ -203,6 +210,36 @@ async def test_unresponsive_member_blocks_run_until_it_is_serving(tmp_path: Path
         await wizard.wait_for_paint()
         assert wizard.banner_label == "YOURS"
         assert target.name in {key.name for key in world.evicted}
+
+
+async def test_second_u_does_not_release_next_node(tmp_path: Path) -> None:
+    async with open_simulated_wizard(tmp_path) as wizard:
+        world, clock = wizard.harness.world, wizard.harness.clock
+        # The next hold follows at once on a node without pods.
+        for name in ("node-5", "node-6"):
+            world.nodes[name] = SimNode(name, f"uid-{name}")
+        wizard.sync_store()
+        await wizard.review_nodes("node-5", "node-6")
+        await wizard.start_run()
+        engine = wizard.engine
+        first, second = (node.name for node in engine.run.nodes)
+        await clock.advance_until(lambda: engine.run.nodes[0].is_held)
+        await wizard.wait_for_paint()
+        await wizard.press("u")
+        await clock.advance_until(lambda: engine.run.nodes[1].is_held)
+        await wizard.wait_for_paint()
+        assert wizard.banner_label == "DRAINED"
+        assert "u is ignored for a few seconds" in wizard.read_page("now")
+        await wizard.press("u")
+        assert f"{second} stays cordoned" in list_notifications(wizard.pilot)[-1]
+        later = clock.now() + 60
+        await clock.advance_until(lambda: clock.now() > later)
+        await wizard.wait_for_paint()
+        assert (world.nodes[first].unschedulable, world.nodes[second].unschedulable) == (False, True)
+        assert wizard.banner_label == "YOURS"
+        await wizard.press("u")
+        await clock.advance_until(lambda: engine.run.status is RunStatus.DONE)
+        assert not world.nodes[second].unschedulable
 
 
 async def test_closing_wizard_does_not_stop_run(tmp_path: Path) -> None:

@@ -32,13 +32,16 @@ def _to_sentence(text: str) -> str:
 
 
 def build_uncordon_dialog(action: Action, run: Run) -> ConfirmScreen:
-    """Confirm uncordoning a node other than the current one. If this run did not cordon it, its name must be typed."""
+    """Confirm uncordoning a node other than the current one. Unless it was cordoned ahead, its name must be typed."""
     lines = [_build_line(_to_sentence(action.text), Tone.STRONG)]
     title = f"Uncordon {action.target}?"
-    if action.target in run.cordoned:
+    if any(node.name == action.target and node.step is NodeStep.LEFT_CORDONED for node in run.nodes):
+        warning = f"! {action.target} was left cordoned because its work is incomplete. It may still go down."
+    elif action.target in run.cordoned:
         lines.append(_build_line("This run has cordoned it ahead. Members may land there, and be moved once more."))
         return ConfirmScreen(title, lines, "uncordon")
-    warning = f"! {action.target} was not cordoned by this run: someone may be working on it."
+    else:
+        warning = f"! {action.target} was not cordoned by this run: someone may be working on it."
     return ConfirmScreen(
         title, [*lines, _build_line(warning, Tone.WAITING)], "uncordon", confirmation=action.target, danger=True
     )

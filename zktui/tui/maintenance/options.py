@@ -22,7 +22,7 @@ from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
-from zktui.tui.widgets.prompt import Prompt
+from zktui.tui.widgets.prompt import Prompt, PromptInput
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout
 from zktui.util.redact import redact_secrets
 
@@ -242,6 +242,18 @@ class OptionGrid(Grid):
     ]
 
 
+class OptionPrompt(Prompt):
+    """A prompt that hands over its text at once. A second Enter would overtake a message, and the text be lost."""
+
+    def __init__(self, apply_text: Callable[[str], None]) -> None:
+        super().__init__()
+        self._apply_text = apply_text
+
+    def submit(self) -> None:
+        super().submit()
+        self._apply_text(self.query_one(PromptInput).value)
+
+
 class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
     """Edits the options and returns them, or None if the user presses Escape."""
 
@@ -266,7 +278,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
         self._draft = draft
         self._editors = editors
         self._title = title
-        self._prompt = Prompt()
+        self._prompt = OptionPrompt(self._apply_text)
         self._typing = False
         """Whether the next digit continues the current number rather than starting a new one."""
 
@@ -337,9 +349,9 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
     def on_prompt_changed(self, event: Prompt.Changed) -> None:
         self._parse_text(event.text)
 
-    def on_prompt_submitted(self, event: Prompt.Submitted) -> None:
+    def _apply_text(self, text: str) -> None:
         """Apply the text. If it is invalid, keep the option, and show the error until the cursor moves."""
-        if (options := self._parse_text(event.text)) is not None:
+        if (options := self._parse_text(text)) is not None:
             self._apply(options)
 
     def on_prompt_cancelled(self) -> None:

@@ -104,7 +104,7 @@ def build_rows(plan: Plan, narrow: bool) -> list[PageRow]:
     if plan.steps:
         rows += [
             build_row([Span(" Step by step, as simulated", Tone.STRONG)]),
-            *build_simulation_rows(plan.steps),
+            *build_simulation_rows(plan.steps, has_work=plan.options.has_work),
             BLANK_ROW,
         ]
     return [*rows, build_row([Span(" Options", Tone.STRONG)]), *build_option_rows(plan.options)]
@@ -224,13 +224,15 @@ def build_client_impact_rows(plan: Plan) -> list[PageRow]:
     return rows
 
 
-def build_simulation_rows(steps: Sequence[PlanStep]) -> list[PageRow]:
+def build_simulation_rows(steps: Sequence[PlanStep], *, has_work: bool = False) -> list[PageRow]:
     """List the simulated steps. Other pods are counted, and their PDBs are shown only if they cause a wait."""
     cells: list[list[CellContent]] = [[Span(name, Tone.DIM) for name in ("   ", "", "BUDGET", "SERVING")]]
     for number, group in enumerate(_group_steps(steps), 1):
         step = group[-1]
         position = Span(f"{number:>4}", Tone.DIM)
-        cells.append([position, _describe_step_group(group), _format_step_budget(step), _format_step_quorum(step)])
+        is_work = has_work and step.kind is PlanStepKind.HOLD
+        description = Span(f"work on {step.node}") if is_work else _describe_step_group(group)
+        cells.append([position, description, _format_step_budget(step), _format_step_quorum(step)])
     return [build_row(line) for line in format_table(cells, ("right",))]
 
 
@@ -352,7 +354,7 @@ def build_finding_rows(plan: Plan) -> list[PageRow]:
     return rows
 
 
-NON_FLAG_OPTIONS = ("hold", "timeout", "grace_period", "acknowledged")
+NON_FLAG_OPTIONS = ("hold", "timeout", "grace_period", "acknowledged", "exec", "until", "hold_timeout")
 """The options that are described in words or beside their findings, rather than as flags."""
 
 
@@ -362,7 +364,7 @@ def build_option_rows(options: Options) -> list[PageRow]:
         case HoldKind.ASK:
             hold = "until you press u"
         case HoldKind.SECONDS:
-            hold = f"for {format_duration(options.hold.seconds)}"
+            hold = f"for {format_duration(options.hold.seconds)}" if options.hold.seconds else "none"
         case HoldKind.LEAVE:
             hold = "left cordoned"
     flag_values = {name: value for name, value in options_to_json(options).items() if name not in NON_FLAG_OPTIONS}

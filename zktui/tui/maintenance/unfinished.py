@@ -14,6 +14,7 @@ from textual.containers import Vertical
 
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.node_work import ExecStatus, NodeWork
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Options
 from zktui.maintenance.model.run import NodeRun, NodeStep, RunStatus, UnfinishedRun
 from zktui.maintenance.planner.work_checks import EXEC_UNAVAILABLE_REASON
@@ -156,7 +157,7 @@ class UnfinishedScreen(WizardScreen[None]):
             self._confirm_resume(run, OptionChanges())
 
     def _confirm_resume(self, run: UnfinishedRun, changes: OptionChanges) -> None:
-        nodes = [node.name for node in run.nodes if _has_work_left(node)]
+        nodes = [node.name for node in run.nodes if _is_command_due(node, run.options)]
         lines = [
             build_row("", [Span(run.next_step, Tone.STRONG)]),
             *work_review.build_dialog_rows(changes.apply(run.options), nodes),
@@ -217,9 +218,13 @@ def _is_resumable(run: UnfinishedRun | None) -> bool:
     return run is not None and not run.blocking_reason
 
 
-def _has_work_left(node: NodeRun) -> bool:
-    is_past_work = node.step.is_finished or node.step.is_releasing
-    return not is_past_work and (node.work is None or node.work.outcome is None)
+def _is_command_due(node: NodeRun, options: Options) -> bool:
+    """Return whether a resume would start the command for the node. It repeats only a command that failed."""
+    work = node.work or NodeWork()
+    if node.step.is_finished or node.step.is_releasing or work.outcome is not None:
+        return False
+    is_settled = work.failure_accepted or work.is_settled_by_until(options)
+    return work.is_start_due or (work.result.status is ExecStatus.FAILED and not is_settled)
 
 
 def _describe_cordoned(run: UnfinishedRun) -> str:

@@ -63,6 +63,8 @@ def _build_leave_dialog(name: str, work: NodeWork, run: Run) -> ConfirmScreen:
         _build_line(f"! {name} stays cordoned until you uncordon it, and no member can move there.", Tone.WAITING),
         _build_line(_describe_next_node(run)),
     ]
+    if any(node.members for node in run.plan.nodes[run.current + 1 :]):
+        lines.append(_build_line("If no other node has room for a later member, the run is blocked there."))
     return ConfirmScreen(f"Leave {name} cordoned?", lines, "leave it cordoned")
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 
 from zktui.maintenance.model.options import ExecCommand, Options, Until
@@ -14,8 +15,8 @@ from zktui.util.redact import redact_secrets
 from zktui.util.text import format_age, format_count
 
 WORK_KEY = "x"
-MAX_DIALOG_COMMANDS = 6
-"""The number of nodes whose commands a dialog lists, so that its keys stay visible on a small terminal."""
+DIALOG_COMMAND_LINES, DIALOG_LINE_WIDTH = 8, 64
+"""The room that a dialog has for commands, so that its keys stay visible on a small terminal."""
 CONDITIONS = {
     Until.REBOOTED: "a new boot ID, Ready, and a fresh heartbeat",
     Until.REPLACED: "the Node is deleted, and its members serve elsewhere",
@@ -40,8 +41,10 @@ def build_dialog_rows(options: Options, nodes: Sequence[str]) -> list[PageRow]:
     rows: list[PageRow] = []
     if options.exec is not None and options.exec.template and nodes:
         rows.append(build_row("", [Span("Run on this machine, for each drained node:", Tone.STRONG)]))
-        rows += _build_command_rows(options.exec, nodes[:MAX_DIALOG_COMMANDS], "  ")
-        if hidden := len(nodes[MAX_DIALOG_COMMANDS:]):
+        width = len(f"  {nodes[0]}  {options.exec.render(nodes[0])}")
+        count = max(1, DIALOG_COMMAND_LINES // math.ceil(width / DIALOG_LINE_WIDTH))
+        rows += _build_command_rows(options.exec, nodes[:count], "  ")
+        if hidden := len(nodes[count:]):
             rows.append(build_row("  ", [Span(f"and likewise for {format_count(hidden, 'more node')}", Tone.DIM)]))
     return [*rows, *(build_row("", line) for line in _describe_wait(options) if options.has_work)]
 

@@ -36,8 +36,12 @@ def _iter_needs(run: Run) -> Iterator[Hashable]:
         yield "blocked", node.name
     if node.is_held and run.plan.options.hold.kind is not HoldKind.SECONDS:
         yield "held", node.name
-    if (work := node.active_work) is not None and (work.problem or WorkChoice.RETRY in work.choices):
-        yield "work", node.name, work.attempts, bool(work.problem), work.failure_accepted
+    if (work := node.active_work) is None:
+        return
+    if work.problem:
+        yield "problem", node.name, work.attempts, work.problem
+    elif WorkChoice.RETRY in work.choices and not work.failure_accepted:
+        yield "retry", node.name, work.attempts
 
 
 class AttentionBell:

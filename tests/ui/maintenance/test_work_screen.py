@@ -1,0 +1,205 @@
+"""Tests for the run screen during --exec and --until: the live node, the output, the choices and their dialogs."""
+
+from __future__ import annotations
+
+from contextlib import asynccontextmanager
+
+import pytest
+from msgspec.structs import replace
+
+from tests.ui.fakes import NOW
+from tests.ui.helpers import join_rows, list_notifications, read_screen
+from tests.ui.maintenance import work_states
+from tests.ui.maintenance.test_wizard import start_wizard
+from tests.ui.maintenance.work_states import REBOOTED, STATES, UNCHANGED
+from zktui.core.kube.objects import NodeInfo
+from zktui.maintenance.model.node_work import ExecOutput, NodeHealth, WorkChoice
+from zktui.maintenance.model.run import Action, ActionKind, CommandKind, NodeStep, RunCommand
+from zktui.tui.app import ZktuiApp
+from zktui.tui.ensemble.banner import build_run_parts
+from zktui.tui.maintenance import dialogs
+from zktui.tui.maintenance.panels import gates, node_health, safety, steps, summary, work
+from zktui.tui.maintenance.run_screen import RunScreen
+from zktui.tui.screens.confirm_quit import LeaveScreen
+from zktui.tui.support.text import to_plain_text
+from zktui.tui.widgets.confirm import ConfirmScreen
+
+WORK_STATES = [name for name in STATES if name not in ("held", "done")]
+
+
+@asynccontextmanager
+async def open_run(folder, state):
+    async with start_wizard(folder, run_state="gates", size=(80, 23)) as wizard:
+        wizard.engine.exec_output = work_states.OUTPUT
+        await show_run(wizard, STATES[state]())
+        yield wizard
+
+
+async def show_run(wizard, run):
+    screen = next(screen for screen in wizard.app.screen_stack if isinstance(screen, RunScreen))
+    wizard.engine.set_run(run)
+    await wizard.wait_until(lambda: screen.painted_run is run)
+
+
+def read_dialog(wizard):
+    return " ".join(line.visual.plain for line in wizard.app.screen.query(".line"))
+
+
+@pytest.mark.parametrize(
+    ("health", "expected"),
+    [
+        (UNCHANGED, ["Ready · heartbeat 3 s ago · boot ID unchanged", "6.1.0-17 (unchanged)"]),
+        (REBOOTED, ["boot ID changed", "6.1.0-17 → 6.1.0-18", "Kubelet   v1.31.2 (unchanged)"]),
+        (replace(UNCHANGED, ready=False, heartbeat_at=NOW - 75), ["NotReady · heartbeat 1 min 15 s ago"]),
+        (replace(UNCHANGED, gone=True), ["Node      deleted", "was 6.1.0-17"]),
+        (replace(UNCHANGED, read_error="timed out"), ["Node      unreadable: timed out", "Last read Ready"]),
+        (NodeHealth(NodeInfo(), NodeInfo()), ["heartbeat unknown · boot ID not reported", "Kernel    not reported"]),
+    ],
+)
+def test_node_health(health, expected):
+    text = join_rows(node_health.build_rows(health, NOW))
+    assert [part for part in expected if part not in text] == []
+
+
+def test_node_stays_visible_during_the_heartbeat_check():
+    run = replace(work_states.update_node(STATES["held"](), step=NodeStep.UNCORDON), awaiting_node="Waiting")
+    assert "boot ID changed" in join_rows(gates.build_pane(run, NOW)[1])
+
+
+@pytest.mark.parametrize("state", WORK_STATES)
+def test_node_is_not_handed_to_the_user_during_the_work(state):
+    run = STATES[state]()
+    title, rows = gates.build_pane(run, NOW)
+    headline = safety.build_run_headline(run, None, NOW)
+    indicator = to_plain_text(build_run_parts(run)[0].spans)
+    text = " ".join((title, join_rows(rows), headline.label, headline.message, indicator)).lower()
+    assert not any(phrase in text for phrase in ("yours", "press u", "2/4 hold"))
+    assert "▸ work" in join_rows(steps.build_rows(run, NOW))
+
+
+def test_steps_time_the_work_and_the_hold_separately():
+    def read_steps(run):
+        return " ".join(join_rows(steps.build_rows(run, NOW)).split())
+
+    held = STATES["held"]()
+    assert "✓ work 47 s ▸ hold 9.3 s" in read_steps(held)
+    durations = (*held.nodes[1].durations, (NodeStep.HOLD, 20.0))
+    released = work_states.update_node(held, step=NodeStep.UNCORDON, durations=durations)
+    assert "✓ work 47 s ✓ hold 20 s ▸ uncordon" in read_steps(released)
+
+
+def test_done_run_names_the_node_whose_work_is_incomplete():
+    run = STATES["done"]()
+    headline = safety.build_run_headline(run, None, NOW)
+    assert headline.severity is safety.Severity.WAITING
+    assert headline.message == "Work not verified on node-3. node-3 is still cordoned."
+    text = join_rows(summary.build_rows(run))
+    assert "node-4  rebooted · kernel 6.1.0-17 → 6.1.0-18\n" in text
+    assert "node-3  work incomplete" in text
+
+
+def test_uncordoning_a_node_with_incomplete_work_needs_its_name():
+    action = Action(ActionKind.UNCORDON, "node-3", "uncordon node-3 so that zk-0 can land there")
+    assert dialogs.build_uncordon_dialog(action, STATES["done"]()).confirmation == "node-3"
+
+
+@pytest.mark.parametrize(("line", "shown"), [("x", 200), ("x" * 1000, 20)])
+def test_only_the_end_of_the_output_is_shown(line, shown):
+    rows = work.build_output_rows(ExecOutput("node-3", 1, (line,) * 4000, 5000))
+    assert join_rows(rows).splitlines() == [f" ({5000 - shown} earlier lines not shown)", *[f" {line}"] * shown]
+
+
+async def test_output_is_followed_also_while_its_pane_is_hidden(tmp_path):
+    def write_lines(count):
+        wizard.engine.exec_output = ExecOutput("node-3", 1, tuple(f"line {n}." for n in range(count)), count)
+        return show_run(wizard, STATES["running"]())
+
+    async with open_run(tmp_path, "running") as wizard:
+        assert "[red]E:[/] Could not get lock" in read_screen(wizard.pilot)
+        await write_lines(30)
+        assert "line 29." in read_screen(wizard.pilot)
+        await wizard.press("4")
+        await write_lines(40)
+        assert "line 39." not in read_screen(wizard.pilot)
+        await wizard.press("5")
+        assert all(f"line {n}." in read_screen(wizard.pilot) for n in range(28, 40))
+
+
+@pytest.mark.parametrize(
+    ("state", "key", "answer", "choice", "expected"),
+    [
+        ("failed", "r", "y", WorkChoice.RETRY, "ssh node-3 sudo reboot"),
+        ("cut-off", "r", "y", WorkChoice.RETRY, "may already have run"),
+        ("unknown", "r", "y", WorkChoice.RETRY, "may already have run"),
+        ("failed", "c", "y", WorkChoice.CONTINUE, "will wait until node-3 has been rebooted"),
+        ("failed-without-until", "c", "node-3", WorkChoice.CONTINUE, "no proof"),
+        ("cut-off", "c", "node-3", WorkChoice.CONTINUE, "no proof"),
+        ("failed", "L", "y", WorkChoice.LEAVE, "node-3 stays cordoned"),
+        ("waiting", "s", "node-3", None, "no proof"),
+    ],
+)
+async def test_each_choice_is_confirmed(tmp_path, state, key, answer, choice, expected):
+    async with open_run(tmp_path, state) as wizard:
+        await wizard.press(key)
+        await wizard.wait_for_screen(ConfirmScreen)
+        assert expected in read_dialog(wizard)
+        assert ("may already have run" in read_dialog(wizard)) is (expected == "may already have run")
+        if answer != "y":
+            await wizard.press("y", "enter", "backspace")
+        assert wizard.engine.commands == []
+        await wizard.press(*answer, *["enter"] * (answer != "y"))
+        command = (
+            RunCommand(CommandKind.CHOOSE, node="node-3", choice=choice) if choice else RunCommand(CommandKind.SKIP)
+        )
+        assert wizard.engine.commands == [command]
+
+
+async def test_keys_that_are_not_on_offer_do_nothing(tmp_path):
+    async with open_run(tmp_path, "running") as wizard:
+        for state, keys in (("running", "usrcL"), ("waiting", "ur"), ("failed-paused", "urcL"), ("held", "srcL")):
+            await show_run(wizard, STATES[state]())
+            for key in keys:
+                await wizard.press(key)
+                assert isinstance(wizard.app.screen, RunScreen), (state, key)
+        assert wizard.engine.commands == []
+
+
+async def test_answer_is_dropped_if_the_work_moved_on(tmp_path):
+    """This `continue` only accepts the failure. Sent later, it would end the wait for the reboot without a name."""
+    async with open_run(tmp_path, "failed") as wizard:
+        await wizard.press("c")
+        await wizard.wait_for_screen(ConfirmScreen)
+        await show_run(wizard, STATES["waiting"]())
+        await wizard.press("y")
+        assert wizard.engine.commands == []
+        assert "Nothing was changed" in list_notifications(wizard.pilot)[0]
+
+
+async def test_bell_rings_once_while_the_run_screen_is_detached(tmp_path, monkeypatch):
+    rings = []
+    monkeypatch.setattr(ZktuiApp, "bell", lambda _: rings.append(True))
+    async with open_run(tmp_path, "running") as wizard:
+        await wizard.press("d")
+        await wizard.wait_until(lambda: "running the command" in read_screen(wizard.pilot))
+        assert rings == []
+        wizard.engine.set_run(STATES["failed"]())
+        await wizard.wait_until(lambda: "decision needed" in read_screen(wizard.pilot))
+        await wizard.press("m")
+        await wizard.wait_for_screen(RunScreen)
+        await show_run(wizard, STATES["failed"]())
+        assert rings == [True]
+
+
+async def test_abort_and_quit_say_what_becomes_of_the_command(tmp_path):
+    async with open_run(tmp_path, "running") as wizard:
+        await wizard.press("a")
+        await wizard.wait_for_screen(ConfirmScreen)
+        assert "gets SIGTERM, and SIGKILL after 10 s. Remote work that it started may continue" in read_dialog(wizard)
+        await wizard.press("n", "q")
+        await wizard.wait_for_screen(LeaveScreen)
+        assert "yours" not in read_screen(wizard.pilot)
+        assert "The command for node-3 keeps running" in read_screen(wizard.pilot)
+        await wizard.press("escape")
+        await show_run(wizard, replace(STATES["running"](), aborting=True, stopping_command=True))
+        assert "received SIGTERM" in read_screen(wizard.pilot)
+        assert "waiting for the command to exit" in wizard.read_page("now")
