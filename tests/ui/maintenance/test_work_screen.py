@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from tests.ui.fakes import NOW
 from tests.ui.helpers import join_rows, list_notifications, read_screen
-from tests.ui.maintenance import work_states
+from tests.ui.maintenance import run_states, work_states
 from tests.ui.maintenance.test_wizard import start_wizard
 from tests.ui.maintenance.work_states import REBOOTED, STATES, UNCHANGED
 from zktui.core.kube.objects import NodeInfo
@@ -164,10 +164,12 @@ async def test_keys_that_are_not_on_offer_do_nothing(tmp_path):
         assert wizard.engine.commands == []
 
 
-async def test_answer_is_dropped_if_the_work_moved_on(tmp_path):
-    """This `continue` only accepts the failure. Sent later, it would end the wait for the reboot without a name."""
-    async with open_run(tmp_path, "failed") as wizard:
-        await wizard.press("c")
+@pytest.mark.parametrize(("run", "key"), [(STATES["failed"](), "c"), (run_states.STATES["gates"](), "s")])
+async def test_answer_is_dropped_if_the_work_moved_on(tmp_path, run, key):
+    """Sent later, the command would end the wait for the reboot although no name was typed."""
+    async with open_run(tmp_path, "running") as wizard:
+        await show_run(wizard, run)
+        await wizard.press(key)
         await wizard.wait_for_screen(ConfirmScreen)
         await show_run(wizard, STATES["waiting"]())
         await wizard.press("y")

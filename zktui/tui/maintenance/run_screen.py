@@ -320,9 +320,10 @@ class RunScreen(WizardScreen[None]):
     def action_skip(self) -> None:
         run = self._engine.run
         if run.node is not None and run.node.active_work is not None:
-            self._confirm_work_command(work_dialogs.build_skip_dialog(run, run.node), RunCommand(CommandKind.SKIP))
+            dialog = work_dialogs.build_skip_dialog(run, run.node)
         else:
-            self._confirm_and_send(dialogs.build_skip_dialog(run), RunCommand(CommandKind.SKIP))
+            dialog = dialogs.build_skip_dialog(run)
+        self._confirm_work_command(dialog, RunCommand(CommandKind.SKIP))
 
     def action_choose(self, name: str) -> None:
         """Confirm and apply a choice about the current node's work."""

@@ -18,7 +18,6 @@ from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Options, Until
 from zktui.maintenance.model.run import RunStatus
 from zktui.operations.checks.model import Chapter
 from zktui.session import Session
-from zktui.tui.maintenance import open_wizard
 from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
@@ -128,12 +127,17 @@ class LessonPanel(CancelOnRemoveMixin, Pane):
             self.notify("Wait until all members serve. b, then enter, repairs what is broken.", severity="warning")
             return
         if step.action == "open-wizard":  # It changes nothing, so it can be repeated.
-            command = ExecCommand(self._injector.build_node_command("reboot-node"))
-            options = Options(exec=command, until=Until.REBOOTED, hold=NO_HOLD)
-            open_wizard(get_app(self), self._session, current.key, options)
+            self._open_reboot_wizard(current)
             return
         self._triggered, self._initial = True, current
         self.run_worker(partial(self._apply_action, step.action, current), name="apply action")
+
+    def _open_reboot_wizard(self, ensemble: EnsembleView) -> None:
+        from zktui.tui.maintenance import open_wizard  # noqa: PLC0415  # keeps the first paint fast
+
+        command = ExecCommand(self._injector.build_node_command("reboot-node"))
+        options = Options(exec=command, until=Until.REBOOTED, hold=NO_HOLD)
+        open_wizard(get_app(self), self._session, ensemble.key, options)
 
     async def _apply_action(self, action: LessonAction, current: EnsembleView) -> None:
         followers = [member.pod for member in current.members if member.role is ServerMode.FOLLOWER]

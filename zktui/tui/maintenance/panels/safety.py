@@ -143,7 +143,7 @@ def _build_active_headline(run: Run, quorum: QuorumStatus | None, now: float) ->
         gate = run.blocked_gates[0]
         return Headline(Severity.BLOCKED, "■", "BLOCKED", f"{gate.name.value.capitalize()}: {gate.evidence}")
     if run.node is not None and run.node.active_work is not None:
-        return _build_work_headline(run.node.name, run.node.active_work)
+        return _build_work_headline(run, run.node.name, run.node.active_work)
     if run.node is not None and run.node.is_held:
         return _build_hold_headline(run, quorum, now)
     if run.awaiting_node:
@@ -165,12 +165,12 @@ def _build_active_headline(run: Run, quorum: QuorumStatus | None, now: float) ->
     return Headline(Severity.SAFE, "▸", "WORKING", run.message or "Every member serves.")
 
 
-def _build_work_headline(name: str, work: NodeWork) -> Headline:
+def _build_work_headline(run: Run, name: str, work: NodeWork) -> Headline:
     message = describe_wait(name, work)
     if work.problem:
         return Headline(Severity.BLOCKED, "■", "DECISION NEEDED", message)
     if work.is_running:
-        return Headline(Severity.SAFE, "▸", "WORKING", message)
+        return Headline(Severity.WAITING if list_members_down(run) else Severity.SAFE, "▸", "WORKING", message)
     return Headline(Severity.WAITING, "…", "WAITING", message)
 
 

@@ -109,7 +109,17 @@ def build_output_rows(output: ExecOutput) -> list[PageRow]:
     lengths = accumulate(len(line) for line in reversed(output.lines[-MAX_OUTPUT_LINES:]))
     lines = output.lines[len(output.lines) - sum(length <= MAX_OUTPUT_CHARACTERS for length in lengths) :]
     if not lines:
-        return [build_row(" ", [Span("No output." if output.node else "The command has not run yet.", Tone.DIM)])]
+        return [
+            build_row(
+                " ",
+                [
+                    Span(
+                        "No output." if output.node else "No command has run since the run was started or resumed.",
+                        Tone.DIM,
+                    )
+                ],
+            )
+        ]
     hidden = output.total - len(lines)
     notice = [build_row(" ", [Span(f"({format_count(hidden, 'earlier line')} not shown)", Tone.DIM)])] if hidden else []
     return [*notice, *(build_row(" ", line) for line in lines)]
