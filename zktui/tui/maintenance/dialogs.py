@@ -14,6 +14,7 @@ from textual.screen import ModalScreen
 from textual.widgets import Input, Static
 
 from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, NodeStep, PodRun, Run
+from zktui.maintenance.state.exec_process import KILL_DELAY
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen
@@ -31,13 +32,16 @@ def _to_sentence(text: str) -> str:
 
 
 def build_uncordon_dialog(action: Action, run: Run) -> ConfirmScreen:
-    """Confirm uncordoning a node other than the current one. If this run did not cordon it, its name must be typed."""
+    """Confirm uncordoning a node other than the current one. Unless it was cordoned ahead, its name must be typed."""
     lines = [_build_line(_to_sentence(action.text), Tone.STRONG)]
     title = f"Uncordon {action.target}?"
-    if action.target in run.cordoned:
+    if any(node.name == action.target and node.step is NodeStep.LEFT_CORDONED for node in run.nodes):
+        warning = f"! {action.target} was left cordoned because its work is incomplete. It may still go down."
+    elif action.target in run.cordoned:
         lines.append(_build_line("This run has cordoned it ahead. Members may land there, and be moved once more."))
         return ConfirmScreen(title, lines, "uncordon")
-    warning = f"! {action.target} was not cordoned by this run: someone may be working on it."
+    else:
+        warning = f"! {action.target} was not cordoned by this run: someone may be working on it."
     return ConfirmScreen(
         title, [*lines, _build_line(warning, Tone.WAITING)], "uncordon", confirmation=action.target, danger=True
     )
@@ -54,6 +58,9 @@ def build_forced_uncordon_dialog(node: str, run: Run) -> ConfirmScreen:
 
 def build_abort_dialog(run: Run) -> ConfirmScreen:
     lines = [_build_line("No other change is sent. The request already sent will finish and be reported.")]
+    if run.node is not None and run.has_running_command:
+        stop = f"The command for {run.node.name} gets SIGTERM, and SIGKILL after {KILL_DELAY:.0f} s."
+        lines.append(_build_line(f"! {stop} Remote work that it started may continue.", Tone.WAITING))
     if run.cordoned:
         verb, pronoun = ("stay", "them") if run.cordoned[1:] else ("stays", "it")
         names = join_names(run.cordoned)
