@@ -31,7 +31,6 @@ def count_rings(*runs):
         PLAIN["failed"](),
         replace(PLAIN["paused"](), reason="node-3 was uncordoned by someone else"),
         WORK["failed"](),
-        WORK["cut-off"](),
         WORK["unknown"](),
         WORK["held"](),
     ],
@@ -43,7 +42,7 @@ def test_rings_once_and_is_armed_again(run):
 def test_stays_silent_while_the_run_needs_nobody():
     timed = replace(PLAIN["hold"](), plan=run_states.make_plan(Options(hold=Hold(HoldKind.SECONDS, 60.0))))
     runs = [PLAIN[name]() for name in ("gates", "waiting", "paused", "aborting", "aborted", "done")]
-    assert not any(count_rings(*runs, timed, WORK["running"](), WORK["waiting"]()))
+    assert not any(count_rings(*runs, timed, WORK["running"](), WORK["waiting"](), WORK["cut-off"]()))
 
 
 def test_rings_for_a_retry_that_failed_between_two_updates():

@@ -18,7 +18,9 @@ EXAMPLES = ("", "--lessons", "--serve --write-kubeconfig demo.yaml", "--break li
 
 
 def add_flags(parser: Parser) -> None:
-    parser.add_argument("--lessons", action="store_true", help="a guided tour: the tutorial, and four incidents")
+    parser.add_argument(
+        "--lessons", action="store_true", help="a guided tour: the tutorial, four incidents, and a reboot"
+    )
     parser.add_argument("--plain", action="store_true", default=argparse.SUPPRESS, help=PLAIN_HELP)
     parser.add_argument("--nodes", type=parse_positive_int, default=4, metavar="N", help="number of nodes (default: 4)")
     parser.add_argument(

@@ -86,6 +86,11 @@ class NodeWork(Struct, frozen=True):
         """Whether the command, if the run has one, has yet to be started or retried."""
         return self.outcome is None and (self.retry_requested or self.result.status is ExecStatus.NOT_STARTED)
 
+    def has_failed(self, options: Options) -> bool:
+        """Return whether the command is known to have failed, and the user has not accepted that."""
+        is_settled = self.failure_accepted or self.is_settled_by_until(options)
+        return self.result.status is ExecStatus.FAILED and not is_settled
+
     def is_settled_by_until(self, options: Options) -> bool:
         """Return whether the command did not report success, so that only --until can show whether it worked."""
         if options.until is None:

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from msgspec.structs import replace
 
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
-from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.run import JournalEvent, NodeRun
 from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.work_record import EXEC_INTENT
@@ -27,14 +26,9 @@ def restore_work(record: LeaseRecord, node: NodeRun, events: Sequence[JournalEve
         started = (e.data.get("attempt") for e in events if e.kind == "exec" and e.node == node.name)
         if not events or attempt in started:
             return NodeWork(work.boot_id, attempt, ExecResult(ExecStatus.RUNNING))
-    if _has_failed(work, options):
+    if work.has_failed(options):
         return replace(work, retry_requested=True, resumed_after_failure=True)
     return work
-
-
-def _has_failed(work: NodeWork, options: Options) -> bool:
-    is_settled = work.failure_accepted or work.is_settled_by_until(options)
-    return work.result.status is ExecStatus.FAILED and not is_settled
 
 
 def may_be_running(record: LeaseRecord, node: NodeRun) -> bool:
@@ -70,7 +64,7 @@ def describe_next_work(record: LeaseRecord, node: NodeRun) -> str:
         return f"Wait for the command for {name}, without starting it again{then}."
     if work.result.status is ExecStatus.NOT_STARTED and options.exec is not None:
         return f"Run the command for {name}{then}."
-    if _has_failed(work, options):
+    if work.has_failed(options):
         unless = f", unless the node has been {options.until}" if options.until is not None else ""
         return f"Run the failed command for {name} again{unless}."
     if options.until is not None:

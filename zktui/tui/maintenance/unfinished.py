@@ -14,7 +14,7 @@ from textual.containers import Vertical
 
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
-from zktui.maintenance.model.node_work import ExecStatus, NodeWork
+from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Options
 from zktui.maintenance.model.run import NodeRun, NodeStep, RunStatus, UnfinishedRun
 from zktui.maintenance.planner.work_checks import EXEC_UNAVAILABLE_REASON
@@ -223,8 +223,7 @@ def _is_command_due(node: NodeRun, options: Options) -> bool:
     work = node.work or NodeWork()
     if node.step.is_finished or node.step.is_releasing or work.outcome is not None:
         return False
-    is_settled = work.failure_accepted or work.is_settled_by_until(options)
-    return work.is_start_due or (work.result.status is ExecStatus.FAILED and not is_settled)
+    return work.is_start_due or work.has_failed(options)
 
 
 def _describe_cordoned(run: UnfinishedRun) -> str:

@@ -64,7 +64,9 @@ def _build_leave_dialog(name: str, work: NodeWork, run: Run) -> ConfirmScreen:
         _build_line(_describe_next_node(run)),
     ]
     if any(node.members for node in run.plan.nodes[run.current + 1 :]):
-        lines.append(_build_line("If no other node has room for a later member, the run is blocked there."))
+        lines.append(
+            _build_line("Without another spare node, each later member stays Pending until its own node is back.")
+        )
     return ConfirmScreen(f"Leave {name} cordoned?", lines, "leave it cordoned")
 
 

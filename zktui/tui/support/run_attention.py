@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
 
-from zktui.maintenance.model.node_work import NodeWork, WorkChoice
+from zktui.maintenance.model.node_work import ExecStatus, NodeWork, WorkChoice
 from zktui.maintenance.model.options import Options, Until
 from zktui.maintenance.model.run import HoldKind, Run, RunStatus
 
@@ -40,8 +40,8 @@ def _iter_needs(run: Run) -> Iterator[Hashable]:
         return
     if work.problem:
         yield "problem", node.name, work.attempts, work.problem
-    elif WorkChoice.RETRY in work.choices and not work.failure_accepted:
-        yield "retry", node.name, work.attempts
+    elif WorkChoice.RETRY in work.choices and work.result.status is ExecStatus.UNKNOWN:
+        yield "retry", node.name, work.attempts  # not for exit code 255, which every reboot over ssh can cause
 
 
 class AttentionBell:

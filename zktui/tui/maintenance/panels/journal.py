@@ -31,14 +31,10 @@ HIDDEN_KINDS = ("renew", "poll")
 """The kinds of routine events, which are of no interest to the user."""
 
 
-def _format_kind(event: JournalEvent) -> str:
-    return "exec" if event.kind == "exec-result" else event.kind  # which is too long for its column
-
-
 def build_rows(events: Sequence[JournalEvent]) -> list[PageRow]:
     return [
         build_row(
-            [Span(f" {format_time(event.timestamp)}  ", Tone.DIM), Span(f"{_format_kind(event):<9} ", Tone.DIM)],
+            [Span(f" {format_time(event.timestamp)}  ", Tone.DIM), Span(f"{event.kind:<9} ", Tone.DIM)],
             [Span(event.text, EVENT_TONES.get(event.kind, Tone.PLAIN))],
         )
         for event in events
