@@ -54,7 +54,7 @@ def make_plan(
 @pytest.mark.parametrize(
     ("lingering", "coverage", "gap", "statement"),
     [
-        (MEMBERS, "all", 3.5, "can still wait for its whole session timeout (10.6 s in one run)"),
+        (MEMBERS, "all", 3.5, "can still wait for its whole session timeout and lose its session"),
         (("zk-0", "zk-2"), "mixed", 23.6, "(ZK_LINGER_SECONDS has no value in the pod spec); zk-0 and zk-2 will."),
         ((), "none", 23.6, "zk-0, zk-1 and zk-2 will not linger after eviction (ZK_LINGER_SECONDS has no value"),
     ],

@@ -111,7 +111,7 @@ def check_linger(inventory: Inventory) -> Check:
     return Check(
         "process-failure.linger",
         Chapter.PROCESS_FAILURE,
-        "A deleted pod lingers, so that clients reconnect quickly",
+        "A deleted pod lingers for its clients",
         evidence,
         f"{advice} The server must receive SIGTERM, and terminationGracePeriodSeconds must exceed {LINGER_VARIABLE}.",
         fix_commands=tuple(filter(None, patches)),
