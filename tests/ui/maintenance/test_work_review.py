@@ -90,7 +90,18 @@ async def test_review_and_confirmation_show_each_command_redacted(tmp_path):
             assert "Time limit: 30m per node" in text
 
 
-@pytest.mark.parametrize(("length", "listed"), [(10, 8), (200, 2), (5000, 1)])
+async def test_confirmation_keeps_its_keys_in_view_with_a_command_that_wraps(tmp_path):
+    command = ExecCommand(
+        "ssh -o ServerAliveInterval=5 administrator@{node} 'sudo apt-get --yes upgrade && sudo reboot'"
+    )
+    async with open_review(tmp_path, replace(OPTIONS, exec=command)) as wizard:
+        await wizard.pilot.resize_terminal(80, 23)
+        await wizard.press("s")
+        await wizard.wait_for_screen(ConfirmScreen)
+        assert "y start" in read_screen(wizard.pilot)
+
+
+@pytest.mark.parametrize(("length", "listed"), [(10, 4), (100, 1), (5000, 1)])
 def test_confirmation_counts_the_nodes_that_it_cannot_list(length, listed):
     options = Options(exec=ExecCommand("x" * length))
     text = join_rows(work_review.build_dialog_rows(options, [f"n{n}" for n in range(50)]))

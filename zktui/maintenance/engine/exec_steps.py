@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from msgspec.structs import replace
-
 from zktui.maintenance.engine import lease_renewal
 from zktui.maintenance.gates.exec_checks import find_exec_blocker
 from zktui.maintenance.model.node_work import ExecResult, ExecStatus, NodeWork
@@ -59,11 +57,14 @@ def stop_command(ctx: StepContext) -> None:
 
 
 def on_command_ended(ctx: StepContext, result: ExecResult) -> None:
-    work = ctx.node.work
-    assert work is not None, "the run stays on a node while its command is running"
-    ctx.update_node(work=replace(work, result=result))
+    """Store the result. The run stays on a node while its command is running, so it belongs to the current one."""
+    ctx.update_work(result=result, waiting_for="")
     ctx.update_run(stopping_command=False)
-    data: dict[str, JsonValue] = {"attempt": work.attempts, "status": result.status.value, "exitCode": result.exit_code}
+    data: dict[str, JsonValue] = {
+        "attempt": ctx.work.attempts,
+        "status": result.status.value,
+        "exitCode": result.exit_code,
+    }
     ctx.record("exec-end", describe_result(ctx.node.name, result), data=data)
 
 

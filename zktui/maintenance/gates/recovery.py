@@ -16,6 +16,7 @@ from zktui.maintenance.gates.rollout_in_progress import (
     describe_paused_update,
     describe_rollout_holder,
 )
+from zktui.maintenance.model.options import Until
 from zktui.maintenance.model.run import (
     Action,
     ActionKind,
@@ -205,6 +206,10 @@ def evaluate_placement_gate(
         return Gate(
             name, GateStatus.OK, f"{spare} was left cordoned, so {pod.name} stays Pending until {node} is back", at
         )
+    if options.until is Until.REPLACED:
+        reason = f"no node has room for {pod.name} yet; waiting for a replacement node to join"
+        action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to let it stay Pending until one does")
+        return Gate(name, GateStatus.WAITING, reason, at, remedy="a new Ready node", action=action)
     if cordoned:
         action = Action(ActionKind.UNCORDON, cordoned[0], f"uncordon {cordoned[0]} so that {pod.name} can land there")
         reason = "nowhere to land now, though the review found room"

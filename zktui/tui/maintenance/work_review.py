@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
 
 from zktui.maintenance.model.options import ExecCommand, Options, Until
@@ -15,7 +14,7 @@ from zktui.util.redact import redact_secrets
 from zktui.util.text import format_age, format_count
 
 WORK_KEY = "x"
-DIALOG_COMMAND_LINES, DIALOG_LINE_WIDTH = 8, 64
+DIALOG_COMMAND_LINES, DIALOG_LINE_WIDTH = 4, 64
 """The room that a dialog has for commands, so that its keys stay visible on a small terminal."""
 CONDITIONS = {
     Until.REBOOTED: "a new boot ID, Ready, and a fresh heartbeat",
@@ -42,7 +41,7 @@ def build_dialog_rows(options: Options, nodes: Sequence[str]) -> list[PageRow]:
     if options.exec is not None and options.exec.template and nodes:
         rows.append(build_row("", [Span("Run on this machine, for each drained node:", Tone.STRONG)]))
         width = len(f"  {nodes[0]}  {options.exec.render(nodes[0])}")
-        count = max(1, DIALOG_COMMAND_LINES // math.ceil(width / DIALOG_LINE_WIDTH))
+        count = DIALOG_COMMAND_LINES if width <= DIALOG_LINE_WIDTH else 1
         rows += _build_command_rows(options.exec, nodes[:count], "  ")
         if hidden := len(nodes[count:]):
             rows.append(build_row("  ", [Span(f"and likewise for {format_count(hidden, 'more node')}", Tone.DIM)]))

@@ -381,6 +381,19 @@ async def test_replaced_waits_for_the_deletion_and_for_the_member(tmp_path):
     assert not any("node-9" in call for call in harness.cluster.calls)
 
 
+async def test_next_node_waits_for_the_replacement_to_join(tmp_path):
+    harness = make_work_harness(tmp_path, reboots=False)
+    engine = await start_run(harness, ("node-4", "node-2"), REPLACE)
+    await wait_for_command(harness)
+    harness.world.delete_node("node-4", replaced=False)
+    await advance_time(harness, 20)
+    assert not engine.run.blocked_gates and "replacement" in engine.run.message
+    assert not is_cordoned(harness, "node-2")
+    harness.world.nodes["node-9"] = SimNode("node-9", "node-999")
+    await harness.clock.advance_until(lambda: ("node-2", 1) in harness.launcher.processes)
+    assert harness.world.find_pod("zk-1").node == "node-9"
+
+
 async def test_replaced_needs_the_members_new_node_to_be_ready(tmp_path):
     harness = make_work_harness(tmp_path, reboots=False)
     engine = await start_run(harness, ("node-2",), REPLACE)
