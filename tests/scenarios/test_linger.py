@@ -35,7 +35,7 @@ def test_deleted_member_stays_for_five_seconds(cluster: ScenarioCluster, api: Ra
 
 
 def test_lingering_pod_refuses_connections(api: RawApiClient, namespace: str) -> None:
-    """The pod lingers until the test shortens its grace period, so that nothing depends on timing."""
+    """The pod lingers until the test ends its `sleep`, so that nothing depends on timing."""
     *_, config_map, stateful_set = load_manifest()
     spec = stateful_set["spec"]["template"]["spec"]
     (container,) = spec["containers"]
@@ -53,6 +53,8 @@ def test_lingering_pod_refuses_connections(api: RawApiClient, namespace: str) ->
         api.delete(f"{path}/pods/zk-0")
         wait_for("the server to stop", lambda: list_programs(api, namespace, "zk-0") == ["bash", "sleep"])
         assert "Connection refused" in api.exec(namespace, "zk-0", "/opt/scripts/zookeeper-ready", "2181").err
+        # A real kubelet does not shorten the grace period of a container that it is already stopping.
+        api.exec(namespace, "zk-0", "pkill", "sleep")
     finally:
         api.delete(f"{path}/pods/zk-0", grace=1)
 
