@@ -53,10 +53,11 @@ def test_lingering_pod_refuses_connections(api: RawApiClient, namespace: str) ->
         api.delete(f"{path}/pods/zk-0")
         wait_for("the server to stop", lambda: list_programs(api, namespace, "zk-0") == ["bash", "sleep"])
         assert "Connection refused" in api.exec(namespace, "zk-0", "/opt/scripts/zookeeper-ready", "2181").err
-        # A real kubelet does not shorten the grace period of a container that it is already stopping.
         api.exec(namespace, "zk-0", "pkill", "sleep")
     finally:
         api.delete(f"{path}/pods/zk-0", grace=1)
+        # If the namespace controller finds the pod, it times its next attempt by the pod's long grace period.
+        api.wait_for_deletion(f"{path}/pods/zk-0")
 
 
 def test_deploy_upgrades_released_manifest(
