@@ -265,7 +265,8 @@ async def capture_blocked_run(driver: ScreenshotDriver, connection: ClusterConne
     assert isinstance(pods, Success)
     victim = next(pod for pod in pods.value if pod.name == first["pod"])
     assert isinstance(await connection.cluster.evict(victim.key), Success)
-    await driver.wait_for_text("quorum 2/3")
+    # While the evicted pod lingers, a run would pause for that disruption instead of being blocked.
+    await driver.wait_for_text("quorum 2/3", "Pending")
     await driver.press("m")
     await driver.wait_for_text("Which nodes?")
     await move_cursor_to(driver, lambda line: line.startswith(f"▸ {second['node']} "))

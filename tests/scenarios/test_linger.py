@@ -53,10 +53,9 @@ def test_lingering_pod_refuses_connections(api: RawApiClient, namespace: str) ->
         api.delete(f"{path}/pods/zk-0")
         wait_for("the server to stop", lambda: list_programs(api, namespace, "zk-0") == ["bash", "sleep"])
         assert "Connection refused" in api.exec(namespace, "zk-0", "/opt/scripts/zookeeper-ready", "2181").err
-        api.exec(namespace, "zk-0", "pkill", "sleep")
+        api.exec(namespace, "zk-0", "pkill", "-9", "sleep")  # it inherits the ignored SIGTERM
     finally:
         api.delete(f"{path}/pods/zk-0", grace=1)
-        # If the namespace controller finds the pod, it times its next attempt by the pod's long grace period.
         api.wait_for_deletion(f"{path}/pods/zk-0")
 
 
