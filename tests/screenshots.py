@@ -266,7 +266,11 @@ async def capture_blocked_run(driver: ScreenshotDriver, connection: ClusterConne
     victim = next(pod for pod in pods.value if pod.name == first["pod"])
     assert isinstance(await connection.cluster.evict(victim.key), Success)
     # While the evicted pod lingers, a run would pause for that disruption instead of being blocked.
-    await driver.wait_for_text("quorum 2/3", "Pending")
+    async with asyncio.timeout(CLUSTER_DEADLINE):
+        while isinstance(pods, Success) and victim.uid in {pod.uid for pod in pods.value}:
+            await asyncio.sleep(0.2)
+            pods = await connection.cluster.list_pods("default")
+    await driver.wait_for_text("quorum 2/3")
     await driver.press("m")
     await driver.wait_for_text("Which nodes?")
     await move_cursor_to(driver, lambda line: line.startswith(f"▸ {second['node']} "))
