@@ -15,6 +15,7 @@ from zktui.maintenance.model.unknown_servers import find_server_evidence
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import classify_pods
 
+LOCAL_VOLUME_CODE = "replace-local-volume"
 EXEC_UNAVAILABLE_REASON = "--exec is not available in zktui serve, because it would give the browser a shell"
 
 
@@ -57,8 +58,8 @@ def _check_node(
         yield Finding(
             FindingLevel.WARN,
             text,
-            "--acknowledge replace-local-volume",
-            "replace-local-volume",
+            f"--acknowledge {LOCAL_VOLUME_CODE}",
+            LOCAL_VOLUME_CODE,
             needs_acknowledgment=True,
             remedy_kind=RemedyKind.OPTION,
         )

@@ -35,6 +35,7 @@ from zktui.maintenance.model.run import (
     UnfinishedRun,
 )
 from zktui.maintenance.planner.build_plan import build_plan
+from zktui.maintenance.planner.work_checks import LOCAL_VOLUME_CODE, add_work_findings
 from zktui.maintenance.resume.from_leases import LeasedRun, can_be_ended, list_cordoned_nodes
 from zktui.maintenance.resume.restore import ResumeInput, build_empty_plan, list_remaining_nodes, restore_state
 from zktui.maintenance.resume.restore_work import is_command_needed
@@ -92,6 +93,13 @@ def _require_boot_ids(record: LeaseRecord, snapshot: ClusterSnapshot) -> None:
             raise RunStartError(text, "Resume without --until rebooted, or abort the run.")
 
 
+def _require_no_local_volume(plan: Plan) -> None:
+    """Raise `RunStartError` if a replacement needs the acknowledgment that only a new run's review can take."""
+    if finding := next((f for f in plan.unacknowledged if f.code == LOCAL_VOLUME_CODE), None):
+        advice = f"End the run ({command_hints.format_zktui('abort')}), and start a new one with {finding.remedy}."
+        raise RunStartError(f"{finding.text}. Nothing was changed.", advice)
+
+
 ReviewCheck = Callable[[ClusterSnapshot, Plan, Sequence[Ensemble]], Awaitable[Sequence[Finding]]]
 """A part of the review that is repeated before a run resumes, because no gate covers it."""
 
@@ -116,6 +124,7 @@ class RunLoader:
             raise RunStartError(run.error, f"End it with {abort_command}, or by hand: {where_command}")
         if record.status is RunStatus.DONE:
             raise RunStartError(f"Run {run.run_id} is done.")
+        adds_replacement = changes.until is Until.REPLACED and record.options.until is not Until.REPLACED
         record = replace(record, options=changes.apply(record.options))
         if is_command_needed(record, run.events):
             require_command(run.run_id, record.options)
@@ -132,6 +141,8 @@ class RunLoader:
         if denied:
             raise RunStartError(f"The run can't continue: {denied[0].text}.", "Ask for a role that allows it.")
         _require_boot_ids(record, snapshot)
+        if adds_replacement:
+            _require_no_local_volume(add_work_findings(new_plan, snapshot, ensembles, can_exec=True))
         findings = await check(snapshot, new_plan, ensembles) if check is not None else ()
         if stop := next((finding for finding in findings if finding.level is FindingLevel.STOP), None):
             advice = f"Fix that and resume, or end the run ({command_hints.format_zktui('abort')}) and start a new one."

@@ -149,6 +149,16 @@ async def test_resume_can_add_the_work_to_a_held_node(tmp_path):
     assert (run.status, run.nodes[0].health.has_rebooted) == (RunStatus.DONE, True)
 
 
+async def test_resume_cannot_add_a_replacement_that_needs_an_acknowledgment(tmp_path):
+    harness = make_work_harness(tmp_path, local_volumes=True)
+    engine = await start_run(harness, ("node-4", "node-2"), replace(FAST_OPTIONS, hold=Hold()))
+    await harness.clock.advance_until(engine_at_step(engine, NodeStep.HOLD))
+    await detach(harness)
+    with pytest.raises(RunStartError, match="is bound to node-2"):
+        await resume(harness, exec=COMMAND, until=Until.REPLACED)
+    assert not harness.launcher.processes
+
+
 async def test_accepted_outage_survives_a_resume(tmp_path):
     harness = make_work_harness(tmp_path, spare_nodes=0, replicas=2)
     await start_run(harness, ("node-1",), replace(REBOOT, accept_outage=True))
