@@ -27,7 +27,7 @@ class RunPrompt(Struct, frozen=True):
     text: str
     answers: dict[str, RunCommand]
     fallback: RunCommand | None = None
-    """The command to send if nobody can answer. Without one, the run keeps waiting."""
+    """The command to send if there is no terminal. Without one, the run keeps waiting."""
     menu: tuple[str, ...] = ()
     """The lines that follow the text and explain the answers."""
 

@@ -40,7 +40,7 @@ def advance_work(ctx: StepContext, *, has_leases: bool) -> None:
     elif problem := _find_problem(ctx, work):
         _ask_user(ctx, problem)
     elif reason := until.find_unmet_reason(ctx, work):
-        # The boot ID must be in the Lease before anyone is told that the node can be rebooted.
+        # The boot ID must be in the Lease before the run announces that it is waiting for a reboot.
         _wait(ctx, reason, _list_choices(ctx, work), journal=not has_leases or lease_renewal.store_progress(ctx))
     elif work.failure_accepted and ctx.run.plan.options.until is None:
         finish_work(ctx, WorkOutcome.OVERRIDDEN)

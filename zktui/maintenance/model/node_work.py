@@ -41,7 +41,7 @@ class WorkChoice(enum.StrEnum):
     LEAVE = "leave"
     """Leave the node cordoned and go on to the next one."""
     STOP = "stop"
-    """Stop the run because of `NodeWork.problem`. A front end sends this if it has nobody to ask."""
+    """Stop the run because of `NodeWork.problem`. A front end sends this if it cannot prompt."""
 
 
 class WorkOutcome(enum.StrEnum):

@@ -100,7 +100,7 @@ def build_run_headline(run: Run, quorum: QuorumStatus | None, now: float) -> Hea
 
 
 def _build_done_headline(run: Run) -> Headline:
-    """Summarize a completed run. It names skipped and unverified nodes, so that nobody takes them for maintained."""
+    """Summarize a completed run. It names skipped and unverified nodes, which must not appear maintained."""
     unverified = [node.name for node in run.nodes if is_unverified(node)]
     skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED and node.name not in unverified]
     if unverified:
