@@ -79,23 +79,40 @@ def test_settings(tmp_path):
     assert_golden("settings", lines + [f"chapter: {chapter}" for chapter in chapters])
 
 
-def list_finding_codes(call):
-    """Yield the literal codes, as `--acknowledge` takes them, if a call constructs a finding."""
+def read_constants(module):
+    """Return the module-level names to which a literal is assigned, with their values."""
+    return {
+        target.id: node.value.value
+        for node in module.body
+        if isinstance(node, ast.Assign) and isinstance(node.value, ast.Constant)
+        for target in node.targets
+        if isinstance(target, ast.Name)
+    }
+
+
+def list_finding_codes(call, constants):
+    """Yield the code, as `--acknowledge` takes it, if a call constructs a finding from a literal or a constant."""
     if isinstance(call.func, ast.Name) and call.func.id == Finding.__name__:
         field = Finding.__struct_fields__[3]
         arguments = [*call.args[3:4], *(keyword.value for keyword in call.keywords if keyword.arg == field)]
-        yield from (argument.value for argument in arguments if isinstance(argument, ast.Constant))
+        for argument in arguments:
+            if isinstance(argument, ast.Constant):
+                yield argument.value
+            elif isinstance(argument, ast.Name) and argument.id in constants:
+                yield constants[argument.id]
 
 
 def test_literals():
     """No small sample shows all of these names, so they are collected from the source."""
     strings, lines = set(), set()
     for file in Path(zktui.__file__).parent.rglob("*.py"):
-        for node in ast.walk(ast.parse(file.read_bytes())):
+        module = ast.parse(file.read_bytes())
+        constants = read_constants(module)
+        for node in ast.walk(module):
             if isinstance(node, ast.Constant) and isinstance(node.value, str):
                 strings.add(node.value)
             elif isinstance(node, ast.Call):
-                lines.update(f"finding code: {code}" for code in list_finding_codes(node))
+                lines.update(f"finding code: {code}" for code in list_finding_codes(node, constants))
     for label, pattern in LITERALS.items():
         lines.update(f"{label}: {string}" for string in filter(re.compile(pattern).fullmatch, strings))
     assert_golden("literals", lines)
