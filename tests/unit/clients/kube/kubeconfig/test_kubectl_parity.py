@@ -14,6 +14,7 @@ import shutil
 import socket
 import ssl
 import subprocess
+import threading
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -31,8 +32,6 @@ from zktui.cli.main import main
 from zktui.demo.certificates import CertificateAuthority, KeyPair
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_USAGE
 
-# Threads of a finished command may still warn about unverified connections.
-pytestmark = pytest.mark.filterwarnings("ignore::urllib3.exceptions.InsecureRequestWarning")
 KUBECTL = shutil.which("kubectl")
 CASES: dict[str, KubeconfigCase] = {
     f"{group}: {name}": case
@@ -174,6 +173,21 @@ def build_flags(case: KubeconfigCase) -> list[str]:
     return [f"{flag}={value}" for flag, value in options.items() if value]
 
 
+def run_status(case: KubeconfigCase) -> int:
+    """Run `zktui status`, and wait for the threads that it leaves to the end of the process.
+
+    pytest resets the warning filters between tests, so a request that is still in flight would turn urllib3's warning
+    about an unverified connection into an error of the next test.
+    """
+    earlier_threads = set(threading.enumerate())
+    exit_code = main(["status", *build_flags(case)])
+    for thread in set(threading.enumerate()) - earlier_threads:
+        if thread.name.startswith("zktui-"):
+            thread.join(DEADLINE)
+            assert not thread.is_alive(), thread.name
+    return exit_code
+
+
 @pytest.mark.parametrize("name", CASES)
 def test_zktui_matches_table(
     name: str,
@@ -189,7 +203,7 @@ def test_zktui_matches_table(
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
     harness.identities.clear()
-    exit_code = main(["status", *build_flags(case)])
+    exit_code = run_status(case)
     output = "".join(capfd.readouterr())
     if case.zktui_error:
         assert re.search(case.zktui_error, output), output
