@@ -69,6 +69,9 @@ class FakeWorld:
     clock: FakeClock = field(default_factory=FakeClock)
     name: str = "zk"
     namespace: str = "default"
+    context: str = "prod-eu1"
+    node_names: Sequence[str] = ()
+    """The names that `set_ensemble` gives to the nodes, instead of node-1, node-2 and so on."""
 
     def __post_init__(self) -> None:
         self.store = Store(self.clock)
@@ -93,7 +96,8 @@ class FakeWorld:
         It has one PDB and `members` voters, which are spread over `nodes` nodes from node-1 on. If `budgets` is false,
         the PDB source never reports.
         """
-        self.set_nodes(*(f"node-{n + 1}" for n in range(nodes)))
+        node_names = self.node_names[:nodes] or [f"node-{n + 1}" for n in range(nodes)]
+        self.set_nodes(*node_names)
         labels = {"app": self.name}
         spec = PodSpec(containers=(Container("kubernetes-zookeeper", "registry.k8s.io/kubernetes-zookeeper:1.0"),))
         self._reset(
@@ -111,7 +115,7 @@ class FakeWorld:
                 )
             ],
         )
-        self._reset(SourceKind.PODS, [self.make_pod(n, f"node-{n % nodes + 1}") for n in range(members)])
+        self._reset(SourceKind.PODS, [self.make_pod(n, node_names[n % nodes]) for n in range(members)])
         self._reset(SourceKind.OTHER_PODS, [])
         if budgets:
             self.set_budget(
@@ -209,7 +213,7 @@ class FakeWorld:
     ) -> Session:
         """Return a `Session` on this world that keeps its journals in `state_dir`."""
         cluster, members = FakeCluster(self), FakeMembers(self)
-        context = ClusterContext("prod-eu1", "prod-eu1", "https://127.0.0.1:6443", "ann", self.namespace)
+        context = ClusterContext(self.context, self.context, "https://127.0.0.1:6443", "ann", self.namespace)
         service = maintenance or MaintenanceService(
             cluster,
             members,

@@ -40,6 +40,7 @@ from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.footer import KeyHint, build_key_hints
 from zktui.tui.widgets.ordered_keys import OrderedKeysApp
 from zktui.tui.widgets.page import build_row
+from zktui.util.short_names import ShortNames
 
 
 class ZktuiApp(OrderedKeysApp):
@@ -73,6 +74,9 @@ class ZktuiApp(OrderedKeysApp):
         self.session = session
         self._report_crash = report_crash
         self.painter = Painter(session.store, lambda: self._catch_errors("evaluate the newest view"))
+        self.short_names = ShortNames()
+        """See `get_short_names`."""
+        self.painter.subscribe(self._collect_names)
         self.operation_runner = OperationRunner(self._notify_operation_ended, self.report_error)
         self.leave_unattended = False
         """Whether the current run is to be left as it is when the program exits."""
@@ -148,6 +152,10 @@ class ZktuiApp(OrderedKeysApp):
     def _catch_errors(self, operation: str) -> AbstractContextManager[None]:
         """Return an error boundary for work that belongs to no pane. The main screen shows its errors."""
         return self._main.catch_errors(operation) if self._main is not None else nullcontext()
+
+    def _collect_names(self, view: ClusterView) -> None:
+        """Add the view's names. Deleted nodes and pods stay, because a run's messages still mention them."""
+        self.short_names = self.short_names.extend((n.name for n in view.nodes), (pod.name for pod in view.pods))
 
     def _update_alarm(self, view: ClusterView) -> None:
         engine = self.session.engine

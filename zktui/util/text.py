@@ -69,6 +69,19 @@ def format_age(seconds: float) -> str:
     return f"{days}d{rest}h" if days < 8 and rest else f"{days}d"
 
 
+def format_duration(seconds: float) -> str:
+    """Format a measured or configured duration: `0.2s`, `12s`, `3m12s`, `2h05m`."""
+    seconds = max(0.0, seconds)
+    if seconds < 9.95:
+        return f"{round(seconds, 1):g}s"
+    rounded = round(seconds)
+    if rounded < 60:
+        return f"{rounded}s"
+    if rounded < 3600:
+        return f"{rounded // 60}m{rounded % 60:02d}s"
+    return f"{rounded // 3600}h{rounded % 3600 // 60:02d}m"
+
+
 def format_path(path: Path) -> str:
     """Return the path with the home directory abbreviated to ~."""
     try:
@@ -88,6 +101,12 @@ def join_names(names: Iterable[str], empty: str = "–") -> str:
     if len(items) < 2:
         return items[0] if items else empty
     return f"{', '.join(items[:-1])} and {items[-1]}"
+
+
+def summarize_names(names: Iterable[str], limit: int = 3) -> str:
+    """Join up to `limit` names, and count the rest: `a, b, c and 27 more`. A single further name is shown."""
+    items = list(names)
+    return join_names(items if len(items) <= limit + 1 else [*items[:limit], f"{len(items) - limit} more"])
 
 
 def format_time(timestamp: float, *, seconds: bool = True) -> str:

@@ -36,8 +36,9 @@ from zktui.maintenance.model.run import (
 from zktui.tui.maintenance import options, plan_view
 from zktui.tui.maintenance.panels import gates, journal, pdb, safety, status_banner, steps, summary
 from zktui.tui.maintenance.panels.safety import Severity
-from zktui.tui.support.format import format_duration, format_progress_bar, format_table
+from zktui.tui.support.format import format_progress_bar, format_table
 from zktui.tui.support.text import Span, to_plain_text
+from zktui.util.text import format_duration
 
 HEALTHY = QuorumStatus(QuorumHealth.QUORUM, 3, 3, "zk-1", 12)
 

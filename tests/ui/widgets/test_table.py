@@ -59,11 +59,13 @@ def test_columns_that_do_not_fit_are_dropped_by_priority(
     assert sum(p.width for p in placed) + gap * (len(placed) - 1) <= width
 
 
-def test_column_grows_with_content_up_to_max_width() -> None:
+def test_column_grows_beyond_max_width_only_into_spare_cells() -> None:
     placed, _ = layout_columns((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN), (7, 9, 9), 80)
     assert [p.width for p in placed] == [7, 5, 8]
     placed, _ = layout_columns((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN), (70, 9, 9), 80)
-    assert placed[0].width == 10
+    assert [p.width for p in placed] == [63, 5, 8]
+    placed, _ = layout_columns((NAME_COLUMN, COUNT_COLUMN, STATE_COLUMN), (70, 9, 9), 27)
+    assert [p.width for p in placed] == [10, 5, 8]
 
 
 def test_required_column_is_truncated_if_it_does_not_fit() -> None:

@@ -304,6 +304,21 @@ class GateName(enum.StrEnum):
     SETTLED = "settled"
     ALONE = "alone"
 
+    @property
+    def label(self) -> str:
+        """What the gate checks, as shown to users. The value is the name in flags, JSON and journals."""
+        return _GATE_LABELS[self]
+
+
+_GATE_LABELS = {
+    GateName.BUDGET: "PDB",
+    GateName.QUORUM: "Quorum",
+    GateName.RECOVERY: "No rollout",
+    GateName.PLACEMENT: "Schedulable",
+    GateName.SETTLED: "Previous member in sync",
+    GateName.ALONE: "No other maintenance",
+}
+
 
 class GateStatus(enum.StrEnum):
     OK = "ok"

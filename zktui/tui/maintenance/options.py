@@ -16,7 +16,6 @@ from textual.widgets import Static
 from zktui.core.kube.labels import parse_selector
 from zktui.maintenance.model.options import NO_HOLD, OPTION_SPECS_BY_FIELD, ExecCommand, Hold, HoldKind, Options, Until
 from zktui.tui.maintenance.work_dialogs import COMMAND_EXAMPLE
-from zktui.tui.support.format import format_duration
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
@@ -25,6 +24,7 @@ from zktui.tui.widgets.error_boundary import ErrorBoundaryMixin
 from zktui.tui.widgets.prompt import Prompt, PromptInput
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout
 from zktui.util.redact import redact_secrets
+from zktui.util.text import format_duration
 
 MAX_DIGITS = 6
 FRAME_HEIGHT = 8

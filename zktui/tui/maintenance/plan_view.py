@@ -27,7 +27,6 @@ from zktui.tui.support.format import (
     PENDING_MARK,
     STOP_MARK,
     CellContent,
-    format_duration,
     format_key_hint,
     format_role,
     format_table,
@@ -35,7 +34,7 @@ from zktui.tui.support.format import (
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
-from zktui.util.text import format_count, join_names
+from zktui.util.text import format_count, format_duration, join_names
 
 BLANK_ROW = build_row()
 REMEDIATE_KEY = "f"

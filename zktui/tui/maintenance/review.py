@@ -25,12 +25,11 @@ from zktui.tui.maintenance.panels.gates import build_note_rows
 from zktui.tui.maintenance.panels.safety import Headline, Severity
 from zktui.tui.maintenance.panels.status_banner import StatusBanner
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.format import format_duration
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.page import Page, PageRow, build_row
-from zktui.util.text import format_count, join_names
+from zktui.util.text import format_count, format_duration, join_names
 
 
 class ReviewDraft(Struct, frozen=True):

@@ -31,12 +31,11 @@ from zktui.tui.maintenance.panels.safety import build_run_headline, build_safety
 from zktui.tui.maintenance.panels.status_banner import StatusBanner, build_stats
 from zktui.tui.support import timezone
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.format import format_duration
 from zktui.tui.support.text import Span, sanitize, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.page import Page, PageRow
-from zktui.util.text import format_time
+from zktui.util.text import format_duration, format_time
 
 MAX_PAINTS_PER_SECOND = 10
 TABS = ("now", "steps", "budget", "journal", "output")

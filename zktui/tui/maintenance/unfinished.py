@@ -26,15 +26,7 @@ from zktui.tui.maintenance.panels.safety import Headline, Severity
 from zktui.tui.maintenance.panels.status_banner import StatusBanner
 from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.format import (
-    CURRENT_MARK,
-    OK_MARK,
-    PENDING_MARK,
-    STOP_MARK,
-    WAIT_MARK,
-    format_duration,
-    format_key_hint,
-)
+from zktui.tui.support.format import CURRENT_MARK, OK_MARK, PENDING_MARK, STOP_MARK, WAIT_MARK, format_key_hint
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
@@ -43,7 +35,7 @@ from zktui.tui.widgets.confirm import ConfirmScreen
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout
 from zktui.util.redact import redact_secrets
-from zktui.util.text import format_count, format_time, join_names
+from zktui.util.text import format_count, format_duration, format_time, join_names
 
 SCAN_INTERVAL = 2.0
 """The seconds between two scans of the Leases. A Lease has expired once it was seen unchanged for its duration."""

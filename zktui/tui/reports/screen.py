@@ -21,7 +21,7 @@ from zktui.maintenance.report.probe_gaps import list_open_gaps
 from zktui.maintenance.state.journal_metadata import parse_context, to_connection_flags
 from zktui.maintenance.state.lease import parse_holder
 from zktui.session import Session
-from zktui.tui.support.format import LEADER_MARK, CellContent, format_duration, format_table
+from zktui.tui.support.format import LEADER_MARK, CellContent, format_table
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
@@ -30,7 +30,7 @@ from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
-from zktui.util.text import format_path, format_time
+from zktui.util.text import format_duration, format_path, format_time
 
 BLANK_ROW = build_row()
 STYLE_TONES = {

@@ -1,4 +1,4 @@
-"""Formatting of durations, roles, key hints and tables, shared by the maintenance wizard's panes."""
+"""Formatting of roles, key hints and tables, shared by the maintenance wizard's panes."""
 
 from __future__ import annotations
 
@@ -12,19 +12,6 @@ LEADER_MARK = "★"
 OK_MARK, WAIT_MARK, STOP_MARK, CURRENT_MARK, PENDING_MARK = "✓", "…", "■", "▸", "·"
 
 CellContent = Sequence[Span] | Span | str
-
-
-def format_duration(seconds: float) -> str:
-    """Format a duration with spaced units: `0.2 s`, `12 s`, `3 min 12 s`, `2 h 05 min`."""
-    seconds = max(0.0, seconds)
-    if seconds < 9.95:
-        return f"{seconds:.1f} s"
-    rounded = round(seconds)
-    if rounded < 60:
-        return f"{rounded} s"
-    if rounded < 3600:
-        return f"{rounded // 60} min {rounded % 60:02d} s"
-    return f"{rounded // 3600} h {rounded % 3600 // 60:02d} min"
 
 
 def format_stopwatch(seconds: float) -> str:

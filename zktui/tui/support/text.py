@@ -15,6 +15,7 @@ from rich.style import Style as RichStyle
 from textual.content import Content
 
 from zktui.tui.support.theme import Tone
+from zktui.util.short_names import COMPACT_WIDTH, ShortNames
 from zktui.util.text import sanitize
 
 Align = Literal["left", "right"]
@@ -49,6 +50,28 @@ def elide_middle(text: str, width: int) -> str:
     while measure_width(tail) > width - 1:
         tail = tail[1:]
     return set_cell_size(text, width - 1 - measure_width(tail)) + "…" + tail
+
+
+def shorten_names(spans: Sequence[Span], width: int, names: ShortNames, *, can_wrap: bool = False) -> list[Span]:
+    """Shorten the known names in a line as far as needed for `width` cells. See `ShortNames.fit`."""
+    texts = names.fit([sanitize(span.text) for span in spans], width, can_wrap=can_wrap)
+    return [Span(text, span.tone) for text, span in zip(texts, spans, strict=True)]
+
+
+def fit_spans(spans: Sequence[Span], width: int, names: ShortNames) -> list[Span]:
+    """Fit a line into at most `width` cells: shorten its names, and then truncate it with an ellipsis."""
+    shortened = shorten_names(spans, width, names)
+    if sum(measure_width(span.text) for span in shortened) <= width:
+        return shortened
+    # A line that is cut anyway keeps its names readable, unless they would be cut as well.
+    compact = shorten_names(spans, width, names, can_wrap=True)
+    fitted: list[Span] = []
+    for span in compact if width > 2 * COMPACT_WIDTH else shortened:
+        if measure_width(span.text) >= width:
+            return [*fitted, Span(fit_to_width(f"{span.text} ", width), span.tone)]
+        fitted.append(span)
+        width -= measure_width(span.text)
+    return fitted
 
 
 def to_content(*spans: Span | str) -> Content:

@@ -10,12 +10,12 @@ from zktui.tui.support.text import Align
 
 
 class Column(Struct, frozen=True):
-    """A table column, which is at least `min_width` cells wide and grows with its content up to `max_width`."""
+    """A table column, which is at least `min_width` cells wide and grows with its content."""
 
     title: str
     min_width: int
     max_width: int = 0
-    """0 fixes the width at `min_width`."""
+    """The width beyond which the column only takes cells that no other column needs. 0 fixes it at `min_width`."""
     align: Align = "left"
     drop_priority: int = 0
     """When space is short, the highest number is dropped first. A column with 0 is only ever truncated."""
@@ -34,7 +34,8 @@ def layout_columns(
     """Return the columns that fit into `available` cells, and the gap between them: 2 cells, or 1 if narrow.
 
     `content_widths` holds the widest content of each column so far, in cells. Columns are dropped by `drop_priority`,
-    from the right among equals. Any remaining excess is taken from the widest visible column.
+    from the right among equals. Any remaining excess is taken from the widest visible column, and any spare cells go to
+    the columns whose content is wider than their `max_width`.
     """
     widths = [
         max(c.min_width, min(w, c.max_width) if c.max_width else 0)
@@ -43,7 +44,13 @@ def layout_columns(
     visible = list(range(len(columns)))
     while True:
         for gap in (2, 1):
-            if _sum_widths(visible, widths, gap) <= available:
+            if (spare := available - _sum_widths(visible, widths, gap)) >= 0:
+                # The column that lacks the least is completed first, and the others share the rest.
+                lacking = sorted((content_widths[i] - widths[i], i) for i in visible if columns[i].max_width)
+                for position, (missing, index) in enumerate(lacking):
+                    share = max(0, min(missing, spare // (len(lacking) - position)))
+                    widths[index] += share
+                    spare -= share
                 return tuple(PlacedColumn(i, widths[i]) for i in visible), gap
         droppable = [i for i in visible if columns[i].drop_priority > 0]
         if not droppable:

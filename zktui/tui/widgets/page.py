@@ -10,9 +10,14 @@ from textual.geometry import Size
 from textual.strip import Strip
 from textual.visual import Visual
 
-from zktui.tui.support.text import Span, to_content
+from zktui.tui.support.app_access import NO_NAMES, get_short_names
+from zktui.tui.support.format import CellContent
+from zktui.tui.support.text import Span, shorten_names, to_content
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.line_view import LineView
+from zktui.tui.widgets.page_table import TableLine, build_table_lines
+from zktui.util.document import TableColumn
+from zktui.util.short_names import ShortNames
 
 EMPTY_CONTENT = Content("")
 RowText = str | Span | Sequence[str | Span]
@@ -24,14 +29,32 @@ class PageRow(Struct, frozen=True):
     head: Content
     body: Content = EMPTY_CONTENT
     focus: bool = False
+    source: tuple[Span, ...] | TableLine | None = None
+    """What to lay out again if the row does not fit: a body whose names may be shortened, or a table's line."""
 
     def is_same(self, other: PageRow) -> bool:
-        return self.focus == other.focus and self.head.is_same(other.head) and self.body.is_same(other.body)
+        is_same_text = self.head.is_same(other.head) and self.body.is_same(other.body)
+        return is_same_text and self.focus == other.focus and self.source == other.source
 
 
-def build_row(head: RowText = "", body: RowText = "", *, focus: bool = False) -> PageRow:
-    """Build a row from text or spans, which are made printable."""
-    return PageRow(_to_content(head), _to_content(body), focus)
+def build_row(head: RowText = "", body: RowText = "", *, focus: bool = False, shorten: bool = False) -> PageRow:
+    """Build a row from text or spans, which are made printable.
+
+    With `shorten`, names in the body are shortened if it would wrap. Commands and confirmations keep full names.
+    """
+    spans = _to_spans(body)
+    return PageRow(to_content(*_to_spans(head)), to_content(*spans), focus, spans if shorten else None)
+
+
+def build_table_rows(
+    columns: Sequence[TableColumn], rows: Sequence[Sequence[CellContent]], indent: int = 1, focus: int | None = None
+) -> list[PageRow]:
+    """Build a table whose rows never wrap. `focus` is the index of the row in `rows` to keep in view."""
+    lines = build_table_lines(columns, rows, indent)
+    return [
+        PageRow(to_content(*line.lay_out(line.full_width, NO_NAMES)), focus=index == focus, source=line)
+        for index, line in enumerate(lines, len(rows) - len(lines))
+    ]
 
 
 def build_heading(title: str) -> PageRow:
@@ -44,14 +67,19 @@ def build_indented_row(message: str, tone: Tone = Tone.PLAIN) -> PageRow:
     return build_row("   ", [Span(message, tone)])
 
 
-def _to_content(text: RowText) -> Content:
-    return to_content(text) if isinstance(text, (str, Span)) else to_content(*text)
+def _to_spans(text: RowText) -> tuple[Span, ...]:
+    parts = (text,) if isinstance(text, (str, Span)) else text
+    return tuple(Span(part) if isinstance(part, str) else part for part in parts)
 
 
-def wrap_row(row: PageRow, width: int) -> list[Content]:
+def wrap_row(row: PageRow, width: int, names: ShortNames = NO_NAMES) -> list[Content]:
     """Wrap a row to `width` cells, and return at least one line."""
     head, body = row.head, row.body
     indent = head.cell_length
+    if row.source is not None and indent + body.cell_length > width:
+        if isinstance(row.source, TableLine):
+            return [to_content(*row.source.lay_out(width, names))]
+        body = to_content(*shorten_names(row.source, width - indent, names, can_wrap=True))
     if not body or indent >= width:
         joined = head + body if body else head
         return joined.wrap(max(1, width)) or [EMPTY_CONTENT]
@@ -76,6 +104,8 @@ class Page(LineView):
         self._row_starts: list[int] = []
         self._width = 0
         self._raw_title = ""
+        self._names: ShortNames = NO_NAMES
+        self._extra_names: tuple[Sequence[str], ...] = ()
 
     @property
     def rows(self) -> Sequence[PageRow]:
@@ -91,6 +121,10 @@ class Page(LineView):
         if title != self._raw_title:
             self._raw_title = title
             self.border_title = to_content(title)
+
+    def add_names(self, nodes: Sequence[str], members: Sequence[str] = ()) -> None:
+        """Let the next rows shorten names that the cluster may no longer have, such as those of a past run."""
+        self._extra_names = (nodes, members)
 
     def show(self, rows: Iterable[PageRow]) -> None:
         """Replace the rows. Nothing is repainted if they are unchanged."""
@@ -123,8 +157,9 @@ class Page(LineView):
         if width <= 0:
             self._width = 0  # The page is hidden, so all rows have to be wrapped when it is shown again.
             return
-        if width != self._width:
-            unchanged, self._width = 0, width
+        names = get_short_names(self).extend(*self._extra_names)
+        if width != self._width or names.groups != self._names.groups:
+            unchanged, self._width, self._names = 0, width, names
         unchanged = min(unchanged, len(self._row_starts))
         first = self._row_starts[unchanged] if unchanged < len(self._row_starts) else len(self._lines)
         old_lines = self._lines[first:]
@@ -132,7 +167,7 @@ class Page(LineView):
         del self._row_starts[unchanged:]
         for row in self._rows[unchanged:]:
             self._row_starts.append(len(self._lines))
-            self._lines += wrap_row(row, width)
+            self._lines += wrap_row(row, width, self._names)
         self.virtual_size = Size(width, len(self._lines))
         self._refresh_changed_lines(first, old_lines)
 

@@ -15,7 +15,17 @@ from textual.geometry import Region, Size
 from textual.message import Message
 from textual.strip import Strip
 
-from zktui.tui.support.text import Span, Tone, fit_to_width, measure_width, sanitize, to_plain_text, to_segments
+from zktui.tui.support.app_access import NO_NAMES, get_short_names
+from zktui.tui.support.text import (
+    Span,
+    Tone,
+    fit_spans,
+    fit_to_width,
+    measure_width,
+    sanitize,
+    to_plain_text,
+    to_segments,
+)
 from zktui.tui.widgets.columns import Column, PlacedColumn, layout_columns
 from zktui.tui.widgets.line_view import LineView
 
@@ -80,8 +90,9 @@ class Grid(LineView, inherit_bindings=False):
     """A table of rows that can be sorted, filtered and marked.
 
     `set_rows` takes the whole list and repaints only the lines that differ. The cursor follows its row's UID, and stays
-    on the same line if that row is removed. Columns that do not fit are dropped by priority. With `markable`, Space
-    marks a row with a tick. `action_choose` has no key here: the owner binds it and decides what it means.
+    on the same line if that row is removed. Names that do not fit are shortened, and columns are dropped by priority.
+    With `markable`, Space marks a row with a tick. `action_choose` has no key here: the owner binds it and decides what
+    it means.
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [
@@ -155,6 +166,7 @@ class Grid(LineView, inherit_bindings=False):
         self._placed_columns: tuple[PlacedColumn, ...] = ()
         self._gap = 2
         self._layout_width = 0
+        self._names = NO_NAMES
         self._strip_cache: dict[str, tuple[TableRow, Strip]] = {}
 
     # -- content
@@ -306,6 +318,10 @@ class Grid(LineView, inherit_bindings=False):
     def render_lines(self, crop: Region) -> list[Strip]:
         if self._layout_width != self.scrollable_content_region.width:  # Textual paints before it reports a new size
             self._layout_columns()
+        if (names := get_short_names(self)) is not self._names:
+            self._names = names
+            self._strip_cache.clear()
+            self.refresh()
         return super().render_lines(crop)
 
     def _refresh_row(self, line: int) -> None:
@@ -358,7 +374,10 @@ class Grid(LineView, inherit_bindings=False):
         for position, placed in enumerate(self._placed_columns):
             if position:
                 parts.append(Segment(" " * self._gap, base))
-            parts += to_segments(row.cells[placed.index].spans, placed.width, tones, self.columns[placed.index].align)
+            spans = row.cells[placed.index].spans
+            if self._content_widths[placed.index] > placed.width:
+                spans = fit_spans(spans, placed.width, self._names)
+            parts += to_segments(spans, placed.width, tones, self.columns[placed.index].align)
         return self.build_strip(parts, cursor)
 
     # -- keys and mouse

@@ -5,19 +5,12 @@ from __future__ import annotations
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.run import Action, ActionKind, Gate, GateStatus, NodeRun, PodRun, PodStep, Run, RunStatus
 from zktui.tui.maintenance.panels import node_health, work
-from zktui.tui.support.format import (
-    OK_MARK,
-    STOP_MARK,
-    WAIT_MARK,
-    format_duration,
-    format_key_hint,
-    format_progress_bar,
-)
+from zktui.tui.support.format import OK_MARK, STOP_MARK, WAIT_MARK, format_key_hint, format_progress_bar
 from zktui.tui.support.run_attention import describe_work
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
-from zktui.util.text import format_count, join_names
+from zktui.util.text import format_count, format_duration, join_names
 
 UNCORDON_KEY = "u"
 ACTION_KEYS = {ActionKind.UNCORDON: UNCORDON_KEY, ActionKind.OVERRIDE: "o", ActionKind.ABORT: "a"}

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from zktui.maintenance.model.node_work import NodeHealth
-from zktui.tui.support.format import format_duration
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
+from zktui.util.text import format_duration
 
 LATE_HEARTBEAT_AGE = 20.0
 """The age in seconds from which a heartbeat is highlighted. A kubelet sends one every 10 s."""

@@ -13,8 +13,7 @@ from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.ensemble.alarm import has_unplanned_loss
 from zktui.tui.maintenance.panels.work import describe_wait, is_unverified
-from zktui.tui.support.format import format_duration
-from zktui.util.text import join_names
+from zktui.util.text import format_duration, join_names
 
 
 class Severity(enum.StrEnum):

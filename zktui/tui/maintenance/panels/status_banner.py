@@ -17,9 +17,10 @@ from zktui.core.interfaces import ProbeSummary
 from zktui.core.zookeeper.quorum import QuorumHealth, QuorumStatus
 from zktui.maintenance.model.run import BudgetSample, Run
 from zktui.tui.maintenance.panels.safety import Headline, SafetyIndicator, Severity
-from zktui.tui.support.format import format_duration, format_stopwatch
+from zktui.tui.support.format import format_stopwatch
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
+from zktui.util.text import format_duration
 
 BIG_GLYPHS = {
     "0": "┏━┓┃ ┃┗━┛",

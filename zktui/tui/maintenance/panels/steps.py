@@ -5,20 +5,11 @@ from __future__ import annotations
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import NodePlan, NodeRun, NodeStep, PodRun, PodStep, Run, RunStatus
 from zktui.tui.maintenance.panels.work import is_unverified
-from zktui.tui.support.format import (
-    CURRENT_MARK,
-    LEADER_MARK,
-    OK_MARK,
-    PENDING_MARK,
-    STOP_MARK,
-    WAIT_MARK,
-    format_duration,
-    pad_cell,
-)
+from zktui.tui.support.format import CURRENT_MARK, LEADER_MARK, OK_MARK, PENDING_MARK, STOP_MARK, WAIT_MARK, pad_cell
 from zktui.tui.support.text import Span, fit_to_width, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
-from zktui.util.text import format_count
+from zktui.util.text import format_count, format_duration
 
 STEP_ORDER = (
     NodeStep.ACQUIRE,

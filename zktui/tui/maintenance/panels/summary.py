@@ -7,11 +7,11 @@ from zktui.maintenance.state.node_annotations import format_uncordon_commands
 from zktui.tui.maintenance.panels.node_health import format_version_change
 from zktui.tui.maintenance.panels.safety import list_members_down
 from zktui.tui.maintenance.panels.work import format_outcome, is_unverified
-from zktui.tui.support.format import OK_MARK, STOP_MARK, WAIT_MARK, CellContent, format_duration, format_table
+from zktui.tui.support.format import OK_MARK, STOP_MARK, WAIT_MARK, CellContent, format_table
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
-from zktui.util.text import format_count
+from zktui.util.text import format_count, format_duration
 
 BLANK_ROW = build_row()
 NODE_OUTCOMES = {

@@ -9,11 +9,11 @@ from zktui.maintenance.model.options import Options
 from zktui.maintenance.model.run import NodeRun, Run, RunStatus
 from zktui.tui.maintenance.panels import node_health
 from zktui.tui.maintenance.panels.node_health import SEPARATOR, build_field
-from zktui.tui.support.format import STOP_MARK, WAIT_MARK, format_duration, format_key_hint
+from zktui.tui.support.format import STOP_MARK, WAIT_MARK, format_key_hint
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.page import PageRow, build_row
-from zktui.util.text import format_age, format_count
+from zktui.util.text import format_age, format_count, format_duration
 
 CHOICE_KEYS = {
     WorkChoice.RETRY: ("r", "retry"),
