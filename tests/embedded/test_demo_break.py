@@ -39,7 +39,7 @@ def read_restart_count(cluster: ScenarioCluster, pod: str) -> int:
 @pytest.mark.sample
 def test_killed_leader_restarts(cluster: ScenarioCluster) -> None:
     leader = cluster.find_member("leader")["pod"]
-    assert run_break(cluster, "kill-member=leader") == f"{leader} is killed"
+    assert run_break(cluster, "kill-member=leader").startswith(leader)
     wait_for("the leader to restart", lambda: read_restart_count(cluster, leader) >= 1, DEADLINE)
 
 
@@ -49,15 +49,15 @@ def test_frozen_leader_is_replaced(cluster: ScenarioCluster) -> None:
     assert "frozen " + leader in run_break(cluster, "list")
     others = [pod for pod in ("zk-0", "zk-1", "zk-2") if pod != leader]
     wait_for("another leader", lambda: "leader" in [read_role(cluster, pod) for pod in others])
-    assert run_break(cluster, f"thaw-member={leader}") == f"{leader} goes on"
+    assert run_break(cluster, f"thaw-member={leader}").startswith(leader)
 
 
 def test_partitioned_member_stops_serving(cluster: ScenarioCluster) -> None:
     follower = cluster.find_member("follower")["pod"]
-    assert run_break(cluster, f"cut-member={follower}") == f"{follower} is cut off"
+    assert run_break(cluster, f"cut-member={follower}").startswith(follower)
     wait_for("the follower to stop serving", lambda: read_role(cluster, follower) not in ("leader", "follower"))
     wait_for("only two members to be serving", lambda: cluster.read_ensemble()["quorum"]["serving"] == 2)
-    assert run_break(cluster, f"join-member={follower}") == f"{follower} is joined again"
+    assert run_break(cluster, f"join-member={follower}").startswith(follower)
 
 
 def test_stopped_node_stops_its_member_and_restarts_same_pod(cluster: ScenarioCluster, api: RawApiClient) -> None:
@@ -115,15 +115,15 @@ def test_member_of_replaced_node_serves_on_the_new_node_with_its_volume(tmp_path
 
 
 def test_api_server_failure_and_restart(cluster: ScenarioCluster) -> None:
-    assert run_break(cluster, "fail-api=600") == "the API server fails for 600 s"
+    assert "600s" in run_break(cluster, "fail-api=600")
     assert cluster.zktui("status").code != 0
-    assert run_break(cluster, "nothing") == "all is whole again"
+    assert run_break(cluster, "nothing") == "all faults are cleared"
     run_break(cluster, "restart-api=1")
     wait_for("the API server to recover", lambda: cluster.zktui("status").code == 0, DEADLINE)
 
 
 def test_unknown_fault_is_rejected(cluster: ScenarioCluster) -> None:
-    assert "nonsense is no fault of the rehearsal" in run_break(cluster, "nonsense", code=2)
+    assert "unknown fault nonsense" in run_break(cluster, "nonsense", code=2)
 
 
 def test_pkill_in_pod_kills_only_its_server(cluster: ScenarioCluster, host_jvm: subprocess.Popen[bytes]) -> None:

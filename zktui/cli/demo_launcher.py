@@ -49,7 +49,7 @@ class DemoFaultInjector:
             "member": [LEADER_TARGET, *reply["members"]],
             "seconds": [SECONDS_TARGET],
         }
-        choices = [FaultChoice(REPAIR_ALL, "", "Make everything whole again")]
+        choices = [FaultChoice(REPAIR_ALL, "", "Clear all faults")]
         for fault in reply["faults"]:
             repaired_state = REPAIRED_STATES.get(fault["name"])
             names = broken.get(repaired_state, []) if repaired_state else targets[fault["target"]]
@@ -143,7 +143,7 @@ def _wait_until_ready(process: subprocess.Popen[str], kubeconfig: Path) -> None:
     code = process.wait()
     if code == EXIT_USAGE and failure:
         raise UsageError(failure)
-    raise ZktuiError(f"The demo cluster ended while it started (exit code {code}).", "What it said is above.")
+    raise ZktuiError(f"The demo cluster exited during startup (exit code {code}).", "See its output above.")
 
 
 def _parse_event(line: str) -> dict[str, str]:

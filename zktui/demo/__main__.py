@@ -20,6 +20,7 @@ from zktui.demo.fault_client import FaultApiError, call_fault_api
 from zktui.demo.kubelet import zk_distribution
 from zktui.demo.kubelet.network import NoAddressError
 from zktui.demo.kubelet.zk_distribution import MissingSoftwareError
+from zktui.demo.name_schemes import DEFAULT_NAMES, NAME_SCHEMES
 from zktui.demo.state_dir import NotWritableError, StateDirInUseError
 
 STOP_SIGNALS = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
@@ -36,42 +37,47 @@ class _Parser(argparse.ArgumentParser):
 def build_parser() -> argparse.ArgumentParser:
     """Build the argument parser, whose options are also those of `zktui demo`."""
     parser = _Parser(
-        prog="zktui demo", description="A rehearsal Kubernetes with a real ZooKeeper ensemble.", allow_abbrev=False
+        prog="zktui demo",
+        description="Run a simulated Kubernetes cluster with a real ZooKeeper ensemble.",
+        allow_abbrev=False,
     )
-    parser.add_argument("--serve", action="store_true", help="run the cluster alone until Ctrl-C")
-    parser.add_argument("--nodes", type=_make_range_parser(1, 5000), default=4, metavar="N", help="nodes (default: 4)")
+    parser.add_argument("--serve", action="store_true", help="run only the cluster, until Ctrl-C")
+    parser.add_argument(
+        "--nodes", type=_make_range_parser(1, 5000), default=4, metavar="N", help="number of nodes (default: 4)"
+    )
     parser.add_argument(
         "--members",
         type=_make_range_parser(0, 250),
         default=3,
         metavar="N",
-        help="members of the ensemble (default: 3)",
+        help="number of ZooKeeper servers (default: 3)",
     )
     parser.add_argument(
         "--sleeping", type=_make_range_parser(0, 50_000), default=0, metavar="N", help="add N simulated pods"
     )
+    parser.add_argument("--names", choices=NAME_SCHEMES, help="name nodes, members and the context as EKS or GKE does")
     parser.add_argument(
         "--contain",
         choices=ISOLATION_MODES,
         default="auto",
-        help="what keeps a pod's processes from yours: Linux namespaces, or emulated commands;  "
-        "auto (default) takes namespaces where this machine allows them",
+        help="how pods are isolated from this machine: Linux namespaces, or emulated commands "
+        "(default: namespaces if available)",
     )
-    parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the members' disks here")
+    parser.add_argument("--keep", type=Path, metavar="DIR", help="keep the volumes in this directory")
     parser.add_argument(
         "--write-kubeconfig",
         type=Path,
         action="append",
         default=[],
         metavar="FILE",
-        help="write the cluster's kubeconfig here, until it ends; may be given again",
+        help="write a kubeconfig, which is removed on exit (repeatable)",
     )
     parser.add_argument(
         "--break",
         dest="fault",
         metavar="WHAT[=TARGET]",
-        help="break something in the running rehearsal of $KUBECONFIG or --write-kubeconfig, such as "
-        "kill-member=leader; `list` tells what, `nothing` makes all of it whole again",
+        help="inject a fault, such as kill-member=leader, into the demo of $KUBECONFIG or --write-kubeconfig; "
+        "`list` lists the faults, and `nothing` clears them",
     )
     parser.add_argument(
         "--heartbeat",
@@ -80,9 +86,9 @@ def build_parser() -> argparse.ArgumentParser:
         metavar="SECONDS",
         help="interval at which each node renews its Lease (default: 10)",
     )
-    parser.add_argument("--until-eof", action="store_true", help="also end when standard input is closed")
-    parser.add_argument("--jsonl", action="store_true", help="report as JSON lines, each with its `state`")
-    parser.add_argument("--prepare", action="store_true", help="find or fetch ZooKeeper, and end")
+    parser.add_argument("--until-eof", action="store_true", help="also exit when standard input is closed")
+    parser.add_argument("--jsonl", action="store_true", help="print progress as JSON lines with a `state` field")
+    parser.add_argument("--prepare", action="store_true", help="find or download ZooKeeper, and exit")
     return parser
 
 
@@ -140,7 +146,7 @@ async def serve(args: argparse.Namespace) -> int:
     try:
         await task
     except asyncio.CancelledError:
-        echo("stopped; nothing is left running")
+        echo("Demo cluster stopped.")
     return 0 if received == [signal.SIGTERM] else EXIT_INTERRUPTED
 
 
@@ -150,12 +156,13 @@ async def _run(args: argparse.Namespace) -> None:
         nodes=args.nodes,
         members=args.members,
         fake_pods=args.sleeping,
+        names=NAME_SCHEMES.get(args.names, DEFAULT_NAMES),
         isolation=args.contain,
         keep_dir=args.keep,
         heartbeat_seconds=args.heartbeat,
         on_progress=partial(report_state, args, StartupState.PROGRESS),
     )
-    exit_hint = "" if args.jsonl else "; Ctrl-C ends"
+    exit_hint = "" if args.jsonl else " Press Ctrl-C to stop."
     async with cluster:
         for path in args.write_kubeconfig:
             cluster.write_kubeconfig(path)
@@ -163,9 +170,11 @@ async def _run(args: argparse.Namespace) -> None:
         try:
             await cluster.wait_ready()
             serving, elapsed = min(args.members, args.nodes), asyncio.get_running_loop().time() - started_at
-            report_state(args, StartupState.READY, f"{serving} members serve after {elapsed:.1f} s{exit_hint}")
+            report_state(
+                args, StartupState.READY, f"{serving}/{args.members} members up after {elapsed:.1f}s.{exit_hint}"
+            )
         except TimeoutError:
-            message = f"not all members are ready yet; look at their events and logs{exit_hint}"
+            message = f"Some members are not Ready yet. Check their events and logs.{exit_hint}"
             report_state(args, StartupState.LATE, message)
         await asyncio.Event().wait()
 
@@ -184,7 +193,7 @@ def run_break_command(args: argparse.Namespace) -> int:
         for fault in reply["faults"]:
             echo(f"{fault['name'] + '=' + fault['target'].upper():<24}  {fault['words']}")
         broken = [f"{kind} {targets}" for kind, names in reply["broken"].items() if (targets := _join_names(names))]
-        echo(f"now: {'; '.join(broken) or 'all is whole'}")
+        echo(f"Active faults: {'; '.join(broken) or 'none'}")
         return 0
     body = {"mend": True} if name == "nothing" else {"break": name, "target": target}
     echo(call_fault_api(kubeconfig, body)["done"])

@@ -32,7 +32,6 @@ from zktui.demo.controllers.pv_binder import PROVISIONER, STORAGE_CLASS, Persist
 from zktui.demo.controllers.replicaset import ReplicaSetController
 from zktui.demo.controllers.scheduler import Scheduler
 from zktui.demo.controllers.statefulset import StatefulSetController
-from zktui.demo.fault_client import CONTEXT_NAME
 from zktui.demo.faults import FaultManager
 from zktui.demo.kubelet import zk_distribution
 from zktui.demo.kubelet.container_runner import KubeletDeps
@@ -41,6 +40,7 @@ from zktui.demo.kubelet.kubelet import Kubelet
 from zktui.demo.kubelet.network import ClusterNetwork
 from zktui.demo.kubelet.process import ProcessSupervisor
 from zktui.demo.kubelet.sandbox import NamespaceSandbox, detect_sandbox
+from zktui.demo.name_schemes import DEFAULT_NAMES, NameScheme
 from zktui.demo.node_faults import NodeFaults
 from zktui.demo.state_dir import NotWritableError, StateDir
 from zktui.demo.storage.events import EventRecorder
@@ -85,6 +85,16 @@ def with_members(objects: list[JsonObject], members: int) -> list[JsonObject]:
     return objects
 
 
+def with_ensemble_name(objects: list[JsonObject], name: str) -> list[JsonObject]:
+    """Rename the StatefulSet `zk`, its Services and its PDB in place, and return the objects."""
+    for obj in objects:
+        if obj["kind"] != "ConfigMap":
+            obj["metadata"]["name"] = name + obj["metadata"]["name"].removeprefix("zk")
+        if obj["kind"] == "StatefulSet":
+            obj["spec"]["serviceName"] = f"{name}-hs"
+    return objects
+
+
 def with_last_applied(obj: JsonObject) -> JsonObject:
     """Return the object as `kubectl apply` sends it, with the last-applied-configuration annotation."""
     metadata: JsonObject = {"annotations": {}, "namespace": "default", **obj["metadata"]}
@@ -112,6 +122,7 @@ class DemoCluster:
         nodes: int = 4,
         members: int = 3,
         fake_pods: int = 0,
+        names: NameScheme = DEFAULT_NAMES,
         isolation: str = "auto",
         keep_dir: Path | None = None,
         heartbeat_seconds: float = LEASE_RENEW_INTERVAL,
@@ -121,7 +132,7 @@ class DemoCluster:
         self._node_count, self._member_count, self._keep_dir = nodes, members, keep_dir
         self._on_progress = on_progress or _ignore_progress
         self._fake_pod_count, self._isolation = fake_pods, isolation
-        self._heartbeat_seconds = heartbeat_seconds
+        self._heartbeat_seconds, self._names = heartbeat_seconds, names
         self._controller_tasks: list[asyncio.Task[None]] = []
         self._state_dir: StateDir | None = None
         self._supervisor = ProcessSupervisor()
@@ -160,7 +171,7 @@ class DemoCluster:
             await self._start(distribution)
         except OSError as exc:
             await self.stop()
-            raise NotWritableError(f"the cluster can't start: {exc}") from exc
+            raise NotWritableError(f"cannot start the demo cluster: {exc}") from exc
         except BaseException:
             await self.stop()
             raise
@@ -201,7 +212,7 @@ class DemoCluster:
         )
         controllers.append(PersistentVolumeController(self.store, events, root))
         self._controller_tasks = [asyncio.ensure_future(controller.run()) for controller in controllers]
-        node_faults = NodeFaults(self.store, events, self._kubelet, self._network, KUBELET_VERSION)
+        node_faults = NodeFaults(self.store, events, self._kubelet, self._network, KUBELET_VERSION, self._names)
         self._faults = FaultManager(self.store, self._kubelet, self._server, node_faults)
         self._server.control_handler = fault_api.make_handler(self._faults)
         await self._server.start()
@@ -211,16 +222,16 @@ class DemoCluster:
         self, root: Path, distribution: zk_distribution.ZooKeeperDistribution
     ) -> NamespaceSandbox | None:
         """Choose how pods are isolated and report the choice. Return None for emulation."""
-        sandbox_or_reason: NamespaceSandbox | str = "as asked for"
+        sandbox_or_reason: NamespaceSandbox | str = "--contain emulation"
         if self._isolation != "emulation":
             required_paths = [distribution.java, Path(distribution.classpath.removesuffix("*"))]
             sandbox_or_reason = await detect_sandbox(self._supervisor, root, required_paths)
         if isinstance(sandbox_or_reason, NamespaceSandbox):
-            self._on_progress("pods are contained by Linux namespaces")
+            self._on_progress("Pod isolation: Linux namespaces")
             return sandbox_or_reason
         if self._isolation == "namespaces":
-            raise IsolationError(f"this machine does not let pods run in namespaces of their own: {sandbox_or_reason}")
-        self._on_progress(f"pods are contained by emulation of their commands ({sandbox_or_reason})")
+            raise IsolationError(f"Linux namespaces are unavailable: {sandbox_or_reason}. Use --contain emulation")
+        self._on_progress(f"Pod isolation: emulated commands ({sandbox_or_reason})")
         return None
 
     def _populate(self, network: ClusterNetwork) -> None:
@@ -228,16 +239,16 @@ class DemoCluster:
         for name in INITIAL_NAMESPACES:
             self.store.create("namespaces", {"metadata": {"name": name}})
         for number in range(1, self._node_count + 1):
-            register_node(self.store, network, number, KUBELET_VERSION)
+            register_node(self.store, network, number, KUBELET_VERSION, names=self._names)
         annotations = {"storageclass.kubernetes.io/is-default-class": "true"}
         body = {"provisioner": PROVISIONER, "reclaimPolicy": "Delete", "volumeBindingMode": "Immediate"}
         self.store.create(
             "storageclasses.storage.k8s.io", {"metadata": {"name": STORAGE_CLASS, "annotations": annotations}, **body}
         )
         if self._fake_pod_count:
-            create_fake_pods(self.store, self._node_count, self._fake_pod_count)
+            create_fake_pods(self.store, self._node_count, self._fake_pod_count, self._names)
         if self._member_count:
-            for obj in with_members(load_manifest(), self._member_count):
+            for obj in with_ensemble_name(with_members(load_manifest(), self._member_count), self._names.ensemble):
                 self.store.create(
                     RESOURCES_BY_KIND[(obj["apiVersion"], obj["kind"])].key,
                     with_last_applied(obj),
@@ -268,8 +279,8 @@ class DemoCluster:
     # -- public helpers --------------------------------------------------------------------------------
 
     def build_kubeconfig(self) -> dict[str, Any]:
-        """Build a kubeconfig whose only context is `zktui-demo`, in the default namespace."""
-        return self.server.build_kubeconfig(CONTEXT_NAME)
+        """Build a kubeconfig with one context, in the default namespace."""
+        return self.server.build_kubeconfig(self._names.context)
 
     def write_kubeconfig(self, path: Path) -> None:
         """Write a kubeconfig that is removed when the cluster stops. Raise `NotWritableError` on failure."""
@@ -289,7 +300,7 @@ class DemoCluster:
                 await anext(changes)
                 now_ready = self._count_ready()
                 if now_ready != ready:
-                    self._on_progress(f"{now_ready} of {self._member_count} members are ready")
+                    self._on_progress(f"{now_ready}/{self._member_count} members Ready")
                 ready = now_ready
             await changes.aclose()
 

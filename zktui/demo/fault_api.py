@@ -29,7 +29,7 @@ def make_handler(faults: FaultManager) -> Any:
         params = cast("JsonObject", body)
         if params.get("mend"):
             await faults.heal_all()
-            return web.json_response({"done": "all is whole again"})
+            return web.json_response({"done": "all faults are cleared"})
         message = await faults.inject(str(params.get("break", "")), str(params.get("target") or ""))
         return web.json_response({"done": message})
 

@@ -16,12 +16,12 @@ from typing import Any
 
 import yaml
 
+from zktui.demo.name_schemes import DEMO_NAME
 from zktui.demo.storage.unstructured import JsonObject
 
-CONTEXT_NAME = "zktui-demo"
 CONTROL_PATH = "/rehearsal"
 """The URL path of the fault injection API. Kubernetes does not use it."""
-KUBECONFIG_HINT = "say with --write-kubeconfig which file `zktui demo --serve --write-kubeconfig FILE` wrote"
+KUBECONFIG_HINT = "Pass the running demo's kubeconfig with --write-kubeconfig FILE or $KUBECONFIG"
 
 
 class FaultApiError(Exception):
@@ -36,16 +36,16 @@ def call_fault_api(kubeconfig: Path, body: JsonObject | None = None) -> JsonObje
     """
     try:
         config: Any = yaml.safe_load(kubeconfig.read_text())
-        cluster = next(entry["cluster"] for entry in config["clusters"] if entry["name"] == CONTEXT_NAME)
-        token = next(entry["user"]["token"] for entry in config["users"] if entry["name"] == CONTEXT_NAME)
+        cluster = next(entry["cluster"] for entry in config["clusters"] if entry["name"] == DEMO_NAME)
+        token = next(entry["user"]["token"] for entry in config["users"] if entry["name"] == DEMO_NAME)
         context = ssl.create_default_context(cadata=base64.b64decode(cluster["certificate-authority-data"]).decode())
         url = urllib.parse.urlsplit(str(cluster["server"]))
     except (KeyError, TypeError, ValueError, StopIteration, ssl.SSLError, yaml.YAMLError) as exc:
-        raise FaultApiError(f"{kubeconfig} is no rehearsal cluster's kubeconfig; {KUBECONFIG_HINT}") from exc
+        raise FaultApiError(f"{kubeconfig} is not a demo cluster's kubeconfig. {KUBECONFIG_HINT}") from exc
     except OSError as exc:
-        raise FaultApiError(f"{kubeconfig} can't be read: {exc.strerror}; {KUBECONFIG_HINT}") from exc
+        raise FaultApiError(f"cannot read {kubeconfig}: {exc.strerror}. {KUBECONFIG_HINT}") from exc
     if (url.scheme, url.hostname) != ("https", "127.0.0.1"):
-        raise FaultApiError(f"{kubeconfig} does not point to a demo cluster, so nothing was sent; {KUBECONFIG_HINT}")
+        raise FaultApiError(f"{kubeconfig} does not point to a demo cluster, so nothing was sent. {KUBECONFIG_HINT}")
     data = None if body is None else json.dumps(body).encode()
     headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
     request = urllib.request.Request(cluster["server"] + CONTROL_PATH, data=data, headers=headers)  # noqa: S310
@@ -60,5 +60,5 @@ def call_fault_api(kubeconfig: Path, body: JsonObject | None = None) -> JsonObje
         reason = getattr(exc, "reason", exc)
         detail = getattr(reason, "strerror", None) or reason
         raise FaultApiError(
-            f"the rehearsal cluster at {cluster['server']} does not answer: {detail}; it may have ended"
+            f"the demo cluster at {cluster['server']} is unreachable: {detail}. Check that it is still running"
         ) from exc

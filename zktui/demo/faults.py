@@ -33,18 +33,20 @@ class FaultSpec:
 
 
 FAULTS = (
-    FaultSpec("stop-node", "node", "Stop a node: its kubelet falls silent and all its pods' processes end"),
-    FaultSpec("start-node", "node", "Start a stopped node again"),
+    FaultSpec("stop-node", "node", "Stop a node: its heartbeats stop and its pods' processes exit"),
+    FaultSpec("start-node", "node", "Start a stopped node"),
     FaultSpec("reboot-node", "node", "Reboot a node; it is back in seconds, with a new boot ID and kernel"),
     FaultSpec("replace-node", "node", "Delete a node; a new node with another name joins in seconds"),
-    FaultSpec("cut-member", "member", "Cut a member off from everybody else's network"),
-    FaultSpec("join-member", "member", "Join a cut-off member to the network again"),
-    FaultSpec("freeze-member", "member", "Freeze a member's process; it keeps its connections and says nothing"),
-    FaultSpec("thaw-member", "member", "Let a frozen member go on"),
-    FaultSpec("kill-member", "member", "Kill a member's process; its kubelet starts it again"),
-    FaultSpec("fail-api", "seconds", "Let the API server answer 500 to everything"),
-    FaultSpec("stall-api", "seconds", "Let the API server accept requests and say nothing"),
-    FaultSpec("restart-api", "seconds", "Restart the API server: every watch is cut, and what they knew is too old"),
+    FaultSpec("cut-member", "member", "Partition a member from the network"),
+    FaultSpec("join-member", "member", "Reconnect a partitioned member"),
+    FaultSpec("freeze-member", "member", "Freeze a member's process; its connections stay open but do not respond"),
+    FaultSpec("thaw-member", "member", "Resume a frozen member"),
+    FaultSpec("kill-member", "member", "Kill a member's process; the kubelet restarts it"),
+    FaultSpec("fail-api", "seconds", "Make the API server return 500 for every request"),
+    FaultSpec("stall-api", "seconds", "Make the API server accept requests without responding"),
+    FaultSpec(
+        "restart-api", "seconds", "Restart the API server: watches are closed and their resource versions expire"
+    ),
 )
 
 
@@ -83,7 +85,7 @@ class FaultManager:
         """Inject the named fault from `FAULTS` and describe what was done. Raise a 400 for an invalid request."""
         fault = next((spec for spec in FAULTS if spec.name == name), None)
         if fault is None:
-            raise new_bad_request(f"{name} is no fault of the rehearsal: {', '.join(spec.name for spec in FAULTS)}")
+            raise new_bad_request(f"unknown fault {name}. Choose from: {', '.join(spec.name for spec in FAULTS)}")
         if fault.target == "seconds":
             return self._inject_api_fault(name, _parse_seconds(target))
         if fault.target == "node":
@@ -147,7 +149,7 @@ class FaultManager:
                 continue
             if four_letter.parse_mode(reply) == LEADER:
                 return pod
-        raise new_bad_request("no member leads now")
+        raise new_bad_request("the ensemble has no leader")
 
     def _freeze(self, pod: str) -> str:
         self._kubelet.get_main_container("default", pod).main_process.send_signal(signal.SIGSTOP)
@@ -157,23 +159,23 @@ class FaultManager:
     def _thaw(self, pod: str) -> str:
         self._frozen.discard(pod)
         self._kubelet.get_main_container("default", pod).main_process.send_signal(signal.SIGCONT)
-        return f"{pod} goes on"
+        return f"{pod} is resumed"
 
     def _kill(self, pod: str) -> str:
         self._frozen.discard(pod)
         self._kubelet.get_main_container("default", pod).main_process.send_signal(signal.SIGKILL)
-        return f"{pod} is killed"
+        return f"{pod} was killed"
 
     def _partition(self, pod: str) -> str:
         if not network_partition.is_supported():
-            raise new_bad_request(f"a member can be cut off only on Linux 5.6 and later, not on {sys.platform}")
+            raise new_bad_request(f"a network partition needs Linux 5.6 or later, and this is {sys.platform}")
         self._kubelet.get_main_container("default", pod)
         if pod in self._partitions:
-            raise new_bad_request(f"{pod} is cut off already")
+            raise new_bad_request(f"{pod} is already partitioned")
         pod_obj = self._store.get("pods", "default", pod)
         self._kubelet.set_dns_isolated(pod_obj, isolated=True)
         self._partitions[pod] = (asyncio.create_task(self._maintain_partition(pod)), pod_obj)
-        return f"{pod} is cut off"
+        return f"{pod} is partitioned from the network"
 
     async def _maintain_partition(self, pod: str) -> None:
         """Keep cutting the member's remaining connections, also after its process restarts."""
@@ -184,28 +186,28 @@ class FaultManager:
 
     async def _heal_partition(self, pod: str) -> str:
         if pod not in self._partitions:
-            raise new_bad_request(f"{pod} is not cut off")
+            raise new_bad_request(f"{pod} is not partitioned")
         task, pod_obj = self._partitions.pop(pod)
         task.cancel()
         await asyncio.wait({task})
         self._kubelet.set_dns_isolated(pod_obj, isolated=False)
-        return f"{pod} is joined again"
+        return f"{pod} is reconnected"
 
     # -- the API server ----------------------------------------------------------------------------------
 
     def _inject_api_fault(self, name: str, seconds: float) -> str:
         if name == "restart-api":
             self._restart_task = asyncio.create_task(self._server.restart(min(seconds, MAX_API_FAULT_SECONDS)))
-            return f"the API server is away for {seconds:g} s"
+            return f"the API server is down for {seconds:g}s"
         self._server.inject_fault("fail" if name == "fail-api" else "stall", seconds)
-        return f"the API server {'fails' if name == 'fail-api' else 'stalls'} for {seconds:g} s"
+        return f"the API server {'fails' if name == 'fail-api' else 'stalls'} for {seconds:g}s"
 
 
 def _parse_seconds(text: str) -> float:
     try:
         seconds = float(text or DEFAULT_API_FAULT_SECONDS)
     except ValueError:
-        raise new_bad_request(f"{text} is no number of seconds") from None
+        raise new_bad_request(f"{text} is not a number of seconds") from None
     if not 0 < seconds <= MAX_API_FAULT_SECONDS:
         raise new_bad_request(f"{text} is not between 0 and {MAX_API_FAULT_SECONDS:g} seconds")
     return seconds

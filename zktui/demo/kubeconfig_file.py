@@ -8,11 +8,11 @@ from typing import Any, cast
 
 import yaml
 
-from zktui.demo.fault_client import CONTEXT_NAME
+from zktui.demo.name_schemes import CONTEXT_NAMES
 from zktui.demo.state_dir import NotWritableError
 from zktui.demo.storage.unstructured import JsonObject
 
-PATH_HINT = "choose another with --write-kubeconfig"
+PATH_HINT = "Choose another file with --write-kubeconfig"
 
 
 def write(path: Path, kubeconfig: JsonObject) -> str:
@@ -23,7 +23,9 @@ def write(path: Path, kubeconfig: JsonObject) -> str:
     temp_path, text = path.parent / f".{path.name}.new", yaml.safe_dump(kubeconfig, sort_keys=False)
     try:
         if path.exists() and not _can_overwrite(path.read_text()):
-            raise NotWritableError(f"{path} is there, and is no rehearsal cluster's kubeconfig; {PATH_HINT}")
+            raise NotWritableError(
+                f"{path} exists and is not a demo kubeconfig, so it was not overwritten. {PATH_HINT}"
+            )
         path.parent.mkdir(parents=True, exist_ok=True)
         temp_path.unlink(missing_ok=True)
         temp_path.touch(mode=0o600)
@@ -32,8 +34,8 @@ def write(path: Path, kubeconfig: JsonObject) -> str:
     except (OSError, UnicodeDecodeError) as exc:
         with contextlib.suppress(OSError):
             temp_path.unlink(missing_ok=True)
-        reason = exc.strerror if isinstance(exc, OSError) else "it is there, and no text"
-        raise NotWritableError(f"the kubeconfig can't be written to {path}: {reason}; {PATH_HINT}") from exc
+        reason = exc.strerror if isinstance(exc, OSError) else "the file exists and is not text"
+        raise NotWritableError(f"cannot write the kubeconfig to {path}: {reason}. {PATH_HINT}") from exc
     return text
 
 
@@ -51,5 +53,5 @@ def _can_overwrite(text: str) -> bool:
     except yaml.YAMLError:
         return False
     return config is None or (
-        isinstance(config, dict) and cast("JsonObject", config).get("current-context") == CONTEXT_NAME
+        isinstance(config, dict) and str(cast("JsonObject", config).get("current-context")) in CONTEXT_NAMES
     )

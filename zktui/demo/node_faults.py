@@ -10,6 +10,7 @@ from functools import partial
 from zktui.demo.controllers.node_heartbeat import LEASE_NAMESPACE, LEASES, register_node, renew_lease, report_boot
 from zktui.demo.kubelet.kubelet import Kubelet
 from zktui.demo.kubelet.network import ClusterNetwork
+from zktui.demo.name_schemes import DEFAULT_NAMES, NameScheme
 from zktui.demo.storage.errors import new_bad_request
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.store import ObjectStore
@@ -31,15 +32,21 @@ class NodeFaults:
     """Injects node faults. Each returns at once with a description, or raises an `ApiError` and changes nothing."""
 
     def __init__(
-        self, store: ObjectStore, events: EventRecorder, kubelet: Kubelet, network: ClusterNetwork, kubelet_version: str
+        self,
+        store: ObjectStore,
+        events: EventRecorder,
+        kubelet: Kubelet,
+        network: ClusterNetwork,
+        kubelet_version: str,
+        names: NameScheme = DEFAULT_NAMES,
     ) -> None:
         self._store, self._events, self._kubelet, self._network = store, events, kubelet, network
-        self._kubelet_version = kubelet_version
+        self._kubelet_version, self._names = kubelet_version, names
         self._reboots: dict[str, _PendingBoot] = {}
         self._replacements: dict[str, _PendingBoot] = {}
         """The replacements that have not joined yet, by the name of the deleted node."""
         self._last_suffix = len(store.list("nodes")[0])
-        """The highest N in any `node-N` so far. A name is never used twice."""
+        """The highest node number so far. A name is never used twice."""
 
     def build_status(self) -> dict[str, list[str]]:
         """Return the names of the nodes that each active fault affects."""
@@ -53,16 +60,16 @@ class NodeFaults:
         """Power the node off. A node that is rebooting stays off."""
         self._get_node(name)
         if name in self._kubelet.stopped_nodes and name not in self._reboots:
-            raise new_bad_request(f"{name} is stopped already")
+            raise new_bad_request(f"{name} is already stopped")
         self._power_off(name)
-        return f"{name} is stopped: Unknown in 50 s, its pods evicted 5 min later"
+        return f"{name} is stopped. It becomes NotReady in 50s, and its pods are evicted 5m later"
 
     def start(self, name: str) -> str:
         self._get_node(name)
         if name in self._reboots:
             raise new_bad_request(f"{name} is rebooting, and will be back in a few seconds")
         if name not in self._kubelet.stopped_nodes:
-            raise new_bad_request(f"{name} runs")
+            raise new_bad_request(f"{name} is already running")
         self._boot(name)
         return f"{name} is started"
 
@@ -74,7 +81,7 @@ class NodeFaults:
             raise new_bad_request(f"{name} is stopped, so it was not rebooted. Start it with start-node={name}")
         self._power_off(name)
         self._reboots[name] = _schedule_boot(partial(self._finish_reboot, name))
-        return f"{name} is rebooting, and will be back in {BOOT_SECONDS:g} s"
+        return f"{name} is rebooting, and will be back in {BOOT_SECONDS:g}s"
 
     def replace(self, name: str) -> str:
         """Delete the node, whether it is running or not, and let a new one join. Its pods are garbage collected."""
@@ -87,7 +94,7 @@ class NodeFaults:
                 self._store.delete(resource, namespace, name)
         self._kubelet.stopped_nodes.discard(name)
         self._replacements[name] = _schedule_boot(partial(self._finish_replacement, node))
-        return f"{name} is deleted. A new node will join in {BOOT_SECONDS:g} s"
+        return f"{name} is deleted. A new node will join in {BOOT_SECONDS:g}s"
 
     def heal_all(self) -> None:
         """Finish every reboot and replacement now, and start the stopped nodes."""
@@ -105,7 +112,7 @@ class NodeFaults:
 
     def _get_node(self, name: str) -> JsonObject:
         if not name:
-            raise new_bad_request("this fault needs a node name, as in reboot-node=node-1")
+            raise new_bad_request(f"this fault needs a node name, as in reboot-node={self._names.format_node_name(1)}")
         return self._store.get("nodes", "", name)
 
     def _power_off(self, name: str) -> None:
@@ -126,9 +133,11 @@ class NodeFaults:
     def _finish_replacement(self, old_node: JsonObject) -> None:
         self._replacements.pop(get_name(old_node), None)
         self._last_suffix += 1
-        while self._store.find("nodes", "", f"node-{self._last_suffix}") is not None:
+        while self._store.find("nodes", "", self._names.format_node_name(self._last_suffix)) is not None:
             self._last_suffix += 1
-        node = register_node(self._store, self._network, self._last_suffix, self._kubelet_version, replaces=old_node)
+        node = register_node(
+            self._store, self._network, self._last_suffix, self._kubelet_version, names=self._names, replaces=old_node
+        )
         renew_lease(self._store, node)
 
 

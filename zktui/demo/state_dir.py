@@ -38,12 +38,12 @@ class StateDir:
                 self.path = keep_dir.resolve()
                 lock = _try_lock(self.path)
         except OSError as exc:
-            advice = "choose another folder with --keep" if keep_dir else "set TMPDIR to a folder with room"
+            advice = "Choose another directory with --keep" if keep_dir else "Set TMPDIR to a directory with free space"
             location = keep_dir or tempfile.gettempdir()
-            raise NotWritableError(f"the members' disks can't be made in {location}: {exc.strerror}; {advice}") from exc
+            raise NotWritableError(f"cannot create the volumes in {location}: {exc.strerror}. {advice}") from exc
         if lock is None:
             raise StateDirInUseError(
-                f"another rehearsal cluster runs on {self.path}; end it, or keep this one elsewhere"
+                f"another demo cluster is using {self.path}. Stop it, or choose another directory with --keep"
             )
         self._lock = lock
 

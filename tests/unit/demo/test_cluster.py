@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import signal
 import subprocess
@@ -21,7 +22,9 @@ from zktui.demo import __main__ as demo_main
 from zktui.demo.apiserver.eviction import evict
 from zktui.demo.apiserver.request_info import DeleteOptions
 from zktui.demo.cluster import DemoCluster, load_manifest
+from zktui.demo.fault_client import call_fault_api
 from zktui.demo.kubelet import zk_distribution
+from zktui.demo.name_schemes import NAME_SCHEMES
 from zktui.demo.state_dir import NotWritableError
 from zktui.demo.storage.resources import RESOURCES_BY_KIND
 from zktui.demo.storage.unstructured import is_ready
@@ -66,7 +69,7 @@ async def test_foreign_kubeconfig_is_never_overwritten_or_removed(tmp_path: Path
     empty.touch()
     async with DemoCluster(nodes=1, members=0) as cluster:
         for path in (foreign, notes):
-            with pytest.raises(NotWritableError, match=f"{path}.*choose another with --write-kubeconfig"):
+            with pytest.raises(NotWritableError, match=f"{path}.*--write-kubeconfig"):
                 cluster.write_kubeconfig(path)
         for path in (old, empty):
             cluster.write_kubeconfig(path)
@@ -146,7 +149,7 @@ def test_signal_stops_demo_with_matching_exit_code(tmp_path: Path, signum: signa
                 break
         assert kubeconfig.exists()
         process.send_signal(signum)
-        assert "nothing is left running" in process.stdout.read()
+        assert "stopped" in process.stdout.read()
         assert process.wait(DEADLINE) == code
     assert not kubeconfig.exists()
     assert _list_state_dirs(tmp_path) == []
@@ -176,8 +179,8 @@ def test_interactive_demo_writes_requested_kubeconfig(
 @pytest.mark.parametrize(
     ("options", "message"),
     [
-        (("--write-kubeconfig", "{file}/kubeconfig"), "the kubeconfig can't be written to {file}"),
-        (("--keep", "{file}"), "the members' disks can't be made in {file}"),
+        (("--write-kubeconfig", "{file}/kubeconfig"), "cannot write the kubeconfig to {file}"),
+        (("--keep", "{file}"), "cannot create the volumes in {file}"),
     ],
 )
 def test_unwritable_path_prints_one_line_and_exits_2(
@@ -225,3 +228,17 @@ def test_missing_java_exits_2_without_traceback(tmp_path: Path):
     assert result.returncode == 2
     assert "Install a JDK 11 or later" in result.stderr
     assert "Traceback" not in result.stderr
+
+
+@pytest.mark.parametrize("names", NAME_SCHEMES.values(), ids=NAME_SCHEMES)
+async def test_name_scheme_applies_to_nodes_fake_pods_replacements_and_the_context(tmp_path: Path, names):
+    kubeconfig = tmp_path / "kubeconfig"
+    kubeconfig.write_text(f"current-context: {names.context}\n")
+    first, second, third = map(names.format_node_name, (1, 2, 3))
+    async with DemoCluster(nodes=2, members=0, fake_pods=2, names=names) as cluster:
+        cluster.write_kubeconfig(kubeconfig)
+        assert yaml.safe_load(kubeconfig.read_text())["current-context"] == names.context
+        assert {pod["spec"]["nodeName"] for pod in cluster.store.list("pods")[0]} == {first, second}
+        for body in ({"break": "replace-node", "target": first}, {"mend": True}):
+            await asyncio.to_thread(call_fault_api, kubeconfig, body)
+        assert {node["metadata"]["name"] for node in cluster.store.list("nodes")[0]} == {second, third}

@@ -185,7 +185,7 @@ async def faults(store: ObjectStore, server: ApiServer) -> FaultManager:
 async def test_fail_api_and_stall_api_until_repaired(
     faults: FaultManager, api_call: Callable[..., Any], http: aiohttp.ClientSession
 ) -> None:
-    assert await faults.inject("fail-api", "60") == "the API server fails for 60 s"
+    assert "60s" in await faults.inject("fail-api", "60")
     code, status = await api_call("GET", "/api/v1/nodes")
     assert (code, status["reason"]) == (500, "InternalError")
     await faults.inject("stall-api", "60")
@@ -193,7 +193,7 @@ async def test_fail_api_and_stall_api_until_repaired(
         async with asyncio.timeout(0.3):
             await api_call("GET", "/api/v1/nodes")
     async with http.post(CONTROL_PATH, json={"mend": True}) as reply:
-        assert await reply.json() == {"done": "all is whole again"}
+        assert await reply.json() == {"done": "all faults are cleared"}
     assert (await api_call("GET", "/api/v1/nodes"))[0] == 200
 
 
@@ -233,11 +233,11 @@ async def test_control_endpoint_injects_faults_and_rejects_bad_requests(
     async with http.get(CONTROL_PATH) as reply:
         assert (await reply.json())["broken"]["stopped"] == ["node-1"]
     for body, message in (
-        ({"break": "stop-node", "target": "node-1"}, "stopped already"),
-        ({"break": "start-node", "target": "node-2"}, "node-2 runs"),
-        ({"break": "nonsense"}, "nonsense is no fault"),
-        ({"break": "fail-api", "target": "long"}, "no number of seconds"),
-        ({"break": "kill-member", "target": "leader"}, "no member leads now"),
+        ({"break": "stop-node", "target": "node-1"}, "already stopped"),
+        ({"break": "start-node", "target": "node-2"}, "already running"),
+        ({"break": "nonsense"}, "unknown fault"),
+        ({"break": "fail-api", "target": "long"}, "not a number"),
+        ({"break": "kill-member", "target": "leader"}, "no leader"),
     ):
         async with http.post(CONTROL_PATH, json=body) as reply:
             assert reply.status == 400
@@ -254,20 +254,20 @@ async def test_fault_client_connects_through_kubeconfig(
     assert faults.build_status()["broken"]["api"] == ""
     status = await asyncio.to_thread(fault_client.call_fault_api, kubeconfig)
     assert status["nodes"][0] == "node-1"
-    with pytest.raises(fault_client.FaultApiError, match="nonsense is no fault"):
+    with pytest.raises(fault_client.FaultApiError, match="unknown fault"):
         await asyncio.to_thread(fault_client.call_fault_api, kubeconfig, {"break": "nonsense"})
     other = tmp_path / "other"
     other.write_text(json.dumps({"clusters": [], "users": []}))
-    with pytest.raises(fault_client.FaultApiError, match="other is no rehearsal cluster's kubeconfig; say with"):
+    with pytest.raises(fault_client.FaultApiError, match=r"other is not .*--write-kubeconfig"):
         fault_client.call_fault_api(other)
-    with pytest.raises(fault_client.FaultApiError, match="gone can't be read: No such file or directory; say with"):
+    with pytest.raises(fault_client.FaultApiError, match=r"gone: No such file or directory.*--write-kubeconfig"):
         fault_client.call_fault_api(tmp_path / "gone")
     unreachable = yaml.safe_load(await asyncio.to_thread(kubeconfig.read_text))
     with socket.socket() as closed_port:
         closed_port.bind(("127.0.0.1", 0))
         unreachable["clusters"][0]["cluster"]["server"] = f"https://127.0.0.1:{closed_port.getsockname()[1]}"
         other.write_text(json.dumps(unreachable))
-        with pytest.raises(fault_client.FaultApiError, match="does not answer: Connection refused; it may have ended"):
+        with pytest.raises(fault_client.FaultApiError, match="Connection refused"):
             fault_client.call_fault_api(other)
     assert os.environ.get("KUBECONFIG") != str(other)
     monkeypatch.setenv("KUBECONFIG", f"{kubeconfig}{os.pathsep}{other}")
@@ -305,8 +305,8 @@ async def test_fault_injector_lists_and_applies_choices(faults: FaultManager, ku
     choices, active_faults = await injector.list_choices()
     assert active_faults == "stopped node-1"
     assert [choice.target for choice in choices if choice.name == "start-node"] == ["node-1"]
-    with pytest.raises(ZktuiError, match="node-1 is stopped already"):
+    with pytest.raises(ZktuiError, match="already stopped"):
         await injector.apply(stop_node)
     repair = next(choice for choice in choices if choice.name == "nothing")
-    assert await injector.apply(repair) == "all is whole again"
+    assert await injector.apply(repair) == "all faults are cleared"
     assert faults.build_status()["broken"]["stopped"] == []

@@ -13,13 +13,20 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 130
-HELP = "start a live rehearsal cluster on this machine, with real ZooKeeper servers"
-EXAMPLES = ("", "--lessons", "--serve --write-kubeconfig demo.yaml", "--break list", "--break reboot-node=node-1")
+HELP = "start a demo cluster on this machine, with real ZooKeeper servers"
+EXAMPLES = (
+    "",
+    "--lessons",
+    "--names gke",
+    "--serve --write-kubeconfig demo.yaml",
+    "--break list",
+    "--break reboot-node=node-1",
+)
 
 
 def add_flags(parser: Parser) -> None:
     parser.add_argument(
-        "--lessons", action="store_true", help="a guided tour: the tutorial, four incidents, and a reboot"
+        "--lessons", action="store_true", help="start a guided tour: the tutorial, four incidents, and a reboot"
     )
     parser.add_argument("--plain", action="store_true", default=argparse.SUPPRESS, help=PLAIN_HELP)
     parser.add_argument("--nodes", type=parse_positive_int, default=4, metavar="N", help="number of nodes (default: 4)")
@@ -30,30 +37,31 @@ def add_flags(parser: Parser) -> None:
         metavar="N",
         help="number of ZooKeeper servers (default: 3)",
     )
+    parser.add_argument(
+        "--names", choices=("eks", "gke"), help="use long node, member and context names, as on EKS or GKE"
+    )
     parser.add_argument("--sleeping", type=parse_non_negative_int, default=0, metavar="N", help="add N simulated pods")
     parser.add_argument(
         "--break",
         dest="fault",
         metavar="WHAT[=TARGET]",
-        help="break something in the demo that $KUBECONFIG or --write-kubeconfig leads to, such as kill-member=leader, "
-        "reboot-node=NODE or replace-node=NODE; `list` shows what can be broken, `nothing` repairs all of it",
+        help="inject a fault into the running demo of $KUBECONFIG or --write-kubeconfig, such as kill-member=leader, "
+        "reboot-node=NODE or replace-node=NODE; `list` lists the faults, and `nothing` clears them",
     )
     parser.add_argument(
         "--contain",
         choices=("auto", "namespaces", "emulation"),
         default="auto",
-        help="what separates a pod's processes from yours: Linux namespaces, or emulated commands "
-        "(default: namespaces where this machine allows them)",
+        help="how pods are isolated from this machine: Linux namespaces, or emulated commands "
+        "(default: namespaces if available)",
     )
     parser.add_argument(
-        "--keep", metavar="FOLDER", help="keep the cluster's state in this folder, and start from what is there"
+        "--keep", metavar="FOLDER", help="keep the volumes in this directory, and reuse them on the next start"
     )
     parser.add_argument("--serve", action="store_true", help="run only the cluster, until Ctrl-C")
-    parser.add_argument("--write-kubeconfig", metavar="FILE", help="write a kubeconfig here; removed on exit")
-    parser.add_argument("--theme", metavar="NAME", default=argparse.SUPPRESS, help="colour theme")
-    parser.add_argument(
-        "--read-only", action="store_true", default=argparse.SUPPRESS, help="change nothing, whatever is typed"
-    )
+    parser.add_argument("--write-kubeconfig", metavar="FILE", help="write a kubeconfig, which is removed on exit")
+    parser.add_argument("--theme", metavar="NAME", default=argparse.SUPPRESS, help="color theme")
+    parser.add_argument("--read-only", action="store_true", default=argparse.SUPPRESS, help="refuse every change")
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
@@ -61,11 +69,11 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
 
     if args.lessons and settings.read_only:
         raise UsageError(settings.read_only_reason, "The lessons make changes, so they were not started.")
-    if args.lessons and (args.serve or settings.plain or not 3 <= args.members < args.nodes):
-        reason = "The lessons need the screen, three members and a spare node."
+    if args.lessons and (args.serve or args.names or settings.plain or not 3 <= args.members < args.nodes):
+        reason = "The lessons need the full-screen interface, the default names, three members and a spare node."
         raise UsageError(reason, "Run zktui demo --lessons without other flags.")
     options = ["--nodes", str(args.nodes), "--members", str(args.members)]
-    options += ["--sleeping", str(args.sleeping)]
+    options += ["--sleeping", str(args.sleeping), *(["--names", args.names] if args.names else [])]
     kubeconfig_flags = ["--write-kubeconfig", args.write_kubeconfig] if args.write_kubeconfig else []
     if args.fault:
         return bootstrap.serve_demo(["--break", args.fault, *kubeconfig_flags])
@@ -74,5 +82,5 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
         options += ["--keep", args.keep]
     if args.serve:
         return bootstrap.serve_demo(["--serve", *options])
-    terminal.require_terminal("For the cluster alone: zktui demo --serve")
+    terminal.require_terminal("To run only the cluster: zktui demo --serve")
     return bootstrap.run_demo(settings, options)

@@ -107,7 +107,7 @@ def decode(raw: bytes) -> JsonObject:
             raise new_unsupported_media_type(["application/json", "application/yaml"])
         return {**type_meta, **_decode_message(type_meta["kind"], envelope.get(2, b""))}
     except (IndexError, KeyError, UnicodeDecodeError, TypeError) as exc:
-        raise new_bad_request(f"the protobuf body can't be decoded: {exc!r}") from exc
+        raise new_bad_request(f"cannot decode the protobuf body: {exc!r}") from exc
 
 
 def _iter_fields(raw: bytes) -> Iterator[tuple[int, Any]]:

@@ -31,6 +31,7 @@ from zktui.demo.apiserver.watch import WatchServer
 from zktui.demo.certificates import KeyPair
 from zktui.demo.fault_client import CONTROL_PATH
 from zktui.demo.kubelet.runtime import PodRuntime
+from zktui.demo.name_schemes import DEMO_NAME
 from zktui.demo.storage import errors, patch
 from zktui.demo.storage.errors import ApiError
 from zktui.demo.storage.store import ObjectStore
@@ -128,15 +129,15 @@ class ApiServer:
         """The server's self-signed certificate."""
         return self._certificate
 
-    def build_kubeconfig(self, context: str = "zktui-demo", namespace: str = "default") -> JsonObject:
+    def build_kubeconfig(self, context: str = DEMO_NAME, namespace: str = "default") -> JsonObject:
         """Build a kubeconfig with one context for this server."""
         cluster = {"server": self.url, "certificate-authority-data": self._certificate.to_base64()}
-        context_entry = {"cluster": context, "user": context, "namespace": namespace}
+        context_entry = {"cluster": DEMO_NAME, "user": DEMO_NAME, "namespace": namespace}
         return {
             "apiVersion": "v1",
             "kind": "Config",
-            "clusters": [{"name": context, "cluster": cluster}],
-            "users": [{"name": context, "user": {"token": self.token}}],
+            "clusters": [{"name": DEMO_NAME, "cluster": cluster}],
+            "users": [{"name": DEMO_NAME, "user": {"token": self.token}}],
             "contexts": [{"name": context, "context": context_entry}],
             "current-context": context,
             "preferences": {},

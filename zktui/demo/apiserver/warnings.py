@@ -18,7 +18,7 @@ def get_resource_warnings(resource: Resource) -> list[str]:
 def get_object_warnings(resource: Resource, obj: JsonObject) -> list[str]:
     """Return the warnings for an object that was just written, about its pod spec or pod template."""
     if resource.key == "daemonsets.apps":
-        return ["no controller of DaemonSets runs in the rehearsal cluster: their pods are not made"]
+        return ["the demo cluster has no DaemonSet controller, so no pods are created"]
     if resource.key == "pods":
         messages: list[str] = []
         if "." in get_name(obj):

@@ -11,6 +11,7 @@ from zktui.demo.controllers.base import Controller
 from zktui.demo.kubelet.fake_pods import FAKE_NODE_TAINT
 from zktui.demo.kubelet.kubelet import NODE_NUMBER_LABEL, get_node_number
 from zktui.demo.kubelet.network import MAX_ADDRESSABLE_NODES, ClusterNetwork
+from zktui.demo.name_schemes import DEFAULT_NAMES, NameScheme
 from zktui.demo.storage.events import EventRecorder
 from zktui.demo.storage.store import ObjectStore, deep_copy
 from zktui.demo.storage.times import format_now, format_now_micro, measure_age
@@ -39,22 +40,28 @@ INITIAL_CONDITIONS = (
 
 
 def register_node(
-    store: ObjectStore, network: ClusterNetwork, suffix: int, version: str, *, replaces: JsonObject | None = None
+    store: ObjectStore,
+    network: ClusterNetwork,
+    suffix: int,
+    version: str,
+    *,
+    names: NameScheme = DEFAULT_NAMES,
+    replaces: JsonObject | None = None,
 ) -> JsonObject:
-    """Create `node-SUFFIX` as its kubelet would register it, and return it. `version` is the kubelet version.
+    """Create node number `suffix` as its kubelet would register it, and return it. `version` is the kubelet version.
 
     A node that `replaces` a deleted one has a newer kernel, and takes over its labels and its addresses, so that the
     cluster never runs out of them.
     """
-    name = f"node-{suffix}"
+    name = names.format_node_name(suffix)
     number = suffix if replaces is None else get_node_number(replaces)
     arch = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
     labels = {
         "kubernetes.io/hostname": name,
         "kubernetes.io/os": "linux",
         "kubernetes.io/arch": arch,
-        "topology.kubernetes.io/region": "rehearsal",
-        "topology.kubernetes.io/zone": f"rehearsal-{'abc'[(number - 1) % 3]}",
+        "topology.kubernetes.io/region": names.region,
+        "topology.kubernetes.io/zone": names.zones[(number - 1) % len(names.zones)],
         NODE_NUMBER_LABEL: str(number),
     }
     if replaces is not None:
@@ -88,7 +95,7 @@ def register_node(
             "kubeletVersion": version,
             "machineID": name,
             "operatingSystem": "linux",
-            "osImage": "zktui rehearsal cluster",
+            "osImage": "zktui demo cluster",
             "systemUUID": name,
         },
     }

@@ -24,7 +24,7 @@ def main(parent_pid: str, passwd: str, argv0: str, program: str, *args: str) -> 
         sys.exit("who waits for the container is gone")
     for source, target, fs_type, flags in (("proc", "/proc", b"proc", 0), (passwd, "/etc/passwd", None, MS_BIND)):
         if libc.mount(os.fsencode(source), os.fsencode(target), fs_type, ctypes.c_ulong(flags), None) != 0:
-            sys.exit(f"{target} can't be mounted: {os.strerror(ctypes.get_errno())}")
+            sys.exit(f"{target} cannot be mounted: {os.strerror(ctypes.get_errno())}")
     libc.prctl(PR_CAP_AMBIENT, ctypes.c_ulong(PR_CAP_AMBIENT_CLEAR_ALL), *[ctypes.c_ulong(0)] * 3)
     os.execvp(program, [argv0, *args])  # noqa: S606 - the container's program
 

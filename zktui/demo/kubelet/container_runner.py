@@ -353,8 +353,8 @@ class ContainerRunner:
         if not argv and image.startswith("pause"):
             return _build_idle_command(PAUSE_SCRIPT), None
         raise ImagePullError(
-            "the rehearsal cluster runs start-zookeeper, sleep and pause, and has no other images; "
-            f"the annotation {ZOO_CFG_ANNOTATION} says what a pod's ZooKeeper server runs, whatever its image"
+            "the demo cluster runs only start-zookeeper, sleep and pause. "
+            f"To run a ZooKeeper server with any other image, set the annotation {ZOO_CFG_ANNOTATION}"
         )
 
     def _open_new_log(self) -> None:

@@ -56,7 +56,7 @@ async def start_command(
         process = await container.spawn([name, *unwrapped[1:]], stdin=stdin is not None, env=CONTAINER_ENV)
         return SpawnedProcess(process, stdin)
     if name in ("sh", "bash"):
-        message = f"{name}: the rehearsal cluster's shell only runs {name} -c COMMAND\n"
+        message = f"{name}: the demo cluster's shell only runs {name} -c COMMAND\n"
         return FinishedProcess(CommandResult(stderr=message, exit_code=2))
     if handler is None and argv == unwrapped:
         raise ExecStartError(_describe_missing_program(program))
@@ -199,7 +199,7 @@ async def _run_cat(container: RunningContainer, args: list[str]) -> CommandResul
 async def _run_stat(container: RunningContainer, args: list[str]) -> CommandResult:
     """Emulate `stat -L -c %Y FILE...`, which prints each file's modification time."""
     if args[:3] != ["-L", "-c", "%Y"]:
-        return CommandResult(stderr="stat: the rehearsal cluster knows stat -L -c %Y FILE alone\n", exit_code=1)
+        return CommandResult(stderr="stat: the demo cluster supports only stat -L -c %Y FILE\n", exit_code=1)
     out, err = "", ""
     for name in args[3:]:
         path = container.files.to_host_path(container.spec, name)
@@ -254,7 +254,7 @@ async def _run_touch(container: RunningContainer, args: list[str]) -> CommandRes
 async def _run_cp(container: RunningContainer, args: list[str]) -> CommandResult:
     """Emulate `cp SOURCE TARGET` for one file."""
     if len(args) != 2:
-        return CommandResult(stderr="cp: here it takes one file and where it goes\n", exit_code=1)
+        return CommandResult(stderr="cp: the demo cluster supports only cp SOURCE DEST\n", exit_code=1)
     source, target = (container.files.to_host_path(container.spec, name) for name in args)
     if not source.is_file():
         return CommandResult(stderr=f"cp: cannot stat '{args[0]}': No such file or directory\n", exit_code=1)
@@ -309,7 +309,7 @@ async def _run_pkill(container: RunningContainer, args: list[str]) -> CommandRes
 async def _run_kill(container: RunningContainer, args: list[str]) -> CommandResult:
     """Emulate `kill PID` for a process that `ps` shows."""
     if len(args) != 1 or not args[0].isdigit():
-        return CommandResult(stderr="kill: here it takes the number of one process\n", exit_code=1)
+        return CommandResult(stderr="kill: the demo cluster supports only one PID\n", exit_code=1)
     processes = exec_coreutils.list_processes(container)
     if int(args[0]) not in processes:
         return CommandResult(stderr=f"kill: ({args[0]}): No such process\n", exit_code=1)
@@ -347,7 +347,7 @@ async def _run_zk_server(container: RunningContainer, args: list[str]) -> Comman
     if args[:1] == ["--config"]:
         path, args = "".join(args[1:2]) + "/zoo.cfg", args[2:]
     if args[:1] != ["status"] or container.server is None:
-        return CommandResult(stderr="zkServer.sh: only status can be asked for here\n", exit_code=1)
+        return CommandResult(stderr="zkServer.sh: the demo cluster supports only status\n", exit_code=1)
     config_line = f"Using config: {path}\n"
     if not container.files.to_host_path(container.spec, path).is_file():
         return CommandResult(stderr=f"{config_line}grep: {path}: No such file or directory\n", exit_code=1)

@@ -82,7 +82,7 @@ def _run_grep(text: str, args: Sequence[str]) -> CommandResult:
     options = "".join(arg[1:] for arg in args if arg.startswith("-"))
     patterns = [arg for arg in args if not arg.startswith("-")]
     if len(patterns) != 1:
-        return CommandResult(stderr="grep: here it takes one pattern\n", exit_code=2)
+        return CommandResult(stderr="grep: the demo cluster supports only one pattern\n", exit_code=2)
     pattern = patterns[0] if "E" in options else re.escape(patterns[0]).replace(r"\^", "^").replace(r"\$", "$")
     flags = re.IGNORECASE if "i" in options else re.NOFLAG
     matches = [line for line in text.splitlines() if bool(re.search(pattern, line, flags)) is ("v" not in options)]

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from zktui.demo.kubelet.network import MAX_ADDRESSABLE_NODES
 from zktui.demo.kubelet.pod_status import KUBELET_CONDITION_TYPES
+from zktui.demo.name_schemes import NameScheme
 from zktui.demo.storage.defaults import apply_defaults
 from zktui.demo.storage.resources import RESOURCES_BY_KEY
 from zktui.demo.storage.store import ObjectStore, deep_copy
@@ -25,7 +26,7 @@ def is_fake_pod(pod: JsonObject) -> bool:
     return get_meta(pod).get("namespace") == FAKE_POD_NAMESPACE and get_meta(pod).get("labels") == FAKE_POD_LABELS
 
 
-def create_fake_pods(store: ObjectStore, node_count: int, count: int) -> None:
+def create_fake_pods(store: ObjectStore, node_count: int, count: int, names: NameScheme) -> None:
     """Create `count` fake pods, spread evenly over the nodes without an address, or over all nodes if each has one."""
     store.create("namespaces", {"metadata": {"name": FAKE_POD_NAMESPACE}})
     template = {
@@ -46,12 +47,12 @@ def create_fake_pods(store: ObjectStore, node_count: int, count: int) -> None:
     prototype = _build_prototype(template["spec"], owner_ref)
     first_node = MAX_ADDRESSABLE_NODES + 1 if node_count > MAX_ADDRESSABLE_NODES else 1
     for index in range(count):
-        node_number = first_node + index % (node_count - first_node + 1)
+        node = names.format_node_name(first_node + index % (node_count - first_node + 1))
         name = f"{REPLICA_SET_NAME}-{index:05}"
         metadata = {**get_meta(prototype), "name": name, "uid": f"5ee90000-0000-4000-8000-{index:012}"}
         store.insert_raw(
             "pods",
-            {**prototype, "metadata": metadata, "spec": {**prototype["spec"], "nodeName": f"node-{node_number}"}},
+            {**prototype, "metadata": metadata, "spec": {**prototype["spec"], "nodeName": node}},
         )
 
 

@@ -152,10 +152,10 @@ def _reserve_subnet() -> tuple[socket.socket, int]:
             last_error = exc
             if exc.errno == errno.EADDRNOTAVAIL:
                 raise NoAddressError(
-                    "This system gives programs only 127.0.0.1; the rehearsal cluster needs the other addresses "
-                    f"of the loopback network too (as on Linux): {exc}"
+                    "The demo cluster needs all loopback addresses (127.0.0.0/8), as on Linux, "
+                    f"but this system provides only 127.0.0.1: {exc}"
                 ) from exc
     raise NoAddressError(
-        f"One of the ports {', '.join(map(str, ZOOKEEPER_PORTS))} is taken on all loopback addresses, so members can't "
-        f"listen there; end the program that listens on it (is a ZooKeeper running?): {last_error}"
+        f"One of the ports {', '.join(map(str, ZOOKEEPER_PORTS))} is in use on all loopback addresses "
+        f"({last_error}). Stop the program that listens on it, such as a local ZooKeeper."
     )

@@ -60,7 +60,7 @@ async def _run_handler(spec: JsonObject, container: RunningContainer) -> tuple[b
         return True, ""
     if spec.get("httpGet"):
         return await _probe_http(get_map(spec, "httpGet"), container)
-    return False, "the rehearsal cluster knows exec, tcpSocket and httpGet probes"
+    return False, "the demo cluster supports only exec, tcpSocket and httpGet probes"
 
 
 async def _probe_exec(command: list[str], container: RunningContainer) -> tuple[bool, str]:

@@ -40,9 +40,9 @@ EXEC_AS_SCRIPT = "import os, sys; os.execvp(sys.argv[2], sys.argv[1:2] + sys.arg
 """A Python script that runs a program under another argv[0], which is the name that `ps` shows."""
 
 SELF_TEST_SCRIPT = """
-for file do [ -r "$file" ] || { echo "its user could not read $file"; exit 1; }; done
+for file do [ -r "$file" ] || { echo "the container user cannot read $file"; exit 1; }; done
 other=$(find "$0" ! -writable | head -n 1)
-[ -z "$other" ] || { echo "its user could not write $other"; exit 1; }
+[ -z "$other" ] || { echo "the container user cannot write $other"; exit 1; }
 echo ready
 exec sleep 60
 """
@@ -108,7 +108,7 @@ async def detect_sandbox(
     """
     unshare, nsenter, ps = (shutil.which(name) for name in ("unshare", "nsenter", "ps"))
     if not IS_LINUX or unshare is None or nsenter is None or ps is None:
-        return "it takes Linux, util-linux and procps"
+        return "Linux, util-linux and procps are required"
     passwd = state_dir / "run" / "passwd"
     passwd.parent.mkdir(exist_ok=True)
     passwd.write_text("".join(f"{name}:x:{number}:{number}::/:/bin/sh\n" for number, name in USER_NAMES.items()))
@@ -122,7 +122,7 @@ async def detect_sandbox(
                 return lines[-1] if lines else "unshare failed"
             return await _find_isolation_error(supervisor, sandbox, process) or sandbox
     except TimeoutError:
-        return f"nothing happened for {SELF_TEST_TIMEOUT:g} s"
+        return f"the self-test timed out after {SELF_TEST_TIMEOUT:g}s"
     finally:
         await process.stop(0)
 
@@ -137,10 +137,10 @@ async def _read_until_ready(process: ChildProcess):
 async def _find_isolation_error(supervisor: ProcessSupervisor, sandbox: NamespaceSandbox, process: ChildProcess) -> str:
     """Return what is wrong with the process list inside the test container, or "" if it is correct."""
     if process.init_pid is None:
-        return "process 1 can't be told (/proc has no lists of children)"
+        return "cannot find the container's PID 1, because /proc does not list child processes"
     ps_process = await supervisor.spawn(sandbox.wrap_exec(process.init_pid, ["ps", "-ef"]), env=CONTAINER_ENV)
     lines = [line.decode(errors="replace") async for line in ps_process.iter_lines()]
     rows = [line.split() for line in lines]
     if [row[:3] for row in rows[:2]] == [["UID", "PID", "PPID"], ["zookeep+", "1", "0"]] and len(rows) == 3:
         return ""
-    return lines[-1] if await ps_process.wait() and lines else "ps shows other processes than the container's"
+    return lines[-1] if await ps_process.wait() and lines else "ps shows processes from outside the container"

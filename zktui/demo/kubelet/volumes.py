@@ -60,7 +60,9 @@ class PodFileSystem:
             _write_config_map(volume_dir, config_map or {})
         elif not ({"emptyDir", "projected", "downwardAPI", "secret"} & volume.keys()):
             volume_type = next((key for key in volume if key != "name"), "unknown")
-            raise MountError(f'the rehearsal cluster has no volumes of type {volume_type} (volume "{volume["name"]}")')
+            raise MountError(
+                f'the demo cluster does not support volumes of type {volume_type} (volume "{volume["name"]}")'
+            )
         volume_dir.mkdir(parents=True, exist_ok=True)
         return volume_dir
 

@@ -81,7 +81,7 @@ def _locate_or_download(on_progress: ProgressCallback, environ: Mapping[str, str
         install = _find_installation(Path(home))
         if install is None:
             minimum = _format_version(MIN_ZOOKEEPER_VERSION)
-            raise MissingSoftwareError(f"ZOOKEEPER_HOME={home} holds no ZooKeeper of version {minimum} or later.")
+            raise MissingSoftwareError(f"ZOOKEEPER_HOME={home} does not contain ZooKeeper {minimum} or later.")
         return ZooKeeperDistribution(java, *install)
     for install_dir in SYSTEM_INSTALL_DIRS:
         install = _find_installation(install_dir)
@@ -103,7 +103,7 @@ def find_java(environ: Mapping[str, str] = os.environ) -> Path:
     if home:
         java = Path(home, "bin", "java")
         if not os.access(java, os.X_OK):
-            raise MissingSoftwareError(f"JAVA_HOME={home} holds no bin/java. {advice}, or correct JAVA_HOME.")
+            raise MissingSoftwareError(f"JAVA_HOME={home} does not contain bin/java. {advice}, or correct JAVA_HOME.")
     else:
         on_path = shutil.which("java", path=environ.get("PATH"))
         if on_path is None:
@@ -113,7 +113,7 @@ def find_java(environ: Mapping[str, str] = os.environ) -> Path:
         java = Path(on_path)
     release = read_java_release(java)
     if release < MIN_JAVA_RELEASE:
-        raise MissingSoftwareError(f"{java} is Java {release}, too old. {advice}.")
+        raise MissingSoftwareError(f"{java} is Java {release}, which is too old. {advice}.")
     return java
 
 
@@ -124,10 +124,10 @@ def read_java_release(java: Path) -> int:
             [java, "-version"], capture_output=True, text=True, timeout=60, check=False
         )
     except (OSError, subprocess.TimeoutExpired) as exc:
-        raise MissingSoftwareError(f"{java} does not run: {exc}") from exc
+        raise MissingSoftwareError(f"{java} failed to run: {exc}") from exc
     match = re.search(r'version "(?:1\.)?(\d+)', result.stderr + result.stdout)
     if match is None:
-        raise MissingSoftwareError(f"{java} -version does not tell a version: {result.stderr.strip()[:200]}")
+        raise MissingSoftwareError(f"{java} -version did not print a version: {result.stderr.strip()[:200]}")
     return int(match[1])
 
 
@@ -187,10 +187,10 @@ def fill_cache(cache: Path, on_progress: ProgressCallback, environ: Mapping[str,
     if maven is None:
         minimum = _format_version(MIN_ZOOKEEPER_VERSION)
         raise MissingSoftwareError(
-            f"There is no ZooKeeper {minimum} on this machine, and no mvn on PATH to get it with. Install "
+            f"ZooKeeper {minimum} is not installed, and mvn is not on PATH to download it. Install "
             "Maven (on Debian: apt-get install maven), or unpack a ZooKeeper release and set ZOOKEEPER_HOME."
         )
-    on_progress(f"getting ZooKeeper {ZOOKEEPER_VERSION} through Maven, once, into {cache}")
+    on_progress(f"Downloading ZooKeeper {ZOOKEEPER_VERSION} with Maven (first start only) into {cache}")
     cache.parent.mkdir(parents=True, exist_ok=True)
     with tempfile.TemporaryDirectory(prefix=f".{cache.name}-", dir=cache.parent) as temp_dir:
         work_dir = Path(temp_dir)
@@ -200,7 +200,7 @@ def fill_cache(cache: Path, on_progress: ProgressCallback, environ: Mapping[str,
         _run_maven([maven, "-B", "-f", str(work_dir / "pom.xml"), COPY_GOAL], lib_dir, on_progress, environ)
         if not any(lib_dir.glob(f"zookeeper-{ZOOKEEPER_VERSION}.jar")):
             raise MissingSoftwareError(
-                "Maven ended well but did not copy ZooKeeper; see `mvn -version` and its settings."
+                "Maven succeeded but did not copy ZooKeeper. Check `mvn -version` and its settings."
             )
         try:
             (work_dir / "home").rename(cache)
@@ -229,7 +229,9 @@ def _run_maven(command: list[str], lib: Path, on_progress: ProgressCallback, env
                 on_progress(f"  {match[1]}")
     if process.returncode != 0:
         failures = [line for line in output if "ERROR" in line][:5] or output[-5:]
-        raise MissingSoftwareError("Maven could not get ZooKeeper; is there a network?\n" + "\n".join(failures))
+        raise MissingSoftwareError(
+            "Maven could not download ZooKeeper. Check the network connection.\n" + "\n".join(failures)
+        )
 
 
 def render_pom() -> str:

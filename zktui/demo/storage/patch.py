@@ -90,7 +90,7 @@ def _merge_list(current: list[Any], patch: list[Any], type_def: SchemaType | Non
         return copy.deepcopy(patch)
     if not type_def.is_set and not all(isinstance(entry, dict) for entry in patch):
         raise errors.new_bad_request(
-            "error decoding patch: a list that is merged by a key has an item that is no object"
+            "error decoding patch: a list that is merged by a key has an item that is not an object"
         )
     if type_def.is_set:
         return [*current, *(entry for entry in patch if entry not in current)]

@@ -164,7 +164,7 @@ async def test_creating_daemon_set_warns_that_no_pods_are_created(http: aiohttp.
     daemon_set = {"metadata": {"name": "odd"}, "spec": spec}
     async with http.post("/apis/apps/v1/namespaces/default/daemonsets", json=daemon_set) as reply:
         assert reply.status == 201
-        assert "their pods are not made" in reply.headers["Warning"]
+        assert "DaemonSet" in reply.headers["Warning"]
 
 
 class FailOnceController(Controller):

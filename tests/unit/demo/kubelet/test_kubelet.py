@@ -223,7 +223,7 @@ async def test_pod_with_unknown_image_reports_pull_error_and_can_be_deleted(node
     node.create_pod(command=["nginx"])
     waiting = await node.wait_for_pod(lambda pod: "ErrImagePull" in str(pod["status"].get("containerStatuses")))
     assert waiting["status"]["phase"] == "Pending"
-    assert "no other images" in container_status(waiting)["state"]["waiting"]["message"]
+    assert "zktui.demo/zoo.cfg" in container_status(waiting)["state"]["waiting"]["message"]
     with pytest.raises(ApiError, match="container not found"):
         await node.kubelet.exec("default", "p", "c", ["hostname"])
     node.store.delete("pods", "default", "p")

@@ -207,7 +207,7 @@ def test_persistent_state_dir_is_exclusive_and_keeps_volumes(tmp_path: Path):
     first = StateDir(tmp_path)
     (tmp_path / "volumes").mkdir()
     (tmp_path / "pods").mkdir()
-    with pytest.raises(StateDirInUseError, match="another rehearsal cluster runs on"):
+    with pytest.raises(StateDirInUseError, match="--keep"):
         StateDir(tmp_path)
     first.close()
     StateDir(tmp_path).close()

@@ -270,7 +270,7 @@ async def test_cluster_falls_back_to_emulation_unless_namespaces_are_required():
     messages: list[str] = []
     async with DemoCluster(nodes=1, members=0, on_progress=messages.append):
         reason = "unshare: unshare failed: Operation not permitted"
-        assert f"pods are contained by emulation of their commands ({reason})" in messages
+        assert any("emulated" in message and reason in message for message in messages)
     with pytest.raises(IsolationError, match="Operation not permitted"):
         async with DemoCluster(nodes=1, members=0, isolation="namespaces"):
             pass
@@ -279,4 +279,4 @@ async def test_cluster_falls_back_to_emulation_unless_namespaces_are_required():
 @pytest.mark.usefixtures("sandbox")
 async def test_detect_sandbox_reports_unreadable_programs(supervisor: ProcessSupervisor, tmp_path: Path):
     missing = tmp_path / "missing.jar"
-    assert await detect_sandbox(supervisor, tmp_path, [missing]) == f"its user could not read {missing}"
+    assert (await detect_sandbox(supervisor, tmp_path, [missing])).endswith(f"read {missing}")

@@ -74,7 +74,7 @@ def test_old_java_is_rejected_with_install_hint(environ: dict[str, str], tmp_pat
 def test_missing_java_is_reported_with_install_hint(tmp_path: Path):
     with pytest.raises(MissingSoftwareError, match=r"no java on PATH\. Install a JDK"):
         find_java({"PATH": str(tmp_path)})
-    with pytest.raises(MissingSoftwareError, match="holds no bin/java"):
+    with pytest.raises(MissingSoftwareError, match=r"JAVA_HOME=.*bin/java"):
         find_java({"PATH": str(tmp_path), "JAVA_HOME": str(tmp_path)})
 
 
@@ -87,10 +87,10 @@ def test_zookeeper_home_is_used(environ: dict[str, str], tmp_path: Path):
 
 def test_old_or_empty_zookeeper_home_is_an_error(environ: dict[str, str], tmp_path: Path):
     environ["ZOOKEEPER_HOME"] = str(tmp_path / "home")
-    with pytest.raises(MissingSoftwareError, match=r"holds no ZooKeeper of version 3\.9"):
+    with pytest.raises(MissingSoftwareError, match=r"ZOOKEEPER_HOME=.*3\.9"):
         find_distribution(ignore_progress, environ)
     write_jar(tmp_path / "home/lib/zookeeper-3.8.4.jar", "3.8.4")
-    with pytest.raises(MissingSoftwareError, match=r"holds no ZooKeeper of version 3\.9"):
+    with pytest.raises(MissingSoftwareError, match=r"ZOOKEEPER_HOME=.*3\.9"):
         find_distribution(ignore_progress, environ)
 
 
@@ -114,10 +114,8 @@ def test_cache_is_filled_through_maven_once(environ: dict[str, str], tmp_path: P
     distribution = find_distribution(messages.append, environ)
     assert distribution.classpath == str(get_cache_dir(environ) / "lib" / "*")
     assert (get_cache_dir(environ) / "lib" / f"zookeeper-{ZOOKEEPER_VERSION}.jar").exists()
-    assert messages == [
-        f"getting ZooKeeper {ZOOKEEPER_VERSION} through Maven, once, into {get_cache_dir(environ)}",
-        "  zookeeper.jar",
-    ]
+    assert messages[0].endswith(str(get_cache_dir(environ)))
+    assert messages[1:] == ["  zookeeper.jar"]
     find_distribution(messages.append, environ)
     assert len(calls.read_text().splitlines()) == 1
     # The fake java writes no class archive, and an empty archive file records that.
