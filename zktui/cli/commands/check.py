@@ -11,19 +11,25 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 20
-HELP = "check the ensemble against the tutorial's 11 chapters (exit 1: failed, 3: unknown)"
-EXAMPLES = ("", "storage logging", "sanity --ensemble zk/zk")
+HELP = "check the ensemble's health and configuration (exit 1: failed, 3: unknown)"
+EXAMPLES = ("", "--verbose", "storage logging", "sanity --ensemble zk/zk")
 
 
 def add_flags(parser: Parser) -> None:
     add_global_flags(parser)
-    parser.add_argument("chapters", nargs="*", metavar="CHAPTER", help="number or beginning of the name (default: all)")
+    parser.add_argument(
+        "chapters",
+        nargs="*",
+        metavar="CHAPTER",
+        help="chapter to check, by number, name or name prefix (default: all 11)",
+    )
     parser.add_argument(
         "--writes",
         action="store_true",
-        help="also write, as naming the chapter sanity does: create an ephemeral znode through each member, read it "
-        "through the others, and delete it",
+        help="also test writes: create an ephemeral znode through each member, read it through the others and delete "
+        "it (implied by the chapter sanity)",
     )
+    parser.add_argument("-v", "--verbose", action="store_true", help="show every check, not only the problems")
     add_output_flag(parser)
 
 
@@ -32,5 +38,6 @@ def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui.cli.handlers.check import run_check
 
     return run_with_session(
-        settings, lambda session: run_check(session, args.chapters, args.output, writes=args.writes)
+        settings,
+        lambda session: run_check(session, args.chapters, args.output, writes=args.writes, verbose=args.verbose),
     )

@@ -34,6 +34,16 @@ class Chapter(enum.IntEnum):
     def title(self) -> str:
         return _TITLES[self]
 
+    @property
+    def heading(self) -> str:
+        """The number and the title, such as `10 Node failure`."""
+        return f"{int(self)} {self.title}"
+
+    @property
+    def cli_name(self) -> str:
+        """The name on the command line, such as `node-failure`."""
+        return self.name.lower().replace("_", "-")
+
 
 _TITLES = {
     Chapter.DEPLOY: "Deploy",
@@ -81,6 +91,7 @@ class Check(Struct, frozen=True):
     """A stable identifier for scripts, such as `identity.myid` or `discovery.publish-not-ready`."""
     chapter: Chapter
     title: str
+    """A noun phrase that names what is checked, so that it reads correctly beside any result."""
     evidence: tuple[CheckEvidence, ...]
     advice: str = ""
     """The consequences of failing and the remedy, in a sentence or two. Empty for a pass."""
@@ -113,7 +124,7 @@ class SkippedCheck(Struct, frozen=True):
     chapter: Chapter
     title: str
     reason: str
-    """One sentence on why the check was skipped and how to run it."""
+    """Why the check was skipped and how to run it, in full sentences."""
     applies: bool = True
     """Whether the check applies to this kind of ensemble at all."""
 

@@ -51,7 +51,7 @@ def run_checks(inventory: Inventory, chapters: Collection[Chapter] = ()) -> Chec
     checks: list[Check] = [check for rule in RULES for check in rule(inventory)]
     if inventory.pods_error:
         # The rules cannot distinguish an ensemble whose pods could not be listed from one without pods.
-        evidence = CheckEvidence("", CheckResult.UNKNOWN, f"which members there are: {inventory.pods_error}")
+        evidence = CheckEvidence("", CheckResult.UNKNOWN, f"cannot list the pods: {inventory.pods_error}")
         checks = [
             replace(check, evidence=(evidence,), advice="", fix_commands=(), inapplicable_reason="") for check in checks
         ]
@@ -59,7 +59,7 @@ def run_checks(inventory: Inventory, chapters: Collection[Chapter] = ()) -> Chec
     requested = [check for check in checks if not chapters or check.chapter in chapters]
     applicable = tuple(_adapt_commands(check, inventory) for check in requested if not check.inapplicable_reason)
     skipped = [
-        SkippedCheck(c.code, c.chapter, c.title, f"does not apply: {c.inapplicable_reason}", applies=False)
+        SkippedCheck(c.code, c.chapter, c.title, f"Not applicable: {c.inapplicable_reason}.", applies=False)
         for c in requested
         if c.inapplicable_reason
     ]
@@ -72,7 +72,7 @@ def _adapt_commands(check: Check, inventory: Inventory) -> Check:
     commands = filter_needed_commands(inventory, check)
     caution = ""
     if take_next_commands(commands) != commands:
-        caution = " Each line replaces members: give the next when those serve again."
+        caution = " Each command restarts members. Wait for them to rejoin before you run the next."
     return replace(
         check,
         fix_commands=commands,

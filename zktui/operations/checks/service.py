@@ -42,7 +42,7 @@ class CheckService:
         if not chapters or Chapter.MAINTENANCE in chapters:
             # This comes last, because its evidence expires and members that are busy with the other queries reply late.
             preview = await preview_drain(self._reviewer, inventory.pods)
-            reason = "" if preview is not None else "no member is known to be on a node"
+            reason = "" if preview is not None else "no member is scheduled on a node"
             inventory = replace(inventory, drain_preview=Lookup(preview, reason))
         # With thousands of nodes this takes tens of milliseconds, which would freeze the screen.
         return await asyncio.to_thread(run_checks, inventory, chapters)

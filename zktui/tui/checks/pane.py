@@ -15,6 +15,7 @@ from textual.message import Message
 
 from zktui.core.cache.view import EnsembleView
 from zktui.core.zookeeper.types import EnsembleKey
+from zktui.operations.checks.document import build_chapter_document, build_check_document, build_skipped_document
 from zktui.operations.checks.model import Chapter, Check, SkippedCheck
 from zktui.session import Session
 from zktui.tui.checks import rows
@@ -22,6 +23,7 @@ from zktui.tui.support.app_access import get_app
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
+from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.status_line import StatusBar, StatusLine, StatusPart
@@ -44,8 +46,8 @@ class ActiveCheckRun(Struct, frozen=True):
 class ChecksPane(CancelOnRemoveMixin, Horizontal):
     """Runs checks on request in a background worker, and keeps the results for each ensemble."""
 
-    ERROR_SUBJECT = "The list of checks"
-    ERROR_HINT = "r runs them again."
+    ERROR_SUBJECT = "The checks pane"
+    ERROR_HINT = "Press r to run the checks again."
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("r", "run", "Run all"),
         Binding("c", "run_chapter", "Chapter"),
@@ -82,7 +84,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         self._results: dict[EnsembleKey, rows.ChapterResults] = {}
         self._active_run: ActiveCheckRun | None = None
         self._show_passed = True
-        self._grid = ChecksGrid(rows.TABLE.columns, empty_message="Everything that was checked passes: p shows it.")
+        self._grid = ChecksGrid(rows.TABLE.columns, empty_message="No problems found. Press p to show all checks.")
         self._page = Page()
         self._status_bar = StatusBar(id="check-state")
         self._list_pane = CheckListPane(self._grid, self._status_bar)
@@ -137,37 +139,37 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         """Describe the run in progress, or else the age of the oldest result."""
         active_run, results = self._active_run, self.results
         if active_run is not None:
-            scope = f"chapter {int(active_run.chapters[0])}" if len(active_run.chapters) == 1 else "every chapter"
+            scope = f"chapter {int(active_run.chapters[0])}" if len(active_run.chapters) == 1 else "all chapters"
             ensemble_suffix = "" if self._view and active_run.key == self._view.key else f" of {active_run.key.name}"
             return _to_status_line(
-                f"… looking, {scope}{ensemble_suffix}: {format_age(now - active_run.started_at)}", Tone.WAITING
+                f"Checking {scope}{ensemble_suffix}… {format_age(now - active_run.started_at)}", Tone.WAITING
             )
         reason = rows.all_unknown_reason(results)
         if reason:
-            return _to_status_line(f"✗ No check could be made: {reason}", Tone.BLOCKED)
+            return _to_status_line(f"? All results unknown: {reason}", Tone.BLOCKED)
         if not results:
-            return _to_status_line("Not run yet. r runs all of them: they only read.", Tone.DIM)
+            return _to_status_line("Not run yet. Press r to run all checks (read-only).", Tone.DIM)
         oldest_age = now - min(outcome.at for outcome in results.values())
-        hidden = "" if self._show_passed else "; what passes is hidden"
-        return _to_status_line(f"looked at {rows.format_ago(oldest_age)}{hidden}", Tone.DIM)
+        hidden = "" if self._show_passed else "; showing only problems"
+        return _to_status_line(f"Checked {rows.format_ago(oldest_age)}{hidden}", Tone.DIM)
 
     def _paint_detail(self, now: float) -> None:
-        uid = self._grid.cursor_uid
-        chapter = self._selected_chapter
+        chapter, check, skipped = self._selected_chapter, self.selected_check, self._selected_skipped
         outcome = self.results.get(chapter) if chapter is not None else None
-        check = self.selected_check
         if chapter is None:
-            self._page.show([])
-        elif check is not None and outcome is not None:
-            self._page.show(rows.build_check_details(check, outcome, now))
-        elif self._selected_skipped is not None:
-            self._page.show(rows.build_skipped_details(self._selected_skipped))
+            document = ()
+        elif check is not None:
+            document = build_check_document(check)
+        elif skipped is not None:
+            document = build_skipped_document(skipped)
+        elif outcome is None:
+            document = build_chapter_document(chapter, None, ())
         else:
-            self._page.show(rows.build_chapter_details(chapter, outcome, now))
-        if check is not None or self._selected_skipped is not None:
-            self._detail_pane.set_title_spans("Check ", Span(uid, Tone.DIM))
-        else:
-            self._detail_pane.set_title_spans("Chapter")
+            document = build_chapter_document(chapter, outcome.checks, outcome.skipped)
+        # Evidence and advice can contain commands, whose names must not be shortened.
+        self._page.show(build_document_rows(document, full_names=True))
+        age = [Span(f"  checked {rows.format_ago(now - outcome.at)}", Tone.DIM)] if outcome is not None else []
+        self._detail_pane.set_title_spans("Details", *age)
 
     @property
     def selected_check(self) -> Check | None:
@@ -207,9 +209,8 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
             return
         from zktui.tui.widgets.confirm import ConfirmScreen  # noqa: PLC0415  # keeps the first paint fast
 
-        message = "zktui writes one small znode through each member, reads it back through every other one, and "
-        lines = [build_row("", [Span(f"{message}deletes them.", Tone.STRONG)])]
-        dialog = ConfirmScreen("Write and read through every member?", lines, "play it")
+        message = "Creates one ephemeral znode through each member, reads it through the others, then deletes it."
+        dialog = ConfirmScreen("Run the write check?", [build_row("", [Span(message, Tone.STRONG)])], "run it")
         get_app(self).push_screen(dialog, lambda confirmed: self._start_worker(chapters) if confirmed else None)
 
     def _start_worker(self, chapters: Collection[Chapter]) -> None:
@@ -258,7 +259,7 @@ class ChecksPane(CancelOnRemoveMixin, Horizontal):
         text = rows.format_for_clipboard(check) if check is not None else ""
         if check is not None and text:
             get_app(self).copy_to_clipboard(text)
-            self.notify(f"Copied the {'fix' if check.fix_commands else 'manual command'}", markup=False, timeout=2)
+            self.notify(f"Copied the {'fix' if check.fix_commands else 'tutorial command'}", markup=False, timeout=2)
 
     def action_toggle_zoom(self) -> None:
         """Toggle whether the details fill the whole pane."""

@@ -25,7 +25,7 @@ from zktui.core.interfaces import (
     WriteChecker,
 )
 from zktui.core.kube.objects import Pod
-from zktui.core.kube.unstructured import Document, get_int, get_objects, get_strings, get_text
+from zktui.core.kube.unstructured import Document, get_objects, get_strings, get_text
 from zktui.core.zookeeper.processes import PROC_LISTING_COMMAND, PS_COMMAND
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, Server, ServerMode, parse_ordinal
@@ -60,14 +60,12 @@ CONTROLLER_RESOURCES = {
     "ReplicaSet": ApiResource(APPS_API, "replicasets"),
     "DaemonSet": ApiResource(APPS_API, "daemonsets"),
 }
-REVISIONS = ApiResource(APPS_API, "controllerrevisions")
 PODS = ApiResource(CORE_API, "pods")
 SERVICES = ApiResource(CORE_API, "services")
 CLAIMS = ApiResource(CORE_API, "persistentvolumeclaims")
 VOLUMES = ApiResource(CORE_API, "persistentvolumes", namespaced=False)
 NODES = ApiResource(CORE_API, "nodes", namespaced=False)
 ENDPOINT_SLICES = ApiResource("/apis/discovery.k8s.io/v1", "endpointslices")
-STORAGE_CLASSES = ApiResource("/apis/storage.k8s.io/v1", "storageclasses", namespaced=False)
 BUDGETS = ApiResource("/apis/policy/v1", "poddisruptionbudgets")
 
 FOUR_LETTER_WORDS = ("conf", "envi", "srvr")
@@ -75,7 +73,7 @@ FOUR_LETTER_TIMEOUT = 4.0
 COMMAND_TIMEOUT = 8.0
 RETRY_POLL_TIMEOUT = 4.0
 """The seconds to wait for a member that did not reply within the usual timeout."""
-WRITE_CHECK_SKIPPED_REASON = "not played: it writes"
+WRITE_CHECK_SKIPPED_REASON = "skipped: needs writes"
 MAX_CONCURRENT_COMMANDS = 6
 """The limit on concurrent commands over all members. Each command competes with a running server."""
 
@@ -152,8 +150,6 @@ async def collect_inventory(ensemble: Ensemble, clients: InventoryClients, *, wr
         endpoint_slices=resources["slices"],
         claims=resources["claims"],
         volumes=resources["volumes"],
-        storage_classes=resources["classes"],
-        revisions=_filter_owned_revisions(resources["revisions"], ensemble),
         budgets=resources["budgets"],
         nodes=resources["nodes"],
         synced=synced.result() | synced_again,
@@ -350,7 +346,7 @@ async def _read_controllers(ensemble: Ensemble, objects: DynamicClient) -> dict[
         kind = group.controller.kind if group.controller is not None else "StatefulSet"
         name = group.owner_names[0].partition("/")[2]
         if kind not in CONTROLLER_RESOURCES:
-            return Lookup(None, f"{kind} {name} is not one of Kubernetes' own kinds")
+            return Lookup(None, f"zktui does not read the custom resource {kind} {name}")
         return to_lookup(await objects.read(CONTROLLER_RESOURCES[kind], group.namespace, name), f"{kind} {name}")
 
     documents = await asyncio.gather(*(read(group) for group in ensemble.parts))
@@ -381,8 +377,6 @@ async def _list_resources(ensemble: Ensemble, objects: DynamicClient) -> dict[st
         "slices": list_resource(ENDPOINT_SLICES),
         "claims": list_resource(CLAIMS),
         "volumes": list_resource(VOLUMES, ""),
-        "classes": list_resource(STORAGE_CLASSES, ""),
-        "revisions": list_resource(REVISIONS),
         "budgets": list_resource(BUDGETS),
         "nodes": list_resource(NODES, ""),
     }
@@ -403,7 +397,7 @@ async def _check_synced_reads(
     ensemble: Ensemble, pods: Sequence[Pod], members: MemberClient
 ) -> dict[str, Lookup[bool]]:
     replies = await asyncio.gather(*(members.check_synced_read(ensemble, pod) for pod in pods))
-    return {pod.name: to_lookup(reply, "a synced read") for pod, reply in zip(pods, replies, strict=True)}
+    return {pod.name: to_lookup(reply, "sync and read") for pod, reply in zip(pods, replies, strict=True)}
 
 
 async def _send_four_letter_words(
@@ -414,16 +408,3 @@ async def _send_four_letter_words(
         *(client.send_command(ensemble, pod, word, FOUR_LETTER_TIMEOUT) for pod, word in requests)
     )
     return {(pod.name, word): to_lookup(reply, word) for (pod, word), reply in zip(requests, replies, strict=True)}
-
-
-def _filter_owned_revisions(revisions: Lookup[Documents], ensemble: Ensemble) -> Lookup[Documents]:
-    """Return the revisions that the ensemble's StatefulSets own, oldest first."""
-    if revisions.value is None:
-        return revisions
-    owners = {group.key.uid for group in ensemble.parts}
-    owned = [
-        revision
-        for revision in revisions.value
-        if any(get_text(owner, "uid") in owners for owner in get_objects(revision, "metadata", "ownerReferences"))
-    ]
-    return Lookup(tuple(sorted(owned, key=lambda d: get_int(d, "revision") or 0)), "")

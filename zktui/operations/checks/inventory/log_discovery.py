@@ -85,4 +85,4 @@ async def _read_log_tail(logs: LogSource, pod: Pod, container: str) -> Lookup[tu
     finally:
         if isinstance(stream, AsyncGenerator):
             await stream.aclose()
-    return Lookup(None, f"its log: {end_reason}") if end_reason and not lines else Lookup(tuple(lines), "")
+    return Lookup(None, f"cannot read the log: {end_reason}") if end_reason and not lines else Lookup(tuple(lines), "")

@@ -26,7 +26,7 @@ class Lookup(Struct, Generic[T_co], frozen=True):
     """A value, or the reason why it is unknown. If `absent` is set, it is known not to exist."""
 
     value: T_co | None = None
-    reason: str = "not asked"
+    reason: str = "not collected"
     absent: bool = False
 
 
@@ -60,18 +60,20 @@ class ContainerInspection(Struct, frozen=True):
 
     def get_output(self, name: str) -> Lookup[str]:
         """Return the named command's stdout without trailing newlines, or the reason why it did not succeed."""
-        result = self.commands.get(name, Lookup[ExecResult]())
+        if name not in self.commands:
+            return Lookup(None, "file location unknown" if self.commands else "not inspected: the pod is not running")
+        result = self.commands[name]
         if result.value is None:
             return Lookup(None, result.reason, result.absent)
         if result.value.exit_code != 0:
             error_lines = (result.value.stderr or result.value.stdout).strip().splitlines()
-            reason = error_lines[-1] if error_lines else f"{name} ended with exit code {result.value.exit_code}"
+            reason = error_lines[-1] if error_lines else f"{name}: command exited with code {result.value.exit_code}"
             return Lookup(None, reason)
         return Lookup(result.value.stdout.rstrip("\n"), "")
 
 
 class Inventory(Struct, frozen=True):
-    """The data about one ensemble that the rules evaluate. Anything not requested is unknown, as "not asked"."""
+    """The data about one ensemble that the rules evaluate. Anything that was not collected is unknown."""
 
     ensemble: Ensemble
     timestamp: float
@@ -99,9 +101,6 @@ class Inventory(Struct, frozen=True):
     """The EndpointSlices of the namespace."""
     claims: Lookup[Documents] = Lookup()
     volumes: Lookup[Documents] = Lookup()
-    storage_classes: Lookup[Documents] = Lookup()
-    revisions: Lookup[Documents] = Lookup()
-    """The ControllerRevisions that the StatefulSet owns, oldest first."""
     budgets: Lookup[Documents] = Lookup()
     nodes: Lookup[Documents] = Lookup()
     synced: Mapping[str, Lookup[bool]] = {}

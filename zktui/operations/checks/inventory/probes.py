@@ -42,11 +42,11 @@ SERVING_ARGUMENT = "serving"
 class ProbeTarget(enum.StrEnum):
     """The condition that a probe tests. The values are shown to the user."""
 
-    NOTHING = "there is none"
-    PORT = "that the port is open"
-    ALIVE = "that the process answers, not that it serves"
-    SERVING = "that it serves"
-    UNKNOWN = "what it tests is not known"
+    NOTHING = "no probe"
+    PORT = "checks only that the port is open"
+    ALIVE = "checks that the process responds, even without quorum"
+    SERVING = "checks that the server is in a quorum"
+    UNKNOWN = "unrecognized probe"
 
 
 class ContainerProbe(Struct, frozen=True):

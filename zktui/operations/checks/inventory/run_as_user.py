@@ -51,7 +51,7 @@ def find_exec_user(inspection: ContainerInspection) -> Lookup[RunAsUser]:
     output = inspection.get_output("id")
     match = _ID_PATTERN.search(output.value or "")
     if match is None:
-        return Lookup(None, output.reason or "id was not understood")
+        return Lookup(None, output.reason or "cannot parse the output of id")
     groups = {part for pair in _GROUP_PATTERN.findall(match["groups"] or "") for part in pair if part}
     all_groups = frozenset(part for part in (*groups, match["gid"], match["group"]) if part)
     return Lookup(RunAsUser(match["uid"], match["user"] or "", match["gid"], match["group"] or "", all_groups), "")

@@ -16,6 +16,7 @@ from zktui.operations.checks.inventory.hbase import HBASE_SITE_FILE
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
 from zktui.operations.checks.rules.fixes import format_owners
+from zktui.util.text import format_count
 
 _FLAG_PATTERN = re.compile(r"--(?P<key>[a-z0-9_]+)=(?P<value>\S*)")
 _SETTING_PATTERN = re.compile(r"^\s*(?P<key>[A-Za-z0-9][\w.]*)\s*=[ \t]*(?P<value>.*?)\s*$", re.MULTILINE)
@@ -113,9 +114,9 @@ def find_drift(by_member: Mapping[str, ConfigValues]) -> dict[str, dict[str, str
 def _describe_difference(key: str, value: str, common: str | None) -> str:
     """Describe how a value differs, without revealing environment variables and passwords."""
     if key.startswith("$") or "password" in key.lower():
-        return f"{key} is not as the others have it"
-    others = "the others disagree too" if common is None else f"the others have {common or 'none'}"
-    return f"{key} is {value or 'not set'}, {others}"
+        return f"{key} differs from the other members (value hidden)"
+    others = "members disagree" if common is None else f"others: {common or 'not set'}"
+    return f"{key} is {value or 'not set'} ({others})"
 
 
 def _compare_members(
@@ -129,18 +130,18 @@ def _compare_members(
         if lookup.value is None:
             yield CheckEvidence(member, CheckResult.UNKNOWN, lookup.reason)
         elif not any(settings for settings in by_member.values()):
-            yield CheckEvidence(member, CheckResult.UNKNOWN, f"no {noun} in it: it was not understood")
+            yield CheckEvidence(member, CheckResult.UNKNOWN, f"cannot parse the configuration: no {noun} found")
         elif differing[member]:
             yield CheckEvidence(member, drift_result, "; ".join(differing[member].values()))
         elif len(by_member) == 1 < len(lookups):
             # A single readable member has nothing to differ from, and proves nothing about the unreadable ones.
-            message = f"{len(lookup.value)} {noun}; no other member's could be read"
+            message = "cannot compare: no other member could be read"
             yield CheckEvidence(member, CheckResult.UNKNOWN, message)
         elif len(by_member) < len(lookups):
-            message = f"{len(lookup.value)} {noun}, the same as those that could be read"
+            message = f"{len(lookup.value)} {noun} match the members that could be read"
             yield CheckEvidence(member, CheckResult.PASS, message)
         else:
-            yield CheckEvidence(member, CheckResult.PASS, f"{len(lookup.value)} {noun}, the same as the others'")
+            yield CheckEvidence(member, CheckResult.PASS, f"{len(lookup.value)} {noun} match the other members")
 
 
 SERVER_ID_VARIABLES = ("ZOO_MY_ID", "ZOO_SERVER_ID", "ZOOKEEPER_SERVER_ID", "MYID_OFFSET")
@@ -165,19 +166,19 @@ def _check_command(inventory: Inventory) -> Check:
         container_name = inventory.ensemble.get_owner_group(pod).container
         container = next((c for c in pod.spec.containers if c.name == container_name), None)
         if container is None:
-            lookups[pod.name] = Lookup(None, f"it has no container {container_name}")
+            lookups[pod.name] = Lookup(None, f"container {container_name} not found")
         else:
             settings = {**parse_flags(container.command), **_parse_env(container.env), "image": container.image}
             lookups[pod.name] = Lookup(settings, "")
     groups = inventory.ensemble.parts
-    owners_note = f" Or {format_owners(groups)} are set differently." if len(groups) > 1 else ""
+    owners_note = f" Also check that {format_owners(groups)} have the same settings." if len(groups) > 1 else ""
     return Check(
         "configuration.command",
         Chapter.CONFIGURATION,
-        "Every member is started alike",
+        "Command, image and environment",
         tuple(_compare_members(inventory, lookups, "flags and variables")),
-        "Members of two revisions: a rolling update that was paused, or that stopped at a member that is not ready. "
-        f"Its end makes them alike.{owners_note}",
+        "Members usually differ because a rolling update is paused or is waiting for a member that is not Ready. "
+        f"Finish the rollout.{owners_note}",
         manual_command="kubectl get sts zk -o yaml",
     )
 
@@ -196,10 +197,10 @@ def _check_zoo_cfg(inventory: Inventory) -> Check:
     return Check(
         "configuration.zoo-cfg",
         Chapter.CONFIGURATION,
-        "zoo.cfg is the same everywhere",
+        "zoo.cfg consistency",
         tuple(_compare_members(inventory, _get_file_settings(inventory, "config"), "keys")),
-        "Members that count ticks or votes differently lose each other. The file is made when a member starts: let the "
-        "rolling update finish, or delete the pod that differs, after zktui's review of its node.",
+        "Members with different timing or voter settings can drop out of the quorum. Finish the rolling update, or "
+        "restart the pod that differs while all other members are up.",
         manual_command="for i in 0 1 2; do kubectl exec zk-$i -- cat /opt/zookeeper/conf/zoo.cfg; done",
     )
 
@@ -214,24 +215,26 @@ def _check_dynamic_file(inventory: Inventory) -> Check:
 
     def iter_evidence() -> Iterator[CheckEvidence]:
         if lookups and len(absent) == len(lookups):
-            yield CheckEvidence("", CheckResult.PASS, "no member has one: the server lines are in zoo.cfg")
+            yield CheckEvidence("", CheckResult.PASS, "no dynamic configuration file; the server list is in zoo.cfg")
             return
         present = {m: lookup for m, lookup in lookups.items() if m not in absent}
         yield from _compare_members(inventory, present, "keys")
         others_have_file = any(lookup.value is not None for lookup in present.values())
         for member in absent:
             result = CheckResult.FAIL if others_have_file else CheckResult.PASS
-            yield CheckEvidence(member, result, f"it has none{', and others do' * others_have_file}")
+            suffix = ", but other members have one" if others_have_file else ""
+            yield CheckEvidence(member, result, f"no dynamic configuration file{suffix}")
 
     is_hbase = bool(lookups) and _is_managed_by_hbase(inventory)
     return Check(
         "configuration.dynamic",
         Chapter.CONFIGURATION,
-        "The dynamic file is the same everywhere",
+        "Dynamic configuration consistency",
         tuple(iter_evidence()),
-        "A member that starts with an older list of servers asks those for votes until it learns of the newer one.",
+        "A member that starts with an outdated server list requests votes from the wrong servers until it receives "
+        "the current list.",
         manual_command="kubectl exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg.dynamic",
-        inapplicable_reason="HBase's servers have their lines from hbase-site.xml" if is_hbase else "",
+        inapplicable_reason="HBase reads the server list from hbase-site.xml" if is_hbase else "",
     )
 
 
@@ -249,23 +252,25 @@ def _check_flags(inventory: Inventory) -> Check:
                 continue
             written = parse_settings(output.value)
             mismatches = [
-                f"--{flag}={value}, but {CONFIG_KEY_BY_FLAG[flag]}={written.get(CONFIG_KEY_BY_FLAG[flag], '')}"
+                f"--{flag}={value}, but zoo.cfg has "
+                f"{CONFIG_KEY_BY_FLAG[flag]}={written.get(CONFIG_KEY_BY_FLAG[flag], '')}"
                 for flag, value in flags.items()
                 if written.get(CONFIG_KEY_BY_FLAG[flag], "") != value
             ]
             if mismatches:
                 yield CheckEvidence(pod.name, CheckResult.FAIL, "; ".join(mismatches))
             elif flags:
-                yield CheckEvidence(pod.name, CheckResult.PASS, f"{len(flags)} flags are in zoo.cfg as given")
+                yield CheckEvidence(pod.name, CheckResult.PASS, f"zoo.cfg matches {format_count(len(flags), 'flag')}")
             else:
-                yield CheckEvidence(pod.name, CheckResult.PASS, "its command has no flags that make a zoo.cfg")
+                yield CheckEvidence(pod.name, CheckResult.PASS, "the command has no flags that generate zoo.cfg")
 
     return Check(
         "configuration.flags",
         Chapter.CONFIGURATION,
-        "The flags have reached zoo.cfg",
+        "Start script flags in zoo.cfg",
         tuple(iter_evidence()),
-        "The start script of the image does not know the flag, or spells its key as ZooKeeper does not read it.",
+        "The image's start script ignores the flag or writes it under the wrong key. Fix the script, or set the key "
+        "in zoo.cfg directly.",
         manual_command="kubectl get sts zk -o yaml; kubectl exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg",
     )
 
@@ -309,22 +314,23 @@ def _parse_conf_replies(inventory: Inventory) -> dict[str, _ConfReply]:
 def _describe_empty_reply(reply: str) -> str:
     """Describe a reply without settings. A server that is not serving replies with a sentence, except to `ruok`."""
     first_line = next((line.strip() for line in reply.splitlines() if line.strip()), "")
-    return f"its reply to conf has no settings: {first_line or 'it is empty'}"
+    return f"no settings in the reply to conf: {first_line or 'empty reply'}"
 
 
 _WHITELIST_ADVICE = (
-    "zktui asks with the command conf: add it to 4lw.commands.whitelist (the manifest's --commands_whitelist)."
+    "This check needs the four-letter command conf. Add conf to 4lw.commands.whitelist (--commands_whitelist in "
+    "zktui's manifest)."
 )
 
 
 _TLS_ONLY_ADVICE = (
-    "These servers take no words, since clients are served by TLS only: their files are compared instead."
+    "These servers accept only TLS clients, so zktui cannot send conf. Only their zoo.cfg files were compared."
 )
 
 
 def _describe_file_fallback(reply: _ConfReply) -> str:
-    problem = "can't be asked without TLS" if reply.blocker is _ConfBlocker.TLS_ONLY else "is closed"
-    return f"conf {problem}: by its zoo.cfg, which it read when it started"
+    problem = "needs a plaintext port" if reply.blocker is _ConfBlocker.TLS_ONLY else "is not whitelisted"
+    return f"conf {problem}, so only zoo.cfg was read"
 
 
 def _get_blocker_advice(replies: Mapping[str, _ConfReply]) -> str:
@@ -347,12 +353,12 @@ def _check_running_servers(inventory: Inventory) -> Check:
     else:
         evidence = tuple(_compare_members(inventory, replies, "settings"))
     advice = (
-        "The members that differ read their configuration at another time: restart those, one by one, the leader last."
+        "The members that differ loaded another version of the configuration. Restart them one at a time, leader last."
     )
     return Check(
         "configuration.running",
         Chapter.CONFIGURATION,
-        "The running servers agree",
+        "Running configuration consistency",
         evidence,
         _get_blocker_advice(replies) if blocked else advice,
         manual_command="kubectl exec zk-0 -- sh -c 'printf conf | nc 127.0.0.1 2181'",
@@ -368,7 +374,7 @@ def _check_in_effect(inventory: Inventory) -> Check:
             running = replies[member]
             if written.value is not None and running.blocker is not None:
                 fallback = _describe_file_fallback(running)
-                message = f"{fallback}, {len(written.value)} keys; a change since then would not be seen"
+                message = f"{fallback} ({len(written.value)} keys); cannot tell whether the server has loaded it"
                 yield CheckEvidence(member, CheckResult.WARN, message)
                 continue
             if written.value is None or running.value is None:
@@ -376,25 +382,25 @@ def _check_in_effect(inventory: Inventory) -> Check:
                 continue
             shared_keys = [k for k in COMPARABLE_KEYS if k in written.value and k in running.value]
             mismatches = [
-                f"{key}={written.value[key]} in the file, {running.value[key]} in the server"
+                f"{key} is {written.value[key]} in zoo.cfg, but {running.value[key]} in the running server"
                 for key in shared_keys
                 if written.value[key] != running.value[key]
             ]
             if mismatches:
                 yield CheckEvidence(member, CheckResult.WARN, "; ".join(mismatches))
             elif not shared_keys:
-                message = "no setting is in both its zoo.cfg and its reply to conf"
+                message = "zoo.cfg and the reply to conf have no setting in common"
                 yield CheckEvidence(member, CheckResult.UNKNOWN, message)
             else:
-                message = f"{len(shared_keys)} settings are in effect as they are written"
+                message = f"the running server matches zoo.cfg in {format_count(len(shared_keys), 'setting')}"
                 yield CheckEvidence(member, CheckResult.PASS, message)
 
     evidence = tuple(iter_evidence())
     return Check(
         "configuration.in-effect",
         Chapter.CONFIGURATION,
-        "What is written is what runs",
+        "Pending zoo.cfg changes",
         evidence,
         _get_blocker_advice(replies)
-        or "A server reads its zoo.cfg when it starts: the change waits for its next start.",
+        or "A server reads zoo.cfg only at startup. Restart the member to apply the change.",
     )

@@ -53,24 +53,25 @@ def _check_members(inventory: Inventory) -> Check:
         desired = inventory.ensemble.statefulset.replicas
         existing = len(inventory.pods)
         result = CheckResult.PASS if existing == desired else CheckResult.FAIL
-        yield CheckEvidence("", result, f"{existing} of {desired} pods exist")
+        yield CheckEvidence("", result, f"{existing}/{desired} pods exist")
         config = inventory.config.value
         voters = len(config.voters) if config is not None else 0
         if config is not None and config.is_hierarchical:
             voter_view = VoterView(config.servers)
             tolerance = compute_margin(voter_view, voter_view.voters)
-            message = f"{format_count(voters, 'voter')} by groups and weights ({format_voters(voter_view)}): "
-            message += f"any {tolerance} may be lost" if tolerance > 0 else "there is one that can't be spared"
+            message = f"{format_count(voters, 'voter')} in a hierarchical quorum ({format_voters(voter_view)}); "
+            message += (
+                f"tolerates {format_count(tolerance, 'failure')}" if tolerance > 0 else "one failure can lose quorum"
+            )
             yield CheckEvidence("", CheckResult.PASS if tolerance > 0 else CheckResult.WARN, message)
         elif not voters:
             separate = describe_separate_servers(assemble_members(inventory.pods, inventory.reports, config))
-            reason = separate or inventory.config.reason or "the configuration names no voter"
+            reason = separate or inventory.config.reason or "the configuration lists no voters"
             yield CheckEvidence("", CheckResult.UNKNOWN, reason)
         else:
             even = voters % 2 == 0
-            verb = "is" if voters < 2 else "are"
-            message = f"{format_count(voters, 'voter')}, {majority_size(voters)} {verb} a quorum"
-            message += ", as with one fewer" if even else ""
+            message = f"{format_count(voters, 'voter')} (quorum needs {majority_size(voters)})"
+            message += f"; an even number tolerates no more failures than {voters - 1}" if even else ""
             yield CheckEvidence("", CheckResult.WARN if even else CheckResult.PASS, message)
         yield from _report_missing_voters(inventory)
         for member in inventory.members:
@@ -79,9 +80,10 @@ def _check_members(inventory: Inventory) -> Check:
     return Check(
         "deploy.members",
         Chapter.DEPLOY,
-        "Every member is up and serves",
+        "Members and voters",
         tuple(iter_evidence()),
-        "An ensemble with a member missing can lose one fewer.",
+        "Each member that is down reduces the number of failures that the ensemble tolerates. Keep an odd number of "
+        "voters, all of them up.",
         manual_command="kubectl get pods -w -l app=zk",
     )
 
@@ -90,11 +92,11 @@ def _report_missing_voters(inventory: Inventory) -> Iterator[CheckEvidence]:
     absent = find_missing_voters(inventory)
     for server in absent.scaled_away:
         message = (
-            f"voter {server.myid} ({get_pod_name(server.host)}) has no pod: the quorum is counted with it all the same"
+            f"voter {server.myid} ({get_pod_name(server.host)}) has no pod, but still counts toward the quorum size"
         )
         yield CheckEvidence("", CheckResult.FAIL, message)
     for server in absent.external:
-        message = f"voter {server.myid} ({server.host}) is none of these pods: whether it serves is not known"
+        message = f"voter {server.myid} ({server.host}) is not a pod of this ensemble; its state is unknown"
         yield CheckEvidence("", CheckResult.UNKNOWN, message)
 
 
@@ -104,7 +106,8 @@ def _evaluate_member(member: Member) -> CheckEvidence:
     ready = "Ready" if pod.ready else "not Ready"
     error = f": {report.error}" if report.error else ""
     cause = f"; {report.note}" if report.note and not report.mode.is_serving else ""
-    message = f"{pod.status}, {ready}, {report.mode.value}{error}{cause}"
+    mode = "unreachable" if report.mode is ServerMode.UNREACHABLE else report.mode.value
+    message = f"{pod.status}, {ready}, {mode}{error}{cause}"
     if not pod.ready:
         return CheckEvidence(pod.name, CheckResult.FAIL, message)
     if report.mode is ServerMode.UNKNOWN:
@@ -135,18 +138,18 @@ def _check_services(inventory: Inventory) -> Check:
         client_services = [
             get_text(s, "metadata", "name") for s in candidates if not _is_peer_service(inventory, s, by_service)
         ]
-        message = f"no service for clients on port {' or '.join(map(str, sorted(ports)))}"
+        message = f"no client Service on port {' or '.join(map(str, sorted(ports)))}"
         if client_services:
-            message = f"{', '.join(client_services)} {'takes' if len(client_services) == 1 else 'take'} clients in"
+            message = f"clients connect through {', '.join(client_services)}"
         yield CheckEvidence("", CheckResult.PASS if client_services else CheckResult.WARN, message)
 
     return Check(
         "deploy.services",
         Chapter.DEPLOY,
-        "The services select the members",
+        "Peer and client Services",
         tuple(iter_evidence()),
-        "Without a service that leads to it no member is found by another; without one for clients each of them names "
-        "members.",
+        "Members need a Service to find each other. Without a client Service, each client must list the members "
+        "itself.",
         manual_command="kubectl get svc zk-hs zk-cs",
     )
 
@@ -159,19 +162,23 @@ def _evaluate_peer_service(inventory: Inventory, name: str, pods: Sequence[Pod])
         hosts = {host for pod in pods for host in list_server_hosts(inventory, pod)}
         if hosts and all(map(is_ip_address, hosts)):
             return CheckEvidence(
-                "", CheckResult.WARN, f"no service: the members are named by address ({', '.join(sorted(hosts))})"
+                "",
+                CheckResult.WARN,
+                f"no peer Service; members are configured by IP address ({', '.join(sorted(hosts))})",
             )
-        prefix = "the StatefulSet names no service: " if inventory.ensemble.is_statefulset else ""
-        return CheckEvidence("", CheckResult.FAIL, f"{prefix}no service leads to {join_names(missing)}")
+        prefix = "the StatefulSet has no serviceName; " if inventory.ensemble.is_statefulset else ""
+        return CheckEvidence("", CheckResult.FAIL, f"{prefix}no Service selects {join_names(missing)}")
     if service is None or len(missing) == len(pods):
-        return CheckEvidence("", CheckResult.FAIL, f"no service {name} selects {_describe_pods(inventory, pods)}")
+        return CheckEvidence(
+            "", CheckResult.FAIL, f"Service {name} is missing or does not select {_describe_pods(inventory, pods)}"
+        )
     if missing:
-        return CheckEvidence("", CheckResult.FAIL, f"{name} does not select {join_names(missing)}")
+        return CheckEvidence("", CheckResult.FAIL, f"Service {name} does not select {join_names(missing)}")
     if is_headless(service):
-        return CheckEvidence("", CheckResult.PASS, f"{name} is headless and selects {_describe_pods(inventory, pods)}")
+        return CheckEvidence("", CheckResult.PASS, f"headless Service {name} selects {_describe_pods(inventory, pods)}")
     if provides_pod_names(inventory, name):
-        return CheckEvidence("", CheckResult.FAIL, f"{name} is not headless: no member has a name of its own")
-    return CheckEvidence("", CheckResult.PASS, f"{name} selects {_describe_pods(inventory, pods)}")
+        return CheckEvidence("", CheckResult.FAIL, f"Service {name} is not headless, so members have no DNS names")
+    return CheckEvidence("", CheckResult.PASS, f"Service {name} selects {_describe_pods(inventory, pods)}")
 
 
 def _describe_pods(inventory: Inventory, pods: Sequence[Pod]) -> str:
@@ -216,15 +223,17 @@ def _check_budget(inventory: Inventory) -> Check:
         uncovered = [name for name, covering in budgets_by_pod.items() if not covering]
         if overlapping is not None:
             names = ", ".join(get_text(b, "metadata", "name") for b in overlapping)
-            yield CheckEvidence("", CheckResult.FAIL, f"{names} both cover them: the server refuses every eviction")
+            yield CheckEvidence("", CheckResult.FAIL, f"PDBs {names} overlap, so the API server rejects evictions")
         elif not budgets:
-            yield CheckEvidence("", CheckResult.FAIL, "no budget covers them")
+            yield CheckEvidence("", CheckResult.FAIL, "no PDB covers the members")
         elif uncovered:
             yield CheckEvidence(
-                "", CheckResult.FAIL, f"no budget covers {join_names(uncovered)}; {', '.join(budgets)} the others"
+                "",
+                CheckResult.FAIL,
+                f"no PDB covers {join_names(uncovered)}; the others are covered by {', '.join(budgets)}",
             )
         elif len(budgets) > 1:
-            message = f"{join_names(budgets)} cover some of the members each: none counts the others' disruptions"
+            message = f"PDBs {join_names(budgets)} each cover only some members, and allow disruptions independently"
             yield CheckEvidence("", CheckResult.FAIL, message)
         else:
             yield CheckEvidence("", *_evaluate_budget_limit(next(iter(budgets.values())), inventory))
@@ -233,10 +242,10 @@ def _check_budget(inventory: Inventory) -> Check:
     return Check(
         "deploy.budget",
         Chapter.DEPLOY,
-        "One budget covers the members",
+        "PodDisruptionBudget",
         tuple(iter_evidence()),
-        "Without a budget, a drain may stop all members at once; with two, none at all."
-        + describe_how_to_change(inventory, "budget"),
+        "Cover all members with exactly one PDB that allows one disruption. Without a PDB, drains can evict all "
+        "members at once." + describe_how_to_change(inventory, "budget"),
         fix_commands=_build_create_budget_command(inventory) if missing and not is_operator_managed(inventory) else (),
         manual_command="kubectl get pdb zk-pdb",
     )
@@ -284,12 +293,13 @@ def _evaluate_budget_limit(budget: Document, inventory: Inventory) -> tuple[Chec
     if allowed is None:
         return CheckResult.UNKNOWN, summary
     if allowed < 1:
-        return CheckResult.WARN, f"{summary}: no member may ever go, and no node can be drained"
+        return CheckResult.WARN, f"{summary}; allows 0 disruptions, which blocks every drain"
     if allowed > tolerance:
-        consequence = (
-            "the rest may be no quorum" if config is not None and config.is_hierarchical else "the rest is no quorum"
+        verb = "can lose" if config is not None and config.is_hierarchical else "loses"
+        return (
+            CheckResult.FAIL,
+            f"{summary}; allows {allowed} of {voter_count} voters to be evicted, which {verb} quorum",
         )
-        return CheckResult.FAIL, f"{summary}: {allowed} of {voter_count} may be away, and {consequence}"
     return CheckResult.PASS, summary
 
 
@@ -312,27 +322,27 @@ def _check_pod_management(inventory: Inventory) -> Check:
                 yield CheckEvidence("", CheckResult.UNKNOWN, document.reason)
                 continue
             policy = get_text(document.value, "spec", "podManagementPolicy") or "OrderedReady"
-            message = "all members start at once" if policy == "Parallel" else "one member starts after another"
+            message = "all members start at once" if policy == "Parallel" else "members start one at a time"
             result = CheckResult.PASS if policy == "Parallel" else CheckResult.WARN
             yield CheckEvidence("", result, f"{prefix}{policy}: {message}")
 
-    inapplicable_reason = f"no pod of {format_owners(inventory.ensemble.parts)} waits for another to start"
+    inapplicable_reason = f"the pods of {format_owners(inventory.ensemble.parts)} start independently"
     return Check(
         "deploy.management",
         Chapter.DEPLOY,
-        "Members start side by side",
+        "Pod management policy",
         tuple(iter_evidence()),
-        "Under OrderedReady the first member must be Ready before the second is made: readiness can't ask for serving, "
-        "and a broken member keeps those above it from coming back."
+        "With OrderedReady, one broken member blocks the start of all higher ordinals, and the readiness probe "
+        "cannot require quorum."
         + (
             f" {_OPERATOR_ADVICE}"
             if is_operator_managed(inventory)
-            else " It can't be changed in place: delete the StatefulSet with --cascade=orphan and apply it again with "
-            "podManagementPolicy Parallel."
+            else " The field is immutable. Delete the StatefulSet with --cascade=orphan, then apply it again with "
+            "podManagementPolicy: Parallel."
         ),
         manual_command="kubectl get sts zk -o yaml",
         inapplicable_reason="" if groups else inapplicable_reason,
     )
 
 
-_OPERATOR_ADVICE = "It is its operator's choice: if the StatefulSet is deleted, the operator recreates it."
+_OPERATOR_ADVICE = "The operator controls this field, and recreates the StatefulSet if you delete it."

@@ -79,7 +79,7 @@ def _check_server_lines(inventory: Inventory) -> Check:
             peers_by_id = parse_peers(output.value) or parse_peers(dynamic)
             if not peers_by_id:
                 result = CheckResult.PASS if inventory.ensemble.statefulset.replicas == 1 else CheckResult.FAIL
-                yield CheckEvidence(pod.name, result, "no server line: this server runs standalone")
+                yield CheckEvidence(pod.name, result, "no server lines; the server runs standalone")
                 continue
             # A manifest may set a server's own line to 0.0.0.0.
             missing = [
@@ -87,20 +87,20 @@ def _check_server_lines(inventory: Inventory) -> Check:
                 for other in inventory.pods
                 if other != pod and not _has_server_line(inventory, peers_by_id, other)
             ]
-            problems = [f"none for {', '.join(missing)}"] if missing else []
+            problems = [f"{', '.join(missing)} not listed"] if missing else []
             problems += _describe_stale_lines(inventory, peers_by_id) + _describe_duplicate_lines(peers_by_id)
             lines = format_count(len(peers_by_id), "server line")
-            message = f"{lines}, {'; '.join(problems)}" if problems else f"{lines}, one for each member"
+            message = f"{lines}; {'; '.join(problems) or 'all members are listed'}"
             yield CheckEvidence(pod.name, CheckResult.FAIL if problems else CheckResult.PASS, message)
 
     advice = (
-        "A member that no line names is never asked for its vote, and one that is named and not there counts as lost; "
-        "scale the configuration together with replicas. Two lines of one server give it two votes."
+        "A member that is not listed cannot vote, and a listed member without a pod counts as down. List each "
+        "member exactly once, and update the list when you change replicas."
     )
     return Check(
         "discovery.server-lines",
         Chapter.DISCOVERY,
-        "The configuration names every member",
+        "Server list",
         tuple(iter_evidence()),
         advice + describe_how_to_change(inventory, "config"),
         manual_command="kubectl exec zk-0 -- cat /opt/zookeeper/conf/zoo.cfg",
@@ -123,7 +123,7 @@ def _describe_stale_lines(inventory: Inventory, peers_by_id: Mapping[int, tuple[
     hosts = [host for peers in peers_by_id.values() for host, _ in peers]
     named_pods = {get_pod_name(host) for host in hosts if is_member_host(inventory.ensemble, host)}
     stale = sorted(named_pods - pods, key=parse_ordinal)
-    return [f"one for {', '.join(stale)}, which is not there"] if stale else []
+    return [f"{', '.join(stale)} listed without a pod"] if stale else []
 
 
 def _describe_duplicate_lines(peers_by_id: Mapping[int, tuple[tuple[str, str], ...]]) -> list[str]:
@@ -135,7 +135,7 @@ def _describe_duplicate_lines(peers_by_id: Mapping[int, tuple[tuple[str, str], .
         if not is_wildcard_host(host)
     ]
     counts = Counter(peers)
-    return [f"{get_pod_name(host)} is named {number} times" for (host, _), number in counts.items() if number > 1]
+    return [f"{get_pod_name(host)} listed {number} times" for (host, _), number in counts.items() if number > 1]
 
 
 def _list_all_peer_services(inventory: Inventory) -> tuple[str, ...]:
@@ -152,11 +152,11 @@ def list_ready_only_services(inventory: Inventory) -> tuple[str, ...]:
 def _check_endpoints(inventory: Inventory) -> Check:
     def build_check(*evidence: CheckEvidence) -> Check:
         advice = (
-            "A missing address is a member that its peers can't find; a stale or doubled one sends them to a pod that "
-            "is gone. EndpointSlices follow the pods within about a second: look again, then at the service's selector."
+            "Peers cannot reach a member whose endpoint is missing or stale. EndpointSlices lag briefly behind pod "
+            "changes, so run the check again. If the problem remains, check the Service's selector."
         )
         manual_command = "kubectl get endpointslices -l kubernetes.io/service-name=zk-hs"
-        title = "The service has every member's address"
+        title = "Service endpoints"
         return Check("discovery.endpoints", Chapter.DISCOVERY, title, evidence, advice, manual_command=manual_command)
 
     services = _list_all_peer_services(inventory)
@@ -177,11 +177,11 @@ def _check_endpoints(inventory: Inventory) -> Check:
     for pod in inventory.pods:
         pod_services = list_peer_services(inventory, pod)
         if not pod.ip:
-            evidence.append(CheckEvidence(pod.name, CheckResult.UNKNOWN, "it has no address yet"))
+            evidence.append(CheckEvidence(pod.name, CheckResult.UNKNOWN, "the pod has no IP address yet"))
         elif not pod_services:
-            evidence.append(CheckEvidence(pod.name, CheckResult.WARN, "no service leads to it"))
+            evidence.append(CheckEvidence(pod.name, CheckResult.WARN, "no Service selects the pod"))
         else:
-            suffix = f" by {pod_services[0]}" if len(services) > 1 else ""
+            suffix = f" in Service {pod_services[0]}" if len(services) > 1 else ""
             evidence.append(_evaluate_endpoint(pod, endpoints[pod_services[0]], suffix))
     current = {(normalize_host(address), pod.uid) for pod in inventory.pods for address in list_pod_ips(inventory, pod)}
     listed = {
@@ -192,13 +192,13 @@ def _check_endpoints(inventory: Inventory) -> Check:
     }
     stale = sorted(address for address, uid in listed if (address, uid) not in current)
     if stale:
-        evidence.append(CheckEvidence("", CheckResult.FAIL, f"of no pod that there is: {', '.join(stale)}"))
+        evidence.append(CheckEvidence("", CheckResult.FAIL, f"stale endpoints without a pod: {', '.join(stale)}"))
     return build_check(*evidence)
 
 
 def _describe_missing_service(inventory: Inventory) -> str:
     is_statefulset = inventory.ensemble.is_statefulset
-    return "the StatefulSet names no service" if is_statefulset else "no server line names a service"
+    return "the StatefulSet has no serviceName" if is_statefulset else "no server line refers to a Service"
 
 
 def _get_endpoints(endpoint_slice: Document) -> tuple[Document, ...]:
@@ -218,7 +218,7 @@ def _evaluate_endpoint(pod: Pod, endpoints: Sequence[Document], suffix: str) -> 
     # DNS omits endpoints that are not ready. publishNotReadyAddresses marks all of them as ready.
     if get_nested(matching[0], "conditions", "ready") is False:
         return CheckEvidence(
-            pod.name, CheckResult.FAIL, f"{pod.ip} is listed as not ready{suffix}: its name leads nowhere"
+            pod.name, CheckResult.FAIL, f"{pod.ip} is listed as not ready{suffix}, so it has no DNS record"
         )
     return CheckEvidence(pod.name, CheckResult.PASS, f"{pod.ip} is listed{suffix}")
 
@@ -239,11 +239,13 @@ def _check_resolution(inventory: Inventory) -> Check:
         for pod in inventory.pods:
             lookups = {n: c for n, c in inventory.get_inspection(pod.name).commands.items() if n.startswith("resolve ")}
             if not lookups and literal_ips:
-                message = f"the servers are named by address ({', '.join(literal_ips)}): one that is moved has another"
+                message = (
+                    f"servers are configured by IP address ({', '.join(literal_ips)}), which changes when a pod moves"
+                )
                 yield CheckEvidence(pod.name, CheckResult.WARN, message)
                 continue
             if not lookups:
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "no name was looked up in it")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "no DNS lookup was run in the pod")
                 continue
             problems: list[str] = []
             unknown: list[str] = []
@@ -252,7 +254,7 @@ def _check_resolution(inventory: Inventory) -> Check:
                 output = inventory.get_inspection(pod.name).get_output(name)
                 result = lookup.value
                 if result is not None and result.exit_code == 2:
-                    problems.append(f"{host} has no address")  # getent's exit code for an unknown name
+                    problems.append(f"{host} does not resolve")  # getent's exit code for an unknown name
                 elif output.value is None:
                     unknown.append(output.reason)
                 elif expected.get(host):
@@ -266,17 +268,20 @@ def _check_resolution(inventory: Inventory) -> Check:
                 yield CheckEvidence(pod.name, CheckResult.UNKNOWN, unknown[0])
             elif not any(expected.get(name.removeprefix("resolve ")) for name in lookups):
                 yield CheckEvidence(
-                    pod.name, CheckResult.UNKNOWN, "the names resolve, but no pod's address is known to compare"
+                    pod.name, CheckResult.UNKNOWN, "names resolve, but the pod IP addresses are unknown"
                 )
             else:
-                yield CheckEvidence(pod.name, CheckResult.PASS, f"{len(lookups)} names resolve to their pods")
+                yield CheckEvidence(
+                    pod.name, CheckResult.PASS, f"{format_count(len(lookups), 'name')} resolved correctly"
+                )
 
     return Check(
         "discovery.resolves",
         Chapter.DISCOVERY,
-        "Names resolve to the members",
+        "Peer DNS resolution",
         tuple(iter_evidence()),
-        "Its process looks the same names up: what does not resolve there is not dialled.",
+        "A server cannot connect to a peer whose name does not resolve to the peer's pod. Check the headless "
+        "Service and the cluster's DNS.",
         manual_command="kubectl exec zk-0 -- getent hosts zk-1.zk-hs",
     )
 
@@ -285,9 +290,9 @@ def _describe_wrong_addresses(expected: Sequence[str], host: str, resolved: Sequ
     """Describe how the addresses of a name differ from the expected ones. Return an empty list if they match."""
     valid = {normalize_host(address) for address in expected}
     if valid.isdisjoint(map(normalize_host, resolved)):
-        return [f"{host} is {' '.join(resolved[:1])}, and the pod {expected[0]}"]
+        return [f"{host} resolves to {' '.join(resolved[:1])}, expected {expected[0]}"]
     stale = [address for address in dict.fromkeys(resolved) if normalize_host(address) not in valid]
-    return [f"{host} is {', '.join(stale)} as well, which is not the pod's"] if stale else []
+    return [f"{host} also resolves to stale address {', '.join(stale)}"] if stale else []
 
 
 def _check_publish_not_ready(inventory: Inventory) -> Check:
@@ -300,26 +305,25 @@ def _check_publish_not_ready(inventory: Inventory) -> Check:
         for name in services if inventory.services.value is not None else ():
             service = find_service(inventory, name)
             if service is None:
-                yield CheckEvidence("", CheckResult.FAIL, f"service {name} does not exist")
+                yield CheckEvidence("", CheckResult.FAIL, f"Service {name} does not exist")
             elif not is_headless(service) and provides_pod_names(inventory, name):
                 yield CheckEvidence(
-                    "", CheckResult.FAIL, f"{name} has a cluster address: only a headless service gives pods names"
+                    "", CheckResult.FAIL, f"Service {name} is not headless, so members have no DNS names"
                 )
             elif get_bool(service, "spec", "publishNotReadyAddresses"):
-                yield CheckEvidence("", CheckResult.PASS, f"{name} publishes members that are not ready")
+                yield CheckEvidence("", CheckResult.PASS, f"Service {name} sets publishNotReadyAddresses")
             else:
-                yield CheckEvidence("", CheckResult.WARN, f"{name} hides a member until it is ready")
+                yield CheckEvidence("", CheckResult.WARN, f"Service {name} omits members until they are Ready")
 
     advice = (
-        "Where ready means serving, its peers can't find a member that comes back until it serves; where it does not, "
-        "until its first probe. Measured from a container's start until it served: 16 s (up to 23) without, 5 s with "
-        "it, and 3 s with short DNS caches as well; a drained member rejoined in 5 to 8 s instead of 30 to 40."
+        "Peers cannot resolve a restarted member until it is Ready, which delays its rejoin (measured after a "
+        "drain: 30-40s instead of 5-8s). Set publishNotReadyAddresses on the headless Service."
     )
     evidence = tuple(iter_evidence())
     return Check(
         "discovery.publish-not-ready",
         Chapter.DISCOVERY,
-        "Members are found before they are ready",
+        "DNS records before readiness",
         evidence,
         advice,
         fix_commands=build_publish_commands(inventory) if any(e.result is CheckResult.WARN for e in evidence) else (),
@@ -348,31 +352,31 @@ def _check_dns_cache(inventory: Inventory) -> Check:
             process = find_server_process(inspection)
             server = process.command if process is not None else ""
             if not server:
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "no server process is among its processes")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "no ZooKeeper process found")
                 continue
             security_properties = inspection.get_output("security").value or ""
             ttl = _POSITIVE_TTL_PATTERN.search(security_properties) or _TTL_FLAG_PATTERN.search(server)
             negative = _NEGATIVE_TTL_PATTERN.search(security_properties)
-            positive = f"addresses for {ttl['seconds']} s" if ttl else "addresses for 30 s (the JVM's own)"
-            failed = f"failures for {negative['seconds']} s" if negative else "failures for 10 s (java.security)"
+            positive = f"addresses for {ttl['seconds']}s" if ttl else "addresses for 30s (default)"
+            failed = f"failed lookups for {negative['seconds']}s" if negative else "failed lookups for 10s (default)"
             is_ttl_short = ttl is not None and 0 <= int(ttl["seconds"]) <= MAX_DNS_TTL
             is_negative_ttl_short = negative is not None and 0 <= int(negative["seconds"]) <= 1
             result = CheckResult.PASS if is_ttl_short and is_negative_ttl_short else CheckResult.WARN
-            yield CheckEvidence(pod.name, result, f"keeps {positive}, {failed}")
+            yield CheckEvidence(pod.name, result, f"the JVM caches {positive} and {failed}")
 
     advice = (
-        "A moved member has a new address: its peers use the old one until their DNS cache expires. "
-        "-Dsun.net.inetaddr.ttl=1 shortens the one; the other stands in java.security and takes "
-        "networkaddress.cache.negative.ttl=0 in a file given by -Djava.security.properties=FILE."
+        "A moved member gets a new IP address, and its peers use the old one until their DNS cache expires. Set "
+        "-Dsun.net.inetaddr.ttl=1, and networkaddress.cache.negative.ttl=0 in a file passed with "
+        "-Djava.security.properties=FILE."
     )
     evidence = tuple(iter_evidence())
     fix_commands = _build_dns_cache_commands(inventory) if any(e.result is CheckResult.WARN for e in evidence) else ()
     variable = _get_jvm_flags_variable(inventory)
-    fix_note = f" The lines below do both by {variable}, which its start script reads; they roll the members."
+    fix_note = f" The fix sets both through {variable} and restarts the members."
     return Check(
         "discovery.dns-cache",
         Chapter.DISCOVERY,
-        "The JVM forgets old addresses soon",
+        "JVM DNS cache",
         evidence,
         f"{advice}{fix_note * bool(fix_commands)}{describe_how_to_change(inventory, 'jvm')}",
         fix_commands=fix_commands,

@@ -21,17 +21,15 @@ def evaluate_last_exit(member: str, status: Document, timestamp: float) -> Check
         if waiting not in ("", "ContainerCreating", "PodInitializing"):
             return CheckEvidence(member, CheckResult.FAIL, waiting)
         if restarts:
-            return CheckEvidence(
-                member, CheckResult.PASS, f"{format_count(restarts, 'restart')}, the last one long ago"
-            )
-        return CheckEvidence(member, CheckResult.PASS, "it has never ended")
+            return CheckEvidence(member, CheckResult.PASS, f"{format_count(restarts, 'restart')}, none recent")
+        return CheckEvidence(member, CheckResult.PASS, "no restarts")
     finished_at = parse_timestamp(get_text(last_exit, "finishedAt"))
     age = timestamp - finished_at if finished_at is not None else 0.0
-    prefix = f"{format_count(restarts, 'restart')}, the last end" if restarts else "it has ended"
+    prefix = f"{format_count(restarts, 'restart')}, last exit" if restarts else "exited"
     when = f" {format_age(age)} ago" if finished_at is not None else ""
     message = f"{prefix}{when}: {describe_termination(last_exit)}"
     if terminated or waiting == "CrashLoopBackOff":
-        return CheckEvidence(member, CheckResult.FAIL, f"{waiting or 'it does not run'}; {message}")
+        return CheckEvidence(member, CheckResult.FAIL, f"{waiting or 'not running'}; {message}")
     if get_text(last_exit, "reason") == "OOMKilled" and age < RECENT_OOM_SECONDS:
         return CheckEvidence(member, CheckResult.FAIL, message)
     return CheckEvidence(member, CheckResult.WARN if age < RECENT_EXIT_SECONDS else CheckResult.PASS, message)
@@ -43,4 +41,4 @@ def describe_termination(terminated: Document) -> str:
     signal_suffix = f" ({_SIGNAL_BY_EXIT_CODE[code]})" if code in _SIGNAL_BY_EXIT_CODE else ""
     message_lines = get_text(terminated, "message").strip().splitlines()
     message_suffix = f": {message_lines[-1]}" if message_lines else ""
-    return f"{get_text(terminated, 'reason') or 'ended'}, exit code {code}{signal_suffix}{message_suffix}"
+    return f"{get_text(terminated, 'reason') or 'exited'}, exit code {code}{signal_suffix}{message_suffix}"

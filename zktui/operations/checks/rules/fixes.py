@@ -142,16 +142,16 @@ def describe_how_to_change(inventory: Inventory, subject: str) -> str:
         fields = OPERATOR_FIELDS.get(operator.fields_key, {})
         field = fields.get(subject, "")
         if fields and not field:
-            sentences.append(f"The operator of {operator} owns this setting: nothing there changes it")
+            sentences.append(f"The operator of {operator} controls this setting and has no field for it")
         elif operator.name:
-            instruction = f"set it in {operator}" + (f" ({field})" if field else "")
-            sentences.append(f"Its operator makes the pods and undoes a patch of them: {instruction}")
+            instruction = f"Change the setting in {operator}" + (f" ({field})" if field else "")
+            sentences.append(f"The operator reverts direct patches. {instruction}")
         else:
-            sentences.append(f"{operator} makes the pods and owns this setting: it undoes a patch of them")
+            sentences.append(f"This setting is controlled by {operator}, which reverts direct patches")
     if any(
         group.controller is not None and group.controller.kind == BARE_POD_KIND for group in inventory.ensemble.parts
     ):
-        sentences.append("Bare pods can't be changed: recreate them with it")
+        sentences.append("Bare pods cannot be patched. Recreate them with the new setting")
     return "".join(f" {sentence}." for sentence in sentences)
 
 

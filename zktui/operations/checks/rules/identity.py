@@ -38,17 +38,18 @@ def _check_hostnames(inventory: Inventory) -> Check:
                 yield CheckEvidence(pod.name, CheckResult.UNKNOWN, output.reason)
             else:
                 expected = get_text(inventory.pod_documents.get(pod.name), "spec", "hostname") or pod.name
-                ordinal_note = f", its ordinal {parse_ordinal(pod.name)}" if parse_ordinal(pod.name) >= 0 else ""
+                ordinal_note = f" (ordinal {parse_ordinal(pod.name)})" if parse_ordinal(pod.name) >= 0 else ""
                 result = CheckResult.PASS if output.value == expected else CheckResult.FAIL
-                yield CheckEvidence(pod.name, result, f"its host name is {output.value}{ordinal_note}")
+                mismatch = "" if result is CheckResult.PASS else f", expected {expected}"
+                yield CheckEvidence(pod.name, result, f"hostname {output.value}{mismatch or ordinal_note}")
 
-    advice = "The start script makes myid of the host name: another name makes it another server."
+    advice = "The start script derives myid from the hostname, so a wrong hostname gives the member a wrong server ID."
     names_change = not any(has_stable_pod_names(group) for group in inventory.ensemble.parts)
-    inapplicable_reason = "the pods of a Deployment have other names each time, and their ids from elsewhere"
+    inapplicable_reason = "Deployment pods have random names, and do not derive myid from them"
     return Check(
         "identity.hostname",
         Chapter.IDENTITY,
-        "Host name is the pod's",
+        "Pod hostname",
         tuple(iter_evidence()),
         advice,
         manual_command="for i in 0 1 2; do kubectl exec zk-$i -- hostname; done",
@@ -69,21 +70,20 @@ def _check_fqdns(inventory: Inventory) -> Check:
             elif output.value is None:
                 yield CheckEvidence(pod.name, CheckResult.UNKNOWN, output.reason)
             elif not service:
-                yield CheckEvidence(pod.name, CheckResult.FAIL, f"{output.value}: the StatefulSet names no service")
+                yield CheckEvidence(pod.name, CheckResult.FAIL, f"{output.value}; the StatefulSet has no serviceName")
             else:
                 result = CheckResult.PASS if output.value.startswith(expected_prefix) else CheckResult.FAIL
-                message = output.value if result is CheckResult.PASS else f"{output.value}, not {expected_prefix}…"
+                message = output.value if result is CheckResult.PASS else f"{output.value}, expected {expected_prefix}…"
                 yield CheckEvidence(pod.name, result, message)
 
     advice = (
-        "A pod has a name of its own in DNS only through the headless service that its StatefulSet names in "
-        "spec.serviceName, or through a service that leads to it alone; without one its peers can't find it after a "
-        "move."
+        "Without a stable DNS name, peers cannot find a member after it moves. Set the StatefulSet's "
+        "spec.serviceName to a headless Service, or create one Service for each member."
     )
     return Check(
         "identity.fqdn",
         Chapter.IDENTITY,
-        "Each has a name in DNS",
+        "Stable DNS name",
         tuple(iter_evidence()),
         advice,
         manual_command="for i in 0 1 2; do kubectl exec zk-$i -- hostname -f; done",
@@ -95,19 +95,19 @@ def _evaluate_peer_name(inventory: Inventory, pod: Pod) -> CheckEvidence:
     hosts = list_server_hosts(inventory, pod)
     names = [host for host in hosts if not is_ip_address(host)]
     if not hosts:
-        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "the name its peers use for it was not reported")
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "the member's name in the server list is unknown")
     if not names:
         return CheckEvidence(
-            pod.name, CheckResult.FAIL, f"its peers know {hosts[0]} alone, which another pod does not have"
+            pod.name, CheckResult.FAIL, f"peers use the IP address {hosts[0]}, which a replacement pod will not have"
         )
     host_by_outcome = {resolves_to(inventory, host, pod): host for host in reversed(names)}
     if True in host_by_outcome:
-        return CheckEvidence(pod.name, CheckResult.PASS, f"{host_by_outcome[True]} leads to it")
+        return CheckEvidence(pod.name, CheckResult.PASS, f"{host_by_outcome[True]} points to the pod")
     if None in host_by_outcome:
         return CheckEvidence(
-            pod.name, CheckResult.UNKNOWN, f"whether {host_by_outcome[None]} leads to it can't be checked from here"
+            pod.name, CheckResult.UNKNOWN, f"cannot verify that {host_by_outcome[None]} points to the pod"
         )
-    return CheckEvidence(pod.name, CheckResult.FAIL, f"{names[0]} does not lead to it")
+    return CheckEvidence(pod.name, CheckResult.FAIL, f"{names[0]} does not point to the pod")
 
 
 def _check_myids(inventory: Inventory) -> Check:
@@ -130,19 +130,19 @@ def _check_myids(inventory: Inventory) -> Check:
                 missing = has_config and output.reason.endswith("No such file or directory")
                 yield CheckEvidence(pod.name, CheckResult.FAIL if missing else CheckResult.UNKNOWN, output.reason)
             elif not myid.isdecimal():
-                yield CheckEvidence(pod.name, CheckResult.FAIL, f"myid holds {myid[:40]!r}, which is no number")
+                yield CheckEvidence(pod.name, CheckResult.FAIL, f"myid is not a number: {myid[:40]!r}")
             elif int(myid) == expected:
-                yield CheckEvidence(pod.name, CheckResult.PASS, f"myid {myid}, {source}")
+                yield CheckEvidence(pod.name, CheckResult.PASS, f"myid {myid} (matches {source})")
             elif expected <= 0:
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, f"myid {myid}; the expected one was not reported")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, f"myid {myid}; the expected ID is unknown")
             else:
-                yield CheckEvidence(pod.name, CheckResult.FAIL, f"myid {myid}, but {expected} {source}")
+                yield CheckEvidence(pod.name, CheckResult.FAIL, f"myid {myid}, expected {expected} (from {source})")
 
-    advice = "A server with another's myid, or one that no line of the configuration names, never joins the quorum."
+    advice = "A server with a wrong myid cannot join the quorum. Make the myid file match the member's server.N line."
     return Check(
         "identity.myid",
         Chapter.IDENTITY,
-        "myid is what the ensemble expects",
+        "Server ID (myid)",
         tuple(iter_evidence()),
         advice,
         manual_command=(
@@ -154,10 +154,10 @@ def _check_myids(inventory: Inventory) -> Check:
 def _get_expected_myid(pod: Pod, config: EnsembleConfig | None) -> tuple[int, str]:
     ids = config.find_ids_naming(pod) if config is not None else frozenset[int]()
     if len(ids) == 1:
-        return next(iter(ids)), "as the configuration says"
+        return next(iter(ids)), "the server list"
     if config is not None and pod.uid in config.server_ids:
-        return config.server_ids[pod.uid], "as its server says"
-    return parse_ordinal(pod.name) + 1, "its ordinal and one"
+        return config.server_ids[pod.uid], "the running server"
+    return parse_ordinal(pod.name) + 1, "ordinal + 1"
 
 
 def _check_distinct_myids(inventory: Inventory) -> Check:
@@ -166,12 +166,12 @@ def _check_distinct_myids(inventory: Inventory) -> Check:
     duplicates = sorted({v for v in read_ids.values() if list(read_ids.values()).count(v) > 1})
     if duplicates:
         details = "; ".join(f"{v}: {', '.join(n for n, w in read_ids.items() if w == v)}" for v in duplicates)
-        evidence = CheckEvidence("", CheckResult.FAIL, f"the same myid twice ({details})")
+        evidence = CheckEvidence("", CheckResult.FAIL, f"duplicate myid ({details})")
     elif len(read_ids) < len(ids) or not ids:
-        evidence = CheckEvidence("", CheckResult.UNKNOWN, f"read of {len(read_ids)} of {len(ids)} members")
-    else:
         evidence = CheckEvidence(
-            "", CheckResult.PASS, f"{format_count(len(read_ids), 'member')}, {format_count(len(read_ids), 'number')}"
+            "", CheckResult.UNKNOWN, f"myid could be read on only {len(read_ids)}/{len(ids)} members"
         )
-    advice = "Two servers of one number break each other's connections: the ensemble flaps."
-    return Check("identity.distinct", Chapter.IDENTITY, "No two members share a number", (evidence,), advice)
+    else:
+        evidence = CheckEvidence("", CheckResult.PASS, f"{format_count(len(read_ids), 'member')}, no duplicates")
+    advice = "Servers with the same myid keep disconnecting each other. Give each member its own myid."
+    return Check("identity.distinct", Chapter.IDENTITY, "Server ID uniqueness", (evidence,), advice)

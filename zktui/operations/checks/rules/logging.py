@@ -189,7 +189,7 @@ def _infer_config_from_log(lines: Lookup[tuple[str, ...]]) -> Lookup[LogConfig]:
     tail = lines.value or ()
     levels = [match[0] for line in tail if (match := _LEVEL_PATTERN.search(line)) is not None]
     if not levels:
-        return Lookup(None, "no file says what it logs, and its log shows no level")
+        return Lookup(None, "no logging configuration found, and the log shows no level")
     return Lookup(LogConfig("", min(levels, key=get_level_rank), ("Console",), {}), "")
 
 
@@ -229,13 +229,13 @@ def _check_levels(configs: Mapping[str, Lookup[LogConfig]], manual_command: str)
             others = "".join(f", {name} {level}" for name, level in config.loggers.items())
             thresholds = zip(config.appenders, config.thresholds, strict=False)
             others += "".join(
-                f", {name or 'an appender'} from {level} on"
+                f", {name or 'appender'} threshold {level}"
                 for name, level in thresholds
                 if get_level_rank(level) > get_level_rank(config.level)
             )
             message = f"{config.framework}: root {config.level or 'not set'}{others}"
             if not config.framework:
-                message = f"no file of its logging was found; its log has lines from {config.level} on"
+                message = f"no logging configuration found; the most verbose level in the log is {config.level}"
             is_recommended = (
                 config.level in RECOMMENDED_LEVELS
                 and config.effective_level in RECOMMENDED_LEVELS
@@ -246,9 +246,10 @@ def _check_levels(configs: Mapping[str, Lookup[LogConfig]], manual_command: str)
     return Check(
         "logging.level",
         Chapter.LOGGING,
-        "The servers log only what is needed",
+        "Log level",
         tuple(iter_evidence()),
-        "DEBUG and TRACE slow a busy server and bury what matters; above WARN an election leaves no trace.",
+        "Set the level to INFO or WARN. DEBUG and TRACE slow a busy server, and levels above WARN hide leader "
+        "elections.",
         manual_command=manual_command,
     )
 
@@ -256,10 +257,7 @@ def _check_levels(configs: Mapping[str, Lookup[LogConfig]], manual_command: str)
 def _describe_appenders(config: LogConfig) -> str:
     """List the appenders, each with the file that it writes."""
     file_outputs = (*config.file_outputs, *("" for _ in config.appenders))
-    appenders = (
-        (name or "an appender of no known class", file)
-        for name, file in zip(config.appenders, file_outputs, strict=False)
-    )
+    appenders = ((name or "unknown appender", file) for name, file in zip(config.appenders, file_outputs, strict=False))
     return ", ".join(f"{name} ({file})" if file else name for name, file in appenders)
 
 
@@ -270,20 +268,24 @@ def _check_destinations(configs: Mapping[str, Lookup[LogConfig]]) -> Check:
             if config is None:
                 yield CheckEvidence(member, CheckResult.UNKNOWN, lookup.reason)
                 continue
-            destination = _describe_appenders(config) or "nowhere"
+            destination = _describe_appenders(config) or "no appender"
             if config.has_unrotated_file:
-                yield CheckEvidence(member, CheckResult.WARN, f"{destination}: a file that nothing turns")
+                yield CheckEvidence(member, CheckResult.WARN, f"log file is never rotated: {destination}")
             elif not config.logs_to_console:
-                yield CheckEvidence(member, CheckResult.WARN, f"{destination}: kubectl logs shows nothing of it")
+                yield CheckEvidence(member, CheckResult.WARN, f"does not log to stdout: {destination}")
             else:
-                yield CheckEvidence(member, CheckResult.PASS, f"{destination}: for kubectl logs; the kubelet turns it")
+                has_files = any(config.file_outputs)
+                message = "logs to stdout; rotated by the kubelet" + (
+                    f". Appenders: {destination}" if has_files else ""
+                )
+                yield CheckEvidence(member, CheckResult.PASS, message)
 
     return Check(
         "logging.destination",
         Chapter.LOGGING,
-        "kubectl logs has them, and they rotate",
+        "Log destination and rotation",
         tuple(iter_evidence()),
-        "What a container prints is kept by the kubelet and rotated at 10 MiB; a file in the container is read by "
-        "nobody, goes with it, or fills its disk. Name a ConsoleAppender in the root logger.",
+        "Log files in the container are invisible to kubectl logs, and can fill the disk or be lost on restart. Use "
+        "a ConsoleAppender in the root logger; the kubelet rotates stdout.",
         manual_command="kubectl logs zk-0 --tail 20",
     )

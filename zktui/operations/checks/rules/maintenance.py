@@ -55,8 +55,8 @@ def check_maintenance(inventory: Inventory) -> Iterable[Check]:
     )
 
 
-_START_TITLE = "A maintenance could start now"
-_ORDER_TITLE = "Each member's node can be drained"
+_START_TITLE = "Maintenance preconditions"
+_ORDER_TITLE = "Drain order and rescheduling"
 
 
 def _check_start(preview: DrainPreview) -> Check:
@@ -81,25 +81,21 @@ def _check_start(preview: DrainPreview) -> Check:
             _to_check_result(stop) for node_plan in preview.by_node.values() for stop in _list_node_stops(node_plan)
         ]
         result = max(stops, key=lambda stop: stop.severity, default=CheckResult.UNKNOWN)
-        evidence.append(CheckEvidence("", result, "not on any of its nodes: each has something that stops it"))
+        evidence.append(CheckEvidence("", result, "every node with a member is blocked"))
     if not evidence:
         name = first.name if first is not None else ""
         allowed = next((m.allowed_before for n in plan.nodes for m in n.members), None)
-        budget = (
-            f"its budget allows {format_count(allowed, 'disruption')}" if allowed is not None else "no budget covers it"
-        )
+        budget = f"PDB allows {format_count(allowed, 'disruption')}" if allowed is not None else "no PDB"
         evictions, elections = format_count(plan.evictions, "eviction"), format_count(plan.elections, "election")
-        cost = f"{evictions} and {elections} for all of its nodes"
-        evidence.append(
-            CheckEvidence("", CheckResult.PASS, f"go: nothing in the review of {name} says stop; {budget}; {cost}")
-        )
+        cost = f"draining all member nodes takes {evictions} and {elections}"
+        evidence.append(CheckEvidence("", CheckResult.PASS, f"OK to drain {name}; {budget}; {cost}"))
     blockers = [*problems, *(gate for _, gate in closed)]
     return Check(
         "maintenance.start",
         Chapter.MAINTENANCE,
         _START_TITLE,
         tuple(evidence),
-        _build_advice("Until then a drain takes the ensemble's safety away, or waits in vain", blockers),
+        _build_advice("A drain started now could put the ensemble at risk or be blocked", blockers),
         fix_commands=_list_fix_commands(blockers),
         manual_command=BUDGET_COMMAND,
     )
@@ -124,17 +120,19 @@ def _check_order(preview: DrainPreview, namespace: str, *, could_start: bool) ->
     else:
         reasons = "".join(f"; {reason}" for reason in preview.combined.order_reasons)
         command = command_hints.format_zktui("maintain", first.name, namespace=namespace)
-        message = f"{first.name} first: {command}{reasons}"
+        message = f"drain {first.name} first ({command}){reasons}"
         if could_start:
             evidence.insert(0, CheckEvidence("", CheckResult.PASS, message))
         else:
-            evidence.insert(0, CheckEvidence("", CheckResult.WARN, f"none now; once it could start, {message}"))
+            evidence.insert(
+                0, CheckEvidence("", CheckResult.WARN, f"maintenance cannot start now; when it can, {message}")
+            )
     return Check(
         "maintenance.order",
         Chapter.MAINTENANCE,
         _ORDER_TITLE,
         tuple(evidence),
-        _build_advice("A member with nowhere to land stays Pending until its node is uncordoned", problems),
+        _build_advice("A member that no other node can take stays Pending until its node is uncordoned", problems),
         fix_commands=_list_fix_commands(problems),
         manual_command=DRAIN_COMMAND,
     )
@@ -187,16 +185,18 @@ def _gate_to_evidence(member: PlannedMember, gate: Gate) -> CheckEvidence:
     )
     result = CheckResult.UNKNOWN if gate.remedy_kind is RemedyKind.PERMISSION else result
     remedy_note = f" → {gate.remedy}" if gate.remedy else ""
-    return CheckEvidence(member.pod.name, result, f"its gate {gate.name.value} is closed: {gate.evidence}{remedy_note}")
+    return CheckEvidence(
+        member.pod.name, result, f"pre-eviction check '{gate.name.label}' does not pass: {gate.evidence}{remedy_note}"
+    )
 
 
 def _placement_to_evidence(member: PlannedMember, prefix: str) -> CheckEvidence:
     if member.placement.needs_uncordon:
-        text = next((f.text for f in member.findings if f.code == "no-landing"), "nowhere to land")
+        text = next((f.text for f in member.findings if f.code == "no-landing"), "no other node can take the member")
         return CheckEvidence(member.pod.name, CheckResult.WARN, f"{prefix}{text}")
     if member.placement.caveat:
         return CheckEvidence(member.pod.name, CheckResult.UNKNOWN, f"{prefix}{member.placement.caveat}")
-    return CheckEvidence(member.pod.name, CheckResult.PASS, f"{prefix}lands on {', '.join(member.placement.nodes)}")
+    return CheckEvidence(member.pod.name, CheckResult.PASS, f"{prefix}can move to {', '.join(member.placement.nodes)}")
 
 
 def _get_worst_result(evidence: Iterable[CheckEvidence]) -> CheckResult:
@@ -205,7 +205,7 @@ def _get_worst_result(evidence: Iterable[CheckEvidence]) -> CheckResult:
 
 def _build_advice(consequence: str, blockers: Iterable[Finding | Gate]) -> str:
     remedies = "; ".join(dict.fromkeys(blocker.remedy for blocker in blockers if blocker.remedy))
-    return f"{consequence}. What would unblock it: {remedies}." if remedies else f"{consequence}."
+    return f"{consequence}. Next: {remedies}." if remedies else f"{consequence}."
 
 
 def _list_fix_commands(blockers: Iterable[Finding | Gate]) -> tuple[str, ...]:

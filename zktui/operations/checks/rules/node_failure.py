@@ -17,7 +17,7 @@ from zktui.operations.checks.inventory.model import Inventory
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult
 from zktui.operations.checks.rules.fixes import build_template_patches, describe_how_to_change, find_common_selector
 from zktui.operations.checks.rules.missing_voters import find_missing_voters, get_pod_name
-from zktui.util.text import join_names
+from zktui.util.text import join_names, summarize_names
 
 ZONE_LABEL = "topology.kubernetes.io/zone"
 LEGACY_ZONE_LABEL = "failure-domain.beta.kubernetes.io/zone"
@@ -69,18 +69,19 @@ def _check_placement(inventory: Inventory) -> Check:
             others = [p.name for p in inventory.pods if p.node == pod.node and p.name != pod.name]
             location = f"{pod.node}, zone {zone_by_node[pod.node]}" if pod.node in zone_by_node else pod.node
             if not pod.node:
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "it is on no node yet")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "not scheduled yet")
             elif others:
-                yield CheckEvidence(pod.name, CheckResult.WARN, f"{location}, together with {', '.join(others)}")
+                yield CheckEvidence(pod.name, CheckResult.WARN, f"{location}, shared with {', '.join(others)}")
             else:
                 yield CheckEvidence(pod.name, CheckResult.PASS, location)
 
     return Check(
         "nodes.placement",
         Chapter.NODE_FAILURE,
-        "Each member has a node of its own",
+        "Member placement",
         tuple(iter_evidence()),
-        "Members of one node go together. Anti-affinity keeps them apart from their next start on.",
+        "Members on the same node fail together. Add pod anti-affinity, which takes effect when the pods are "
+        "recreated.",
         manual_command="for i in 0 1 2; do kubectl get pod zk-$i --template {{.spec.nodeName}}; echo; done",
     )
 
@@ -97,16 +98,14 @@ def _check_domain_loss(inventory: Inventory, domain_kind: str, domain_by_pod: Ma
             return
         voter_view, total = VoterView(config.servers), len(config.voters)
         ids = {pod.name: server.myid for pod in voting if (server := config.find_server(pod)) is not None}
-        needed = "a quorum by groups and weights is" if config.is_hierarchical else f"{majority_size(total)} are"
+        needed = "hierarchical quorum" if config.is_hierarchical else f"quorum needs {majority_size(total)}"
         unplaced = [pod.name for pod in voting if pod.name not in domain_by_pod]
         absent = find_missing_voters(inventory)
         if unplaced:
-            yield CheckEvidence("", CheckResult.UNKNOWN, f"of no known {domain_kind}: {', '.join(unplaced)}")
+            yield CheckEvidence("", CheckResult.UNKNOWN, f"{domain_kind} unknown for {', '.join(unplaced)}")
         elif absent.external:
             names = ", ".join(server.host for server in absent.external)
-            yield CheckEvidence(
-                "", CheckResult.UNKNOWN, f"no {'pods' if len(absent.external) > 1 else 'pod'} of this ensemble: {names}"
-            )
+            yield CheckEvidence("", CheckResult.UNKNOWN, f"{domain_kind} unknown for external voters: {names}")
         not_serving, unreachable = _list_not_serving(inventory)
         scaled_away = [get_pod_name(server.host) for server in absent.scaled_away]
         external = [server.host for server in absent.external]
@@ -122,30 +121,28 @@ def _check_domain_loss(inventory: Inventory, domain_kind: str, domain_by_pod: Ma
             certainly_up = possibly_up - external_ids - {ids[pod] for pod in ids.keys() & unreachable}
             down += [*scaled_away, *external]
             remaining = total - len(in_domain) - len(down)
-            down_note = f", since {', '.join(down)} {'does' if len(down) == 1 else 'do'} not serve now" if down else ""
-            scenario = f"without {domain_kind} {name} ({', '.join(in_domain)})"
-            message = f"{scenario} {remaining} of {total} voters are left{down_note}"
+            down_note = f"; not counting {', '.join(down)} (down or unknown)" if down else ""
+            scenario = f"losing {domain_kind} {name} ({', '.join(in_domain)})"
+            message = f"{scenario} leaves {remaining}/{total} up ({needed}){down_note}"
             if not remaining and possibly_up:
                 # Even if none of the others responds, some of them may be up.
-                message = f"{scenario} 0 to {len(possibly_up)} voters are left"
+                message = f"{scenario} leaves 0 to {len(possibly_up)} of {total} up ({needed})"
             if compute_margin(voter_view, possibly_up) < 0:
-                yield CheckEvidence("", loss_result, f"{message}; {needed} needed")
+                yield CheckEvidence("", loss_result, message)
             elif compute_margin(voter_view, certainly_up) < 0:
                 # A member that does not respond to zktui may still be serving.
-                yield CheckEvidence("", CheckResult.UNKNOWN, f"{message}, as far as they can be heard; {needed} needed")
-            elif config.is_hierarchical:
-                yield CheckEvidence("", CheckResult.PASS, f"{message}, and they are a quorum by groups and weights")
+                yield CheckEvidence("", CheckResult.UNKNOWN, f"{message}; some voters did not respond")
             else:
-                yield CheckEvidence("", CheckResult.PASS, f"{message}, {needed} enough")
+                yield CheckEvidence("", CheckResult.PASS, message)
 
     command = "kubectl get pods -l app=zk -o wide" if domain_kind == "node" else f"kubectl get nodes -L {ZONE_LABEL}"
     return Check(
         f"nodes.single-{domain_kind}",
         Chapter.NODE_FAILURE,
-        f"No single {domain_kind} takes quorum with it",
+        f"{domain_kind.capitalize()} failure tolerance",
         tuple(iter_evidence()),
-        f"When that {domain_kind} fails, the ensemble is down until it is back. "
-        f"Spread the voters over three {domain_kind}s.",
+        f"If one {domain_kind} holds too many voters, its failure loses quorum. Spread the voters over at least "
+        f"three {domain_kind}s.",
         manual_command=command,
     )
 
@@ -154,14 +151,12 @@ def _check_zone_loss(inventory: Inventory) -> Check:
     zone_by_node = get_node_zones(inventory)
     if not zone_by_node:
         evidence = CheckEvidence(
-            "", CheckResult.WARN, f"no node has the label {ZONE_LABEL}: all of them may be one zone"
+            "", CheckResult.WARN, f"no node has the label {ZONE_LABEL}; all nodes may be in one zone"
         )
         if inventory.nodes.value is None:
             evidence = CheckEvidence("", CheckResult.UNKNOWN, inventory.nodes.reason)
-        advice = (
-            "Where the nodes are of several zones, the scheduler and this check need their labels to tell them apart."
-        )
-        title = "No single zone takes quorum with it"
+        advice = "If the nodes are in several zones, label them so that the scheduler can spread the members."
+        title = "Zone failure tolerance"
         return Check(
             "nodes.single-zone",
             Chapter.NODE_FAILURE,
@@ -184,10 +179,10 @@ def _check_anti_affinity(inventory: Inventory) -> Check:
     return Check(
         "nodes.anti-affinity",
         Chapter.NODE_FAILURE,
-        "The scheduler has to keep members apart",
+        "Pod anti-affinity",
         (evidence,),
-        "Only a required rule whose selector matches the pods' own labels guarantees it. A change of the template "
-        "begins a rolling update, which asks no budget." + describe_how_to_change(inventory, "placement"),
+        "Add a required anti-affinity rule whose selector matches the members' labels. The change starts a rolling "
+        "update, which ignores the PDB." + describe_how_to_change(inventory, "placement"),
         fix_commands=_build_anti_affinity_commands(inventory) if needs_fix else (),
         manual_command="kubectl get sts zk -o jsonpath='{.spec.template.spec.affinity}'",
     )
@@ -199,12 +194,10 @@ def _evaluate_group_pairs(inventory: Inventory) -> CheckEvidence:
     pairs = [(a, b) for n, a in enumerate(groups) for b in groups[n:] if a is not b or a.statefulset.replicas > 1]
     unseparated = [(a, b) for a, b in pairs if not (_repels(a, b) or _repels(b, a))]
     if not unseparated:
-        return CheckEvidence(
-            "", CheckResult.PASS, "required: no two members on one node, and one that finds none waits"
-        )
+        return CheckEvidence("", CheckResult.PASS, "required: at most one member per node")
     owners = dict.fromkeys(owner for a, b in unseparated for owner in (*a.owner_names, *b.owner_names))
     return CheckEvidence(
-        "", CheckResult.WARN, f"no required rule keeps pods of {join_names(owners)} apart: where they are is chance"
+        "", CheckResult.WARN, f"no required rule keeps the pods of {join_names(owners)} on separate nodes"
     )
 
 
@@ -223,14 +216,12 @@ def _evaluate_single_group(inventory: Inventory, group: Ensemble) -> CheckEviden
     spread = [s for s in sts.template.spread if s.selector is not None and s.selector.matches(sts.template_labels)]
     by_host = [s for s in spread if s.topology_key == HOSTNAME_TOPOLOGY]
     if any(term.topology_key == HOSTNAME_TOPOLOGY for term in effective):
-        return CheckEvidence(
-            "", CheckResult.PASS, "required: no two members on one node, and one that finds none waits"
-        )
+        return CheckEvidence("", CheckResult.PASS, "required: at most one member per node")
     if effective:
         return _evaluate_topology_keys(inventory, sorted({term.topology_key for term in effective}))
     if by_host:
         skew = min(s.max_skew for s in by_host)
-        message = f"spread over nodes, at most {skew} apart: two on one node only where no eligible node has fewer"
+        message = f"topology spread over nodes with maxSkew {skew}; members can share a node if nodes are scarce"
         return CheckEvidence("", CheckResult.PASS if skew == 1 else CheckResult.WARN, message)
     if terms:
         return CheckEvidence("", CheckResult.FAIL, _describe_selector_mismatch(terms, sts.template_labels))
@@ -242,27 +233,27 @@ def _evaluate_single_group(inventory: Inventory, group: Ensemble) -> CheckEviden
         template = pod_document if group.controller is not None else None
         if template is None:
             return CheckEvidence(
-                "", CheckResult.UNKNOWN, f"no rule is required; of preferred ones: {controller.reason}"
+                "", CheckResult.UNKNOWN, f"no required rule; cannot read the preferred rules: {controller.reason}"
             )
     if get_objects(template, *_ANTI_AFFINITY_PATH, "preferredDuringSchedulingIgnoredDuringExecution"):
-        return CheckEvidence("", CheckResult.WARN, "only preferred: where room is short two members share a node")
-    return CheckEvidence("", CheckResult.WARN, "no rule keeps members apart: where they are is chance")
+        return CheckEvidence("", CheckResult.WARN, "preferred only; members can share a node if nodes are scarce")
+    return CheckEvidence("", CheckResult.WARN, "no anti-affinity rule; members can share a node")
 
 
 def _evaluate_topology_keys(inventory: Inventory, keys: Sequence[str]) -> CheckEvidence:
     """Evaluate anti-affinity by labels other than the hostname. A term has no effect on nodes without its label."""
     nodes = inventory.nodes.value
-    message = f"required: no two members of one {', '.join(keys)}"
+    message = f"required: at most one member per {', '.join(keys)}"
     if nodes is None:
         return CheckEvidence(
-            "", CheckResult.UNKNOWN, f"{message}; whether the nodes have that label: {inventory.nodes.reason}"
+            "", CheckResult.UNKNOWN, f"{message}; cannot read the node labels: {inventory.nodes.reason}"
         )
     unlabeled = [
         get_text(n, "metadata", "name") for n in nodes if not any(get_text(n, "metadata", "labels", k) for k in keys)
     ]
     if unlabeled:
         return CheckEvidence(
-            "", CheckResult.WARN, f"{message}, but nothing apart on nodes without that label: {', '.join(unlabeled)}"
+            "", CheckResult.WARN, f"{message}; no effect on nodes without the label: {summarize_names(unlabeled)}"
         )
     return CheckEvidence("", CheckResult.PASS, message)
 
@@ -270,7 +261,7 @@ def _evaluate_topology_keys(inventory: Inventory, keys: Sequence[str]) -> CheckE
 def _describe_selector_mismatch(terms: Iterable[AffinityTerm], labels: Mapping[str, str]) -> str:
     selectors = "; ".join(str(term.selector) if term.selector is not None else "nothing" for term in terms)
     pod_labels = ", ".join(f"{key}={value}" for key, value in sorted(labels.items()))
-    return f"required, but it keeps nothing apart: it selects {selectors}, and the members' labels are {pod_labels}"
+    return f"the required rule has no effect: it selects {selectors}, but the members have {pod_labels}"
 
 
 def _build_anti_affinity_commands(inventory: Inventory) -> tuple[str, ...]:
@@ -296,18 +287,18 @@ def _check_spare_node(inventory: Inventory) -> Check:
     else:
         free = [get_text(n, "metadata", "name") for n in inventory.nodes.value if _is_schedulable(n, inventory)]
         free = [name for name in free if name not in taken]
-        message = f"{', '.join(free)} could take one" if free else "every node that takes pods has a member already"
+        message = f"spare: {summarize_names(free)}" if free else "no schedulable node without a member"
         unscheduled = inventory.ensemble.statefulset.replicas - sum(bool(pod.node) for pod in inventory.pods)
         if free and len(free) <= unscheduled:
-            message = f"members that are not scheduled yet need {', '.join(free)}, so no node is spare"
+            message = f"no spare node: {summarize_names(free)} needed for members that are not scheduled yet"
         evidence = CheckEvidence("", CheckResult.PASS if len(free) > max(0, unscheduled) else CheckResult.WARN, message)
     return Check(
         "nodes.spare",
         Chapter.NODE_FAILURE,
-        "A lost node's member finds another",
+        "Spare node",
         (evidence,),
-        "With members kept apart, the member of a lost or drained node stays Pending until the node is back: one more "
-        "node lets it move.",
+        "With anti-affinity and no spare node, the member of a failed or drained node stays Pending until that node "
+        "returns. Add a node.",
         manual_command="kubectl get nodes",
     )
 

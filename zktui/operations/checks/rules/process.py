@@ -65,16 +65,17 @@ def _check_user(inventory: Inventory) -> Check:
             if server_user.value is None:
                 yield CheckEvidence(pod.name, CheckResult.UNKNOWN, server_user.reason)
                 continue
-            message = str(server_user.value)
-            if find_server_process(inspection) is not None and exec_user.value is not None:
-                same = server_user.value == exec_user.value
-                message += ", the server too" if same else f"; a command in its container is {exec_user.value}"
+            message = f"runs as {server_user.value}"
+            if find_server_process(inspection) is None:
+                message = f"kubectl exec runs as {server_user.value}; no ZooKeeper process found"
+            elif exec_user.value not in (None, server_user.value):
+                message += f"; kubectl exec runs as {exec_user.value}"
             requires_non_root = _get_security_setting(inventory, pod, "runAsNonRoot") is True
             is_enforced = requires_non_root or isinstance(_get_security_setting(inventory, pod, "runAsUser"), int)
             if server_user.value.is_root:
                 yield CheckEvidence(pod.name, CheckResult.FAIL, message)
             else:
-                suffix = "" if is_enforced else ", by the image's own choice"
+                suffix = "" if is_enforced else "; set by the image, not enforced by securityContext"
                 yield CheckEvidence(
                     pod.name, CheckResult.PASS if is_enforced else CheckResult.WARN, f"{message}{suffix}"
                 )
@@ -85,10 +86,10 @@ def _check_user(inventory: Inventory) -> Check:
     return Check(
         "process.user",
         Chapter.PROCESS,
-        "The server does not run as root",
+        "Server user",
         evidence,
-        "Who breaks out of a server that runs as root is root on its node. Set runAsUser, runAsNonRoot and fsGroup in "
-        "the pod's securityContext; the files on its volume must then be that user's."
+        "A compromised server that runs as root puts its node at risk. Set runAsUser, runAsNonRoot and fsGroup in "
+        "the pod's securityContext. That user must own the files on the data volume."
         + describe_how_to_change(inventory, "user"),
         fix_commands=build_template_patches(inventory, lambda _: patch) if needs_fix else (),
         manual_command="kubectl exec zk-0 -- ps -elf",
@@ -105,7 +106,7 @@ def _check_data_dir_access(inventory: Inventory) -> Check:
             listing = _DIR_LISTING_PATTERN.search(output.value or "")
             if listing is None or run_as.value is None:
                 reason = output.reason if listing is None else run_as.reason
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, reason or "the folder's owner was not understood")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, reason or "cannot parse the output of ls")
                 continue
             numeric_listing = _DIR_LISTING_PATTERN.search(inspection.get_output("data-owner").value or "")
             yield CheckEvidence(pod.name, *_evaluate_write_access(listing, numeric_listing or listing, run_as.value))
@@ -113,10 +114,10 @@ def _check_data_dir_access(inventory: Inventory) -> Check:
     return Check(
         "process.group",
         Chapter.PROCESS,
-        "The data folder is the server's own",
+        "Data directory permissions",
         tuple(iter_evidence()),
-        "A server that can't write to its data folder does not start. fsGroup in the pod's securityContext makes the "
-        "volume the group's when it is mounted.",
+        "A server that cannot write to its data directory does not start. Set fsGroup in the pod's securityContext "
+        "to give its group access to the volume.",
         manual_command="kubectl exec zk-0 -- ls -ld /var/lib/zookeeper/data",
     )
 
@@ -128,17 +129,17 @@ def _evaluate_write_access(
     message = f"{listing['mode']} {listing['user']} {listing['group']}"
     users, groups = {listing["user"], numeric_listing["user"]}, {listing["group"], numeric_listing["group"]}
     if run_as.is_root:
-        return CheckResult.PASS, f"{message}: root may write anywhere"
+        return CheckResult.PASS, f"{message}: writable by root"
     if users & {run_as.uid, run_as.user} and listing["mode"][2] == "w":
-        return CheckResult.PASS, f"{message}: its own"
+        return CheckResult.PASS, f"{message}: writable by the server's user"
     if groups & run_as.groups and listing["mode"][5] == "w":
-        return CheckResult.PASS, f"{message}: its group's"
+        return CheckResult.PASS, f"{message}: writable by the server's group"
     if listing["mode"][8] == "w":
-        return CheckResult.WARN, f"{message}: anybody's"
+        return CheckResult.WARN, f"{message}: world-writable"
     if not run_as.gid:
         user = run_as.user or run_as.uid
-        return CheckResult.UNKNOWN, f"{message}: which groups the server's user {user} is in is not known"
-    return CheckResult.FAIL, f"{message}: {run_as} may not write there"
+        return CheckResult.UNKNOWN, f"{message}: the groups of user {user} are unknown"
+    return CheckResult.FAIL, f"{message}: not writable by {run_as}"
 
 
 def _check_resources(inventory: Inventory) -> Check:
@@ -146,7 +147,7 @@ def _check_resources(inventory: Inventory) -> Check:
         for pod in inventory.pods:
             container = find_server_container(inventory, pod)
             if container is None:
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "its specification is not known")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "cannot read the container spec")
                 continue
             requests, limits = (get_mapping(container, "resources", kind) for kind in ("requests", "limits"))
             qos = get_text(inventory.pod_documents[pod.name], "status", "qosClass")
@@ -167,15 +168,15 @@ def _check_resources(inventory: Inventory) -> Check:
     if inventory.ensemble.is_statefulset and not is_operator_managed(inventory):
         argv = ("set-resources", inventory.ensemble.name, "--requests", suggested)
         command = command_hints.format_zktui(*argv, namespace=inventory.ensemble.namespace)
-        fix_note = f" To change it with quorum beside it: {command}"
+        fix_note = f" To change requests with quorum checks, run `{command}`."
     needs_fix = any(e.result is CheckResult.WARN for e in evidence)
     return Check(
         "process.resources",
         Chapter.PROCESS,
-        "CPU and memory are requested",
+        "CPU and memory requests",
         evidence,
-        "Without a request nothing is set aside for a member: it is among the first to be killed when its node has no "
-        f"memory left, and a slow member loses its leader.{fix_note}{describe_how_to_change(inventory, 'resources')}",
+        "A member without requests can be starved of CPU, and is killed first when its node runs out of "
+        f"memory.{fix_note}{describe_how_to_change(inventory, 'resources')}",
         fix_commands=tuple(map(build_command, list_patchable_groups(inventory))) if needs_fix else (),
         manual_command="kubectl get sts zk -o yaml",
     )
@@ -192,7 +193,7 @@ def _check_heap(inventory: Inventory) -> Check:
         for pod in inventory.pods:
             container = find_server_container(inventory, pod)
             if container is None:
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "its specification is not known")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "cannot read the container spec")
                 continue
             ps_output = inventory.get_inspection(pod.name).get_output("processes").value or ""
             running = [p.command for p in filter_server_processes(parse_processes(ps_output))]
@@ -207,11 +208,10 @@ def _check_heap(inventory: Inventory) -> Check:
     return Check(
         "process.heap",
         Chapter.PROCESS,
-        "The heap fits the container's memory",
+        "JVM heap size",
         tuple(iter_evidence()),
-        "A JVM takes more than its heap: over the limit the kernel kills it, and over the request it is first in line "
-        "when the node runs out. Keep -Xmx at three quarters of the limit, or of the request where there is none."
-        + operator_note,
+        "A JVM uses more memory than its heap. Above the limit it is OOMKilled, and above the request it is evicted "
+        "early. Set -Xmx to at most 75% of the limit, or of the request if there is no limit." + operator_note,
         manual_command="kubectl exec zk-0 -- ps -elf",
     )
 
@@ -221,17 +221,17 @@ def _evaluate_heap(heap: int | None, percent: Decimal | None, resources: Documen
     memory, bound_kind = (limit, "limit") if limit is not None else (request, "request")
     if heap is None and percent is not None:
         if limit is None:
-            return CheckResult.WARN, f"the JVM takes up to {percent:f}% of the node's memory: there is no limit"
+            return CheckResult.WARN, f"no memory limit; the heap can grow to {percent:f}% of the node's memory"
         heap = int(limit * percent / 100)
     if heap is None:
-        share = "a quarter of the limit" if limit is not None else "a quarter of the node's memory"
-        return CheckResult.WARN, f"no -Xmx: the JVM takes up to {share}"
+        share = "25% of the limit" if limit is not None else "25% of the node's memory"
+        return CheckResult.WARN, f"no -Xmx; the heap can grow to {share}"
     size = f"heap {heap >> 20} MiB"
     if memory is None:
-        return CheckResult.WARN, f"{size}, and memory is neither limited nor requested"
+        return CheckResult.WARN, f"{size}; no memory limit or request"
     summary = f"{size}, {bound_kind} {get_text(resources, f'{bound_kind}s', 'memory')}"
     if heap >= memory:
-        return (CheckResult.FAIL if limit is not None else CheckResult.WARN), f"{summary}: it does not fit"
+        return (CheckResult.FAIL if limit is not None else CheckResult.WARN), f"{summary}; the heap does not fit"
     if heap * HEAP_OVERHEAD_FACTOR > memory:
-        return CheckResult.WARN, f"{summary}: too little beside the heap"
+        return CheckResult.WARN, f"{summary}; too little headroom for non-heap memory"
     return CheckResult.PASS, summary

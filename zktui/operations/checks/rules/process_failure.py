@@ -39,7 +39,6 @@ from zktui.operations.checks.rules.fixes import (
     list_patchable_groups,
 )
 from zktui.operations.checks.rules.shutdown import check_linger, check_process_tree
-from zktui.util.text import format_count
 
 PROBE_FIELDS = ("livenessProbe", "readinessProbe", "startupProbe")
 SERVING_GREP_PATTERN = "'^Mode: (leader|follower|observer|standalone)'"
@@ -69,7 +68,7 @@ def _evaluate_pods(
         for pod in inventory.pods:
             document = inventory.pod_documents.get(pod.name)
             if document is None:
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "its pod could not be read")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "cannot read the pod")
             else:
                 yield evaluate(pod, document)
 
@@ -86,9 +85,9 @@ def _check_restart_policy(inventory: Inventory) -> Check:
     return Check(
         "process-failure.restart-policy",
         Chapter.PROCESS_FAILURE,
-        "A server that ends is started again",
+        "Restart policy",
         _evaluate_pods(inventory, evaluate),
-        "Under another policy than Always a server that exits stays down until its pod is recreated.",
+        "A server that exits can stay down until its pod is recreated. Set restartPolicy: Always.",
         manual_command="kubectl get pod zk-0 -o yaml",
     )
 
@@ -103,8 +102,8 @@ def _get_probe(inventory: Inventory, pod: Pod, probe_field: str) -> ContainerPro
 def _describe_probe(probe: ContainerProbe) -> str:
     if probe.target is ProbeTarget.NOTHING:
         return probe.target
-    timing = f"every {probe.period} s, {format_count(probe.failure_threshold, 'failure')} to act on"
-    return f"{probe.command} ({timing}): {'it tests ' * (probe.target is not ProbeTarget.UNKNOWN)}{probe.target}"
+    timing = f"every {probe.period}s, failureThreshold {probe.failure_threshold}"
+    return f"{probe.target}: {probe.command} ({timing})"
 
 
 def _evaluate_trial_run(inventory: Inventory, pod: Pod, probe: ContainerProbe) -> tuple[bool, str]:
@@ -115,14 +114,14 @@ def _evaluate_trial_run(inventory: Inventory, pod: Pod, probe: ContainerProbe) -
     result = inventory.get_inspection(pod.name).commands.get(f"try {probe.command}", Lookup[ExecResult]())
     if result.value is None:
         is_missing = any(message in result.reason for message in _CANNOT_RUN_MESSAGES)
-        return is_missing, f"; it can't be run: {result.reason.rpartition('exec: ')[2]}" if is_missing else ""
+        return is_missing, f"; cannot run: {result.reason.rpartition('exec: ')[2]}" if is_missing else ""
     if result.value.exit_code == 0:
         return False, ""
     error_lines = (result.value.stderr or result.value.stdout).strip().splitlines()
     reason = error_lines[-1] if error_lines else f"exit code {result.value.exit_code}"
     if result.value.exit_code in _CANNOT_RUN_EXIT_CODES:
-        return True, f"; it can't be run: {reason}"
-    return False, f"; it fails now: {reason}"
+        return True, f"; cannot run: {reason}"
+    return False, f"; currently fails: {reason}"
 
 
 def _check_liveness(inventory: Inventory) -> Check:
@@ -142,12 +141,11 @@ def _check_liveness(inventory: Inventory) -> Check:
     return Check(
         "process-failure.liveness",
         Chapter.PROCESS_FAILURE,
-        "A server that hangs is noticed",
+        "Liveness probe",
         _evaluate_pods(inventory, evaluate),
-        "Without a liveness probe a server that hangs stays as it is. One that tests for serving restarts every member "
-        "that waits for a quorum, and so keeps it from coming back: let it ask ruok, or for any answer to srvr. One "
-        "whose program is missing restarts a server that is well: delete the pod, and it has its image's files again."
-        + operator_note,
+        "Use a liveness probe that accepts any reply to ruok or srvr. Without one, a hung server is never "
+        "restarted. A probe that requires quorum restarts members during an election. If the probe's script was "
+        "deleted, delete the pod to restore it." + operator_note,
         manual_command=_build_liveness_manual_command(inventory),
     )
 
@@ -187,11 +185,11 @@ def _check_readiness(inventory: Inventory) -> Check:
         if probe.target is not ProbeTarget.SERVING:
             return CheckEvidence(pod.name, CheckResult.WARN, message)
         if inventory.ensemble.get_owner_group(pod) in ordered:
-            reason = "under OrderedReady the first member waits for a quorum that is never started"
+            reason = "with OrderedReady, the first member waits forever for quorum"
             return CheckEvidence(pod.name, CheckResult.FAIL, f"{message}; {reason}")
         hiding_services = [name for name in list_peer_services(inventory, pod) if name in ready_only_services]
         if hiding_services:
-            reason = f"service {hiding_services[0]} hides it from its peers until it serves"
+            reason = f"Service {hiding_services[0]} hides the member from its peers until it is Ready"
             return CheckEvidence(pod.name, CheckResult.FAIL, f"{message}; {reason}")
         return CheckEvidence(pod.name, CheckResult.PASS, message)
 
@@ -202,9 +200,11 @@ def _check_readiness(inventory: Inventory) -> Check:
     needs_publish = bool(ready_only_services) and is_parallel and any(e.result is CheckResult.FAIL for e in evidence)
     parallel_note = ""
     if ordered or is_policy_unknown:
-        parallel_note = " podManagementPolicy Parallel, which only a new StatefulSet can have"
+        parallel_note = " It also needs podManagementPolicy: Parallel, which is immutable"
         parallel_note += (
-            ", and" if is_operator_managed(inventory) else " (delete it with --cascade=orphan and apply it again), and"
+            "."
+            if is_operator_managed(inventory)
+            else " (delete the StatefulSet with --cascade=orphan and apply it again)."
         )
     if has_weak_probe and can_patch_probe:
         fix_commands = _build_readiness_commands(inventory)
@@ -214,11 +214,11 @@ def _check_readiness(inventory: Inventory) -> Check:
     return Check(
         "process-failure.readiness",
         Chapter.PROCESS_FAILURE,
-        "Ready means that it serves",
+        "Readiness probe",
         evidence,
-        "A pod that is Ready before it serves (up to 40 s, where others hold its old address) is counted as healthy by "
-        "the budget, which then lets the next one go. Ask srvr for a Mode; that takes"
-        f"{parallel_note} publishNotReadyAddresses.{describe_how_to_change(inventory, 'probes')}",
+        "If a pod is Ready before its server has rejoined, the PDB allows the next eviction too early. Use a probe "
+        "that checks the Mode line of srvr. That probe needs publishNotReadyAddresses on the headless "
+        f"Service.{parallel_note}{describe_how_to_change(inventory, 'probes')}",
         fix_commands=fix_commands,
         manual_command=f"kubectl get sts zk -o yaml; kubectl exec zk-0 -- {probe_command}",
     )
@@ -269,21 +269,23 @@ def _check_startup(inventory: Inventory) -> Check:
         startup, liveness = _get_probe(inventory, pod, "startupProbe"), _get_probe(inventory, pod, "livenessProbe")
         if startup.target is not ProbeTarget.NOTHING:
             return CheckEvidence(
-                pod.name, CheckResult.PASS, f"{startup.command}: {startup.seconds_until_failure} s to start in"
+                pod.name, CheckResult.PASS, f"allows {startup.seconds_until_failure}s to start: {startup.command}"
             )
         if liveness.target is ProbeTarget.NOTHING:
-            return CheckEvidence(pod.name, CheckResult.PASS, "no probe ends it while it starts")
+            return CheckEvidence(pod.name, CheckResult.PASS, "not needed: no liveness probe")
         return CheckEvidence(
-            pod.name, CheckResult.WARN, f"none: liveness leaves it {liveness.seconds_until_failure} s to start in"
+            pod.name,
+            CheckResult.WARN,
+            f"no startup probe; the liveness probe allows only {liveness.seconds_until_failure}s to start",
         )
 
     return Check(
         "process-failure.startup",
         Chapter.PROCESS_FAILURE,
-        "A slow start is given its time",
+        "Startup probe",
         _evaluate_pods(inventory, evaluate),
-        "A server reads its whole snapshot before it answers. Where that takes longer than liveness waits, it "
-        "is ended in the middle, each time anew; a startupProbe with a large failureThreshold gives it the time.",
+        "A server loads its whole snapshot before it responds. If the liveness probe fails first, the server "
+        "restarts in a loop. Add a startupProbe with a large failureThreshold.",
     )
 
 
@@ -295,12 +297,12 @@ def _check_echo_probes(inventory: Inventory) -> Check:
         with_echo = [probe_field for probe_field, probe in probes.items() if probe.uses_echo]
         if with_echo:
             return CheckEvidence(
-                pod.name, CheckResult.WARN, f"{', '.join(with_echo)}: by echo and nc, which can lose the answer"
+                pod.name, CheckResult.WARN, f"echo piped to nc can lose the reply in {', '.join(with_echo)}"
             )
         unrecognized = [name for name, probe in probes.items() if probe.target is ProbeTarget.UNKNOWN and probe.command]
         if unrecognized:
             return CheckEvidence(pod.name, CheckResult.UNKNOWN, f"{', '.join(unrecognized)}: {ProbeTarget.UNKNOWN}")
-        return CheckEvidence(pod.name, CheckResult.PASS, "no probe asks by echo and nc")
+        return CheckEvidence(pod.name, CheckResult.PASS, "no probe pipes echo to nc")
 
     name, namespace = inventory.ensemble.name, inventory.ensemble.namespace
     rollout_note = ""
@@ -308,16 +310,15 @@ def _check_echo_probes(inventory: Inventory) -> Check:
         pause, resume = (
             command_hints.format_zktui("rollout", verb, name, namespace=namespace) for verb in ("pause", "resume")
         )
-        rollout_note = f" The patch replaces every member: give it between {pause} and {resume}"
+        rollout_note = f" The fix restarts every member. Run `{pause}` before it, and `{resume}` after it."
     return Check(
         "process-failure.question",
         Chapter.PROCESS_FAILURE,
-        "Probes receive ZooKeeper's reply",
+        "Probe reliability (echo | nc)",
         _evaluate_pods(inventory, evaluate),
-        "ZooKeeper reads the four letters and leaves the newline that echo sends; when it closes, that resets the "
-        "connection, and nc drops an answer that it has not read by then: 27 of 400 on a loaded cluster, and none of "
-        "400 with printf. So many in a row as failureThreshold says, and a server that is well is restarted, or counts "
-        f"as not Ready.{rollout_note}{describe_how_to_change(inventory, 'probes')}",
+        "The newline from echo makes ZooKeeper reset the connection, so a healthy server can fail its probe. Use "
+        "printf instead (measured under load: echo lost 27 of 400 replies, printf "
+        f"none).{rollout_note}{describe_how_to_change(inventory, 'probes')}",
         fix_commands=_build_printf_commands(inventory),
         manual_command=f"kubectl exec zk-0 -- {_build_show_probe_command(inventory)}",
     )
@@ -366,16 +367,16 @@ def _check_exits(inventory: Inventory) -> Check:
         name = inventory.ensemble.get_owner_group(pod).container
         status = next((s for s in statuses if get_text(s, "name") == name), None)
         if status is None:
-            return CheckEvidence(pod.name, CheckResult.UNKNOWN, "its container has no status yet")
+            return CheckEvidence(pod.name, CheckResult.UNKNOWN, "no container status yet")
         return evaluate_last_exit(pod.name, status, inventory.timestamp)
 
     logs_command = command_hints.format_kubectl("logs", "POD", "--previous", namespace=inventory.ensemble.namespace)
     return Check(
         "process-failure.exits",
         Chapter.PROCESS_FAILURE,
-        "No recent server exits",
+        "Container restarts",
         _evaluate_pods(inventory, evaluate),
-        f"What it said last: {logs_command}. OOMKilled: heap and what the JVM takes beside it are "
-        "more than the limit. Exit code 143 and 137 come from outside: a probe, an operator, or the kubelet.",
+        "OOMKilled means that the JVM exceeded the memory limit. Exit codes 137 and 143 mean that it was stopped by "
+        f"a probe, the kubelet or a user. Previous logs: {logs_command}",
         manual_command="kubectl get pod -w -l app=zk",
     )

@@ -8,16 +8,16 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from zktui.core import command_hints
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.write_check import ReadResult, StepFailure, WriteCheckResult, WriteResult
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckResult, SkippedCheck
+from zktui.util.text import format_count
 
 SLOW_SECONDS = 1.0
 """A write or a synced read that takes this long is a warning. It is half of the usual tick."""
 
-_WRITE_TITLE, _READ_TITLE = "A write through each is acknowledged", "Each member has what the others wrote"
+_WRITE_TITLE, _READ_TITLE = "Write through each member", "Replication to each member"
 
 
 def check_sanity(inventory: Inventory) -> Iterable[Check]:
@@ -32,8 +32,7 @@ def check_sanity(inventory: Inventory) -> Iterable[Check]:
 def list_skipped_write_checks(inventory: Inventory) -> Iterable[SkippedCheck]:
     """Yield the checks that need the write check, if it was not run."""
     if inventory.write_check.value is None:
-        command = command_hints.format_zktui("check", "sanity", namespace=inventory.ensemble.namespace)
-        reason = f"the round writes; {command} plays it, or --writes"
+        reason = "Skipped: needs writes. Run with --writes."
         yield SkippedCheck("sanity.write", Chapter.SANITY, _WRITE_TITLE, reason)
         yield SkippedCheck("sanity.read", Chapter.SANITY, _READ_TITLE, reason)
 
@@ -45,18 +44,19 @@ def _check_sync(inventory: Inventory) -> Check:
             synced = inventory.synced.get(pod.name, Lookup[bool]())
             if synced.value:
                 zxid = f", zxid {report.zxid}" if report is not None and report.zxid is not None else ""
-                yield CheckEvidence(pod.name, CheckResult.PASS, f"a sync and a read through it succeed{zxid}")
+                yield CheckEvidence(pod.name, CheckResult.PASS, f"sync and read succeeded{zxid}")
             elif not _is_running(pod):
-                yield CheckEvidence(pod.name, CheckResult.FAIL, f"it does not run ({pod.status})")
+                yield CheckEvidence(pod.name, CheckResult.FAIL, f"not running ({pod.status})")
             else:
                 yield CheckEvidence(pod.name, CheckResult.UNKNOWN, synced.reason)
 
     return Check(
         "sanity.sync",
         Chapter.SANITY,
-        "Each member answers after a sync",
+        "Sync and read",
         tuple(iter_evidence()),
-        "A member that can't sync serves old data, or none: see its log for the connection to its leader.",
+        "A member that cannot sync returns stale data or none. Check its log for errors in the connection to the "
+        "leader.",
         manual_command="kubectl exec zk-1 -- zkCli.sh sync /",
     )
 
@@ -72,7 +72,7 @@ def _check_writes(inventory: Inventory, write_check: WriteCheckResult) -> Check:
         for pod in inventory.pods:
             write = writes.get(pod.name)
             if write is None:
-                yield CheckEvidence(pod.name, CheckResult.FAIL, f"it does not run ({pod.status})")
+                yield CheckEvidence(pod.name, CheckResult.FAIL, f"not running ({pod.status})")
             elif write.failure is not None:
                 yield _failure_to_evidence(pod.name, write.failure)
             else:
@@ -83,8 +83,8 @@ def _check_writes(inventory: Inventory, write_check: WriteCheckResult) -> Check:
         Chapter.SANITY,
         _WRITE_TITLE,
         tuple(iter_evidence()),
-        "A write that is not acknowledged may have been done or not: its client has to find out. Slow ones wait for "
-        "a disk (fsync of the transaction log) or for a follower far away.",
+        "An unacknowledged write may or may not have been applied. Slow writes usually mean a slow transaction log "
+        "disk (fsync) or high latency between members.",
         manual_command="kubectl exec zk-0 -- zkCli.sh create /hello world",
     )
 
@@ -105,17 +105,17 @@ def _check_reads(inventory: Inventory, write_check: WriteCheckResult) -> Check:
             if reads:
                 yield _evaluate_reads(pod.name, reads)
             elif _is_running(pod):
-                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "nothing was written through another member")
+                yield CheckEvidence(pod.name, CheckResult.UNKNOWN, "nothing to read: no write through another member")
             else:
-                yield CheckEvidence(pod.name, CheckResult.FAIL, f"it does not run ({pod.status})")
+                yield CheckEvidence(pod.name, CheckResult.FAIL, f"not running ({pod.status})")
 
     return Check(
         "sanity.read",
         Chapter.SANITY,
         _READ_TITLE,
         tuple(iter_evidence()),
-        "After a sync a member has everything that was acknowledged before it. One that has not is no member of this "
-        "ensemble: compare its configuration with the others'.",
+        "After a sync, a member must return every acknowledged write. If it does not, it may belong to a different "
+        "ensemble. Compare its configuration with the other members.",
         manual_command="kubectl exec zk-1 -- zkCli.sh get /hello",
     )
 
@@ -126,38 +126,46 @@ def _evaluate_reads(member: str, reads: list[ReadResult]) -> CheckEvidence:
         worst = min(failed, key=lambda read: read.failure is not None and not read.failure.member_at_fault)
         failure = worst.failure or StepFailure("")
         return _failure_to_evidence(
-            member, StepFailure(f"written through {worst.writer}: {failure.reason}", failure.member_at_fault)
+            member,
+            StepFailure(
+                f"cannot read the znode written through {worst.writer}: {failure.reason}", failure.member_at_fault
+            ),
         )
     mismatched = [read.writer for read in reads if not read.matches]
     if mismatched:
         return CheckEvidence(
-            member, CheckResult.FAIL, f"it has something else than was written through {', '.join(mismatched)}"
+            member, CheckResult.FAIL, f"returned wrong data for the write through {', '.join(mismatched)}"
         )
     slowest = max(reads, key=lambda read: read.sync_seconds + read.seconds)
     timing = f"sync {_format_milliseconds(slowest.sync_seconds)}, read {_format_milliseconds(slowest.seconds)}"
     slow = slowest.sync_seconds + slowest.seconds >= SLOW_SECONDS
-    summary = ", ".join(f"{read.writer}'s at zxid {read.zxid}" for read in reads)
-    return CheckEvidence(member, CheckResult.WARN if slow else CheckResult.PASS, f"has {summary}; at most {timing}")
+    summary = ", ".join(f"{read.writer} (zxid {read.zxid})" for read in reads)
+    return CheckEvidence(
+        member, CheckResult.WARN if slow else CheckResult.PASS, f"read the writes of {summary}; slowest: {timing}"
+    )
 
 
 def _format_milliseconds(seconds: float) -> str:
-    return f"{seconds * 1000:.0f} ms" if seconds >= 0.01 else f"{seconds * 1000:.1f} ms"
+    return f"{seconds * 1000:.0f}ms" if seconds >= 0.01 else f"{seconds * 1000:.1f}ms"
 
 
 def _check_cleanup(write_check: WriteCheckResult) -> Check:
     created = sum(1 for write in write_check.writes if write.failure is None)
     if write_check.leftover_paths:
-        when = f"go with their sessions, within {write_check.session_timeout:.0f} s"
         evidence = CheckEvidence(
-            "", CheckResult.WARN, f"not confirmed: {', '.join(write_check.leftover_paths)}; being ephemeral they {when}"
+            "",
+            CheckResult.WARN,
+            f"deletion not confirmed: {', '.join(write_check.leftover_paths)}; expires within "
+            f"{write_check.session_timeout:.0f}s",
         )
     else:
-        evidence = CheckEvidence("", CheckResult.PASS, f"{created} znodes were made and deleted again")
+        evidence = CheckEvidence("", CheckResult.PASS, f"{format_count(created, 'test znode')} created and deleted")
     return Check(
         "sanity.cleared",
         Chapter.SANITY,
-        "Nothing of the round is left",
+        "Test znode cleanup",
         (evidence,),
-        "A session was lost in the middle of the round; its znode goes when the session expires.",
+        "A session was lost during the write check. No action is needed: the test znodes are ephemeral, and are "
+        "deleted when the session expires.",
         manual_command="kubectl exec zk-0 -- zkCli.sh delete /hello",
     )

@@ -38,10 +38,10 @@ def check_process_tree(inventory: Inventory) -> Check:
     return Check(
         "process-failure.tree",
         Chapter.PROCESS_FAILURE,
-        "The server receives SIGTERM",
+        "SIGTERM delivery",
         tuple(_evaluate_process_tree(inventory, pod) for pod in inventory.pods),
-        "The kubelet sends SIGTERM to PID 1, and a shell does not forward it by default. The server is then killed "
-        "when the grace period ends, which delays every drain and restart. Begin the command with exec.",
+        "The kubelet sends SIGTERM to PID 1, and a shell does not forward it by default. Every drain and restart "
+        "then waits for the full grace period. Start the server with exec.",
         manual_command="kubectl exec zk-0 -- ps -ef",
     )
 
@@ -49,31 +49,35 @@ def check_process_tree(inventory: Inventory) -> Check:
 def _evaluate_process_tree(inventory: Inventory, pod: Pod) -> CheckEvidence:
     document = inventory.pod_documents.get(pod.name)
     if document is None:
-        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "its pod could not be read")
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "cannot read the pod")
     output = inventory.get_inspection(pod.name).get_output("processes")
     if output.value is None:
         return CheckEvidence(pod.name, CheckResult.UNKNOWN, output.reason)
     processes = parse_processes(output.value)
     servers = filter_server_processes(processes)
     if not processes:
-        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "what ps prints there is not understood")
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "cannot parse the output of ps")
     if len(servers) != 1:
         return CheckEvidence(
-            pod.name, CheckResult.FAIL, f"{len(servers)} ZooKeeper servers among {len(processes)} processes"
+            pod.name, CheckResult.FAIL, f"expected 1 ZooKeeper process, found {len(servers)} among {len(processes)}"
         )
     ancestry = list_ancestry(processes, servers[0])
     chain = " > ".join(f"{p.pid} {p.program}" for p in ancestry)
     root = ancestry[0]
     # Processes started by exec and by probes have no parent in the container.
     other_programs = [p.program for p in processes if p not in ancestry and list_ancestry(processes, p)[0] is root]
-    message = f"{chain}, user {servers[0].user}" + (f", beside {', '.join(other_programs)}" if other_programs else "")
+    message = f"{chain}, user {servers[0].user}" + (
+        f", also running {', '.join(other_programs)}" if other_programs else ""
+    )
     if root.is_server or root.program in INIT_PROGRAMS:
         return CheckEvidence(pod.name, CheckResult.PASS, message)
     if _server_declares_linger(inventory, pod) and _has_forwarding_parent(ancestry):
-        return CheckEvidence(pod.name, CheckResult.PASS, f"{message}: the start script forwards SIGTERM")
+        return CheckEvidence(pod.name, CheckResult.PASS, f"{message}; the start script forwards SIGTERM")
     grace = get_nested(document, "spec", "terminationGracePeriodSeconds") or _DEFAULT_GRACE_SECONDS
     return CheckEvidence(
-        pod.name, CheckResult.WARN, f"{message}: SIGTERM ends at {root.program}, and the kubelet kills after {grace} s"
+        pod.name,
+        CheckResult.WARN,
+        f"{message}; {root.program} does not forward SIGTERM, so the server is killed after {grace}s",
     )
 
 
@@ -92,14 +96,14 @@ def check_linger(inventory: Inventory) -> Check:
     """Check that each pod lingers. The result is at worst a warning, so it never changes the exit code."""
     evidence = tuple(_evaluate_linger(inventory, pod) for pod in inventory.pods)
     advice = (
-        "A deleted pod's address does not respond, so clients wait for a timeout and can lose their sessions. A pod "
-        f"that lingers for {LINGER_SECONDS} s after its server stops refuses their connections instead. "
+        "A deleted pod's IP address drops packets, so clients wait for a timeout and can lose their sessions. If "
+        f"the pod lingers for {LINGER_SECONDS}s after its server stops, clients fail over immediately. "
     )
     if any(_runs_manifest_script(pod) for pod in inventory.pods):
         deploy = command_hints.format_zktui("deploy", "--diff", namespace=inventory.ensemble.namespace)
         advice += (
-            f"zktui's manifest does this with its current start script and {LINGER_VARIABLE}={LINGER_SECONDS} in the "
-            f"pod template. Review the upgrade with {deploy} and your original options, then run it without --diff."
+            f"The current zktui manifest does this with its start script and {LINGER_VARIABLE}={LINGER_SECONDS}. "
+            f"Preview the upgrade with `{deploy}` and your original options, then run it without --diff."
         )
     else:
         place = "the operator's custom resource" if is_operator_managed(inventory) else "the pod template"
@@ -111,7 +115,7 @@ def check_linger(inventory: Inventory) -> Check:
     return Check(
         "process-failure.linger",
         Chapter.PROCESS_FAILURE,
-        "A deleted pod lingers for its clients",
+        "Shutdown delay for client failover",
         evidence,
         f"{advice} The server must receive SIGTERM, and terminationGracePeriodSeconds must exceed {LINGER_VARIABLE}.",
         fix_commands=tuple(filter(None, patches)),
@@ -125,14 +129,16 @@ def _evaluate_linger(inventory: Inventory, pod: Pod) -> CheckEvidence:
     declared = [c for c in (*pod.spec.containers, *pod.spec.sidecars) if get_linger_seconds(c) >= LINGER_SECONDS]
     setting = f"{LINGER_VARIABLE}={max(map(get_linger_seconds, declared))}"
     if _evaluate_process_tree(inventory, pod).result is CheckResult.WARN:
-        return CheckEvidence(pod.name, CheckResult.WARN, f"{setting} has no effect: the server does not get SIGTERM")
+        return CheckEvidence(
+            pod.name, CheckResult.WARN, f"{setting} has no effect: the server does not receive SIGTERM"
+        )
     if [container.name for container in declared] == [inventory.ensemble.get_owner_group(pod).container]:
         processes = parse_processes(inventory.get_inspection(pod.name).get_output("processes").value or "")
         servers = filter_server_processes(processes)
         if len(servers) == 1 and not _has_forwarding_parent(list_ancestry(processes, servers[0])):
             message = f"{setting} has no effect: the server's parent is not a script that handles SIGTERM"
             return CheckEvidence(pod.name, CheckResult.WARN, message)
-    return CheckEvidence(pod.name, CheckResult.PASS, f"{setting}, grace period {pod.spec.grace_period} s")
+    return CheckEvidence(pod.name, CheckResult.PASS, f"{setting}, grace period {pod.spec.grace_period}s")
 
 
 def _runs_manifest_script(pod: Pod) -> bool:

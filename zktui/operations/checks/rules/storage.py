@@ -84,10 +84,11 @@ def _check_claims(inventory: Inventory) -> Check:
     return Check(
         "storage.claims",
         Chapter.STORAGE,
-        "Data and transaction log are on claims",
+        "Persistent volume claims",
         tuple(iter_evidence()),
-        "A member whose data goes with its pod comes back empty, and has to be sent everything; a majority of such "
-        "members loses what was acknowledged. Mount a claim there." + describe_how_to_change(inventory, "storage"),
+        "A member without persistent storage restarts empty and needs a full sync. If a quorum of members restarts "
+        "empty, committed data is lost. Mount a PVC for dataDir and dataLogDir."
+        + describe_how_to_change(inventory, "storage"),
         manual_command="kubectl get pvc -l app=zk",
     )
 
@@ -95,24 +96,22 @@ def _check_claims(inventory: Inventory) -> Check:
 def _evaluate_unknown_data_dir(pod: Pod) -> CheckEvidence:
     """Evaluate a member whose dataDir is unknown. Without any persistent volume it fails, wherever the data is."""
     if pod.spec.durable_volumes == ():
-        message = "the pod has no volume that outlives it: wherever its data is, it is lost whenever the pod is moved"
+        message = "the pod has no persistent volume; its data is lost when the pod is deleted"
         return CheckEvidence(pod.name, CheckResult.FAIL, message)
-    message = (
-        "neither its configuration file nor its server shows its dataDir: whether it outlives the pod is not known"
-    )
+    message = "dataDir is unknown; cannot tell whether the data is persistent"
     return CheckEvidence(pod.name, CheckResult.UNKNOWN, message)
 
 
 def _evaluate_dir(inventory: Inventory, pod: Pod, path: str) -> tuple[CheckResult, str]:
     storage = find_storage(pod, path, inventory.ensemble.get_owner_group(pod).container)
     if storage.is_deleted_with_pod:
-        restarts = "with its container, at each restart and " if storage.kind is VolumeKind.NONE else ""
-        return CheckResult.FAIL, f"{path} is {storage.describe()}: lost {restarts}whenever its pod is moved"
+        restarts = "the container restarts or " if storage.kind is VolumeKind.NONE else ""
+        return CheckResult.FAIL, f"{path} is {storage.describe()}; the data is lost when {restarts}the pod is deleted"
     if storage.kind is not VolumeKind.CLAIM:
         return _evaluate_other_volume(inventory, pod, path, storage)
     claim = next((c for c in inventory.claims.value or () if get_text(c, "metadata", "name") == storage.name), None)
     if claim is None:
-        return CheckResult.FAIL, f"its claim {storage.name} does not exist"
+        return CheckResult.FAIL, f"PVC {storage.name} does not exist"
     bound = get_text(claim, "status", "phase") == "Bound"
     return CheckResult.PASS if bound else CheckResult.FAIL, _describe_claim(storage.name, claim)
 
@@ -122,23 +121,23 @@ def _evaluate_other_volume(inventory: Inventory, pod: Pod, path: str, storage: D
     sources = (key for volume in volumes if get_text(volume, "name") == storage.name for key in volume if key != "name")
     source = next(sources, "")
     if source == "hostPath":
-        node = pod.node or "its node"
-        return CheckResult.WARN, f"{path} is a folder of {node} (hostPath): elsewhere it starts without it"
+        node = pod.node or "the node"
+        return CheckResult.WARN, f"{path} is a hostPath on {node}; the member starts empty on any other node"
     if not source:
-        message = f"{path} is on the volume {storage.name}: whether that outlives the pod is not known"
+        message = f"{path} is on volume {storage.name}; cannot tell whether it is persistent"
         return CheckResult.UNKNOWN, message
-    return CheckResult.PASS, f"{path} is on the volume {storage.name} ({source})"
+    return CheckResult.PASS, f"{path} is on volume {storage.name} ({source})"
 
 
 def _describe_claim(name: str, claim: Document) -> str:
     fields = [
-        get_text(claim, "status", "phase") or "no phase",
+        get_text(claim, "status", "phase") or "phase unknown",
         get_text(claim, "status", "capacity", "storage"),
         ",".join(get_strings(claim, "spec", "accessModes")),
-        get_text(claim, "spec", "storageClassName") or "no class",
+        get_text(claim, "spec", "storageClassName") or "(no StorageClass)",
         get_text(claim, "spec", "volumeName"),
     ]
-    return f"{name}: {' '.join(field for field in fields if field)}"
+    return f"PVC {name}: {' '.join(field for field in fields if field)}"
 
 
 def _check_retention(inventory: Inventory) -> Check:
@@ -158,16 +157,18 @@ def _check_retention(inventory: Inventory) -> Check:
                 owner = next((o for o in get_objects(claim, "metadata", "ownerReferences")), None)
                 if owner is not None and get_text(owner, "kind") != "StatefulSet":
                     message = (
-                        f"{name} is deleted with {get_text(owner, 'kind')} {get_text(owner, 'name')}, which owns it"
+                        f"PVC {name} is deleted with its owner, {get_text(owner, 'kind')} {get_text(owner, 'name')}"
                     )
                     yield CheckEvidence(pod.name, CheckResult.WARN, message)
                 elif not reclaim:
                     yield CheckEvidence(
-                        pod.name, CheckResult.UNKNOWN, inventory.volumes.reason or "its volume is not known"
+                        pod.name, CheckResult.UNKNOWN, inventory.volumes.reason or "PersistentVolume not found"
                     )
                 else:
-                    outcome = "is deleted with its claim" if reclaim == "Delete" else f"outlives its claim ({reclaim})"
-                    yield CheckEvidence(pod.name, CheckResult.PASS, f"{get_text(volume, 'metadata', 'name')} {outcome}")
+                    outcome = "is deleted with its PVC" if reclaim == "Delete" else f"outlives its PVC ({reclaim})"
+                    yield CheckEvidence(
+                        pod.name, CheckResult.PASS, f"PV {get_text(volume, 'metadata', 'name')} {outcome}"
+                    )
 
     evidence = tuple(iter_evidence())
     retain = {"spec": {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Retain", "whenScaled": "Retain"}}}
@@ -183,7 +184,7 @@ def _check_retention(inventory: Inventory) -> Check:
     return Check(
         "storage.kept",
         Chapter.STORAGE,
-        "The data outlives the StatefulSet" if groups else "The data outlives what makes the pods",
+        "PVC retention",
         evidence,
         advice,
         fix_commands=tuple(
@@ -195,13 +196,13 @@ def _check_retention(inventory: Inventory) -> Check:
 
 
 _LOCAL_VOLUME_ADVICE = (
-    "A local volume keeps its member Pending while its node is away. To give a node up for good, delete the claim and "
-    "then the pod: the member is sent everything anew by its leader."
+    "A member with a local volume stays Pending while its node is unavailable. To retire the node, delete the PVC "
+    "and then the pod. The member then syncs all data from the leader."
 )
-_NO_CLAIM_ADVICE = "What is on no claim has to come from the other members again: mount one there."
+_NO_CLAIM_ADVICE = "A member without a PVC must sync all data from the leader after it moves. Mount a PVC for dataDir."
 _RETENTION_ADVICE = (
-    "With the policy Delete, or an owner of their own, the claims go with what made them: applying it again would find "
-    "nothing."
+    "A PVC with an owner or the retention policy Delete is deleted together with its owner, and the data can be "
+    "lost. Use the policy Retain, and remove other owner references."
 )
 _RETENTION_POLICY_PATH = ("spec", "persistentVolumeClaimRetentionPolicy")
 
@@ -222,7 +223,7 @@ def _evaluate_retention_policy(group: Ensemble, statefulset: Lookup[Document], *
     message = ", ".join(f"{when} {value}" for when, value in policy.items())
     owner = group.owner_names[0] if with_name else "the StatefulSet"
     result = CheckResult.WARN if _deletes_claims(statefulset.value) else CheckResult.PASS
-    return CheckEvidence("", result, f"claims of {owner}: {message}")
+    return CheckEvidence("", result, f"PVC retention policy of {owner}: {message}")
 
 
 def _evaluate_without_claims(inventory: Inventory, pod: Pod) -> CheckEvidence:
@@ -230,7 +231,7 @@ def _evaluate_without_claims(inventory: Inventory, pod: Pod) -> CheckEvidence:
     if not paths.data_dir:
         return _evaluate_unknown_data_dir(pod)
     if _find_claim_name(inventory, pod, paths.data_dir):
-        return CheckEvidence(pod.name, CheckResult.UNKNOWN, inventory.claims.reason or "its claim does not exist")
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, inventory.claims.reason or "PVC does not exist")
     return CheckEvidence(pod.name, *_evaluate_dir(inventory, pod, paths.data_dir))
 
 
@@ -246,7 +247,7 @@ def _check_volume_mobility(inventory: Inventory) -> Check:
             bound_volumes = [_find_volume(inventory, claim) for claim in claims.values()]
             volumes = [volume for volume in bound_volumes if volume is not None]
             if len(volumes) < len(bound_volumes):
-                reason = inventory.volumes.reason or "its volume is not known"
+                reason = inventory.volumes.reason or "PersistentVolume not found"
                 yield CheckEvidence(pod.name, CheckResult.UNKNOWN, reason)
                 continue
             hosts = sorted({host for volume in volumes for host in _list_pinned_hosts(volume)})
@@ -255,18 +256,18 @@ def _check_volume_mobility(inventory: Inventory) -> Check:
             )
             if len(hosts) == 1:
                 yield CheckEvidence(
-                    pod.name, CheckResult.WARN, f"its volume is on {hosts[0]}, and so it runs there or nowhere"
+                    pod.name, CheckResult.WARN, f"the volume is pinned to {hosts[0]}; the member cannot move"
                 )
             elif affinity:
-                yield CheckEvidence(pod.name, CheckResult.PASS, f"its volume is for nodes with {affinity}")
+                yield CheckEvidence(pod.name, CheckResult.PASS, f"the volume requires nodes with {affinity}")
             else:
-                yield CheckEvidence(pod.name, CheckResult.PASS, "its volume is tied to no node")
+                yield CheckEvidence(pod.name, CheckResult.PASS, "the volume has no node affinity")
 
     evidence = tuple(iter_evidence())
     return Check(
         "storage.movable",
         Chapter.STORAGE,
-        "Data can follow its member elsewhere",
+        "Volume node affinity",
         evidence,
         _NO_CLAIM_ADVICE if any(e.result is CheckResult.FAIL for e in evidence) else _LOCAL_VOLUME_ADVICE,
         manual_command="kubectl get pv -o yaml",
@@ -304,12 +305,12 @@ def _check_disk_space(inventory: Inventory) -> Check:
             matches = [_DF_LINE_PATTERN.match(output.value.splitlines()[-1]) for output in outputs if output.value]
             usage_by_mount = {m["mount"]: m for m in matches if m is not None}
             if not usage_by_mount or len([m for m in matches if m is not None]) < len(outputs):
-                reason = next((o.reason for o in outputs if o.value is None), "df was not asked, or not understood")
+                reason = next((o.reason for o in outputs if o.value is None), "no usable output from df")
                 yield CheckEvidence(pod.name, CheckResult.UNKNOWN, reason)
                 continue
             worst = max(int(m["percent"]) for m in usage_by_mount.values())
             summaries = (
-                f"{mount}: {_format_usage(m)}, {_format_size(int(m['free']))} left"
+                f"{mount}: {_format_usage(m)}, {_format_size(int(m['free']))} free"
                 for mount, m in usage_by_mount.items()
             )
             if worst >= FAIL_USAGE_PERCENT:
@@ -321,10 +322,10 @@ def _check_disk_space(inventory: Inventory) -> Check:
     return Check(
         "storage.room",
         Chapter.STORAGE,
-        "There is room on the disks",
+        "Disk space",
         tuple(iter_evidence()),
-        "A server that can't write its transaction log stops. Purge, or make the claims larger where their class lets "
-        "you (allowVolumeExpansion).",
+        "A server stops when it cannot write its transaction log. Purge old snapshots and logs, or expand the PVCs "
+        "(the StorageClass needs allowVolumeExpansion).",
         manual_command="for i in 0 1 2; do kubectl exec zk-$i -- df -h /var/lib/zookeeper; done",
     )
 
@@ -351,10 +352,10 @@ def _check_autopurge(inventory: Inventory) -> Check:
     return Check(
         "storage.autopurge",
         Chapter.STORAGE,
-        "Old snapshots and logs are purged",
+        "Snapshot and log purging",
         tuple(iter_evidence()),
-        "Without it a server keeps every snapshot and log that it has ever written, until the disk is full. Set "
-        "autopurge.purgeInterval (hours)"
+        "Without purging, snapshots and transaction logs grow until the disk is full. Set autopurge.purgeInterval "
+        "(in hours)"
         + (
             f".{describe_how_to_change(inventory, 'config')}"
             if is_operator_managed(inventory)
@@ -365,8 +366,8 @@ def _check_autopurge(inventory: Inventory) -> Check:
 
 
 _PURGE_ADVICE_SUFFIX = (
-    " where zoo.cfg is written: in a start script, or the chart's values. The tutorial's image writes purgeInteval, "
-    "which nothing reads: there run zkCleanup.sh on a schedule."
+    " in the start script or the chart's values. The tutorial's image misspells the key as purgeInteval; with that "
+    "image, run zkCleanup.sh on a schedule."
 )
 
 
@@ -375,11 +376,11 @@ def _evaluate_autopurge(member: str, settings: Mapping[str, str]) -> CheckEviden
     hours = settings.get(_PURGE_INTERVAL_KEY, "")
     if hours.isdecimal() and int(hours) > 0:
         retain_count = settings.get("autopurge.snapRetainCount", str(DEFAULT_SNAP_RETAIN_COUNT))
-        return CheckEvidence(member, CheckResult.PASS, f"every {hours} h, all but {retain_count} snapshots")
+        return CheckEvidence(member, CheckResult.PASS, f"purges every {hours}h, keeps {retain_count} snapshots")
     if misspelled:
-        message = f"{misspelled[0]}={settings[misspelled[0]]} is misspelt for {_PURGE_INTERVAL_KEY}: nothing purges"
+        message = f"purging is off: {misspelled[0]}={settings[misspelled[0]]} is a misspelling of {_PURGE_INTERVAL_KEY}"
         return CheckEvidence(member, CheckResult.FAIL, message)
-    return CheckEvidence(member, CheckResult.WARN, f"{_PURGE_INTERVAL_KEY} is {hours or 'not set'}: nothing purges")
+    return CheckEvidence(member, CheckResult.WARN, f"purging is off: {_PURGE_INTERVAL_KEY} is {hours or 'not set'}")
 
 
 def _check_data_files(inventory: Inventory) -> Check:
@@ -400,9 +401,10 @@ def _check_data_files(inventory: Inventory) -> Check:
     return Check(
         "storage.files",
         Chapter.STORAGE,
-        "Snapshots and logs are in their place",
+        "Snapshot and transaction log files",
         tuple(iter_evidence()),
-        "No log in the folder that the configuration names: nothing was written yet, or it is written elsewhere.",
+        "The configured directory has no transaction log. Either nothing has been written yet, or the server uses "
+        "another directory. Check dataLogDir.",
         manual_command="kubectl exec zk-0 -- ls -l /var/lib/zookeeper/data/version-2",
     )
 

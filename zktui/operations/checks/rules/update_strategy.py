@@ -39,9 +39,7 @@ def check_revisions(inventory: Inventory) -> Check:
             elif group.controller is None:
                 yield _evaluate_partition(group, controller.value, with_name=len(groups) > 1)
                 if group.statefulset.replicas and not list_group_pods(inventory, group):
-                    yield CheckEvidence(
-                        "", CheckResult.UNKNOWN, f"{group.owner_names[0]} has no pods whose revision could be checked"
-                    )
+                    yield CheckEvidence("", CheckResult.UNKNOWN, f"{group.owner_names[0]} has no pods to check")
                 yield from (
                     _evaluate_revision(pod, get_text(controller.value, "status", "updateRevision"))
                     for pod in list_group_pods(inventory, group)
@@ -55,15 +53,15 @@ def check_revisions(inventory: Inventory) -> Check:
         resume, undo = (
             command_hints.format_zktui("rollout", verb, name, namespace=namespace) for verb in ("resume", "undo")
         )
-        fix_note = f" Go on with: {resume}; or back with: {undo}"
+        fix_note = f" To finish the rollout, run `{resume}`. To roll back, run `{undo}`."
     owners = format_owners(inventory.ensemble.parts)
     return Check(
         "process.update",
         Chapter.PROCESS,
-        "Every member runs the newest template",
+        "Rollout status",
         tuple(iter_evidence()),
-        "A member that is recreated, by a drain for instance, comes back with the newest template: a maintenance "
-        f"upgrades it.{fix_note}",
+        "A rollout is unfinished. Any member that is recreated, for example by a drain, may start with the new "
+        f"template.{fix_note}",
         manual_command="kubectl rollout status sts/zk; kubectl rollout history sts/zk",
         inapplicable_reason="" if groups else f"Kubernetes keeps no revisions of {owners}",
     )
@@ -73,16 +71,18 @@ def _evaluate_partition(group: Ensemble, statefulset: Document, *, with_name: bo
     partition = get_int(statefulset, "spec", "updateStrategy", "rollingUpdate", "partition") or 0
     first_ordinal = get_int(statefulset, "spec", "ordinals", "start") or 0
     prefix = f"{group.owner_names[0]}: " if with_name else ""
-    message = f"updates are held below ordinal {first_ordinal + partition}" if partition else "no update is held"
+    message = (
+        f"the partition holds back ordinals below {first_ordinal + partition}" if partition else "no partition set"
+    )
     return CheckEvidence("", CheckResult.WARN if partition else CheckResult.PASS, f"{prefix}{message}")
 
 
 def _evaluate_revision(pod: Pod, newest: str) -> CheckEvidence:
     if not newest or not pod.revision:
-        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "its revision is not known")
+        return CheckEvidence(pod.name, CheckResult.UNKNOWN, "revision unknown")
     if pod.revision == newest:
-        return CheckEvidence(pod.name, CheckResult.PASS, f"newest template ({newest})")
-    return CheckEvidence(pod.name, CheckResult.WARN, f"old template ({pod.revision}, newest {newest})")
+        return CheckEvidence(pod.name, CheckResult.PASS, f"up to date (revision {newest})")
+    return CheckEvidence(pod.name, CheckResult.WARN, f"outdated (revision {pod.revision}, latest {newest})")
 
 
 def _evaluate_deployment_status(group: Ensemble, deployment: Document) -> CheckEvidence:
@@ -92,11 +92,11 @@ def _evaluate_deployment_status(group: Ensemble, deployment: Document) -> CheckE
     updated = get_int(deployment, "status", "updatedReplicas") or 0
     observed_generation = get_int(deployment, "status", "observedGeneration") or 0
     if get_bool(deployment, "spec", "paused"):
-        return CheckEvidence("", CheckResult.WARN, f"{owner} is paused: a change of it waits")
+        return CheckEvidence("", CheckResult.WARN, f"{owner} is paused; changes are not rolled out")
     if observed_generation < (get_int(deployment, "metadata", "generation") or 0):
-        return CheckEvidence("", CheckResult.WARN, f"{owner} was changed just now")
+        return CheckEvidence("", CheckResult.WARN, f"{owner} has a change that its controller has not seen yet")
     result = CheckResult.PASS if updated >= desired else CheckResult.WARN
-    return CheckEvidence("", result, f"{owner}: {updated} of {desired} of its newest")
+    return CheckEvidence("", result, f"{owner}: {updated}/{desired} pods up to date")
 
 
 def check_update_strategy(inventory: Inventory) -> Check:
@@ -114,22 +114,20 @@ def check_update_strategy(inventory: Inventory) -> Check:
             else:
                 yield from _evaluate_statefulset_strategy(inventory, group, controller.value)
         if len(groups) > 1 and not is_operator_managed(inventory):
-            message = "know nothing of each other: changed together, each stops a member"
+            message = "update independently; changing them together stops several members"
             yield CheckEvidence("", CheckResult.WARN, f"{format_owners(groups)} {message}")
 
     recreate = {"spec": {"strategy": {"type": "Recreate", "rollingUpdate": None}}}
-    zktui_note = (
-        " Leave maxUnavailable at 1; an update by zktui lets each member go only while the others are a quorum."
-    )
+    zktui_note = " Keep maxUnavailable at 1. zktui rollout checks quorum before it restarts each member."
     owners = format_owners(inventory.ensemble.parts)
     return Check(
         "process.strategy",
         Chapter.PROCESS,
-        "An update stops one member at a time",
+        "Update strategy",
         tuple(iter_evidence()),
-        "A rolling update asks no budget and knows no quorum."
+        "A rolling update ignores the PDB and quorum."
         + zktui_note * inventory.ensemble.is_statefulset
-        + " Change one of them, wait until its members serve, then the next." * (len(groups) > 1)
+        + " Update one controller at a time, and wait for its members to rejoin." * (len(groups) > 1)
         + describe_how_to_change(inventory, "update") * is_operator_managed(inventory),
         fix_commands=tuple(
             build_patch_command(group.namespace, "deployment", group.owner_names[0].partition("/")[2], recreate)
@@ -137,7 +135,7 @@ def check_update_strategy(inventory: Inventory) -> Check:
             if group in list_patchable_groups(inventory)
         ),
         manual_command="kubectl get sts zk -o yaml",
-        inapplicable_reason="" if groups else f"whatever made {owners} decides who is replaced when",
+        inapplicable_reason="" if groups else f"the update order is controlled by the owner of {owners}",
     )
 
 
@@ -150,9 +148,9 @@ def _allows_surge(group: Ensemble, deployment: Document | None) -> bool:
 def _evaluate_deployment_strategy(group: Ensemble, deployment: Document) -> CheckEvidence:
     owner = group.owner_names[0]
     if _allows_surge(group, deployment):
-        message = f"{owner} starts a new server before the old one has ended (RollingUpdate): two of one id meanwhile"
+        message = f"{owner} uses RollingUpdate with surge, so two servers briefly run with the same myid"
         return CheckEvidence("", CheckResult.WARN, message)
-    return CheckEvidence("", CheckResult.PASS, f"{owner} ends the old server before it starts the new one")
+    return CheckEvidence("", CheckResult.PASS, f"{owner} stops the old server before it starts the new one")
 
 
 def _evaluate_statefulset_strategy(
@@ -161,29 +159,29 @@ def _evaluate_statefulset_strategy(
     prefix = f"{group.owner_names[0]}: " if inventory.ensemble.owner_groups else ""
     kind = get_text(statefulset, "spec", "updateStrategy", "type") or "RollingUpdate"
     if kind == "OnDelete":
-        zktui_note = "; zktui's update takes the leader last" * inventory.ensemble.is_statefulset
-        yield CheckEvidence("", CheckResult.PASS, f"{prefix}OnDelete: nothing goes by itself{zktui_note}")
+        zktui_note = "; zktui rollout restarts the leader last" * inventory.ensemble.is_statefulset
+        yield CheckEvidence("", CheckResult.PASS, f"{prefix}OnDelete: pods are not restarted automatically{zktui_note}")
         return
     max_unavailable = get_text(statefulset, "spec", "updateStrategy", "rollingUpdate", "maxUnavailable")
     if max_unavailable not in ("", "1"):
-        message = f"{prefix}RollingUpdate with maxUnavailable {max_unavailable}: several members go at once"
+        message = f"{prefix}RollingUpdate with maxUnavailable {max_unavailable} can stop several members at once"
         yield CheckEvidence("", CheckResult.FAIL, message)
     if get_text(statefulset, "spec", "podManagementPolicy") == "Parallel":
-        message = f"{prefix}RollingUpdate under Parallel: every old pod that is not Ready goes at once"
-        zktui_note = ", unless it is held: zktui lets them go one by one" * inventory.ensemble.is_statefulset
+        message = f"{prefix}RollingUpdate with Parallel restarts all outdated pods that are not Ready at once"
+        zktui_note = "; zktui rollout restarts them one at a time" * inventory.ensemble.is_statefulset
         yield CheckEvidence("", CheckResult.PASS, f"{message}{zktui_note}")
     members = [m for m in inventory.members if group.owns(m.pod)]
     leader = next((m for m in members if m.report.mode is ServerMode.LEADER), None)
     standalone = next((m for m in members if m.report.mode is ServerMode.STANDALONE), None)
     if leader is None and standalone is not None:
-        yield CheckEvidence(
-            standalone.pod.name, CheckResult.WARN, "it runs standalone: an update is an outage until it is back"
-        )
+        yield CheckEvidence(standalone.pod.name, CheckResult.WARN, "standalone server; every update causes an outage")
     elif leader is None and not any(m.report.mode is ServerMode.LEADER for m in inventory.members):
-        yield CheckEvidence("", CheckResult.UNKNOWN, "no member leads")
+        yield CheckEvidence("", CheckResult.UNKNOWN, "no leader; cannot predict the elections")
     elif leader is not None:
         goes_last = parse_ordinal(leader.pod.name) == min(parse_ordinal(m.pod.name) for m in members)
-        message = "goes last" if goes_last else "does not go last: an election more for each later leader"
-        yield CheckEvidence(
-            leader.pod.name, CheckResult.PASS, f"leads now; from the highest ordinal down, it {message}"
+        order = (
+            "last in a rolling update"
+            if goes_last
+            else "before other members in a rolling update, causing extra elections"
         )
+        yield CheckEvidence(leader.pod.name, CheckResult.PASS, f"the leader restarts {order}")

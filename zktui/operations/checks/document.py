@@ -1,0 +1,177 @@
+"""The results of checks as documents, which `zktui check` and the checks pane both render."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+
+from zktui.core import command_hints
+from zktui.operations.checks.model import (
+    Chapter,
+    Check,
+    CheckEvidence,
+    CheckReport,
+    CheckResult,
+    SkippedCheck,
+    take_next_commands,
+)
+from zktui.util.document import (
+    FAILED,
+    PASSED,
+    UNKNOWN,
+    WARNING,
+    Block,
+    Command,
+    Document,
+    Hint,
+    Paragraph,
+    Section,
+    Styled,
+    TextStyle,
+    build_section,
+)
+from zktui.util.text import format_count
+
+RESULT_MARKS = {
+    CheckResult.FAIL: FAILED,
+    CheckResult.UNKNOWN: UNKNOWN,
+    CheckResult.WARN: WARNING,
+    CheckResult.PASS: PASSED,
+}
+"""The mark of each result, worst first."""
+SKIPPED_MARK = Styled("–", TextStyle.MUTED)
+MAX_REPEATED_EVIDENCE = 2
+"""The number of checks that may be unknown for the same reason. More than that are listed together."""
+RELATED_COMMANDS = {
+    Chapter.DEPLOY: ("deploy --diff", "deploy"),
+    Chapter.STORAGE: ("drill storage",),
+    Chapter.PROCESS_FAILURE: ("drill process POD",),
+    Chapter.PROCESS: ("rollout status", "rollout history", "set-resources --requests cpu=300m"),
+    Chapter.MAINTENANCE: ("maintain --ensemble-nodes --plan",),
+}
+"""The other zktui commands that relate to each chapter."""
+
+
+def build_report_document(reports: Sequence[CheckReport], *, verbose: bool = False) -> Document:
+    """Build a summary of each ensemble, followed by its problems, or by all of its checks if `verbose` is set."""
+    sections: list[Section] = []
+    for report in reports:
+        name = Styled(f"{report.namespace}/{report.name}: ", TextStyle.STRONG)
+        sections.append(build_section("", Paragraph((name, summarize_results(report.checks, report.skipped)))))
+        sections += _build_chapter_sections(report) if verbose else _build_problem_sections(report.checks)
+    if not verbose:
+        sections.append(build_section("", Hint("see every check", command="add --verbose")))
+    return tuple(sections)
+
+
+def build_chapter_document(
+    chapter: Chapter, checks: Sequence[Check] | None, skipped: Sequence[SkippedCheck]
+) -> Document:
+    """Build a chapter's summary, its problems and the related commands. `checks` is None if it has not been run."""
+    summary = "not run yet" if checks is None else summarize_results(checks, skipped)
+    can_run_more = checks is None or any(item.applies for item in skipped)
+    subcommands = (f"check {chapter.cli_name}", *RELATED_COMMANDS.get(chapter, ()))
+    return (
+        build_section(
+            "",
+            Paragraph((Styled(f"{chapter.heading}: ", TextStyle.STRONG), summary)),
+            Hint("run this chapter", key="c") if can_run_more else None,
+        ),
+        *_build_problem_sections(checks or ()),
+        build_section("Related commands", (Command(command_hints.format_zktui(*s.split())) for s in subcommands)),
+    )
+
+
+def build_check_document(check: Check) -> Document:
+    """Build one check with all of its evidence, and the tutorial's command for it."""
+    step = "the fix" if take_next_commands(check.fix_commands) == check.fix_commands else "the first step of the fix"
+    has_fix = bool(check.fix_commands) and check.result is not CheckResult.PASS
+    copy_hint = Hint(f"copy {step}", key="y", indent=1) if has_fix else None
+    return (
+        build_section("", _build_check_blocks(check, check.evidence), copy_hint),
+        build_section("Tutorial command", Command(check.manual_command) if check.manual_command else None),
+    )
+
+
+def build_skipped_document(skipped: SkippedCheck) -> Document:
+    return (build_section("", _build_skipped_blocks(skipped)),)
+
+
+def summarize_results(checks: Iterable[Check], skipped: Sequence[SkippedCheck]) -> str:
+    """Count the results, worst first: `1 failed, 2 warnings, 40 passed, 2 skipped`."""
+    counts = Counter(check.result for check in checks)
+    labels = {
+        CheckResult.FAIL: "failed",
+        CheckResult.UNKNOWN: "unknown",
+        CheckResult.WARN: "warning" if counts[CheckResult.WARN] == 1 else "warnings",
+        CheckResult.PASS: "passed",
+    }
+    parts = [f"{counts[result]} {label}" for result, label in labels.items() if counts[result]] or ["no checks ran"]
+    return ", ".join([*parts, f"{len(skipped)} skipped"] if skipped else parts)
+
+
+def _build_chapter_sections(report: CheckReport) -> Iterator[Section]:
+    for chapter in Chapter:
+        yield build_section(
+            chapter.heading,
+            *(_build_check_blocks(check, check.evidence) for check in report.list_checks(chapter)),
+            *map(_build_skipped_blocks, report.list_skipped(chapter)),
+        )
+
+
+def _build_problem_sections(checks: Iterable[Check]) -> Iterator[Section]:
+    """Yield a section for each problem, worst first. Many checks that are unknown for one reason share a section."""
+    problems = sorted((c for c in checks if c.result is not CheckResult.PASS), key=lambda c: -c.result.severity)
+    by_cause: dict[tuple[CheckEvidence, ...], list[Check]] = {}
+    for check in problems:
+        evidence = _list_problem_evidence(check)
+        if evidence and not check.fix_commands and all(item.result is CheckResult.UNKNOWN for item in evidence):
+            by_cause.setdefault(evidence, []).append(check)
+    for check in problems:
+        evidence = _list_problem_evidence(check)
+        group = by_cause.get(evidence, [])
+        if len(group) <= MAX_REPEATED_EVIDENCE or check not in group:
+            yield build_section("", _build_check_blocks(check, evidence))
+        elif check is group[0]:
+            yield build_section(
+                "",
+                Paragraph(Styled(f"{format_count(len(group), 'check')} could not run", TextStyle.STRONG), UNKNOWN),
+                _build_evidence_blocks(evidence),
+                Paragraph(Styled(f"Affected: {', '.join(c.code for c in group)}", TextStyle.MUTED), indent=1),
+            )
+
+
+def _list_problem_evidence(check: Check) -> tuple[CheckEvidence, ...]:
+    return tuple(item for item in check.evidence if item.result is not CheckResult.PASS)
+
+
+def _build_heading(mark: Styled, title: str, code: str) -> Paragraph:
+    return Paragraph((Styled(title, TextStyle.STRONG), Styled(f" ({code})", TextStyle.MUTED)), mark)
+
+
+def _build_check_blocks(check: Check, evidence: Iterable[CheckEvidence]) -> Iterator[Block]:
+    yield _build_heading(RESULT_MARKS[check.result], check.title, check.code)
+    yield from _build_evidence_blocks(evidence)
+    if check.result is CheckResult.PASS:
+        return
+    if check.advice:
+        yield Paragraph(check.advice, indent=1)
+    if check.fix_commands:
+        yield Paragraph(Styled("Fix:", TextStyle.STRONG), indent=1)
+        yield from (Command(line, indent=1) for line in check.fix_commands)
+
+
+def _build_skipped_blocks(skipped: SkippedCheck) -> Iterator[Block]:
+    yield _build_heading(SKIPPED_MARK, skipped.title, skipped.code)
+    yield Paragraph(skipped.reason, indent=1)
+    if skipped.applies:
+        yield Hint("run this chapter with writes, after a confirmation", key="c", indent=1)
+
+
+def _build_evidence_blocks(evidence: Iterable[CheckEvidence]) -> Iterator[Block]:
+    """Yield a line for each distinct observation, with the members for which it was made."""
+    members: dict[tuple[CheckResult, str, bool], dict[str, None]] = {}
+    for item in evidence:
+        members.setdefault((item.result, item.text, bool(item.member)), {})[item.member] = None
+    for (result, text, has_members), names in members.items():
+        yield Paragraph(f"{', '.join(names)}: {text}" if has_members else text, RESULT_MARKS[result], indent=1)
