@@ -32,22 +32,22 @@ IDENTITY = (
     make_check(
         "identity.hostname",
         Chapter.IDENTITY,
-        "Host name is the pod's",
+        "Pod hostname",
         ALL_PASS,
-        [f"its host name is zk-{n}" for n in range(3)],
+        [f"hostname zk-{n}" for n in range(3)],
         manual_command="for i in 0 1 2; do kubectl exec zk-$i -- hostname; done",
     ),
     make_check(
         "identity.myid",
         Chapter.IDENTITY,
-        "myid is what the ensemble expects",
+        "Server ID",
         [CheckResult.PASS, CheckResult.FAIL, CheckResult.UNKNOWN],
         [
-            "myid 1, as the configuration says",
-            f"myid holds {UNSAFE_TEXT}, which is no number",
+            "myid 1 (matches the server list)",
+            f"myid is not a number: {UNSAFE_TEXT}",
             "not permitted: pods/exec",
         ],
-        advice="A server with another's myid, or one that no line of the configuration names, never joins the quorum.",
+        advice="A server with a wrong myid cannot join the quorum.",
         manual_command=(
             'for i in 0 1 2; do echo "myid zk-$i"; kubectl exec zk-$i -- cat /var/lib/zookeeper/data/myid; done'
         ),
@@ -57,23 +57,23 @@ DISCOVERY = (
     make_check(
         "discovery.publish-not-ready",
         Chapter.DISCOVERY,
-        "The service publishes addresses before readiness",
+        "DNS records before readiness",
         [CheckResult.WARN],
-        ["zk-hs: publishNotReadyAddresses is not set"],
+        ["Service zk-hs omits members until they are Ready"],
         per_member=False,
-        advice="A member that comes back is found by its peers only once it is Ready: it rejoins in 40 s instead of 5.",
+        advice="Peers cannot resolve a restarted member until it is Ready. Set publishNotReadyAddresses.",
         patch=[PATCH_COMMAND],
         manual_command="kubectl get svc zk-hs -o yaml",
     ),
 )
 STORAGE = (
-    make_check("storage.claims", Chapter.STORAGE, "Each has a claim of its own", ALL_PASS, ["10Gi, Bound, RWO"] * 3),
+    make_check("storage.claims", Chapter.STORAGE, "Persistent volume claims", ALL_PASS, ["10Gi, Bound, RWO"] * 3),
 )
 LOGGING_UNKNOWN = (
     make_check(
         "logging.level",
         Chapter.LOGGING,
-        "Root logger is at INFO or above",
+        "Log level",
         [CheckResult.UNKNOWN] * 3,
         ["not permitted: pods/exec is forbidden"] * 3,
     ),
@@ -82,14 +82,14 @@ MAINTENANCE = (
     make_check(
         "maintenance.order",
         Chapter.MAINTENANCE,
-        "Each member's node can be drained",
+        "Drain order and rescheduling",
         ALL_PASS,
-        ["1. node-1: lands on node-4", "3. node-2: lands on node-3", "2. node-3: lands on node-1"],
+        ["1. node-1: can move to node-4", "3. node-2: can move to node-3", "2. node-3: can move to node-1"],
     ),
 )
 SKIPPED = (
     SkippedCheck(
-        "sanity.write", Chapter.SANITY, "A write through each member", "the round writes; zktui check sanity plays it"
+        "sanity.write", Chapter.SANITY, "Write through each member", "Skipped: needs writes. Run with --writes."
     ),
 )
 MIXED_REPORT = CheckReport("default", "zk", (*IDENTITY, *DISCOVERY, *STORAGE, *LOGGING_UNKNOWN, *MAINTENANCE), SKIPPED)

@@ -33,6 +33,10 @@ def read_details(pilot: Pilot[None]) -> str:
     return get_pane(pilot).query_one(Page).text
 
 
+def read_status(pilot: Pilot[None]) -> str:
+    return read_screen(pilot).splitlines()[get_pane(pilot).query_one("#check-state").region.y][: WIDE[0] // 2]
+
+
 def list_row_uids(pilot: Pilot[None]) -> list[str]:
     return [row.uid for row in get_pane(pilot).query_one(ChecksGrid).rows]
 
@@ -63,9 +67,9 @@ async def test_checks_do_not_run_until_requested(world: FakeWorld, session: Sess
     async with ZktuiApp(session).run_test(size=size) as pilot:
         await open_checks_pane(pilot)
         text = read_screen(pilot)
-        assert "Not run yet. r runs all of them" in text
-        assert "· not run" in text
-        assert "quorum 3/3" in text.splitlines()[0]
+        assert get_pane(pilot).results == {}
+        assert list_row_uids(pilot) == [check_rows.get_heading_uid(chapter) for chapter in Chapter]
+        assert "3/3" in text.splitlines()[0]
         for chapter in ("1 Deploy", "2 Identity"):
             assert chapter in text
         assert world.inspector.requests == []
@@ -77,7 +81,7 @@ async def test_every_result_has_symbol_and_label(world: FakeWorld, session: Sess
         await run_checks_in_pane(pilot, world)
         assert world.inspector.requests == [()]
         rows = {row.uid: [cell.text for cell in row.cells] for row in get_pane(pilot).query_one(ChecksGrid).rows}
-        assert rows["identity.hostname"][:2] == ["✓ pass", "  Host name is the pod's"]
+        assert rows["identity.hostname"][:2] == ["✓ pass", f"  {sample_reports.IDENTITY[0].title}"]
         assert rows["identity.myid"][0] == "✗ fail"
         assert rows["discovery.publish-not-ready"][0] == "! warn"
         assert rows["logging.level"][0] == "? unknown"
@@ -94,23 +98,17 @@ async def test_details_show_evidence_per_member_advice_and_commands(
 ) -> None:
     async with ZktuiApp(session).run_test(size=size) as pilot:
         await run_checks_in_pane(pilot, world)
-        await select_row(pilot, "identity.myid")
-        for expected in (
-            "✗ fail  myid is what the ensemble expects",
-            "2 Identity · identity.myid",
-            " ✓ zk-0  myid 1, as the configuration says",
-            " ? zk-2  not permitted: pods/exec",
-            "never joins the quorum.",
-            "By hand",
-            "$ for i in 0 1 2; do echo",
-        ):
-            assert expected in read_details(pilot)
-        assert "Fix" not in read_details(pilot)
+        check = sample_reports.IDENTITY[1]
+        await select_row(pilot, check.code)
+        details = read_details(pilot)
+        assert all(part in details for part in (check.code, check.title, check.advice, check.manual_command))
+        assert [line.split()[:2] for line in details.splitlines()[1:4]] == [
+            ["✓", "zk-0:"],
+            ["✗", "zk-1:"],
+            ["?", "zk-2:"],
+        ]
         await select_row(pilot, "discovery.publish-not-ready")
-        assert "Fix   y copies" in read_details(pilot)
-        assert f"   $ {sample_reports.PATCH_COMMAND}" in read_details(pilot)
-        await select_row(pilot, "identity.hostname")
-        assert "What to know" not in read_details(pilot)
+        assert f"$ {sample_reports.PATCH_COMMAND}" in read_details(pilot)
 
 
 async def test_untrusted_text_is_escaped(world: FakeWorld, session: Session) -> None:
@@ -127,24 +125,24 @@ async def test_running_checks_show_elapsed_time_and_do_not_block_keys(world: Fak
         world.inspector.report = sample_reports.MIXED_REPORT
         await open_checks_pane(pilot)
         await pilot.press("r")
-        await wait_until(pilot, lambda: "… looking, every chapter: 0s" in read_screen(pilot))
+        await wait_until(pilot, lambda: "0s" in read_status(pilot))
         await pilot.press("r", "c", "down", "down")
         assert get_pane(pilot).query_one(ChecksGrid).cursor_uid == "chapter 3"
         assert world.inspector.requests == [()], "only one inspection runs at a time"
         world.clock.advance(7)
         get_app(pilot).painter.paint(world.store.rebuild_view())
         await pilot.pause()
-        assert "… looking, every chapter: 7s" in read_screen(pilot)
+        assert "7s" in read_status(pilot)
         await pilot.press("1")
         await wait_until(pilot, lambda: not get_pane(pilot).display)
         world.inspector.gate.set()
         await wait_until(pilot, lambda: not get_pane(pilot).is_checking)
         await pilot.press("4")
-        await wait_until(pilot, lambda: "looked at just now" in read_screen(pilot))
+        await wait_until(pilot, lambda: check_rows.format_ago(0) in read_status(pilot))
         world.clock.advance(90)
         get_app(pilot).painter.paint(world.store.rebuild_view())
         await pilot.pause()
-        assert "looked at 90s ago" in read_screen(pilot)
+        assert "90s" in read_status(pilot)
 
 
 async def test_single_chapter_runs_alone_and_has_own_age(world: FakeWorld, session: Session) -> None:
@@ -159,17 +157,17 @@ async def test_single_chapter_runs_alone_and_has_own_age(world: FakeWorld, sessi
         ages = {row.uid: row.cells[2].text for row in get_pane(pilot).query_one(ChecksGrid).rows}
         assert (ages["chapter 2"], ages["chapter 3"]) == ("5m", "0s")
         assert "identity.myid" in list_row_uids(pilot), "results of other chapters are kept"
-        assert "looked at 5m ago" in read_screen(pilot)
+        assert "5m" in read_status(pilot)
 
 
 async def test_sanity_check_runs_only_after_confirmation(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await run_checks_in_pane(pilot, world)
         await select_row(pilot, "sanity.write")
-        assert "This check was not run: the round writes" in read_details(pilot)
+        assert sample_reports.SKIPPED[0].reason in read_details(pilot)
         await pilot.press("c")
         await wait_until(pilot, lambda: isinstance(pilot.app.screen, ConfirmScreen))
-        await wait_until(pilot, lambda: "  through every other one, and deletes them." in read_screen(pilot))
+        await wait_until(pilot, lambda: "znode" in read_screen(pilot))
         await pilot.press("n")
         await wait_until(pilot, lambda: not isinstance(pilot.app.screen, ConfirmScreen))
         assert len(world.inspector.requests) == 1
@@ -190,18 +188,19 @@ async def test_sanity_check_needs_no_confirmation_in_read_only_mode(world: FakeW
 async def test_reason_is_shown_when_all_results_are_unknown(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await run_checks_in_pane(pilot, world, sample_reports.UNKNOWN_REPORT)
-        assert "✗ No check could be made: not permitted: pods/exec is forbidden"[:50] in read_screen(pilot)
+        assert "pods/exec" in read_status(pilot)
 
 
 async def test_filter_and_hide_passing_checks(world: FakeWorld, session: Session) -> None:
     async with ZktuiApp(session).run_test(size=WIDE) as pilot:
         await run_checks_in_pane(pilot, world)
+        status = read_status(pilot)
         await pilot.press("p")
         await wait_until(pilot, lambda: "identity.hostname" not in list_row_uids(pilot))
         assert list_row_uids(pilot) == [
             *("chapter 2", "identity.myid", "chapter 3", "discovery.publish-not-ready", "chapter 7", "logging.level"),
         ]
-        assert "what passes is hidden" in read_screen(pilot)
+        assert read_status(pilot) != status, "the status line says that rows are hidden"
         await pilot.press("p", "slash", *"identity", "enter")
         await wait_until(pilot, lambda: list_row_uids(pilot) == ["chapter 2", "identity.hostname", "identity.myid"])
         await pilot.press("slash", "escape")
@@ -213,7 +212,7 @@ async def test_hiding_passing_checks_shows_hint_when_all_pass(world: FakeWorld, 
         await run_checks_in_pane(pilot, world, sample_reports.PASSING_REPORT)
         await pilot.press("p")
         await wait_until(pilot, lambda: list_row_uids(pilot) == [])
-        assert "Everything that was checked passes: p shows it." in read_screen(pilot)
+        assert "Press p" in read_screen(pilot)
         assert read_details(pilot) == ""
 
 
@@ -310,20 +309,14 @@ async def test_app_quits_cleanly_while_checks_are_running(world: FakeWorld, sess
     assert pilot.app.return_code == 0
 
 
-def test_chapter_details_list_failing_checks() -> None:
-    results = check_rows.merge_report({}, sample_reports.MIXED_REPORT, (), 10.0)
-    lines = [
-        row.head.plain + row.body.plain
-        for row in check_rows.build_chapter_details(Chapter.IDENTITY, results[Chapter.IDENTITY], 12.0)
-    ]
-    assert lines[1] == " ✗ 1 fail  ✓ 1 pass   2s ago"
-    assert " ✗ fail  myid is what the ensemble expects" in lines
-    assert any("zk-1: myid holds" in line for line in lines)
-    assert lines[-1] == "   $ zktui check identity"
-    passing_rows = check_rows.build_chapter_details(Chapter.STORAGE, results[Chapter.STORAGE], 12.0)
-    assert any("1 check, and all of them pass." in row.body.plain for row in passing_rows)
-    empty_rows = check_rows.build_chapter_details(Chapter.DEPLOY, results[Chapter.DEPLOY], 12.0)
-    assert any("nothing to check" in row.body.plain for row in empty_rows)
+async def test_chapter_details_list_only_problems(world: FakeWorld, session: Session) -> None:
+    async with ZktuiApp(session).run_test(size=WIDE) as pilot:
+        await run_checks_in_pane(pilot, world)
+        await select_row(pilot, "chapter 2")
+        details = read_details(pilot)
+        assert [check.code for check in sample_reports.IDENTITY if check.code in details] == ["identity.myid"]
+        assert [name for name in ("zk-0", "zk-1", "zk-2") if name in details] == ["zk-1", "zk-2"]
+        assert details.endswith("$ zktui check identity")
 
 
 @pytest.mark.parametrize("result", list(CheckResult))

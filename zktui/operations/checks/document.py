@@ -135,7 +135,9 @@ def _build_problem_sections(checks: Iterable[Check]) -> Iterator[Section]:
         elif check is group[0]:
             yield build_section(
                 "",
-                Paragraph(Styled(f"{format_count(len(group), 'check')} could not run", TextStyle.STRONG), UNKNOWN),
+                Paragraph(
+                    Styled(f"{format_count(len(group), 'check')} could not be completed", TextStyle.STRONG), UNKNOWN
+                ),
                 _build_evidence_blocks(evidence),
                 Paragraph(Styled(f"Affected: {', '.join(c.code for c in group)}", TextStyle.MUTED), indent=1),
             )

@@ -31,6 +31,7 @@ from zktui.operations.checks.rules.sanity import check_sanity, list_skipped_writ
 from zktui.operations.checks.rules.storage import check_storage
 from zktui.operations.checks.tutorial_commands import adapt_command
 
+STEPWISE_FIX_ADVICE = " Each command restarts members. Wait for them to rejoin before you run the next."
 RULES: tuple[CheckRule, ...] = (
     check_deployment,
     check_identity,
@@ -70,9 +71,7 @@ def run_checks(inventory: Inventory, chapters: Collection[Chapter] = ()) -> Chec
 def _adapt_commands(check: Check, inventory: Inventory) -> Check:
     """Return the check with its fix and manual commands adapted to this ensemble and its controllers."""
     commands = filter_needed_commands(inventory, check)
-    caution = ""
-    if take_next_commands(commands) != commands:
-        caution = " Each command restarts members. Wait for them to rejoin before you run the next."
+    caution = STEPWISE_FIX_ADVICE if take_next_commands(commands) != commands else ""
     return replace(
         check,
         fix_commands=commands,

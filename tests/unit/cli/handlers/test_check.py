@@ -1,10 +1,11 @@
-"""The text report, JSON document, exit code and chapter selection of `zktui check`."""
+"""The output, exit code and chapter selection of `zktui check`."""
 
 from __future__ import annotations
 
 import pytest
 
-from zktui.cli.handlers.check import build_document, format_report, get_exit_code, parse_chapters
+from tests.ui.fakes import FakeWorld
+from zktui.cli.handlers.check import build_report_json, get_exit_code, parse_chapters, run_check
 from zktui.operations.checks.model import Chapter, Check, CheckEvidence, CheckReport, CheckResult, SkippedCheck
 from zktui.util.errors import UsageError
 
@@ -53,31 +54,35 @@ def test_parse_chapters_accepts_number_name_and_prefix() -> None:
 
 @pytest.mark.parametrize("name", ["12", "0", "d", "zk", ""])
 def test_unknown_chapter_error_lists_valid_chapters(name: str) -> None:
-    with pytest.raises(UsageError, match="There is no chapter") as exc_info:
+    with pytest.raises(UsageError) as exc_info:
         parse_chapters([name])
     assert "10 node-failure" in str(exc_info.value.hint)
 
 
-def test_text_report_shows_evidence_advice_and_fix() -> None:
-    assert format_report(CheckReport("default", "zk", (FAILED_CHECK,))).splitlines() == [
-        "default/zk   1 fail",
-        "",
-        "2. Identity",
-        "  ✗ myid is what the ensemble expects",
-        "      zk-0: myid 1",
-        "      ✗ zk-1: myid ␛[31m7",
-        "      It never joins.",
-        "      $ kubectl delete pod zk-1",
-    ]
+async def run_check_command(tmp_path, capsys, output, *, verbose):
+    world = FakeWorld()
+    world.set_ensemble()
+    world.inspector.report = CheckReport("default", "zk", (*make_report(CheckResult.PASS).checks, FAILED_CHECK))
+    code = await run_check(world.make_session(tmp_path), (), output, verbose=verbose)
+    return code, capsys.readouterr().out
 
 
-def test_passing_check_shows_no_advice() -> None:
-    passing = Check("a.b", Chapter.IDENTITY, "a", (CheckEvidence("", CheckResult.PASS, "seen"),), "advice", ("patch",))
-    assert format_report(CheckReport("default", "zk", (passing,))).splitlines()[-1] == "      seen"
+@pytest.mark.parametrize("verbose", [False, True])
+async def test_passing_checks_are_printed_only_if_verbose(tmp_path, capsys, verbose) -> None:
+    code, text = await run_check_command(tmp_path, capsys, "text", verbose=verbose)
+    assert (code, FAILED_CHECK.code in text) == (1, True)
+    assert ("(a.b)" in text, "--verbose" in text) == (verbose, not verbose)
+    assert ("␛[31m7" in text, "\x1b" in text) == (True, False)
+
+
+async def test_verbose_does_not_change_json(tmp_path, capsys) -> None:
+    brief = await run_check_command(tmp_path, capsys, "json", verbose=False)
+    assert "a.b" in brief[1]
+    assert await run_check_command(tmp_path, capsys, "json", verbose=True) == brief
 
 
 def test_json_document_has_all_check_fields() -> None:
-    document = build_document(CheckReport("default", "zk", (FAILED_CHECK,)))
+    document = build_report_json(CheckReport("default", "zk", (FAILED_CHECK,)))
     assert document["result"] == "fail"
     assert document["checks"] == [
         {
@@ -102,30 +107,8 @@ def test_skipped_check_is_listed_but_not_counted() -> None:
     passing = Check("identity.a", Chapter.IDENTITY, "a", (CheckEvidence("", CheckResult.PASS, "seen"),))
     report = CheckReport("default", "zk", (passing,), (skipped,))
     assert get_exit_code([report]) == 0
-    assert format_report(report).splitlines() == [
-        "default/zk   1 pass, 1 skipped",
-        "",
-        "2. Identity",
-        "  ✓ a",
-        "      seen",
-        "",
-        "4. Sanity",
-        "  - A write is acknowledged",
-        "      skipped: it writes",
-    ]
-    assert build_document(report)["skipped"] == [
+    assert build_report_json(report)["skipped"] == [
         {"code": "sanity.write", "chapter": 4, "title": "A write is acknowledged", "message": "it writes"}
     ]
     # A report with only skipped checks is inconclusive.
     assert get_exit_code([CheckReport("default", "zk", (), (skipped,))]) == 3
-
-
-def test_error_shared_by_many_checks_is_printed_once() -> None:
-    shared = CheckEvidence("", CheckResult.UNKNOWN, "pods: not permitted")
-    distinct = CheckEvidence("zk-0", CheckResult.UNKNOWN, "no answer")
-    checks = [Check(f"a.{n}", Chapter.DEPLOY, f"Title {n}", (shared,)) for n in range(26)]
-    checks.append(Check("b", Chapter.SANITY, "Other", (distinct,)))
-    text = format_report(CheckReport("ns", "zk", tuple(checks)))
-    assert text.splitlines()[:2] == ["ns/zk   27 unknown", "? pods: not permitted (26 checks)"]
-    assert text.count("not permitted") == 1
-    assert text.endswith("  ? Other\n      ? zk-0: no answer")

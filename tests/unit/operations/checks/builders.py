@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
@@ -208,6 +209,16 @@ def with_command_result(
 
 def run_check(rule: Callable[[Inventory], Iterable[Check]], inventory: Inventory, code: str) -> Check:
     return next(check for check in rule(inventory) if check.code == code)
+
+
+def list_numbers(text: str) -> list[int]:
+    """Return the counts and durations in a message, without the digits of names such as zk-0."""
+    return [int(number) for number in re.findall(r"(?<![\w.:-])\d+(?!\d|\.\d|:\d)", text)]
+
+
+def list_names(text: str) -> list[str]:
+    """Return the members and nodes that a message names, in order."""
+    return re.findall(r"\b(?:zk|node)-\d+\b", text)
 
 
 def get_member_results(check: Check) -> dict[str, CheckResult]:

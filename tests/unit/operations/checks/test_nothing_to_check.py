@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from tests.unit.operations.checks.builders import (
     EXEC_DENIED,
     get_member_results,
+    list_numbers,
     make_healthy_inventory,
     make_node_document,
     run_check,
@@ -58,4 +59,4 @@ def test_unqueried_members_are_unknown_rather_than_down() -> None:
     inventory = replace(inventory, members=assemble_members(inventory.pods, {}, inventory.config.value))
     check = run_check(check_node_failure, inventory, "nodes.single-node")
     assert check.result is CheckResult.UNKNOWN
-    assert "0 of 3" not in check.evidence[0].text
+    assert list_numbers(check.evidence[0].text) == [0, 2, 3, 2], "a range of voters is left, not certainly none"

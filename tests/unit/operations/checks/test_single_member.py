@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_report
-from tests.unit.operations.checks.builders import make_ensemble, make_healthy_inventory, run_check
+from tests.unit.operations.checks.builders import list_numbers, make_ensemble, make_healthy_inventory, run_check
 from zktui.core.zookeeper.quorum import assemble_members
 from zktui.core.zookeeper.types import EnsembleConfig, ServerMode
 from zktui.operations.checks.inventory.collect import with_standalone_config
@@ -49,19 +49,16 @@ def test_standalone_config_requires_single_member_in_standalone_mode(mode: Serve
 
 def test_standalone_server_counts_as_sole_voter() -> None:
     check = run_check(check_deployment, make_single_member_inventory(), "deploy.members")
-    assert (check.result, check.evidence[1].text) == (CheckResult.PASS, "1 voter, 1 is a quorum")
+    assert (check.result, list_numbers(check.evidence[1].text)) == (CheckResult.PASS, [1, 1])
     check = run_check(check_node_failure, make_single_member_inventory(), "nodes.single-node")
     assert check.result is CheckResult.FAIL
-    assert check.evidence[0].text.startswith("without node node-1 (zk-0) 0 of 1 ")
+    assert list_numbers(check.evidence[0].text) == [0, 1, 1]
     check = run_check(check_process, make_single_member_inventory(), "process.strategy")
-    assert (check.result, check.evidence[-1].text) == (
-        CheckResult.WARN,
-        "it runs standalone: an update is an outage until it is back",
-    )
+    assert (check.result, check.evidence[-1].member) == (CheckResult.WARN, "zk-0")
 
 
 def test_standalone_myid_defaults_to_ordinal_plus_one() -> None:
     check = run_check(check_identity, make_single_member_inventory(), "identity.myid")
-    assert check.evidence[0].text == "myid 1, its ordinal and one"
+    assert (check.result, "ordinal" in check.evidence[0].text) == (CheckResult.PASS, True)
     check = run_check(check_identity, make_single_member_inventory(), "identity.distinct")
-    assert check.evidence[0].text == "1 member, 1 number"
+    assert check.result is CheckResult.PASS

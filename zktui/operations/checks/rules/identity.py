@@ -142,7 +142,7 @@ def _check_myids(inventory: Inventory) -> Check:
     return Check(
         "identity.myid",
         Chapter.IDENTITY,
-        "Server ID (myid)",
+        "Server ID",
         tuple(iter_evidence()),
         advice,
         manual_command=(
@@ -168,9 +168,7 @@ def _check_distinct_myids(inventory: Inventory) -> Check:
         details = "; ".join(f"{v}: {', '.join(n for n, w in read_ids.items() if w == v)}" for v in duplicates)
         evidence = CheckEvidence("", CheckResult.FAIL, f"duplicate myid ({details})")
     elif len(read_ids) < len(ids) or not ids:
-        evidence = CheckEvidence(
-            "", CheckResult.UNKNOWN, f"myid could be read on only {len(read_ids)}/{len(ids)} members"
-        )
+        evidence = CheckEvidence("", CheckResult.UNKNOWN, f"myid could be read on {len(read_ids)}/{len(ids)} members")
     else:
         evidence = CheckEvidence("", CheckResult.PASS, f"{format_count(len(read_ids), 'member')}, no duplicates")
     advice = "Servers with the same myid keep disconnecting each other. Give each member its own myid."

@@ -285,7 +285,7 @@ def _check_destinations(configs: Mapping[str, Lookup[LogConfig]]) -> Check:
         Chapter.LOGGING,
         "Log destination and rotation",
         tuple(iter_evidence()),
-        "Log files in the container are invisible to kubectl logs, and can fill the disk or be lost on restart. Use "
-        "a ConsoleAppender in the root logger; the kubelet rotates stdout.",
+        "Log files in the container are not collected by Kubernetes, and can fill the disk or be lost on restart. "
+        "Use a ConsoleAppender in the root logger; the kubelet rotates stdout.",
         manual_command="kubectl logs zk-0 --tail 20",
     )

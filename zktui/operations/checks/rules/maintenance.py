@@ -204,7 +204,7 @@ def _get_worst_result(evidence: Iterable[CheckEvidence]) -> CheckResult:
 
 
 def _build_advice(consequence: str, blockers: Iterable[Finding | Gate]) -> str:
-    remedies = "; ".join(dict.fromkeys(blocker.remedy for blocker in blockers if blocker.remedy))
+    remedies = "; ".join(dict.fromkeys(blocker.remedy.removesuffix(".") for blocker in blockers if blocker.remedy))
     return f"{consequence}. Next: {remedies}." if remedies else f"{consequence}."
 
 

@@ -67,9 +67,9 @@ def _check_user(inventory: Inventory) -> Check:
                 continue
             message = f"runs as {server_user.value}"
             if find_server_process(inspection) is None:
-                message = f"kubectl exec runs as {server_user.value}; no ZooKeeper process found"
+                message = f"exec sessions run as {server_user.value}; no ZooKeeper process found"
             elif exec_user.value not in (None, server_user.value):
-                message += f"; kubectl exec runs as {exec_user.value}"
+                message += f"; exec sessions run as {exec_user.value}"
             requires_non_root = _get_security_setting(inventory, pod, "runAsNonRoot") is True
             is_enforced = requires_non_root or isinstance(_get_security_setting(inventory, pod, "runAsUser"), int)
             if server_user.value.is_root:

@@ -314,7 +314,7 @@ def _check_echo_probes(inventory: Inventory) -> Check:
     return Check(
         "process-failure.question",
         Chapter.PROCESS_FAILURE,
-        "Probe reliability (echo | nc)",
+        "Probe reliability",
         _evaluate_pods(inventory, evaluate),
         "The newline from echo makes ZooKeeper reset the connection, so a healthy server can fail its probe. Use "
         "printf instead (measured under load: echo lost 27 of 400 replies, printf "

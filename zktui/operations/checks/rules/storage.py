@@ -196,8 +196,8 @@ def _check_retention(inventory: Inventory) -> Check:
 
 
 _LOCAL_VOLUME_ADVICE = (
-    "A member with a local volume stays Pending while its node is unavailable. To retire the node, delete the PVC "
-    "and then the pod. The member then syncs all data from the leader."
+    "A member with a local volume stays Pending while its node is unavailable. To retire the node, make sure that all "
+    "other members are up, then delete the PVC and the pod. The member syncs all data from the leader."
 )
 _NO_CLAIM_ADVICE = "A member without a PVC must sync all data from the leader after it moves. Mount a PVC for dataDir."
 _RETENTION_ADVICE = (

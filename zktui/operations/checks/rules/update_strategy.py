@@ -118,7 +118,7 @@ def check_update_strategy(inventory: Inventory) -> Check:
             yield CheckEvidence("", CheckResult.WARN, f"{format_owners(groups)} {message}")
 
     recreate = {"spec": {"strategy": {"type": "Recreate", "rollingUpdate": None}}}
-    zktui_note = " Keep maxUnavailable at 1. zktui rollout checks quorum before it restarts each member."
+    zktui_note = " Keep maxUnavailable at 1. An update through zktui checks quorum before it restarts each member."
     owners = format_owners(inventory.ensemble.parts)
     return Check(
         "process.strategy",
@@ -159,7 +159,7 @@ def _evaluate_statefulset_strategy(
     prefix = f"{group.owner_names[0]}: " if inventory.ensemble.owner_groups else ""
     kind = get_text(statefulset, "spec", "updateStrategy", "type") or "RollingUpdate"
     if kind == "OnDelete":
-        zktui_note = "; zktui rollout restarts the leader last" * inventory.ensemble.is_statefulset
+        zktui_note = "; zktui restarts the leader last" * inventory.ensemble.is_statefulset
         yield CheckEvidence("", CheckResult.PASS, f"{prefix}OnDelete: pods are not restarted automatically{zktui_note}")
         return
     max_unavailable = get_text(statefulset, "spec", "updateStrategy", "rollingUpdate", "maxUnavailable")
@@ -168,7 +168,7 @@ def _evaluate_statefulset_strategy(
         yield CheckEvidence("", CheckResult.FAIL, message)
     if get_text(statefulset, "spec", "podManagementPolicy") == "Parallel":
         message = f"{prefix}RollingUpdate with Parallel restarts all outdated pods that are not Ready at once"
-        zktui_note = "; zktui rollout restarts them one at a time" * inventory.ensemble.is_statefulset
+        zktui_note = "; zktui restarts them one at a time" * inventory.ensemble.is_statefulset
         yield CheckEvidence("", CheckResult.PASS, f"{message}{zktui_note}")
     members = [m for m in inventory.members if group.owns(m.pod)]
     leader = next((m for m in members if m.report.mode is ServerMode.LEADER), None)

@@ -104,7 +104,7 @@ async def test_statefulset_is_read_and_only_host_names_are_resolved() -> None:
 async def test_controller_of_custom_kind_is_not_read() -> None:
     _, inventory = await collect_with_fakes(make_inventory(TOPOLOGIES["strimzi"](), "strimzi"))
     (reason,) = (lookup.reason for lookup in inventory.controllers.values())
-    assert reason == "StrimziPodSet my-cluster-zookeeper is not one of Kubernetes' own kinds"
+    assert "StrimziPodSet my-cluster-zookeeper" in reason
     assert run_checks(inventory).checks
 
 

@@ -72,4 +72,4 @@ class StubLogReader:
 async def test_read_log_tails_returns_last_lines_or_error() -> None:
     tails = await read_log_tails(StubLogReader(), [(make_pod("zk-0"), "zookeeper"), (make_pod("zk-1"), "zookeeper")])
     assert tails["zk-0"].value == ("a line",) * 300
-    assert (tails["zk-1"].value, tails["zk-1"].reason) == (None, "its log: not permitted")
+    assert (tails["zk-1"].value, "not permitted" in tails["zk-1"].reason) == (None, True)

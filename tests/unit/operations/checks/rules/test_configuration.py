@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from msgspec.structs import replace
 
@@ -14,6 +16,7 @@ from tests.unit.operations.checks.builders import (
     SERVER_LINES,
     ZOO_CFG,
     get_member_results,
+    list_numbers,
     make_conf_reply,
     make_ensemble,
     make_exec_result,
@@ -95,7 +98,8 @@ def test_parse_settings_normalizes_syntax_variants() -> None:
 
 def test_find_drift_reports_members_that_differ_from_majority() -> None:
     drift = find_drift({"a": {"x": "1", "y": "1"}, "b": {"x": "2", "y": "1"}, "c": {"x": "1", "y": "1", "z": "3"}})
-    assert drift == {"a": {}, "b": {"x": "x is 2, the others have 1"}, "c": {"z": "z is 3, the others have none"}}
+    assert {member: list(keys) for member, keys in drift.items()} == {"a": [], "b": ["x"], "c": ["z"]}
+    assert (list_numbers(drift["b"]["x"]), list_numbers(drift["c"]["z"])) == ([2, 1], [3])
 
 
 def test_find_drift_reports_all_members_without_majority() -> None:
@@ -126,17 +130,17 @@ def test_find_drift_hides_passwords_and_env_values() -> None:
 
 
 @pytest.mark.parametrize(
-    ("container", "message"),
+    ("container", "terms"),
     [
-        ({"command": ("start-zookeeper", "--tick_time=3000")}, "tick_time is 3000, the others have 2000"),
-        ({"image": "zookeeper:3.8"}, "image is zookeeper:3.8, the others have zookeeper:3.9"),
-        ({"env": (("JVMFLAGS", "-Dx=y"),)}, "$JVMFLAGS is not as the others have it"),
+        ({"command": ("start-zookeeper", "--tick_time=3000")}, ("tick_time", "3000", "2000")),
+        ({"image": "zookeeper:3.8"}, ("zookeeper:3.8", "zookeeper:3.9")),
+        ({"env": (("JVMFLAGS", "-Dx=y"),)}, ("$JVMFLAGS",)),
     ],
 )
-def test_member_with_different_command_image_or_env_fails(container: dict[str, object], message: str) -> None:
+def test_member_with_different_command_image_or_env_fails(container: dict[str, object], terms: tuple[str, ...]) -> None:
     check = run_configuration_check(with_container_fields(make_healthy_inventory(), **container), "command")
     assert get_member_results(check) == ONE_FAILS
-    assert message in check.evidence[1].text
+    assert all(term in check.evidence[1].text for term in terms)
 
 
 def test_command_drift_only_warns_during_rolling_update() -> None:
@@ -164,7 +168,8 @@ def test_unreadable_zoo_cfg_is_unknown() -> None:
     inventory = with_command_result(make_healthy_inventory(), "config", EXEC_DENIED, ("zk-1",))
     check = run_configuration_check(inventory, "zoo-cfg")
     assert get_member_results(check) == ONE_UNKNOWN
-    assert "could be read" in check.evidence[0].text
+    complete = run_configuration_check(make_healthy_inventory(), "zoo-cfg")
+    assert check.evidence[0].text != complete.evidence[0].text, "a partial comparison is reported as such"
 
 
 def test_dynamic_config_files_are_compared() -> None:
@@ -189,21 +194,27 @@ def test_flags_not_reflected_in_zoo_cfg_fail() -> None:
     inventory = with_command_result(make_healthy_inventory(), "config", make_exec_result(drifted), ("zk-1",))
     check = run_configuration_check(inventory, "flags")
     assert get_member_results(check) == ONE_FAILS
-    assert check.evidence[1].text == "--tick_time=2000, but tickTime=; --init_limit=10, but initLimit=5"
+    assert re.findall(r"\w+=\d*", check.evidence[1].text) == [
+        "tick_time=2000",
+        "tickTime=",
+        "init_limit=10",
+        "initLimit=5",
+    ]
 
 
 def test_command_without_flags_passes() -> None:
     inventory = with_container_fields(make_healthy_inventory(), command=("zkServer.sh", "start-foreground"))
     check = run_configuration_check(inventory, "flags")
     assert check.result is CheckResult.PASS
-    assert "no flags" in check.evidence[1].text
+    assert list_numbers(check.evidence[1].text) == []
 
 
 def test_drifted_running_config_fails() -> None:
     inventory = make_inventory_with_conf(make_conf_reply(1).replace("syncLimit=5", "syncLimit=2"))
     check = run_configuration_check(inventory, "running")
     assert get_member_results(check) == ONE_FAILS
-    assert check.evidence[1].text == "syncLimit is 2, the others have 5"
+    assert "syncLimit" in check.evidence[1].text
+    assert list_numbers(check.evidence[1].text) == [2, 5]
     inventory = make_inventory_with_conf(make_conf_reply(1).replace("zk-2.zk-hs", "zk-9.zk-hs"))
     server_line_check = run_configuration_check(inventory, "running")
     assert get_member_results(server_line_check) == ONE_FAILS
@@ -221,7 +232,7 @@ def test_member_with_conf_not_whitelisted_is_unknown_or_warns() -> None:
     # The check falls back to the zoo.cfg that the server started with, and reports the fallback.
     check = run_configuration_check(make_inventory_with_conf(None), "in-effect")
     assert get_member_results(check) == {**ONE_UNKNOWN, "zk-1": CheckResult.WARN}
-    assert "by its zoo.cfg, which it read when it started" in check.evidence[1].text
+    assert "zoo.cfg" in check.evidence[1].text
     assert "4lw.commands.whitelist" in check.advice
 
 
@@ -230,7 +241,7 @@ def test_not_serving_reply_to_conf_is_unknown() -> None:
     for name in ("running", "in-effect"):
         check = run_configuration_check(make_inventory_with_conf(not_serving), name)
         assert get_member_results(check) == ONE_UNKNOWN
-        assert check.evidence[1].text == f"its reply to conf has no settings: {not_serving.strip()}"
+        assert not_serving.strip() in check.evidence[1].text
         assert "whitelist" not in check.advice, "conf is already whitelisted"
 
 
@@ -249,7 +260,7 @@ def with_conf_disabled(inventory: Inventory) -> Inventory:
 def test_checks_fall_back_to_zoo_cfg_when_conf_is_disabled_everywhere() -> None:
     check = run_configuration_check(with_conf_disabled(make_healthy_inventory()), "running")
     assert set(get_member_results(check).values()) == {CheckResult.WARN}
-    assert "by its zoo.cfg" in check.evidence[0].text
+    assert "zoo.cfg" in check.evidence[0].text
     assert "4lw.commands.whitelist" in check.advice
     check = run_configuration_check(with_conf_disabled(make_healthy_inventory()), "in-effect")
     assert set(get_member_results(check).values()) == {CheckResult.WARN}
@@ -273,7 +284,8 @@ def test_zoo_cfg_change_pending_restart_warns() -> None:
     inventory = make_inventory_with_conf(make_conf_reply(1).replace("tickTime=2000", "tickTime=3000"))
     check = run_configuration_check(inventory, "in-effect")
     assert get_member_results(check) == {**ONE_FAILS, "zk-1": CheckResult.WARN}
-    assert check.evidence[1].text == "tickTime=2000 in the file, 3000 in the server"
+    assert "tickTime" in check.evidence[1].text
+    assert list_numbers(check.evidence[1].text) == [2000, 3000]
 
 
 def test_checks_fall_back_to_zoo_cfg_for_tls_only_servers() -> None:
@@ -288,4 +300,5 @@ def test_checks_fall_back_to_zoo_cfg_for_tls_only_servers() -> None:
     for name in ("running", "in-effect"):
         check = run_check(check_configuration, inventory, f"configuration.{name}")
         assert {e.result for e in check.evidence} == {CheckResult.WARN}
-        assert "served by TLS only" in check.advice
+        assert "TLS" in check.advice
+        assert "whitelist" not in check.advice

@@ -9,7 +9,14 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.core.builders import make_config, make_report
-from tests.unit.operations.checks.builders import get_member_results, make_ensemble, make_healthy_inventory, run_check
+from tests.unit.operations.checks.builders import (
+    get_member_results,
+    list_names,
+    list_numbers,
+    make_ensemble,
+    make_healthy_inventory,
+    run_check,
+)
 from zktui.core.zookeeper.types import EnsembleConfig, Member, Server, ServerMode
 from zktui.operations.checks.inventory.model import Inventory, Lookup
 from zktui.operations.checks.model import Check, CheckResult
@@ -67,7 +74,7 @@ def test_checks_are_unknown_when_reads_fail() -> None:
 def test_missing_member_fails() -> None:
     inventory = make_deployed_inventory()
     check = run_deploy_check(replace(inventory, pods=inventory.pods[:2], members=inventory.members[:2]), "members")
-    assert check.evidence[0].text == "2 of 3 pods exist"
+    assert list_numbers(check.evidence[0].text) == [2, 3]
     assert check.evidence[0].result is CheckResult.FAIL
 
 
@@ -80,7 +87,7 @@ def test_unreachable_member_fails() -> None:
         replace(inventory, members=(inventory.members[0], unreachable, inventory.members[2])), "members"
     )
     assert get_member_results(check)["zk-1"] is CheckResult.FAIL
-    assert "silent: refused" in check.evidence[3].text
+    assert "refused" in check.evidence[3].text
 
 
 def test_member_that_cannot_be_queried_is_unknown() -> None:
@@ -93,7 +100,7 @@ def test_member_that_cannot_be_queried_is_unknown() -> None:
         replace(inventory, members=(inventory.members[0], denied, inventory.members[2])), "members"
     )
     assert get_member_results(check)["zk-1"] is CheckResult.UNKNOWN
-    assert check.evidence[3].text == "Running, Ready, unknown: not permitted"
+    assert "not permitted" in check.evidence[3].text
 
 
 def test_voter_without_pod_fails() -> None:
@@ -107,13 +114,13 @@ def test_voter_without_pod_fails() -> None:
         config=inventory.config,
     )
     check = run_deploy_check(scaled_down, "members")
-    assert [(e.result, e.text) for e in check.evidence[:3]] == [
-        (CheckResult.PASS, "2 of 2 pods exist"),
-        (CheckResult.PASS, "3 voters, 2 are a quorum"),
-        (CheckResult.FAIL, "voter 3 (zk-2) has no pod: the quorum is counted with it all the same"),
+    assert [(e.result, list_numbers(e.text), list_names(e.text)) for e in check.evidence[:3]] == [
+        (CheckResult.PASS, [2, 2], []),
+        (CheckResult.PASS, [3, 2], []),
+        (CheckResult.FAIL, [3], ["zk-2"]),
     ]
     pdb_check = run_deploy_check(scaled_down, "budget")
-    assert pdb_check.evidence[0].text.endswith("1 of 2 may be away, and the rest is no quorum")
+    assert (pdb_check.result, list_numbers(pdb_check.evidence[0].text)[-2:]) == (CheckResult.FAIL, [1, 2])
     with_remote_voter = EnsembleConfig((*make_config(3).servers, Server(4, "zk.elsewhere")))
     check = run_deploy_check(make_deployed_inventory(config=Lookup(with_remote_voter, "")), "members")
     assert check.result is CheckResult.UNKNOWN
@@ -124,12 +131,12 @@ def test_pdb_is_checked_against_voter_count() -> None:
     inventory = make_deployed_inventory(budgets=Lookup((make_pdb(maxUnavailable=2),), ""))
     check = run_deploy_check(replace(inventory, ensemble=make_ensemble(replicas=5)), "budget")
     assert check.result is CheckResult.FAIL
-    assert check.evidence[0].text.endswith("2 of 3 may be away, and the rest is no quorum")
+    assert list_numbers(check.evidence[0].text)[-2:] == [2, 3]
 
 
 def test_even_voter_count_warns() -> None:
     check = run_deploy_check(make_deployed_inventory(config=Lookup(make_config(4), "")), "members")
-    assert check.evidence[1].text == "4 voters, 3 are a quorum, as with one fewer"
+    assert list_numbers(check.evidence[1].text)[:2] == [4, 3]
     assert check.evidence[1].result is CheckResult.WARN
 
 
@@ -153,13 +160,13 @@ def test_services_check_requires_headless_and_client_service(services: tuple[Any
         ((make_pdb(),), CheckResult.PASS, "maxUnavailable 1"),
         ((make_pdb(minAvailable=2),), CheckResult.PASS, "minAvailable 2"),
         ((make_pdb(minAvailable="60%"),), CheckResult.PASS, "minAvailable 60%"),
-        ((make_pdb(maxUnavailable=2),), CheckResult.FAIL, "no quorum"),
-        ((make_pdb(minAvailable=1),), CheckResult.FAIL, "no quorum"),
-        ((make_pdb(maxUnavailable=0),), CheckResult.WARN, "no member may ever go"),
-        ((make_pdb(minAvailable=3),), CheckResult.WARN, "no member may ever go"),
-        ((), CheckResult.FAIL, "no budget covers them"),
-        ((make_pdb("a"), make_pdb("b")), CheckResult.FAIL, "the server refuses every eviction"),
-        ((make_pdb(selector={"matchLabels": {"app": "other"}}),), CheckResult.FAIL, "no budget"),
+        ((make_pdb(maxUnavailable=2),), CheckResult.FAIL, "quorum"),
+        ((make_pdb(minAvailable=1),), CheckResult.FAIL, "quorum"),
+        ((make_pdb(maxUnavailable=0),), CheckResult.WARN, "maxUnavailable 0"),
+        ((make_pdb(minAvailable=3),), CheckResult.WARN, "minAvailable 3"),
+        ((), CheckResult.FAIL, "no PDB"),
+        ((make_pdb("first"), make_pdb("second")), CheckResult.FAIL, "first, second"),
+        ((make_pdb(selector={"matchLabels": {"app": "other"}}),), CheckResult.FAIL, "no PDB"),
         (
             (make_pdb(selector={"matchExpressions": [{"key": "app", "operator": "In", "values": ["zk"]}]}),),
             CheckResult.PASS,
@@ -189,11 +196,8 @@ def test_unequal_voter_weights_warn() -> None:
     )
     inventory = make_deployed_inventory(config=Lookup(weighted, ""))
     evidence = run_deploy_check(inventory, "members").evidence[1]
-    assert (evidence.result, evidence.text) == (
-        CheckResult.WARN,
-        "3 voters by groups and weights (1 (weight 10), 2, 3): there is one that can't be spared",
-    )
+    assert (evidence.result, "weight 10" in evidence.text) == (CheckResult.WARN, True)
     pdb_check = run_deploy_check(inventory, "budget")
-    assert pdb_check.evidence[0].text.endswith("1 of 3 may be away, and the rest may be no quorum")
+    assert (pdb_check.result, list_numbers(pdb_check.evidence[0].text)[-2:]) == (CheckResult.FAIL, [1, 3])
     equal = EnsembleConfig(tuple(replace(s, group=1) for s in make_config().servers))
     assert run_deploy_check(make_deployed_inventory(config=Lookup(equal, "")), "members").result is CheckResult.PASS

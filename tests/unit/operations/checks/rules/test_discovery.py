@@ -16,6 +16,8 @@ from tests.unit.operations.checks.builders import (
     SERVER_LINES,
     ZOO_CFG,
     get_member_results,
+    list_names,
+    list_numbers,
     make_endpoint_slices,
     make_ensemble,
     make_exec_result,
@@ -86,7 +88,7 @@ def test_server_lines_evidence_names_each_problem() -> None:
     extra_lines = f"server.4=zk-3.{DOMAIN}:2888:3888\nserver.5=zk-2.{DOMAIN}:2888:3888\n"
     inventory = with_command_result(make_healthy_inventory(), "config", make_exec_result(ZOO_CFG + extra_lines))
     check = run_check(check_discovery, inventory, "discovery.server-lines")
-    assert check.evidence[0].text == "5 server lines, one for zk-3, which is not there; zk-2 is named 2 times"
+    assert (list_names(check.evidence[0].text), list_numbers(check.evidence[0].text)) == (["zk-3", "zk-2"], [5, 2])
 
 
 def test_single_member_needs_no_server_lines() -> None:
@@ -117,7 +119,7 @@ def test_missing_duplicate_or_stale_endpoint_fails() -> None:
     previous_pod = replace(zk1, uid="uid-before", ip="10.0.0.9")
     inventory = make_inventory_with_slices(*make_endpoint_slices(zk0, zk1, zk2, previous_pod))
     stale = run_check(check_discovery, inventory, "discovery.endpoints")
-    assert [e.text for e in stale.evidence if not e.member] == ["of no pod that there is: 10.0.0.9"]
+    assert ["10.0.0.9" in e.text for e in stale.evidence if not e.member] == [True]
     assert stale.result is CheckResult.FAIL
 
 
@@ -131,7 +133,7 @@ def test_unready_endpoint_fails() -> None:
     inventory = make_inventory_with_slices({**endpoint_slice, "endpoints": endpoints})
     check = run_check(check_discovery, inventory, "discovery.endpoints")
     assert get_member_results(check) == {"zk-0": CheckResult.PASS, "zk-1": CheckResult.PASS, "zk-2": CheckResult.FAIL}
-    assert check.evidence[2].text == "10.0.0.3 is listed as not ready: its name leads nowhere"
+    assert "not ready" in check.evidence[2].text
 
 
 def test_dual_stack_endpoints_pass() -> None:
@@ -169,8 +171,8 @@ def test_pod_without_ip_is_unknown() -> None:
 @pytest.mark.parametrize(
     ("outcome", "result", "message"),
     [
-        (make_exec_result(f"10.0.0.9      zk-2.{DOMAIN}\n"), CheckResult.FAIL, "is 10.0.0.9, and the pod 10.0.0.3"),
-        (make_exec_result(code=2), CheckResult.FAIL, "has no address"),
+        (make_exec_result(f"10.0.0.9      zk-2.{DOMAIN}\n"), CheckResult.FAIL, "10.0.0.9"),
+        (make_exec_result(code=2), CheckResult.FAIL, f"zk-2.{DOMAIN}"),
         (EXEC_DENIED, CheckResult.UNKNOWN, "pods/exec is forbidden"),
         (make_exec_result(code=127, stderr="sh: getent: not found\n"), CheckResult.UNKNOWN, "getent: not found"),
     ],

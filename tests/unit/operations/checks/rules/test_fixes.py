@@ -12,9 +12,10 @@ import pytest
 from tests.scenarios import shapes
 from tests.scenarios.shapes import PEER_PORTS, KubeObject
 from tests.unit.operations.checks.manifest_inventory import make_inventory
+from zktui.operations.checks.document import build_skipped_document
 from zktui.operations.checks.model import Check, CheckReport, CheckResult, take_next_commands
-from zktui.operations.checks.runner import run_checks
-from zktui.tui.checks.rows import build_skipped_details
+from zktui.operations.checks.runner import STEPWISE_FIX_ADVICE, run_checks
+from zktui.util.document import Hint
 
 NAMESPACE = "space"
 APP_LABELS = {"app": "zk"}
@@ -155,18 +156,17 @@ def test_inapplicable_checks_are_skipped_with_reason() -> None:
         "strimzi": {"deploy.management", "process.update", "process.strategy"},
         "stackable": set[str](),
     }.items():
-        skipped = {
-            item.code: item.reason for item in check_topology(name)[1].skipped if not item.code.startswith("sanity")
-        }
-        assert skipped.keys() == codes
-        assert all(reason.startswith("does not apply: ") for reason in skipped.values())
+        skipped = [item for item in check_topology(name)[1].skipped if not item.code.startswith("sanity")]
+        assert {item.code for item in skipped} == codes
+        assert all(item.reason and not item.applies for item in skipped)
 
 
 def test_operator_managed_pods_get_advice_instead_of_fix() -> None:
     resources = get_check(check_topology("strimzi")[1], "process.resources")
     assert resources.fix_commands == ()
-    assert resources.advice.endswith("set it in Kafka my-cluster (spec.zookeeper.resources).")
-    assert "owns this setting" in get_check(check_topology("strimzi")[1], "process-failure.readiness").advice
+    assert "Kafka my-cluster (spec.zookeeper.resources)" in resources.advice
+    readiness = get_check(check_topology("strimzi")[1], "process-failure.readiness")
+    assert ("Kafka my-cluster" in readiness.advice, "spec.zookeeper" in readiness.advice) == (True, False)
 
 
 def test_operator_owned_statefulset_gets_advice_instead_of_fix() -> None:
@@ -180,19 +180,13 @@ def test_operator_owned_statefulset_gets_advice_instead_of_fix() -> None:
     objects[2]["metadata"]["ownerReferences"] = [{**owner, "uid": "u"}]
     check = get_check(run_checks(make_inventory(objects, NAMESPACE)), "process.resources")
     assert check.fix_commands == ()
-    assert check.advice.endswith("undoes a patch of them: set it in ZookeeperCluster main.")
+    assert "ZookeeperCluster main" in check.advice
 
 
-@pytest.mark.parametrize(
-    ("name", "message"),
-    [
-        ("empty-dir", "/data is on the emptyDir data: lost whenever its pod is moved"),
-        ("kompose", "/data is on no volume: lost with its container, at each restart and whenever its pod is moved"),
-    ],
-)
-def test_ephemeral_data_dir_fails_for_each_member(name: str, message: str) -> None:
+@pytest.mark.parametrize(("name", "term"), [("empty-dir", "emptyDir"), ("kompose", "container")])
+def test_ephemeral_data_dir_fails_for_each_member(name: str, term: str) -> None:
     evidence = get_check(check_topology(name)[1], "storage.claims").evidence
-    assert [(e.result, e.text) for e in evidence] == [(CheckResult.FAIL, message)] * 3
+    assert [(e.result, "/data" in e.text, term in e.text) for e in evidence] == [(CheckResult.FAIL, True, True)] * 3
     assert len({e.member for e in evidence}) == 3
 
 
@@ -224,7 +218,7 @@ def test_expanded_ipv6_addresses_match_pod_ips() -> None:
     assert get_check(report, "discovery.server-lines").result is CheckResult.PASS
     assert get_check(report, "discovery.endpoints").result is CheckResult.PASS
     evidence = get_check(report, "discovery.resolves").evidence[0]
-    assert (evidence.result, evidence.text.partition(" (")[0]) == (CheckResult.WARN, "the servers are named by address")
+    assert (evidence.result, "fd00:" in evidence.text) == (CheckResult.WARN, True)
 
 
 def test_fixes_replace_one_member_at_a_time() -> None:
@@ -235,14 +229,15 @@ def test_fixes_replace_one_member_at_a_time() -> None:
     deployment["spec"]["template"]["spec"]["containers"][0]["resources"] = resources
     check = get_check(run_checks(make_inventory(objects, NAMESPACE)), "process.resources")
     assert [line.split()[5:7] for line in check.fix_commands] == [["deployment", "zoo2"], ["deployment", "zoo3"]]
-    assert check.advice.endswith("give the next when those serve again.")
+    assert check.advice.endswith(STEPWISE_FIX_ADVICE)
     assert take_next_commands(check.fix_commands) == check.fix_commands[:1]
     dns_fixes = get_check(check_topology("wildcard-own-address")[1], "discovery.dns-cache").fix_commands
     assert take_next_commands(dns_fixes) == dns_fixes and len(dns_fixes) == 2
 
 
 def test_pane_does_not_offer_to_run_inapplicable_check() -> None:
-    skipped = next(item for item in check_topology("strimzi")[1].skipped if item.code == "process.update")
-    text = "\n".join(str(line) for line in build_skipped_details(skipped))
-    assert "does not apply: Kubernetes keeps no revisions of strimzipodset/my-cluster-zookeeper" in text
-    assert "runs this chapter" not in text
+    skipped = {item.code: item for item in check_topology("strimzi")[1].skipped}
+    assert "strimzipodset/my-cluster-zookeeper" in skipped["process.update"].reason
+    for code, keys in (("process.update", []), ("sanity.write", ["c"])):
+        (section,) = build_skipped_document(skipped[code])
+        assert [block.key for block in section.blocks if isinstance(block, Hint)] == keys

@@ -9,6 +9,7 @@ from tests.unit.core.builders import make_config
 from tests.unit.operations.checks.builders import (
     EXEC_DENIED,
     get_member_results,
+    list_names,
     make_ensemble,
     make_exec_result,
     make_healthy_inventory,
@@ -100,11 +101,11 @@ def test_expected_myid_defaults_to_ordinal_plus_one() -> None:
     inventory = replace(make_healthy_inventory(), config=Lookup(None, "not permitted"))
     check = run_check(check_identity, inventory, "identity.myid")
     assert check.result is CheckResult.PASS
-    assert check.evidence[0].text == "myid 1, its ordinal and one"
+    assert "ordinal" in check.evidence[0].text
 
 
 def test_duplicate_myid_fails() -> None:
     inventory = with_command_result(make_healthy_inventory(), "myid", make_exec_result("1\n"), ("zk-2",))
     check = run_check(check_identity, inventory, "identity.distinct")
     assert check.result is CheckResult.FAIL
-    assert check.evidence[0].text == "the same myid twice (1: zk-0, zk-2)"
+    assert list_names(check.evidence[0].text) == ["zk-0", "zk-2"]

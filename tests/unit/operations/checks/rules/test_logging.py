@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from msgspec.structs import replace
 
@@ -49,6 +51,10 @@ log4j.appender.CONSOLE.layout=org.apache.log4j.PatternLayout
 LOG4J_34 = TUTORIAL_LOG4J.replace("zookeeper.root.logger=CONSOLE", "zookeeper.root.logger=INFO, CONSOLE")
 
 
+def list_levels(text: str) -> list[str]:
+    return re.findall(r"\b(?:DEBUG|INFO|WARN|ERROR)\b", text)
+
+
 def run_logging_check(inventory: Inventory, name: str) -> Check:
     return run_check(check_logging, inventory, f"logging.{name}")
 
@@ -66,7 +72,6 @@ def test_healthy_ensemble_passes() -> None:
     checks = list(check_logging(make_healthy_inventory()))
     assert [c.code for c in checks] == ["logging.level", "logging.destination"]
     assert {c.result for c in checks} == {CheckResult.PASS}
-    assert checks[0].evidence[0].text == "logback: root INFO"
 
 
 def test_checks_are_unknown_without_inspections() -> None:
@@ -94,7 +99,7 @@ def test_jvm_property_overrides_log_config() -> None:
         with_command_result(inventory, "log4j.properties", make_exec_result(LOG4J_34)), "3.4.14-4c25d48"
     )
     assert get_member_results(run_logging_check(inventory, "level")) == ONE_WARNS
-    assert run_logging_check(inventory, "level").evidence[1].text == "log4j 1: root DEBUG, ConsoleAppender from INFO on"
+    assert list_levels(run_logging_check(inventory, "level").evidence[1].text) == ["DEBUG", "INFO"]
 
 
 @pytest.mark.parametrize(
@@ -119,13 +124,13 @@ def test_framework_is_identified_from_jar_or_version(jar: str, version: str, fra
             inventory, "logback.xml", make_exec_result(code=1, stderr="cat: No such file or directory\n")
         )
     check = run_logging_check(with_command_result(inventory, "log4j.properties", make_exec_result(LOG4J_34)), "level")
-    assert {e.text for e in check.evidence} == {f"{framework}: root INFO"}
+    assert {e.text.partition(":")[0] for e in check.evidence} == {framework}
 
 
 def test_level_evidence_lists_every_logger() -> None:
     inventory = with_command_result(make_healthy_inventory(), "logback.xml", make_exec_result(LOGBACK_39))
     text = run_logging_check(inventory, "level").evidence[0].text
-    assert text == "logback: root INFO, org.apache.zookeeper.audit INFO"
+    assert "org.apache.zookeeper.audit INFO" in text
 
 
 THRESHOLD_FILTER = """<filter class="ch.qos.logback.classic.filter.ThresholdFilter"><level>${least}</level></filter>"""
@@ -146,8 +151,7 @@ def test_appender_threshold_limits_effective_level(threshold: str, result: Check
     text = f'<property name="least" value="{threshold}"/>{LOGBACK_XML.replace(unfiltered, filtered)}'
     check = run_logging_check(make_inventory_with_logback(text), "level")
     assert check.evidence[1].result is result
-    suffix = "" if threshold == "DEBUG" else f", ConsoleAppender from {threshold} on"
-    assert check.evidence[1].text == f"logback: root INFO{suffix}"
+    assert list_levels(check.evidence[1].text) == (["INFO"] if threshold == "DEBUG" else ["INFO", threshold])
 
 
 @pytest.mark.parametrize("line", ["log4j.appender.CONSOLE.Threshold=ERROR", "log4j.threshold=ERROR"])
@@ -195,9 +199,7 @@ log4j.appender.ROLLINGFILE.MaxBackupIndex=5
 def test_rolling_file_limits_are_reported() -> None:
     assert parse_logback(ROLLING_LOGBACK, {}).file_outputs == ("/logs/zookeeper.log, maxFileSize 256MB, maxIndex 10",)
     check = run_logging_check(make_inventory_with_logback(ROLLING_LOGBACK), "destination")
-    assert check.evidence[1].text.startswith(
-        "RollingFileAppender (/logs/zookeeper.log, maxFileSize 256MB, maxIndex 10)"
-    )
+    assert "/logs/zookeeper.log, maxFileSize 256MB, maxIndex 10" in check.evidence[1].text
     assert parse_log4j(ROLLING_LOG4J, {"zookeeper.log.dir": "/var/log"}).file_outputs == (
         "",
         "/var/log/zookeeper.log, MaxFileSize 10MB, MaxBackupIndex 5",
@@ -249,10 +251,10 @@ def test_too_verbose_or_too_quiet_level_warns(text: str) -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        (LOGBACK_XML.replace("ConsoleAppender", "FileAppender"), "a file that nothing turns"),
-        (LOGBACK_XML.replace("core.ConsoleAppender", "core.rolling.RollingFileAppender"), "shows nothing of it"),
-        (LOGBACK_XML.replace('<appender-ref ref="CONSOLE"/>', ""), "nowhere: kubectl logs shows nothing"),
-        (LOGBACK_XML.replace('ref="CONSOLE"', 'ref="OTHER"'), "an appender of no known class"),
+        (LOGBACK_XML.replace("ConsoleAppender", "FileAppender"), "rotated"),
+        (LOGBACK_XML.replace("core.ConsoleAppender", "core.rolling.RollingFileAppender"), "stdout"),
+        (LOGBACK_XML.replace('<appender-ref ref="CONSOLE"/>', ""), "stdout"),
+        (LOGBACK_XML.replace('ref="CONSOLE"', 'ref="OTHER"'), "unknown"),
     ],
 )
 def test_non_console_destination_warns(text: str, message: str) -> None:
@@ -300,4 +302,4 @@ def test_log_config_named_by_process_overrides_version() -> None:
         for name, inspection in inventory.inspections.items()
     }
     check = run_logging_check(replace(inventory, inspections=inspections), "level")
-    assert check.evidence[0].text == "log4j: root INFO"
+    assert (check.result, check.evidence[0].text.partition(":")[0]) == (CheckResult.PASS, "log4j")

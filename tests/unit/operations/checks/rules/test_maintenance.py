@@ -19,7 +19,7 @@ from tests.unit.maintenance.plan_helpers import (
     no_edit,
 )
 from tests.unit.maintenance.sim.cluster import SimWorld
-from tests.unit.operations.checks.builders import make_healthy_inventory
+from tests.unit.operations.checks.builders import list_names, list_numbers, make_healthy_inventory
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.model.run import Finding, FindingLevel, Gate, GateName, GateStatus, Options, Plan, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
@@ -51,6 +51,18 @@ def run_maintenance_checks(
     return start, order
 
 
+def get_finding(inventory: Inventory, code: str) -> Finding:
+    preview = inventory.drain_preview.value
+    assert preview is not None
+    return next(finding for finding in preview.combined.findings if finding.code == code)
+
+
+def list_node_stops(inventory: Inventory, node: str) -> Sequence[Finding]:
+    preview = inventory.drain_preview.value
+    assert preview is not None
+    return preview.by_node[node].stops
+
+
 @pytest.mark.parametrize(("timeout", "result"), [(3.0, CheckResult.WARN), (4.0, CheckResult.PASS)])
 def test_start_warns_of_session_timeout_only_if_lingering_would_not_help(timeout: float, result: CheckResult) -> None:
     plans = {name: make_drain_plan(make_world(), (name,)) for name in NODES}
@@ -74,15 +86,12 @@ def override_mode(cluster: SimWorld, name: str, mode: ServerMode) -> SnapshotEdi
 def test_healthy_ensemble_passes_and_leader_node_is_last() -> None:
     start, order = run_maintenance_checks(make_world())
     assert (start.result, order.result) == (CheckResult.PASS, CheckResult.PASS)
-    assert start.evidence[0].text == (
-        "go: nothing in the review of node-2 says stop; its budget allows 1 disruption; "
-        "3 evictions and 1 election for all of its nodes"
-    )
-    assert order.evidence[0].text.startswith("node-2 first: zktui maintain node-2; node-1 (zk-0) last")
-    assert [(e.member, e.text) for e in order.evidence[1:]] == [
-        ("zk-1", "1. node-2: lands on node-4"),
-        ("zk-2", "2. node-3: lands on node-2"),
-        ("zk-0", "3. node-1: lands on node-3"),
+    assert (list_names(start.evidence[0].text), list_numbers(start.evidence[0].text)) == (["node-2"], [1, 3, 1])
+    assert "zktui maintain node-2" in order.evidence[0].text
+    assert [(e.member, list_names(e.text)) for e in order.evidence[1:]] == [
+        ("zk-1", ["node-2", "node-4"]),
+        ("zk-2", ["node-3", "node-2"]),
+        ("zk-0", ["node-1", "node-3"]),
     ]
     assert (start.fix_commands, order.fix_commands) == ((), ())
     assert {c.chapter for c in (start, order)} == {Chapter.MAINTENANCE}
@@ -99,28 +108,31 @@ def test_no_node_to_reschedule_on_warns() -> None:
     start, order = run_maintenance_checks(make_world(spare_nodes=0))
     assert start.result is CheckResult.PASS
     assert order.result is CheckResult.WARN
-    assert "nowhere to land" in order.evidence[1].text
+    assert [e.result for e in order.evidence[1:]] == [CheckResult.WARN] * 3
 
 
 def test_node_of_down_voter_can_be_drained_first() -> None:
     cluster = make_world()
-    start, order = run_maintenance_checks(cluster, override_mode(cluster, "zk-2", ServerMode.LOOKING))
+    inventory = make_preview_inventory(cluster, override_mode(cluster, "zk-2", ServerMode.LOOKING))
+    start, order = check_maintenance(inventory)
     assert (start.result, order.result) == (CheckResult.WARN, CheckResult.PASS)
-    assert [e.text for e in start.evidence] == ["default/zk: 2 of 3 voters serve (can lose none) → the others serve"]
-    assert order.evidence[0].text.startswith("node-3 first")
+    assert [get_finding(inventory, "degraded").text in e.text for e in start.evidence] == [True]
+    assert "zktui maintain node-3" in order.evidence[0].text
 
 
 def test_down_voter_on_another_node_blocks_start() -> None:
     cluster = make_world()
     cluster.find_pod("zk-2").node = "node-4"
-    start, order = run_maintenance_checks(cluster, override_mode(cluster, "zk-2", ServerMode.LOOKING))
+    inventory = make_preview_inventory(cluster, override_mode(cluster, "zk-2", ServerMode.LOOKING))
+    start, order = check_maintenance(inventory)
     assert (start.result, order.result) == (CheckResult.FAIL, CheckResult.WARN)
-    assert order.evidence[0].text.startswith("none now; once it could start, ")
-    assert "2 of 3 voters serve (can lose none) → the others serve" in start.evidence[0].text
-    assert "What would unblock it: the others serve" in start.advice
+    degraded = get_finding(inventory, "degraded")
+    assert order.evidence[0].result is CheckResult.WARN
+    assert degraded.text in start.evidence[0].text
+    assert degraded.remedy.removesuffix(".") in start.advice
     gate = start.evidence[1]
     assert (gate.member, gate.result) == ("zk-1", CheckResult.WARN)
-    assert gate.text.startswith("its gate quorum is closed: 1 of 3 serve without zk-1")
+    assert GateName.QUORUM.label in gate.text
 
 
 @pytest.mark.parametrize(
@@ -147,71 +159,71 @@ def test_gate_that_user_can_override_only_warns(remedy: str, remedy_kind: Remedy
 
     by_node = {**preview.by_node, first_node: with_blocked_gate(preview.by_node[first_node])}
     start, _ = check_maintenance(replace(inventory, drain_preview=Lookup(replace(preview, by_node=by_node), "")))
-    assert (start.result, start.evidence[0].text) == (
-        CheckResult.WARN,
-        f"its gate quorum is closed: any eviction is an outage → {remedy}",
-    )
+    assert start.result is CheckResult.WARN
+    assert all(part in start.evidence[0].text for part in (GateName.QUORUM.label, blocked_gate.evidence, remedy))
 
 
 def test_lost_quorum_fails_and_unknown_quorum_is_unknown() -> None:
     cluster = make_world()
     edits = [override_mode(cluster, name, ServerMode.LOOKING) for name in ("zk-0", "zk-1", "zk-2")]
-    start, _ = run_maintenance_checks(cluster, lambda snapshot: edits[0](edits[1](edits[2](snapshot))))
+    inventory = make_preview_inventory(cluster, lambda snapshot: edits[0](edits[1](edits[2](snapshot))))
+    start, _ = check_maintenance(inventory)
     assert start.result is CheckResult.FAIL
-    assert "no quorum now" in start.evidence[0].text
+    assert get_finding(inventory, "no-quorum").text in start.evidence[0].text
     start, _ = run_maintenance_checks(cluster, lambda snapshot: replace(snapshot, configs={}))
     assert CheckResult.UNKNOWN in {e.result for e in start.evidence}
 
 
 @pytest.mark.parametrize(
-    ("changes", "result", "message"),
+    ("changes", "result", "is_gate_closed"),
     [
-        ((), CheckResult.WARN, "no budget covers it"),
+        ((), CheckResult.WARN, False),
         (
             ({"desired_healthy": 3, "disruptions_allowed": 0, "max_unavailable": "0"},),
             CheckResult.FAIL,
-            "its gate budget is closed",
+            True,
         ),
-        (({"disruptions_allowed": 0, "current_healthy": 2},), CheckResult.WARN, "its gate budget is closed"),
+        (({"disruptions_allowed": 0, "current_healthy": 2},), CheckResult.WARN, True),
     ],
 )
 def test_missing_or_blocking_pdb_is_reported(
-    changes: tuple[dict[str, Any], ...], result: CheckResult, message: str
+    changes: tuple[dict[str, Any], ...], result: CheckResult, is_gate_closed: bool
 ) -> None:
     cluster = make_world()
     edit = edit_budgets(*(lambda b, c=c: replace(b, **c) for c in changes))(cluster)  # pyright: ignore
     start, _ = run_maintenance_checks(cluster, edit)
     assert start.result is result
-    assert any(message in e.text for e in start.evidence)
+    assert any(e.member and GateName.BUDGET.label in e.text for e in start.evidence) is is_gate_closed
 
 
 def test_overlapping_pdbs_block_every_node() -> None:
     cluster = make_world()
-    start, order = run_maintenance_checks(
-        cluster, edit_budgets(lambda b: b, lambda b: replace(b, name="other", uid="o"))(cluster)
-    )
+    edit = edit_budgets(lambda b: b, lambda b: replace(b, name="other", uid="o"))(cluster)
+    inventory = make_preview_inventory(cluster, edit)
+    start, order = check_maintenance(inventory)
     assert (start.result, order.result) == (CheckResult.FAIL, CheckResult.FAIL)
-    assert start.evidence[0].text.startswith("not on any of its nodes")
-    assert order.evidence[0].text == "no node can be drained now"
-    assert "more than one budget (other, zk-pdb)" in order.evidence[1].text
-    assert "let one budget cover it" in order.advice
+    assert [(e.member, e.result) for e in (start.evidence[0], order.evidence[0])] == [("", CheckResult.FAIL)] * 2
+    assert all(name in order.evidence[1].text for name in ("other", "zk-pdb"))
+    assert list_node_stops(inventory, "node-2")[0].remedy.removesuffix(".") in order.advice
 
 
 def test_not_ready_node_is_not_drained_first() -> None:
     cluster = make_world()
     cluster.nodes["node-2"].ready = False
-    _, order = run_maintenance_checks(cluster)
+    inventory = make_preview_inventory(cluster)
+    _, order = check_maintenance(inventory)
     assert order.result is CheckResult.FAIL
-    assert order.evidence[0].text.startswith("node-3 first:")
+    assert "zktui maintain node-3" in order.evidence[0].text
     evidence = next(e for e in order.evidence if e.member == "zk-1")
-    assert (evidence.result, "node-2 is not Ready" in evidence.text) == (CheckResult.FAIL, True)
+    assert evidence.result is CheckResult.FAIL
+    assert list_node_stops(inventory, "node-2")[0].text in evidence.text
 
 
 def test_blocker_lifted_by_option_only_warns() -> None:
     _, order = run_maintenance_checks(make_world(), options=Options())
     assert order.result is CheckResult.WARN
-    assert any("→ --ignore-daemonsets" in e.text for e in order.evidence)
-    assert order.evidence[0].text.startswith("node-2 first")
+    assert any("--ignore-daemonsets" in e.text for e in order.evidence)
+    assert "zktui maintain node-2" in order.evidence[0].text
 
 
 def test_missing_write_permission_only_warns() -> None:
@@ -222,7 +234,7 @@ def test_missing_write_permission_only_warns() -> None:
     denied_preview = replace(preview, combined=replace(preview.combined, findings=(stop,)))
     start, order = check_maintenance(replace(inventory, drain_preview=Lookup(denied_preview, "")))
     assert (start.result, order.result) == (CheckResult.WARN, CheckResult.PASS)
-    assert start.evidence[0].text == "not permitted: patch nodes → ask for a role that allows it"
+    assert all(part in start.evidence[0].text for part in (stop.text, stop.remedy))
 
 
 def test_denied_read_is_unknown() -> None:
@@ -236,11 +248,11 @@ def test_denied_read_is_unknown() -> None:
     assert start.result is CheckResult.UNKNOWN
 
     def deny_pdb_reads(snapshot: ClusterSnapshot) -> ClusterSnapshot:
-        forbidden = Observation[Any](snapshot.at, None, "budgets can't be read", denied=True)
+        forbidden = Observation[Any](snapshot.at, None, "denied by the test", denied=True)
         return replace(snapshot, budgets=dict.fromkeys(snapshot.budgets, forbidden))
 
     start, _ = run_maintenance_checks(make_world(), deny_pdb_reads)
-    assert {e.result for e in start.evidence if "can't be read" in e.text} == {CheckResult.UNKNOWN}
+    assert {e.result for e in start.evidence if "denied by the test" in e.text} == {CheckResult.UNKNOWN}
 
 
 def test_unblocking_commands_are_offered_as_fixes() -> None:

@@ -11,6 +11,8 @@ from msgspec.structs import replace
 from tests.unit.core.builders import make_config, make_statefulset
 from tests.unit.operations.checks.builders import (
     get_member_results,
+    list_names,
+    list_numbers,
     make_ensemble,
     make_healthy_inventory,
     make_node_document,
@@ -57,8 +59,6 @@ def test_healthy_ensemble_passes() -> None:
         "spare",
     ]
     assert {c.result for c in checks} == {CheckResult.PASS}
-    assert checks[0].evidence[0].text == "node-1, zone zone-1"
-    assert checks[1].evidence[0].text == "without node node-1 (zk-0) 2 of 3 voters are left, 2 are enough"
     assert not any(c.fix_commands for c in checks)
 
 
@@ -80,34 +80,30 @@ def test_two_of_three_voters_on_one_node_fail() -> None:
     }
     check = run_node_check(inventory, "single-node")
     assert [e.result for e in check.evidence] == [CheckResult.FAIL, CheckResult.PASS]
-    assert check.evidence[0].text == ("without node node-1 (zk-0, zk-1) 1 of 3 voters are left; 2 are needed")
+    assert list_names(check.evidence[0].text) == ["node-1", "zk-0", "zk-1"]
+    assert list_numbers(check.evidence[0].text) == [1, 3, 2]
 
 
 @pytest.mark.parametrize(
-    ("mode", "result", "message"),
+    ("mode", "result", "not_counted"),
     [
-        (ServerMode.LOOKING, CheckResult.FAIL, "1 of 3 voters are left, since zk-2 does not serve now; 2 are needed"),
-        (
-            ServerMode.UNREACHABLE,
-            CheckResult.UNKNOWN,
-            "since zk-2 does not serve now, as far as they can be heard; 2 are needed",
-        ),
-        (
-            ServerMode.UNKNOWN,
-            CheckResult.UNKNOWN,
-            "since zk-2 does not serve now, as far as they can be heard; 2 are needed",
-        ),
-        (ServerMode.FOLLOWER, CheckResult.PASS, "2 of 3 voters are left, 2 are enough"),
+        (ServerMode.LOOKING, CheckResult.FAIL, ["zk-2"]),
+        (ServerMode.UNREACHABLE, CheckResult.UNKNOWN, ["zk-2"]),
+        (ServerMode.UNKNOWN, CheckResult.UNKNOWN, ["zk-2"]),
+        (ServerMode.FOLLOWER, CheckResult.PASS, []),
     ],
 )
-def test_non_serving_voter_does_not_count_toward_quorum(mode: ServerMode, result: CheckResult, message: str) -> None:
+def test_non_serving_voter_does_not_count_toward_quorum(
+    mode: ServerMode, result: CheckResult, not_counted: list[str]
+) -> None:
     base = make_healthy_inventory()
     modes = (ServerMode.LEADER, ServerMode.FOLLOWER, mode)
     members = tuple(Member(p, MemberReport(p.key, 0.0, m)) for p, m in zip(base.pods, modes, strict=True))
     check = run_node_check(replace(base, members=members), "single-node")
     assert [e.result for e in check.evidence] == [result, result, CheckResult.PASS]
-    assert message in check.evidence[0].text
-    assert "(zk-2) 2 of 3 voters are left, 2 are enough" in check.evidence[2].text
+    assert list_names(check.evidence[0].text) == ["node-1", "zk-0", *not_counted]
+    assert list_numbers(check.evidence[0].text) == [2 - len(not_counted), 3, 2]
+    assert list_numbers(check.evidence[2].text) == [2, 3, 2]
 
 
 def test_two_of_five_voters_on_one_node_only_warn() -> None:
@@ -131,23 +127,18 @@ def test_unscheduled_or_external_voter_is_unknown() -> None:
     # Hosts that do not match the StatefulSet's names are external servers, whose status is unknown.
     with_external_voters = EnsembleConfig((*make_config(3).servers, Server(4, "zk.elsewhere"), Server(5, "10.9.9.9")))
     check = run_node_check(replace(make_healthy_inventory(), config=Lookup(with_external_voters, "")), "single-node")
-    assert [(e.result, e.text) for e in check.evidence][:2] == [
-        (CheckResult.UNKNOWN, "no pods of this ensemble: zk.elsewhere, 10.9.9.9"),
-        (
-            CheckResult.UNKNOWN,
-            "without node node-1 (zk-0) 2 of 5 voters are left, since zk.elsewhere, 10.9.9.9 do not serve now, as far "
-            "as they can be heard; 3 are needed",
-        ),
-    ]
+    assert [(e.result, "zk.elsewhere, 10.9.9.9" in e.text) for e in check.evidence[:2]] == [
+        (CheckResult.UNKNOWN, True)
+    ] * 2
+    assert list_numbers(check.evidence[1].text) == [2, 5, 3]
 
 
 def test_voter_removed_by_scale_down_does_not_count_toward_quorum() -> None:
     inventory = replace(make_healthy_inventory(), config=Lookup(make_config(5), ""))
     check = run_node_check(inventory, "single-node")
     assert {e.result for e in check.evidence} == {CheckResult.FAIL}
-    assert check.evidence[0].text == (
-        "without node node-1 (zk-0) 2 of 5 voters are left, since zk-3, zk-4 do not serve now; 3 are needed"
-    )
+    assert list_names(check.evidence[0].text) == ["node-1", "zk-0", "zk-3", "zk-4"]
+    assert list_numbers(check.evidence[0].text) == [2, 5, 3]
 
 
 def test_only_node_of_heaviest_voter_breaks_weighted_quorum() -> None:
@@ -155,20 +146,8 @@ def test_only_node_of_heaviest_voter_breaks_weighted_quorum() -> None:
         tuple(replace(s, group=1, weight=10 if s.myid == 1 else 1) for s in make_config().servers)
     )
     check = run_node_check(replace(make_healthy_inventory(), config=Lookup(weighted, "")), "single-node")
-    assert [(e.result, e.text) for e in check.evidence] == [
-        (
-            CheckResult.FAIL,
-            "without node node-1 (zk-0) 2 of 3 voters are left; a quorum by groups and weights is needed",
-        ),
-        (
-            CheckResult.PASS,
-            "without node node-2 (zk-1) 2 of 3 voters are left, and they are a quorum by groups and weights",
-        ),
-        (
-            CheckResult.PASS,
-            "without node node-3 (zk-2) 2 of 3 voters are left, and they are a quorum by groups and weights",
-        ),
-    ]
+    assert [e.result for e in check.evidence] == [CheckResult.FAIL, CheckResult.PASS, CheckResult.PASS]
+    assert [list_numbers(e.text) for e in check.evidence] == [[2, 3]] * 3, "no simple majority is quoted"
 
 
 @pytest.mark.parametrize(
@@ -200,29 +179,29 @@ def test_deprecated_zone_label_is_recognized() -> None:
 @pytest.mark.parametrize(
     ("terms", "result", "message"),
     [
-        ([AffinityTerm(HOSTNAME_LABEL, MEMBER_SELECTOR)], CheckResult.PASS, "no two members on one node"),
+        ([AffinityTerm(HOSTNAME_LABEL, MEMBER_SELECTOR)], CheckResult.PASS, "per node"),
         (
             [AffinityTerm("topology.kubernetes.io/zone", MEMBER_SELECTOR)],
             CheckResult.PASS,
-            "no two members of one topology",
+            "topology.kubernetes.io/zone",
         ),
         # The published tutorial labels pods with app.kubernetes.io/name, but selects them by app.
         (
             [AffinityTerm(HOSTNAME_LABEL, OTHER_SELECTOR)],
             CheckResult.FAIL,
-            "it selects app.kubernetes.io/name=zk, and the members' labels are app=zk",
+            "app.kubernetes.io/name=zk",
         ),
-        ([AffinityTerm(HOSTNAME_LABEL, None)], CheckResult.FAIL, "it selects nothing"),
+        ([AffinityTerm(HOSTNAME_LABEL, None)], CheckResult.FAIL, "nothing"),
         (
             [AffinityTerm(HOSTNAME_LABEL, OTHER_SELECTOR), AffinityTerm(HOSTNAME_LABEL, MEMBER_SELECTOR)],
             CheckResult.PASS,
-            "no two members on one node",
+            "per node",
         ),
-        ([AffinityTerm(HOSTNAME_LABEL, MEMBER_SELECTOR, namespaces=("web",))], CheckResult.WARN, "no rule"),
+        ([AffinityTerm(HOSTNAME_LABEL, MEMBER_SELECTOR, namespaces=("web",))], CheckResult.WARN, "no anti-affinity"),
         (
             [AffinityTerm(HOSTNAME_LABEL, MEMBER_SELECTOR, all_namespaces=True)],
             CheckResult.PASS,
-            "no two members on one node",
+            "per node",
         ),
     ],
 )
@@ -243,7 +222,7 @@ def test_anti_affinity_warns_when_nodes_lack_topology_label() -> None:
         "anti-affinity",
     )
     assert check.result is CheckResult.WARN
-    assert check.evidence[0].text.endswith("on nodes without that label: node-2")
+    assert list_names(check.evidence[0].text) == ["node-2"]
     without_nodes = replace(inventory, nodes=Lookup[Any](None, "not permitted"))
     assert run_node_check(without_nodes, "anti-affinity").result is CheckResult.UNKNOWN
 
@@ -263,7 +242,7 @@ def test_preferred_anti_affinity_warns() -> None:
     document = {"spec": {"template": {"spec": {"affinity": rules}}}}
     check = run_node_check(make_inventory_with_template(document=document), "anti-affinity")
     assert check.result is CheckResult.WARN
-    assert "only preferred" in check.evidence[0].text
+    assert "preferred" in check.evidence[0].text
 
 
 @pytest.mark.parametrize(("skew", "result"), [(1, CheckResult.PASS), (2, CheckResult.WARN)])

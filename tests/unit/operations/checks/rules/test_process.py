@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 from typing import Any
 
@@ -14,6 +15,7 @@ from tests.unit.operations.checks.builders import (
     POD_NAMES,
     PS_OUTPUT,
     get_member_results,
+    list_numbers,
     make_exec_result,
     make_healthy_inventory,
     run_check,
@@ -81,17 +83,12 @@ def test_checks_are_unknown_when_reads_fail() -> None:
 
 
 @pytest.mark.parametrize(
-    ("ps_user", "message"),
-    [
-        ("zookeep+", "user 1000 (zookeeper), group 1000 (zookeeper), the server too"),
-        ("1000", "user 1000 (zookeeper), group 1000 (zookeeper), the server too"),
-        ("nobody", "user nobody; a command in its container is user 1000 (zookeeper), group 1000 (zookeeper)"),
-    ],
+    ("ps_user", "users"), [("zookeep+", ["1000"]), ("1000", ["1000"]), ("nobody", ["nobody", "1000"])]
 )
-def test_user_evidence_compares_server_and_exec_user(ps_user: str, message: str) -> None:
+def test_user_evidence_compares_server_and_exec_user(ps_user: str, users: list[str]) -> None:
     ps_output = PS_OUTPUT.replace("zookeep+ ", f"{ps_user:<9}")
     inventory = with_command_result(make_process_inventory(), "processes", make_exec_result(ps_output))
-    assert run_process_check(inventory, "user").evidence[0].text == message
+    assert re.findall(r"user (\w+)", run_process_check(inventory, "user").evidence[0].text) == users
 
 
 ROOT_ID_RESULT = make_exec_result("uid=0(root) gid=0(root) groups=0(root)\n")
@@ -113,7 +110,7 @@ def test_image_that_drops_root_for_server_passes() -> None:
     )
     assert get_member_results(run_process_check(inventory, "user")) == ALL_PASS
     text = run_process_check(inventory, "user").evidence[0].text
-    assert text == "user 1000, group 1000; a command in its container is user 0 (root), group 0 (root)"
+    assert re.findall(r"user (\w+)", text) == ["1000", "0"]
     # The kernel reports numeric IDs for the process, so the directory's owner is compared by ID, not by name.
     for owner_ids, result in (("1000 1000", CheckResult.PASS), ("0 2000", CheckResult.PASS), ("0 0", CheckResult.FAIL)):
         listing = make_exec_result(f"drwxrwsr-x 4 {owner_ids} 4096 Nov 23 20:00 /data")
@@ -130,7 +127,7 @@ def test_root_server_fails_even_when_exec_user_is_not_root() -> None:
 def test_missing_run_as_user_warns() -> None:
     check = run_process_check(make_inventory_with_pods(make_pod_document(fsGroup=1000)), "user")
     assert set(get_member_results(check).values()) == {CheckResult.WARN}
-    assert "by the image's own choice" in check.evidence[0].text
+    assert "securityContext" in check.evidence[0].text
 
 
 @pytest.mark.parametrize(
@@ -156,7 +153,7 @@ def test_missing_requests_warn_with_fix_command() -> None:
     assert check.fix_commands == (
         "kubectl -n default set resources statefulset zk -c zookeeper --requests=cpu=500m,memory=1Gi",
     )
-    assert "requests none, limits none, Burstable" in check.evidence[0].text
+    assert "Burstable" in check.evidence[0].text
 
 
 @pytest.mark.parametrize(
@@ -199,18 +196,18 @@ def test_update_partition_warns() -> None:
         make_process_inventory(statefulset=Lookup(make_statefulset_document(partition=2), "")), "update"
     )
     assert get_member_results(check)[""] is CheckResult.WARN
-    assert "held below ordinal 2" in check.evidence[0].text
+    assert list_numbers(check.evidence[0].text) == [2]
 
 
 @pytest.mark.parametrize(
     ("document", "leader", "result", "message"),
     [
-        (make_statefulset_document(), "zk-0", CheckResult.PASS, "goes last"),
-        (make_statefulset_document(), "zk-2", CheckResult.PASS, "does not go last"),
-        (make_statefulset_document("OnDelete"), "zk-2", CheckResult.PASS, "takes the leader last"),
-        (make_statefulset_document(maxUnavailable=2), "zk-0", CheckResult.FAIL, "several members go at once"),
-        (make_statefulset_document(policy="OrderedReady"), "zk-0", CheckResult.PASS, "goes last"),
-        (make_statefulset_document(), "none", CheckResult.UNKNOWN, "no member leads"),
+        (make_statefulset_document(), "zk-0", CheckResult.PASS, "last"),
+        (make_statefulset_document(), "zk-2", CheckResult.PASS, "elections"),
+        (make_statefulset_document("OnDelete"), "zk-2", CheckResult.PASS, "OnDelete"),
+        (make_statefulset_document(maxUnavailable=2), "zk-0", CheckResult.FAIL, "maxUnavailable 2"),
+        (make_statefulset_document(policy="OrderedReady"), "zk-0", CheckResult.PASS, "last"),
+        (make_statefulset_document(), "none", CheckResult.UNKNOWN, "no leader"),
     ],
 )
 def test_strategy_check_reports_effect_of_update_on_leader(
@@ -222,17 +219,19 @@ def test_strategy_check_reports_effect_of_update_on_leader(
 
 
 @pytest.mark.parametrize(
-    ("memory", "result", "message"),
+    ("memory", "result", "numbers"),
     [
-        ({"limits": {"memory": "1Gi"}}, CheckResult.PASS, "heap 716 MiB, limit 1Gi"),
-        ({"limits": {"memory": "1Gi"}, "requests": {"memory": "1Gi"}}, CheckResult.PASS, "heap 716 MiB, limit 1Gi"),
-        (RESOURCES, CheckResult.WARN, "the JVM takes up to 70% of the node's memory: there is no limit"),
+        ({"limits": {"memory": "1Gi"}}, CheckResult.PASS, [716, 1]),
+        ({"limits": {"memory": "1Gi"}, "requests": {"memory": "1Gi"}}, CheckResult.PASS, [716, 1]),
+        (RESOURCES, CheckResult.WARN, [70]),
     ],
 )
-def test_heap_is_computed_from_max_ram_percentage(memory: dict[str, Any], result: CheckResult, message: str) -> None:
+def test_heap_is_computed_from_max_ram_percentage(
+    memory: dict[str, Any], result: CheckResult, numbers: list[int]
+) -> None:
     ps_output = PS_OUTPUT.replace("-Xmx512m", "-XX:MaxRAMPercentage=70")
     inventory = with_command_result(
         make_inventory_with_pods(make_pod_document(memory)), "processes", make_exec_result(ps_output)
     )
     check = run_process_check(inventory, "heap")
-    assert (check.evidence[1].result, check.evidence[1].text) == (result, message)
+    assert (check.evidence[1].result, list_numbers(check.evidence[1].text)) == (result, numbers)

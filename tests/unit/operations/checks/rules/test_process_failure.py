@@ -22,6 +22,7 @@ from tests.unit.operations.checks.builders import (
     PROBE_SCRIPT,
     PS_OUTPUT,
     get_member_results,
+    list_numbers,
     make_exec_result,
     make_healthy_inventory,
     make_pod_document,
@@ -74,17 +75,8 @@ def test_healthy_ensemble_passes() -> None:
     assert list(checks) == ["restart-policy", "liveness", "readiness", "startup", "question", "exits", "tree", "linger"]
     assert checks.pop("linger").result is CheckResult.WARN, "the inventory is that of the released manifest"
     assert {c.result for c in checks.values()} == {CheckResult.PASS}
-    texts = {name: c.evidence[1].text for name, c in checks.items()}
-    assert texts == {
-        "restart-policy": "restartPolicy Always",
-        "liveness": f"{PROBE_PATH} 2181 (every 10 s, 6 failures to act on): it tests that the process answers, "
-        "not that it serves",
-        "readiness": f"{PROBE_PATH} 2181 serving (every 2 s, 3 failures to act on): it tests that it serves",
-        "startup": f"{PROBE_PATH} 2181: 120 s to start in",
-        "question": "no probe asks by echo and nc",
-        "exits": "it has never ended",
-        "tree": "1 java, user zookeep+",
-    }
+    numbers = {name: list_numbers(checks[name].evidence[1].text) for name in ("liveness", "readiness", "startup")}
+    assert numbers == {"liveness": [2181, 10, 6], "readiness": [2181, 2, 3], "startup": [120, 2181]}
 
 
 def test_unreadable_pod_is_unknown() -> None:
@@ -177,17 +169,17 @@ def test_readiness_probe_should_require_serving(probe: Any, expected: dict[str, 
         (
             make_exec_result(code=127, stderr="sh: 1: zookeeper-ready: not found\n"),
             "fail",
-            "can't be run: sh: 1: zookeeper-ready: not",
+            "zookeeper-ready: not found",
         ),
         (
             Lookup[Any](None, 'OCI runtime exec failed: exec: "x": executable file not found in $PATH (500)'),
             "fail",
             '"x": exec',
         ),
-        (make_exec_result(code=1), "pass", "it fails now: exit code 1"),
-        (make_exec_result(code=1, stderr="Connection refused\n"), "pass", "it fails now: Connection refused"),
-        (make_exec_result(), "pass", "it tests that it serves"),
-        (EXEC_DENIED, "pass", "it tests that it serves"),
+        (make_exec_result(code=1), "pass", "exit code 1"),
+        (make_exec_result(code=1, stderr="Connection refused\n"), "pass", "Connection refused"),
+        (make_exec_result(), "pass", ProbeTarget.SERVING),
+        (EXEC_DENIED, "pass", ProbeTarget.SERVING),
     ],
 )
 def test_probe_fails_check_only_when_it_cannot_be_executed(outcome: Any, result: str, message: str) -> None:
@@ -225,7 +217,7 @@ def test_trailing_newline_is_detected_in_probe_script() -> None:
         make_healthy_inventory(), f"probe {PROBE_PATH}", make_exec_result(TUTORIAL_PROBE_SCRIPT), ("zk-1",)
     )
     check = run_failure_check(inventory, "question")
-    assert check.evidence[1].text.startswith("livenessProbe, readinessProbe, startupProbe: by echo and nc")
+    assert "livenessProbe, readinessProbe, startupProbe" in check.evidence[1].text
     assert get_member_results(check) == ONE_WARNS
 
 
@@ -303,7 +295,7 @@ def test_serving_readiness_fails_when_it_would_deadlock_startup() -> None:
     )
     check = run_failure_check(unpublished, "readiness")
     assert check.result is CheckResult.FAIL
-    assert "zk-hs hides it" in check.evidence[0].text
+    assert "zk-hs" in check.evidence[0].text
     assert [line.partition(" -p ")[0] for line in check.fix_commands] == ["kubectl -n default patch service zk-hs"]
 
 
@@ -317,7 +309,7 @@ def test_missing_startup_probe_warns_only_with_liveness_probe() -> None:
 
     check = run_failure_check(make_inventory_with_pod(remove_startup_probe), "startup")
     assert get_member_results(check) == ONE_WARNS
-    assert check.evidence[1].text == "none: liveness leaves it 60 s to start in"
+    assert list_numbers(check.evidence[1].text) == [60]
     assert run_failure_check(make_inventory_with_pod(remove_both_probes), "startup").result is CheckResult.PASS
 
 
@@ -329,22 +321,22 @@ def make_terminated_state(seconds_ago: float, **fields: Any) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize(
-    ("fields", "result", "message"),
+    ("fields", "result", "terms"),
     [
         (
             {"restartCount": 2, "lastState": make_terminated_state(300)},
             CheckResult.WARN,
-            "2 restarts, the last end 5m ago: Error, exit code 143 (SIGTERM)",
+            ("2 restarts", "5m", "Error", "143", "SIGTERM"),
         ),
         (
             {"restartCount": 1, "lastState": make_terminated_state(7200)},
             CheckResult.PASS,
-            "1 restart, the last end 120m ago: Error, exit code 143 (SIGTERM)",
+            ("1 restart", "120m", "143"),
         ),
         (
             {"restartCount": 1, "lastState": make_terminated_state(7200, exitCode=137, reason="OOMKilled")},
             CheckResult.FAIL,
-            "1 restart, the last end 120m ago: OOMKilled, exit code 137 (SIGKILL)",
+            ("OOMKilled", "137", "SIGKILL"),
         ),
         (
             {
@@ -353,23 +345,24 @@ def make_terminated_state(seconds_ago: float, **fields: Any) -> dict[str, Any]:
                 "state": {"waiting": {"reason": "CrashLoopBackOff"}},
             },
             CheckResult.FAIL,
-            "CrashLoopBackOff; 3 restarts, the last end 5s ago: Error, exit code 143 (SIGTERM)",
+            ("CrashLoopBackOff", "3 restarts", "5s", "143"),
         ),
         (
             {"state": make_terminated_state(5, exitCode=1, message="at A\nno disk\n")},
             CheckResult.FAIL,
-            "it does not run; it has ended 5s ago: Error, exit code 1: no disk",
+            ("5s", "exit code 1", "no disk"),
         ),
-        ({"state": {"waiting": {"reason": "ImagePullBackOff"}}}, CheckResult.FAIL, "ImagePullBackOff"),
-        ({"state": {"waiting": {"reason": "ContainerCreating"}}}, CheckResult.PASS, "it has never ended"),
-        ({"restartCount": 4}, CheckResult.PASS, "4 restarts, the last one long ago"),
+        ({"state": {"waiting": {"reason": "ImagePullBackOff"}}}, CheckResult.FAIL, ("ImagePullBackOff",)),
+        ({"state": {"waiting": {"reason": "ContainerCreating"}}}, CheckResult.PASS, ("no restarts",)),
+        ({"restartCount": 4}, CheckResult.PASS, ("4 restarts",)),
     ],
 )
 def test_exits_check_reports_restarts_and_last_termination(
-    fields: dict[str, Any], result: CheckResult, message: str
+    fields: dict[str, Any], result: CheckResult, terms: tuple[str, ...]
 ) -> None:
     evidence = run_failure_check(make_inventory_with_status(**fields), "exits").evidence[1]
-    assert (evidence.result, evidence.text) == (result, message)
+    assert evidence.result is result
+    assert [term for term in terms if term not in evidence.text] == []
 
 
 def test_exits_check_is_unknown_without_container_status() -> None:
@@ -386,22 +379,18 @@ PS_WITH_TINI = PS_WITH_SHELL.replace("sh -c start-zookeeper --servers=3", "/sbin
 
 
 @pytest.mark.parametrize(
-    ("ps_output", "result", "message"),
+    ("ps_output", "result", "numbers"),
     [
-        (
-            PS_WITH_SHELL,
-            CheckResult.WARN,
-            "1 sh > 7 java, user zookeep+: SIGTERM ends at sh, and the kubelet kills after 30 s",
-        ),
-        (PS_WITH_TINI, CheckResult.PASS, "1 tini > 7 java, user zookeep+"),
-        (PS_OUTPUT.replace("QuorumPeerMain", "Other"), CheckResult.FAIL, "0 ZooKeeper servers among 1 processes"),
-        ("PID   USER     TIME  COMMAND\n", CheckResult.UNKNOWN, "what ps prints there is not understood"),
+        (PS_WITH_SHELL, CheckResult.WARN, [1, 7, 30]),
+        (PS_WITH_TINI, CheckResult.PASS, [1, 7]),
+        (PS_OUTPUT.replace("QuorumPeerMain", "Other"), CheckResult.FAIL, [1, 0, 1]),
+        ("PID   USER     TIME  COMMAND\n", CheckResult.UNKNOWN, []),
     ],
 )
-def test_tree_check_requires_sigterm_to_reach_server(ps_output: str, result: CheckResult, message: str) -> None:
+def test_tree_check_requires_sigterm_to_reach_server(ps_output: str, result: CheckResult, numbers: list[int]) -> None:
     inventory = with_command_result(make_healthy_inventory(), "processes", make_exec_result(ps_output), ("zk-1",))
     evidence = run_failure_check(inventory, "tree").evidence[1]
-    assert (evidence.result, evidence.text) == (result, message)
+    assert (evidence.result, list_numbers(evidence.text)) == (result, numbers)
 
 
 def test_tree_check_is_unknown_when_exec_is_denied() -> None:

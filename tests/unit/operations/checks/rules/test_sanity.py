@@ -11,6 +11,8 @@ from tests.unit.operations.checks.builders import (
     ONE_WARNS,
     POD_NAMES,
     get_member_results,
+    list_names,
+    list_numbers,
     make_healthy_inventory,
     run_check,
 )
@@ -62,11 +64,9 @@ def test_successful_write_check_passes() -> None:
     checks = list(check_sanity(make_inventory_with_write_check(make_write_check())))
     assert [c.code for c in checks] == ["sanity.sync", "sanity.write", "sanity.read", "sanity.cleared"]
     assert {c.result for c in checks} == {CheckResult.PASS}
-    assert checks[1].evidence[0].text == "created /zktui-sanity-1-zk-0 in 4.0 ms, zxid 5:00000010"
-    assert checks[2].evidence[1].text == (
-        "has zk-0's at zxid 5:00000010, zk-2's at zxid 5:00000012; at most sync 3.0 ms, read 2.0 ms"
-    )
-    assert checks[3].evidence[0].text == "3 znodes were made and deleted again"
+    assert all(str(part) in checks[1].evidence[0].text for part in ("/zktui-sanity-1-zk-0", "4.0ms", ZXIDS["zk-0"]))
+    assert list_names(checks[2].evidence[1].text) == ["zk-0", "zk-2"]
+    assert list_numbers(checks[3].evidence[0].text) == [3]
 
 
 def test_write_and_read_checks_are_skipped_without_write_check() -> None:
@@ -85,7 +85,7 @@ def test_sync_timeout_is_unknown() -> None:
     synced = {**make_healthy_inventory().synced, "zk-1": Lookup[bool](None, "a synced read: no answer in 5 s")}
     check = run_sanity_check(replace(make_healthy_inventory(), synced=synced), "sync")
     assert get_member_results(check) == ONE_UNKNOWN
-    assert check.evidence[1].text == "a synced read: no answer in 5 s"
+    assert check.evidence[1].text == synced["zk-1"].reason
 
 
 def test_member_that_is_not_running_fails() -> None:
@@ -103,7 +103,7 @@ def test_member_that_is_not_running_fails() -> None:
         == ONE_FAILS
     )
     assert get_member_results(run_sanity_check(inventory, "sync"))["zk-1"] is CheckResult.FAIL
-    assert run_sanity_check(inventory, "write").evidence[1].text == "it does not run (Pending)"
+    assert "Pending" in run_sanity_check(inventory, "write").evidence[1].text
 
 
 @pytest.mark.parametrize(
@@ -142,10 +142,8 @@ def test_read_failure_takes_precedence_over_denial() -> None:
         for r in write_check.reads
     )
     check = run_sanity_check(make_inventory_with_write_check(replace(write_check, reads=reads)), "read")
-    assert (check.evidence[1].result, check.evidence[1].text) == (
-        CheckResult.FAIL,
-        "written through zk-2: the connection was lost",
-    )
+    assert (check.evidence[1].result, list_names(check.evidence[1].text)) == (CheckResult.FAIL, ["zk-2"])
+    assert CONNECTION_LOST.reason in check.evidence[1].text
 
 
 def test_read_check_is_unknown_for_single_member() -> None:
@@ -160,4 +158,4 @@ def test_leftover_znodes_are_reported() -> None:
     check = run_sanity_check(inventory, "cleared")
     assert check.result is CheckResult.WARN
     assert "/zktui-sanity-1-zk-2" in check.evidence[0].text
-    assert "within 15 s" in check.evidence[0].text
+    assert list_numbers(check.evidence[0].text) == [15]

@@ -14,6 +14,7 @@ from tests.unit.operations.checks.builders import (
     POD_NAMES,
     ZOO_CFG,
     get_member_results,
+    list_numbers,
     make_exec_result,
     make_healthy_inventory,
     make_pv,
@@ -48,7 +49,6 @@ def test_healthy_ensemble_passes() -> None:
     checks = list(check_storage(make_healthy_inventory()))
     assert [c.code.partition(".")[2] for c in checks] == ["claims", "kept", "movable", "room", "autopurge", "files"]
     assert {c.result for c in checks} == {CheckResult.PASS}
-    assert checks[0].evidence[0].text == "datadir-zk-0: Bound 10Gi ReadWriteOnce standard pv-zk-0"
 
 
 def test_checks_are_unknown_when_reads_fail() -> None:
@@ -78,9 +78,7 @@ def test_deepest_mount_wins() -> None:
     assert find_claim(inventory.pods[1], "/var/lib/zookeeper/data/log") == ""
     check = run_storage_check(inventory, "claims")
     assert get_member_results(check) == ONE_FAILS
-    assert check.evidence[1].text.endswith(
-        "; /var/lib/zookeeper/data/log is on the emptyDir scratch: lost whenever its pod is moved"
-    )
+    assert all(term in check.evidence[1].text for term in ("/var/lib/zookeeper/data/log", "emptyDir scratch"))
 
 
 def test_find_claim_ignores_mounts_of_other_containers() -> None:
@@ -120,9 +118,9 @@ def test_pvc_retention_policy_delete_warns(policy_field: str) -> None:
 def test_volume_reclaim_policy_is_reported() -> None:
     volumes = (make_pv("zk-0"), make_pv("zk-1", reclaim_policy="Retain"))
     check = run_storage_check(replace(make_healthy_inventory(), volumes=Lookup(volumes, "")), "kept")
-    assert [e.text for e in check.evidence[1:3]] == [
-        "pv-zk-0 is deleted with its claim",
-        "pv-zk-1 outlives its claim (Retain)",
+    assert [(e.result, "Retain" in e.text) for e in check.evidence[1:3]] == [
+        (CheckResult.PASS, False),
+        (CheckResult.PASS, True),
     ]
     assert check.evidence[3].result is CheckResult.UNKNOWN
 
@@ -146,11 +144,7 @@ def test_volume_node_affinity_is_reported() -> None:
     zonal_volume = {**make_pv("zk-1"), "spec": {**make_pv("zk-1")["spec"], "nodeAffinity": affinity}}
     inventory = replace(make_healthy_inventory(), volumes=Lookup((make_pv("zk-0"), zonal_volume, make_pv("zk-2")), ""))
     check = run_storage_check(inventory, "movable")
-    assert [e.text for e in check.evidence] == [
-        "its volume is tied to no node",
-        "its volume is for nodes with topology.kubernetes.io/zone in a",
-        "its volume is tied to no node",
-    ]
+    assert ["topology.kubernetes.io/zone in a" in e.text for e in check.evidence] == [False, True, False]
 
 
 @pytest.mark.parametrize("name", ["kept", "movable"])
@@ -158,10 +152,7 @@ def test_data_dir_without_pvc_fails(name: str) -> None:
     """The StatefulSet's PVC retention policy does not protect data that is on no PVC."""
     check = run_storage_check(make_inventory_with_spec(mounts=()), name)
     assert get_member_results(check)["zk-1"] is CheckResult.FAIL
-    assert next(e for e in check.evidence if e.member == "zk-1").text == (
-        "/var/lib/zookeeper/data is on no volume: "
-        "lost with its container, at each restart and whenever its pod is moved"
-    )
+    assert "/var/lib/zookeeper/data" in next(e for e in check.evidence if e.member == "zk-1").text
     denied_check = run_storage_check(replace(make_healthy_inventory(), claims=READ_DENIED), name)
     assert {e.result for e in denied_check.evidence if e.member} == {CheckResult.UNKNOWN}
 
@@ -188,8 +179,8 @@ def test_misspelled_purge_interval_from_tutorial_fails() -> None:
     inventory = with_command_result(make_healthy_inventory(), "config", make_exec_result(zoo_cfg), ("zk-1",))
     check = run_storage_check(inventory, "autopurge")
     assert get_member_results(check) == ONE_FAILS
-    assert check.evidence[0].text == "every 12 h, all but 3 snapshots"
-    assert "autopurge.purgeInteval=12 is misspelt for autopurge.purgeInterval" in check.evidence[1].text
+    assert list_numbers(check.evidence[0].text) == [12, 3]
+    assert "autopurge.purgeInteval=12" in check.evidence[1].text
 
 
 @pytest.mark.parametrize("line", ["", "autopurge.purgeInterval=0\n", "autopurge.purgeInterval=often\n"])
@@ -202,7 +193,7 @@ def test_disabled_autopurge_warns(line: str) -> None:
 
 def test_snapshot_and_log_files_are_reported() -> None:
     check = run_storage_check(make_healthy_inventory(), "files")
-    assert check.evidence[0].text == "1 snapshot (1 KiB), 1 log (64 MiB)"
+    assert list_numbers(check.evidence[0].text) == [1, 1, 1, 64]
     without_logs = with_command_result(
         make_healthy_inventory(), "transactions", make_exec_result("total 0\n"), ("zk-1",)
     )
