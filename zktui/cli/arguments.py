@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import argparse
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from zktui.util.errors import EXIT_USAGE
@@ -14,32 +14,69 @@ if TYPE_CHECKING:
 
 Subparsers = argparse._SubParsersAction  # pyright: ignore[reportPrivateUsage]  # argparse has no public name for it
 
-PLAIN_HELP = "linear text without drawing, colour or animation, for screen readers and bad lines"
-OUTPUT_HELP = "format of what is printed (default: text)"
+PLAIN_HELP = "print plain lines without color or animation, for screen readers and slow connections"
+OUTPUT_HELP = "output format (default: text)"
+YES_HELP = "skip the confirmation prompt; safety checks still apply"
 
 
 class Parser(argparse.ArgumentParser):
     """An argument parser that reports a usage error in one sentence, points to --help, and exits with 2.
 
-    Subcommands use it too. Each of `examples` holds the arguments that follow the command's name.
+    Subcommands use it too. Each of `examples` holds the arguments that follow the command's name, and may end with
+    two spaces and a `# comment`.
     """
 
     def __init__(self, *, examples: Sequence[str] = (), epilog: str = "", **options: Any) -> None:
         self.examples = examples
-        example_text = (
-            "\n".join(["examples:", *(f"  %(prog)s {example}".rstrip() for example in examples)]) if examples else ""
-        )
-        full_epilog = "\n\n".join(filter(None, (example_text, epilog)))
+        lines = [f"  {line}".rstrip() for line in self.format_examples("%(prog)s")]
+        full_epilog = "\n\n".join(filter(None, ("\n".join(["examples:", *lines]) if lines else "", epilog)))
         super().__init__(epilog=full_epilog, formatter_class=_HelpFormatter, **options)
         self.allow_abbrev = False
         """Abbreviations are off: `--acc` would accept an outage, and could match another flag in a later release."""
+        self.global_options = self.add_argument_group("global options")
+
+    def format_examples(self, prog: str) -> list[str]:
+        """Return the lines of the examples. As in kubectl, a comment goes above its command."""
+        lines: list[str] = []
+        for example in self.examples:
+            arguments, _, comment = example.partition("  # ")
+            if comment:
+                lines += ["", f"# {comment}"] if lines else [f"# {comment}"]
+            lines.append(f"{prog} {arguments}".rstrip())
+        return lines
+
+    def format_help(self) -> str:
+        self._action_groups.sort(key=lambda group: group is self.global_options)  # after the command's own options
+        return super().format_help()
 
     def error(self, message: str) -> NoReturn:
-        self.exit(EXIT_USAGE, f"{self.prog}: {message}. Try: {self.prog} --help\n")
+        self.exit(EXIT_USAGE, f"{self.prog}: {message}. See '{self.prog} --help'.\n")
 
 
 class _HelpFormatter(argparse.RawDescriptionHelpFormatter):
-    """A help formatter that wraps paragraphs, but leaves text with its own line breaks unchanged."""
+    """Formats help alike on every Python version. It wraps paragraphs, but not text with its own line breaks."""
+
+    def add_usage(
+        self, usage: str | None, actions: Iterable[argparse.Action], groups: Iterable[Any], prefix: str | None = None
+    ) -> None:
+        """Summarize the optional flags as `[options]`, since the list below describes each of them."""
+        actions = list(actions)
+        required = [action for action in actions if action.required or not action.option_strings]
+        if usage is None and len(required) < len(actions):
+            usage = " ".join(("%(prog)s", *map(self._format_usage_item, required), "[options]"))
+        super().add_usage(usage, actions, groups, prefix)
+
+    def _format_usage_item(self, action: argparse.Action) -> str:
+        if action.option_strings:
+            return self._format_action_invocation(action)
+        if action.nargs == argparse.PARSER:
+            return str(action.metavar) if action.required else f"[{action.metavar}]"
+        return self._format_args(action, action.dest)
+
+    def _format_action_invocation(self, action: argparse.Action) -> str:
+        if not action.option_strings or action.nargs == 0:
+            return super()._format_action_invocation(action)
+        return f"{', '.join(action.option_strings)} {self._format_args(action, action.dest.upper())}"
 
     def _fill_text(self, text: str, width: int, indent: str) -> str:
         if "\n" in text:
@@ -61,7 +98,7 @@ def get_subcommands(parser: argparse.ArgumentParser) -> dict[str, Parser]:
     return {}
 
 
-def add_global_flags(parser: argparse.ArgumentParser, *, top_level: bool = False) -> None:
+def add_global_flags(parser: Parser, *, top_level: bool = False) -> None:
     """Add the flags that select the cluster and ensemble, and the other global flags.
 
     On a subcommand they have no defaults, so that they do not reset values given before the command name.
@@ -70,17 +107,27 @@ def add_global_flags(parser: argparse.ArgumentParser, *, top_level: bool = False
     def add_flag(*names: str, **options: object) -> None:
         if not top_level:
             options["default"] = argparse.SUPPRESS
-        parser.add_argument(*names, **options)  # pyright: ignore[reportArgumentType]  # argparse's keyword options
+        parser.global_options.add_argument(*names, **options)  # pyright: ignore[reportArgumentType]  # argparse's keyword options
 
-    add_flag("--kubeconfig", metavar="FILE", help="kubeconfig to use instead of KUBECONFIG or ~/.kube/config")
-    add_flag("--context", metavar="NAME", help="kubeconfig context")
-    add_flag("-n", "--namespace", metavar="NAME", help="namespace to look in (default: the context's)")
-    add_flag("-A", "--all-namespaces", action="store_true", help="look in every namespace")
-    add_flag("--ensemble", metavar="[NAMESPACE/]NAME", help="show this ensemble only")
-    add_flag("--read-only", action="store_true", help="change nothing, whatever is typed")
+    add_flag(
+        "--kubeconfig", metavar="FILE", help="path to the kubeconfig file (default: $KUBECONFIG or ~/.kube/config)"
+    )
+    add_flag("--context", metavar="NAME", help="kubeconfig context to use (default: the current context)")
+    add_flag("-n", "--namespace", metavar="NAME", help="namespace to use (default: the context's namespace)")
+    add_flag("-A", "--all-namespaces", action="store_true", help="search all namespaces")
+    add_flag("--ensemble", metavar="[NAMESPACE/]NAME", help="use only this ensemble")
+    add_flag("--read-only", action="store_true", help="disable all changes to the cluster and to znodes")
     add_flag("--plain", action="store_true", help=PLAIN_HELP)
     if top_level:
-        add_flag("--theme", metavar="NAME", help="colour theme of the interactive program")
+        add_flag("--theme", metavar="NAME", help="color theme of the UI")
+
+
+def add_debug_log_flag(parser: Parser) -> None:
+    """Add `--debug-log` to a parser and to all of its subcommands."""
+    description = "append requests, timings and decisions to FILE for a bug report; secrets are never logged"
+    parser.global_options.add_argument("--debug-log", metavar="FILE", default=argparse.SUPPRESS, help=description)
+    for subparser in dict.fromkeys(get_subcommands(parser).values()):  # an alias repeats its parser
+        add_debug_log_flag(subparser)
 
 
 def add_output_flag(parser: argparse.ArgumentParser, *formats: str) -> None:
@@ -91,13 +138,13 @@ def add_output_flag(parser: argparse.ArgumentParser, *formats: str) -> None:
 def parse_positive_int(text: str) -> int:
     number = parse_non_negative_int(text)
     if number < 1:
-        raise argparse.ArgumentTypeError("must be 1 or more")
+        raise argparse.ArgumentTypeError("must be at least 1")
     return number
 
 
 def parse_non_negative_int(text: str) -> int:
     if not text.isdecimal():
-        raise argparse.ArgumentTypeError(f"{text!r} is not a whole number")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a non-negative integer")
     return int(text)
 
 
@@ -111,7 +158,7 @@ def parse_duration(text: str) -> float:
         return float(text)
     parts = list(_DURATION_PATTERN.finditer(text))
     if not parts or "".join(part.group() for part in parts) != text:
-        raise argparse.ArgumentTypeError(f"{text!r} is not a duration such as 90s, 5m or 1h30m")
+        raise argparse.ArgumentTypeError(f"{text!r} is not a valid duration (examples: 90s, 5m, 1h30m)")
     return sum(float(part["value"]) * _SECONDS_PER_UNIT[part["unit"]] for part in parts)
 
 

@@ -25,7 +25,7 @@ from zktui.core.deltas import SourceFailure, SourceKind
 from zktui.core.interfaces import Clock, ClusterContext, DeltaSource, FaultInjector
 from zktui.core.interfaces.clock import SystemClock
 from zktui.session import Session
-from zktui.util import gc_tuning, terminal
+from zktui.util import debug_log, gc_tuning, terminal
 from zktui.util.concurrency import cancel_leftover_tasks, report_handled_error, spawn_task
 from zktui.util.crash_report import CrashReporter
 from zktui.util.errors import EXIT_FAILED, EXIT_INTERRUPTED, UsageError, ZktuiError
@@ -76,7 +76,7 @@ def run_with_servers(
     try:
         parse_connect_string(address)
     except InvalidAddressError as error:
-        raise UsageError(str(error), "--connect takes HOST:PORT,…/chroot.") from None
+        raise UsageError(str(error), "Use --connect HOST:PORT[,HOST:PORT...][/CHROOT].") from None
 
     def open_client(member: str, credentials: ClientCredentials) -> ZnodeClient:
         try:
@@ -109,16 +109,17 @@ def run_interactive(settings: Settings, fault_injector: FaultInjector | None = N
         if next_settings is None:
             return code
         # Between two runs of the app, a login plugin can use the terminal, as it can at startup.
-        terminal.write_stdout("Connecting ...\n")
+        terminal.write_stdout("Connecting...\n")
         next_settings = replace(next_settings, read_only=settings.read_only, read_only_reason=settings.read_only_reason)
         try:
             connection = _connect(next_settings, config)
             settings, ui_config = next_settings, replace(config, warnings=())
         except ZktuiError as error:
+            debug_log.main_log.debug("context not switched: %s", debug_log.describe_exception(error))
             if connection.context.contexts:  # the kubeconfig's current context may have changed
                 settings = replace(settings, context=connection.context.context)
             connection = _connect(settings, config)
-            ui_config = replace(config, warnings=(sanitize(redact_secrets(f"Not switched. {error}")),))
+            ui_config = replace(config, warnings=(sanitize(redact_secrets(f"Context not switched. {error}")),))
 
 
 def _run_app(
@@ -255,6 +256,7 @@ async def open_session(
     from zktui.znodes.browser_session import AnonymousConnector
 
     settings = settings.restrict(config.read_only_reason(connection.context.context))
+    _log_guards(settings, config, connection.context)
     clock = SystemClock()
     store = Store(
         clock, ensemble_filter=lambda e: any(settings.selects_ensemble(e.namespace, name) for name in e.names)
@@ -375,6 +377,18 @@ async def open_session(
         connection.close()
 
 
+def _log_guards(settings: Settings, config: UserConfig, context: ClusterContext) -> None:
+    guards = config.resolve_context(context.context)
+    debug_log.main_log.debug(
+        "guards: read_only=%s config_read_only=%s config_error=%s confirm=%s served=%s",
+        settings.read_only,
+        guards.read_only,
+        bool(config.guard_error_reason(context.context)),
+        guards.confirm,
+        settings.served,
+    )
+
+
 class _SourceFeeds:
     """Runs one task for each source, which applies the source's batches to the store."""
 
@@ -391,6 +405,10 @@ class _SourceFeeds:
         """Start the streams; a second call does nothing."""
         if not self._tasks:
             self._tasks = [spawn_task(self._feed(source), type(source).__name__) for source in self._sources]
+            if debug_log.is_enabled():
+                from zktui.core.cache.debug_log import log_view_changes
+
+                self._tasks.insert(0, spawn_task(log_view_changes(self._store), "debug log"))
 
     async def stop(self) -> None:
         for task in self._tasks:
@@ -441,5 +459,5 @@ def run_demo(settings: Settings, options: Sequence[str]) -> int:
     with launch_demo(options) as kubeconfig, export_demo_environment(kubeconfig):
         demo_settings = replace(settings, kubeconfig=str(kubeconfig), context=None, namespace=None)
         code = run_interactive(demo_settings, DemoFaultInjector(kubeconfig))
-        terminal.write_stdout("Stopping the demo cluster ...\n")
+        terminal.write_stdout("Stopping the demo cluster...\n")
         return code

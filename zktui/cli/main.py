@@ -45,7 +45,12 @@ def _main(argv: Sequence[str]) -> int:
         arguments = normalize_bool_flags(argv)
         bare = not {*arguments}.intersection(registry.list_commands())  # help, --version or an unknown command
         parser = build_parser(_get_program_name(), find_candidate_commands(arguments), bare=bare)
-        return _dispatch(_decode_arguments(parser.parse_args(arguments)))
+        args = _decode_arguments(parser.parse_args(arguments))
+        if (path := vars(args).get("debug_log")) is None:
+            return _dispatch(args)
+        from zktui.cli.debug_flag import describe_invocation, run_with_debug_log
+
+        return run_with_debug_log(path, describe_invocation(parser, arguments), lambda: _dispatch(args))
     except ZktuiError as error:
         terminal.write_stderr(f"zktui: {_sanitize(str(error))}\n")
         return error.exit_code
@@ -54,7 +59,7 @@ def _main(argv: Sequence[str]) -> int:
         return EXIT_INTERRUPTED
     except Exception as error:  # noqa: BLE001  # any other error is reported in one line
         if isinstance(error, UnicodeEncodeError) and codecs.lookup(error.encoding) == codecs.lookup(_FS_ENCODING):
-            reason = f"The locale's encoding, {_FS_ENCODING}, has no way to write {error.object!r}."
+            reason = f"Cannot encode {error.object!r} in the locale's encoding, {_FS_ENCODING}."
             terminal.write_stderr(f"zktui: {reason} Set LC_ALL=C.UTF-8.\n")
             return EXIT_USAGE
         from zktui.util.crash_report import report_crash
@@ -69,7 +74,7 @@ def _get_program_name() -> str:
 
 
 _FS_ENCODING = sys.getfilesystemencoding()
-PATH_ARGUMENTS = ("kubeconfig", "keep", "write_kubeconfig")
+PATH_ARGUMENTS = ("kubeconfig", "keep", "write_kubeconfig", "debug_log")
 
 
 def _decode_arguments(args: argparse.Namespace) -> argparse.Namespace:
@@ -91,7 +96,7 @@ def _decode_argument(argument: str) -> str:
         try:
             return os.fsencode(argument).decode()
         except UnicodeError:
-            reason = f"An argument is no text in UTF-8: {os.fsencode(argument).decode(errors='backslashreplace')}."
+            reason = f"An argument is not valid UTF-8: {os.fsencode(argument).decode(errors='backslashreplace')}."
             raise UsageError(reason, "Check the encoding of your terminal.") from None
     return argument
 
@@ -111,7 +116,7 @@ def _dispatch(args: argparse.Namespace) -> int:
     if args.command is not None:
         return registry.load_command(args.command).run(args, settings)
     if not settings.served:
-        terminal.require_terminal("For one look at every ensemble: zktui status")
+        terminal.require_terminal("For text output, run: zktui status")
     from zktui.cli import bootstrap
 
     return bootstrap.run_interactive(settings)
@@ -132,7 +137,7 @@ def _apply_config_errors(settings: Settings) -> Settings:
 def _build_settings(args: argparse.Namespace) -> Settings:
     flags = vars(args)
     if flags.get("all_namespaces") and flags.get("namespace"):
-        raise UsageError("--namespace and --all-namespaces contradict each other.", "Give one of them.")
+        raise UsageError("--namespace and --all-namespaces cannot be used together.")
     return Settings(
         kubeconfig=flags.get("kubeconfig"),
         context=flags.get("context"),

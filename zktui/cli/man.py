@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from zktui import __version__
 from zktui.cli.arguments import Parser, get_subcommands
-from zktui.cli.parser import DESCRIPTION, build_parser
+from zktui.cli.parser import DESCRIPTION, EXIT_CODES, build_parser
 
 
 def build_man_page() -> str:
@@ -22,20 +22,13 @@ def build_man_page() -> str:
         r".B zktui",
         r"[\fIOPTION\fR]... [\fICOMMAND\fR [\fIARGUMENT\fR]...]",
         ".SH DESCRIPTION",
-        "Without a command it is an interactive program, and needs a terminal.",
+        "Without a command, zktui opens its terminal UI.",
         ".SH OPTIONS",
         *_format_options(parser),
         ".SH COMMANDS",
         *(line for subparser in get_subcommands(parser).values() for line in _format_command(subparser)),
         ".SH EXIT STATUS",
-        *_format_terms(
-            ("0", "Done."),
-            ("1", "Failed."),
-            ("2", "Wrong flags or configuration."),
-            ("3", "Blocked, unsafe or unknown."),
-            ("4", "Not permitted."),
-            ("130", "Interrupted."),
-        ),
+        *_format_terms(*((str(code), meaning) for code, meaning in EXIT_CODES.items())),
         ".SH EXAMPLES",
         *_format_examples(parser),
         ".SH SEE ALSO",
@@ -63,7 +56,7 @@ def _format_options(parser: Parser) -> Iterator[str]:
 def _get_inherited_flags(parser: Parser) -> frozenset[str]:
     is_top_level = " " not in parser.prog
     global_flags = ("kubeconfig", "context", "namespace", "all_namespaces", "ensemble", "read_only", "theme", "help")
-    return frozenset() if is_top_level else frozenset(global_flags)
+    return frozenset() if is_top_level else frozenset((*global_flags, "plain", "debug_log"))
 
 
 def _format_invocation(action: argparse.Action) -> str:
@@ -81,7 +74,7 @@ def _format_terms(*terms: tuple[str, str]) -> Iterator[str]:
 def _format_examples(parser: Parser) -> Iterator[str]:
     if parser.examples:
         yield from (".PP", ".nf", ".RS 4")
-        yield from (_escape_roff(f"{parser.prog} {example}".rstrip()) for example in parser.examples)
+        yield from map(_escape_roff, parser.format_examples(parser.prog))
         yield from (".RE", ".fi")
 
 

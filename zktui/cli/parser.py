@@ -9,13 +9,26 @@ from collections.abc import Iterable, Sequence
 
 from zktui import __version__
 from zktui.cli import registry
-from zktui.cli.arguments import Parser, add_command, add_global_flags
+from zktui.cli.arguments import Parser, add_command, add_debug_log_flag, add_global_flags
 from zktui.util import terminal
 
-DESCRIPTION = "Take a node down under a ZooKeeper ensemble on Kubernetes without losing quorum, and prove it."
-EPILOG = """\
-exit codes: 0 done, 1 failed, 2 usage or configuration, 3 blocked, unsafe or unknown, 4 not permitted,
-130 interrupted. No cluster at hand? zktui demo starts a live one on this machine."""
+DESCRIPTION = "Monitor ZooKeeper on Kubernetes, and drain its nodes without losing quorum."
+EXIT_CODES = {
+    0: "success",
+    1: "failure",
+    2: "invalid usage or configuration",
+    3: "blocked, unsafe or unknown",
+    4: "authentication failed or permission denied",
+    130: "interrupted",
+}
+EXAMPLES = (
+    "  # Open the terminal UI",
+    "demo  # Try zktui on a local demo cluster",
+    "status --all-namespaces  # Show the quorum of every ensemble",
+    "maintain node-3 --plan  # Check whether a node is safe to drain",
+    "maintain node-3 node-4  # Drain two nodes, one at a time",
+)
+EPILOG = "exit codes:\n" + "\n".join(f"  {code:<4} {meaning}" for code, meaning in EXIT_CODES.items())
 
 
 _BOOL_FLAG_PATTERN = re.compile(
@@ -57,10 +70,13 @@ def build_parser(prog: str = "zktui", only: Sequence[str] | None = None, *, bare
 
     With `bare`, the commands' own flags are left out, which is enough to list the commands.
     """
-    examples = ("", "status --all-namespaces", "maintain node-3 --plan", "maintain node-3 node-4")
-    parser = Parser(prog=prog, description=DESCRIPTION, epilog=EPILOG, examples=examples)
+    parser = Parser(prog=prog, description=DESCRIPTION, epilog=EPILOG, examples=EXAMPLES)
     parser.add_argument(
-        "--version", action=_VersionAction, nargs=0, default=argparse.SUPPRESS, help="print versions and exit"
+        "--version",
+        action=_VersionAction,
+        nargs=0,
+        default=argparse.SUPPRESS,
+        help="print version information and exit",
     )
     add_global_flags(parser, top_level=True)
     subparsers = parser.add_subparsers(dest="command", metavar="COMMAND", parser_class=Parser)
@@ -69,6 +85,7 @@ def build_parser(prog: str = "zktui", only: Sequence[str] | None = None, *, bare
         subparser = add_command(subparsers, name, command.HELP, *command.EXAMPLES, details=getattr(command, "MORE", ""))
         if not bare:
             command.add_flags(subparser)
+    add_debug_log_flag(parser)
     return parser
 
 

@@ -33,13 +33,13 @@ SECURITY_HEADERS = {
 def build_tls_context(cert: str | None, key: str | None) -> ssl.SSLContext | None:
     if cert is None:
         if key is not None:
-            raise UsageError("--tls-key belongs to a certificate.", "Give --tls-cert too.")
+            raise UsageError("--tls-key requires --tls-cert.")
         return None
     context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
     try:
         context.load_cert_chain(cert, key)
     except OSError as error:
-        raise UsageError(f"{cert} and its key can't be used: {error.strerror}.") from None
+        raise UsageError(f"Cannot load the certificate {cert} and its key: {error.strerror}.") from None
     return context
 
 
@@ -49,12 +49,17 @@ def open_listener(host: str, port: int, *, secure: bool) -> socket.socket:
         family, _, _, _, sockaddr = socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)[0]
         address = ipaddress.ip_address(sockaddr[0])
         if not address.is_loopback and not secure:
-            raise UsageError(f"{host} is not loopback, and needs TLS.", "Give --tls-cert, or use ssh -L.")
+            raise UsageError(
+                f"Listening on {host} requires TLS, because it is not a loopback address.",
+                "Set --tls-cert, or use ssh -L.",
+            )
         if address.is_unspecified:
-            raise UsageError(f"Browsers can't ask for {host}.", "Give --host the name that they will type.")
+            raise UsageError(
+                f"Cannot serve on the wildcard address {host}.", "Set --host to the name that browsers will use."
+            )
         return socket.create_server((str(address), port), family=family)
     except (OSError, OverflowError, ValueError) as error:
-        raise UsageError(f"zktui can't listen on {host}, port {port}: {error}.") from None
+        raise UsageError(f"Cannot listen on {host}, port {port}: {error}.") from None
 
 
 class _GuardedServer(Server):
@@ -71,10 +76,10 @@ class _GuardedServer(Server):
             # Browsers send Origin with every WebSocket request, but not when they open a link.
             request_origin = request.headers.get("Origin", "" if "Upgrade" in request.headers else origin)
             if request_origin != origin or request.headers.get("Host") != origin.partition("://")[2]:
-                raise web.HTTPForbidden(text="This request names another host or origin than zktui serves.")
+                raise web.HTTPForbidden(text="Forbidden: the Host or Origin header does not match this server.")
             token = request.path[1:].partition("/")[0].encode("utf-8", "replace")
             if not secrets.compare_digest(token, secret.encode()):
-                raise web.HTTPForbidden(text="Open the link that zktui serve printed: it has the secret.")
+                raise web.HTTPForbidden(text="Forbidden: invalid access token. Open the link that zktui serve printed.")
             return await handler(request)
 
         async def add_headers(_: web.Request, response: web.StreamResponse) -> None:
@@ -101,7 +106,7 @@ def serve(listener: socket.socket, host: str, tls: ssl.SSLContext | None, flags:
         with handle_interrupts(lambda _: ended.set()):
             await web.SockSite(runner, listener, ssl_context=tls).start()
             mode = "Read-only" if "--read-only" in flags else "Changes are allowed"
-            terminal.write_stdout(f"{origin}/{secret}/\n{mode}. Keep this link to yourself. Ctrl-C ends it.\n")
+            terminal.write_stdout(f"{origin}/{secret}/\n{mode}. Do not share this link. Press Ctrl-C to stop.\n")
             await ended.wait()
             await runner.cleanup()
 

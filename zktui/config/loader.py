@@ -61,9 +61,9 @@ _KEY_NAME_PATTERN = re.compile(
 _BOOL_VALIDATOR = _Validator("true or false", lambda value: isinstance(value, bool))
 _SCREEN_SCHEMA = {
     "theme": _Validator('a name in quotes, such as "zktui-light"', lambda value: isinstance(value, str)),
-    "time_zone": _Validator('a zone that this machine knows, such as "UTC" or "Europe/Berlin"', _is_time_zone),
+    "time_zone": _Validator('a time zone, such as "UTC" or "Europe/Berlin"', _is_time_zone),
     "columns": _Validator(
-        'names, such as ["role", "node"]', lambda names: all(isinstance(n, str) for n in _as_list(names))
+        'a list of names, such as ["role", "node"]', lambda names: all(isinstance(n, str) for n in _as_list(names))
     ),
     "reduced_motion": _BOOL_VALIDATOR,
 }
@@ -106,7 +106,7 @@ def read_config(path: Path) -> UserConfig:
 def _reject_file(name: str, problem: str, remedy: str) -> UserConfig:
     reason = f"zktui is read-only because {name} cannot be read: {problem}; {remedy} to make changes."
     return UserConfig(
-        warnings=(sanitize(f"{name} is not used: {problem}. {_describe_effect(EVERY_CONTEXT)}"),),
+        warnings=(sanitize(f"{name} was ignored: {problem}. {_describe_effect(EVERY_CONTEXT)}"),),
         guard_errors=(ReadOnlyRule(EVERY_CONTEXT, sanitize(reason)),),
     )
 
@@ -157,7 +157,7 @@ class _ConfigParser:
                 case _ if is_rejected:
                     pass
                 case name:
-                    problem = f"there is no section or key {name}{_format_suggestion(name, _SECTIONS)}"
+                    problem = f"unknown section or key {name}{_format_suggestion(name, _SECTIONS)}"
                     self._warn(table.find_key_line(name), problem)
         return UserConfig(
             rules=tuple(rules),
@@ -174,12 +174,12 @@ class _ConfigParser:
         values: dict[str, Any] = {}
         for key, value in get_mapping(table.value).items():
             if key not in schema:
-                problem = f"[{table.name}] has no key {key}{_format_suggestion(key, tuple(schema))}"
+                problem = f"unknown key {key} in [{table.name}]{_format_suggestion(key, tuple(schema))}"
                 self._warn(table.find_key_line(key), problem)
             elif schema[key].accepts(value):
                 values[key] = tuple(_as_list(value)) if key == "columns" else value
             else:
-                self._warn(table.find_key_line(key), f"{key} takes {schema[key].expected}")
+                self._warn(table.find_key_line(key), f"{key} must be {schema[key].expected}")
         return values
 
     def _parse_keys(self, table: _Table) -> Iterator[tuple[str, str]]:
@@ -187,7 +187,10 @@ class _ConfigParser:
             if isinstance(value, str) and _KEY_NAME_PATTERN.fullmatch(key) and _KEY_NAME_PATTERN.fullmatch(value):
                 yield key, value
             else:
-                self._warn(table.find_key_line(key), '[keys] takes a key for a key, such as "ctrl+d" = "pagedown"')
+                self._warn(
+                    table.find_key_line(key),
+                    '[keys] entries must map one key to another, such as "ctrl+d" = "pagedown"',
+                )
 
     def _parse_context(self, table: _Table) -> Iterator[ContextSettings]:
         """Yield the valid part of a context section, and record each of its errors as a guard error."""
@@ -230,14 +233,14 @@ class _ConfigParser:
         return _redact_and_sanitize(f"{self._file} line {line}: {message}")
 
     def _warn(self, line: int, message: str) -> None:
-        self._warnings.append(self._format_at_line(line, f"{message}. This entry is not used"))
+        self._warnings.append(self._format_at_line(line, f"{message}. This entry is ignored"))
 
     def _parse_workload(self, table: _Table) -> Iterator[OverrideRule]:
         """Yield the rule of a workload section. One with an invalid selector is skipped, as it could match too much."""
         entry = get_mapping(table.value)
         known = (*_SELECTOR_KEYS, *OVERRIDE_KEYS)
         if unknown := next((key for key in entry if key not in known), ""):
-            problem = f"[[workload]] has no key {unknown}{_format_suggestion(unknown, known)}"
+            problem = f"unknown key {unknown} in [[workload]]{_format_suggestion(unknown, known)}"
             self._warn(table.find_key_line(unknown), problem)
             return
         selectors = {
@@ -252,7 +255,7 @@ class _ConfigParser:
                 return
         if not any(key in entry for key in OVERRIDE_KEYS):
             name = _format_value(entry["name"])
-            self._warn(table.line, f"[[workload]] says nothing of {name}: it needs one of {', '.join(OVERRIDE_KEYS)}")
+            self._warn(table.line, f"[[workload]] for {name} has no settings; add one of {', '.join(OVERRIDE_KEYS)}")
             return
         override = parse_override(
             entry, lambda key, value: self._format_at_line(table.find_key_line(key), f"{key} = {_format_value(value)}")
@@ -289,7 +292,7 @@ class _ConfigParser:
         """Report a syntax error. Return whether its line was blanked, so that the section can be parsed again."""
         lines = file_lines[start:end]
         message, _, location = error.partition(" (at ")
-        message = message.replace("Invalid value", "Invalid value (text needs quotes)")
+        message = message.replace("Invalid value", "Invalid value (strings need quotes)")
         if location.startswith("line "):
             offset = int(location.removeprefix("line ").partition(",")[0]) - 1
         else:  # something is unclosed: blame the last assignment that follows valid text
@@ -303,7 +306,7 @@ class _ConfigParser:
         if (pattern := infer_scope_from_text(lines)) is not None:
             self._reject(start + offset + 1, message, pattern)
         else:
-            outcome = "This line is not used" if is_skippable else f"The section in line {start + 1} is not used"
+            outcome = "This line is ignored" if is_skippable else f"The section at line {start + 1} is ignored"
             self._warnings.append(self._format_at_line(start + offset + 1, f"{message}. {outcome}"))
         if is_skippable:
             file_lines[start + offset] = ""
@@ -318,9 +321,9 @@ def _find_context_errors(table: _Table) -> Iterator[tuple[int, str]]:
     for key, value in entry.items():
         if key not in _CONTEXT_SCHEMA:
             suggestion = _format_suggestion(key, tuple(_CONTEXT_SCHEMA))
-            yield table.find_key_line(key), f"[[context]] has no key {key}{suggestion}"
+            yield table.find_key_line(key), f"unknown key {key} in [[context]]{suggestion}"
         elif not _CONTEXT_SCHEMA[key].accepts(value):
-            yield table.find_key_line(key), f"{key} takes {_CONTEXT_SCHEMA[key].expected}"
+            yield table.find_key_line(key), f"{key} must be {_CONTEXT_SCHEMA[key].expected}"
     if "name" not in entry:
         yield table.find_key_line(table.name), f"[[context]] needs {_CONTEXT_SCHEMA['name'].expected}"
 

@@ -7,18 +7,15 @@ exit.
 from __future__ import annotations
 
 import asyncio
-import logging
 import queue
 import threading
 import time
 from collections.abc import AsyncGenerator, Callable, Coroutine
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from functools import partial
 from typing import Any, TypeVar
 
 T = TypeVar("T")
-
-_log = logging.getLogger(__name__)
 
 
 class DaemonThreadPool:
@@ -94,10 +91,8 @@ def _call_and_resolve(loop: asyncio.AbstractEventLoop, future: asyncio.Future[T]
         resolve = partial(_set_result, future, func())
     except Exception as error:  # noqa: BLE001 - passed on to the awaiting caller
         resolve = partial(_set_exception, future, error)
-    try:
+    with suppress(RuntimeError):  # the loop was closed in the meantime
         loop.call_soon_threadsafe(resolve)
-    except RuntimeError:
-        _log.debug("an answer came after the loop was closed")
 
 
 def _set_result(future: asyncio.Future[T], value: T) -> None:
@@ -169,7 +164,7 @@ def report_handled_error(error: Exception, operation: str) -> str:
         threading.excepthook(threading.ExceptHookArgs(hook_args))
     else:
         loop.call_exception_handler({"message": f"{operation} failed", "exception": error, HANDLED_KEY: True})
-    return f"zktui failed to read it ({type(error).__name__})"
+    return f"internal error ({type(error).__name__})"
 
 
 def _on_task_done(task: asyncio.Task[None], on_error: Callable[[Exception], object] | None) -> None:

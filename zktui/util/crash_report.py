@@ -21,6 +21,7 @@ from typing import Any
 from zktui import __version__
 from zktui.util import terminal
 from zktui.util.concurrency import HANDLED_KEY
+from zktui.util.debug_log import log_crash
 from zktui.util.redact import redact_secrets
 from zktui.util.text import sanitize
 
@@ -41,7 +42,7 @@ def _format_summary(error: BaseException, location: str) -> str:
     message = sanitize(redact_secrets(f"{type(error).__name__}: {error}"))
     if len(message) > MAX_MESSAGE_CHARS:
         message = message[:MAX_MESSAGE_CHARS] + "…"
-    return f"zktui: a fault of zktui's own: {message.removesuffix(': ')}. {location}\n"
+    return f"zktui: internal error: {message.removesuffix(': ')}. {location}\n"
 
 
 def _write_report(error: BaseException, state_dir: Path) -> str:
@@ -55,8 +56,8 @@ def _write_report(error: BaseException, state_dir: Path) -> str:
         with os.fdopen(fd, "w", encoding="utf-8", errors="backslashreplace") as file:
             file.write(header + redact_secrets("".join(traceback.format_exception(error))))
     except OSError as exc:
-        return f"Its details could not be kept in {sanitize(str(state_dir))}: {exc.strerror}."
-    return f"Its details: {sanitize(str(path))}"
+        return f"Cannot save the crash report in {sanitize(str(state_dir))}: {exc.strerror}."
+    return f"Crash report: {sanitize(str(path))}"
 
 
 def _compute_fingerprint(error: BaseException) -> Hashable:
@@ -85,6 +86,7 @@ class CrashReporter:
         """Write a crash report unless the error is a duplicate, and return a sentence that gives its path."""
         fingerprint = _compute_fingerprint(error)
         if fingerprint not in self._locations:
+            log_crash(error)
             self._locations[fingerprint] = _write_report(error, self._state_dir)
             self._pending.append(_format_summary(error, self._locations[fingerprint]))
         return self._locations[fingerprint]
@@ -137,4 +139,4 @@ def _format_library_version(name: str) -> str:
     try:
         return f"{name} {metadata.version(name)}"
     except metadata.PackageNotFoundError:
-        return f"no {name}"
+        return f"{name} not installed"

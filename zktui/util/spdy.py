@@ -82,7 +82,7 @@ class Framer:
             first, second, length = struct.unpack(">HHI", self._buffer[:8])
             size = length & 0xFFFFFF
             if first & 0x8000 and first != _CONTROL_PREFIX:
-                raise MalformedFrameError(f"version {first & 0x7FFF} of SPDY")
+                raise MalformedFrameError(f"unsupported SPDY version {first & 0x7FFF}")
             if len(self._buffer) < 8 + size:
                 break
             body, fin = bytes(self._buffer[8 : 8 + size]), bool(length >> 24 & _FIN)
@@ -105,7 +105,7 @@ class Framer:
         if kind not in (SYN_STREAM, SYN_REPLY, RST_STREAM, PING, GOAWAY, HEADERS):
             return Frame(kind, 0)
         if len(body) < max(4, _HEADER_OFFSETS.get(kind, 0)):
-            raise MalformedFrameError("a frame that is too short")
+            raise MalformedFrameError("SPDY frame too short")
         # Unused headers are decoded too, because later blocks depend on the compression state.
         headers = self._decode_headers(body[_HEADER_OFFSETS[kind] :]) if kind in _HEADER_OFFSETS else {}
         number = int.from_bytes(body[:4], "big")
@@ -120,7 +120,7 @@ class Framer:
         try:
             plain = self._inflate.decompress(block, _MAX_HEADER_BYTES)
             if self._inflate.unconsumed_tail:
-                raise MalformedFrameError("headers without end")
+                raise MalformedFrameError("SPDY header block too large")
             (count,), offset, strings = struct.unpack(">I", plain[:4]), 4, list[str]()
             for _ in range(2 * count):
                 size = struct.unpack(">I", plain[offset : offset + 4])[0]

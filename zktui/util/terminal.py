@@ -221,10 +221,10 @@ def find_terminal_error() -> str:
     """Return one sentence on why a full-screen program cannot run here, or "" if it can."""
     for stream, name in ((sys.stdin, "input"), (sys.stdout, "output"), (sys.stderr, "error")):
         if not stream.isatty():
-            return f"Standard {name} is no terminal, and the interactive program needs one."
+            return f"The UI needs a terminal, but standard {name} is not one."
     term = os.environ.get("TERM", "")
     if term in ("", "dumb") and not _plain:
-        return f"The interactive program needs a terminal that it can draw on, and TERM is {term or 'not set'}."
+        return f"The UI needs a full-screen terminal, but TERM is {term or 'not set'}."
     return ""
 
 
@@ -239,7 +239,7 @@ def _on_stdout_error(error: OSError) -> None:
     # The buffered output must not fail again at exit.
     _redirect_to_devnull(STDOUT)
     if not isinstance(error, BrokenPipeError):
-        write_stderr(f"zktui: standard output can't be written: {error.strerror}.\n")
+        write_stderr(f"zktui: cannot write to standard output: {error.strerror}.\n")
 
 
 def _redirect_to_devnull(descriptor: int) -> None:

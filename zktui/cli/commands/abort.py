@@ -11,8 +11,8 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 100
-HELP = "end an unfinished run, and name the nodes that it leaves cordoned"
-EXAMPLES = ("", "--yes")
+HELP = "discard an unfinished run; its nodes stay cordoned"
+EXAMPLES = ("  # Discard the unfinished run, and list the nodes that are still cordoned", "--yes  # Do not prompt")
 add_flags = resume.add_takeover_flags
 
 

@@ -13,7 +13,8 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 150
-HELP = "print a script that completes commands, flags and contexts in your shell"
+HELP = "print a shell completion script"
+MORE = "The script completes commands, flags, contexts and namespaces."
 EXAMPLES = (
     "bash > ~/.local/share/bash-completion/completions/zktui",
     "zsh > ~/.zfunc/_zktui",
@@ -22,7 +23,7 @@ EXAMPLES = (
 
 
 def add_flags(parser: Parser) -> None:
-    parser.add_argument("shell", choices=("bash", "zsh", "fish"), help="the shell that is to complete")
+    parser.add_argument("shell", choices=("bash", "zsh", "fish"), help="shell to generate the script for")
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:  # noqa: ARG001  # implements Command

@@ -14,27 +14,37 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 30
-HELP = "create an ensemble or change one: show the difference, apply it, and wait for quorum"
-EXAMPLES = ("--diff", "--members 5 --size 20Gi")
+HELP = "create or update an ensemble"
+MORE = "Shows a diff, applies it after confirmation, and waits for quorum."
+EXAMPLES = ("--diff  # Preview the changes", "--members 5 --size 20Gi  # Deploy five members with 20Gi volumes")
 
 
 def add_flags(parser: Parser) -> None:
     add_global_flags(parser)
     parser.add_argument(
-        "--name", default="zk", help="name of the ensemble, and prefix of its objects' names (default: zk)"
+        "--name", default="zk", help="name of the ensemble, used as the prefix of its objects (default: zk)"
     )
-    parser.add_argument("--members", type=_parse_member_count, metavar="N", help="number of members, odd (default: 3)")
     parser.add_argument(
-        "--storage-class", default="", metavar="NAME", help="storage class of the volumes (default: the cluster's)"
+        "--members", type=_parse_member_count, metavar="N", help="number of members; must be odd (default: 3)"
+    )
+    parser.add_argument(
+        "--storage-class",
+        default="",
+        metavar="NAME",
+        help="StorageClass of the volumes (default: the cluster's default)",
     )
     parser.add_argument("--size", default="", metavar="10Gi", help="size of each member's volume")
-    parser.add_argument("--image", default="", help="image to run (default: ZooKeeper 3.9's official one)")
+    parser.add_argument("--image", default="", help="container image (default: the official ZooKeeper 3.9 image)")
     parser.add_argument("--cpu", default="", metavar="500m", help="CPU request of each member")
     parser.add_argument("--memory", default="", metavar="1Gi", help="memory request of each member")
-    parser.add_argument("--heap", default="", metavar="512M", help="heap of the JVM")
-    parser.add_argument("--tutorial", action="store_true", help="use the tutorial's own manifest, for ZooKeeper 3.4")
-    parser.add_argument("--diff", action="store_true", help="show all that would change, and change nothing")
-    parser.add_argument("--force", action="store_true", help="take over fields that other managers own")
+    parser.add_argument("--heap", default="", metavar="512M", help="JVM heap size")
+    parser.add_argument(
+        "--tutorial", action="store_true", help="use the manifest from the Kubernetes tutorial (ZooKeeper 3.4)"
+    )
+    parser.add_argument("--diff", action="store_true", help="show the full diff without applying it")
+    parser.add_argument(
+        "--force", action="store_true", help="take ownership of fields that conflict with other field managers"
+    )
     add_change_flags(parser)
 
 
@@ -56,9 +66,9 @@ def build_request(args: argparse.Namespace) -> DeployRequest:
     for flag in ("size", "cpu", "memory"):
         value = getattr(args, flag)
         if value and ((quantity := parse_quantity(value)) is None or quantity <= 0):
-            raise UsageError(f"--{flag} {value!r} is not an amount such as 500m or 10Gi.")
+            raise UsageError(f"--{flag} {value!r} is not a valid quantity (examples: 500m, 10Gi).")
     if args.heap and not parse_heap_size(args.heap):
-        raise UsageError(f"--heap {args.heap!r} is not a size such as 512M or 2G.")
+        raise UsageError(f"--heap {args.heap!r} is not a valid heap size (examples: 512M, 2G).")
     spec = DeploySpec(
         namespace="",
         name=args.name,
@@ -72,11 +82,11 @@ def build_request(args: argparse.Namespace) -> DeployRequest:
         tutorial=args.tutorial,
     )
     if problem := find_spec_error(spec):
-        raise UsageError(f"That can't be deployed: {problem}.", "Nothing was changed.")
+        raise UsageError(f"Cannot deploy: {problem}.", "Nothing was changed.")
     return DeployRequest(spec, args.diff, args.force, build_change_options(args))
 
 
 def _parse_member_count(text: str) -> int:
     if not text.isdecimal() or int(text) < 1 or int(text) % 2 == 0:
-        raise argparse.ArgumentTypeError(f"{text!r} is not an odd number: an even one adds a member and no tolerance")
+        raise argparse.ArgumentTypeError(f"{text!r} is not an odd number (an even count adds no fault tolerance)")
     return int(text)

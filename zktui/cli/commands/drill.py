@@ -5,20 +5,23 @@ from __future__ import annotations
 import argparse
 from typing import TYPE_CHECKING
 
-from zktui.cli.arguments import Parser, add_command, add_global_flags, add_output_flag
+from zktui.cli.arguments import YES_HELP, Parser, add_command, add_global_flags, add_output_flag
 from zktui.cli.commands.rollout import add_acknowledge_flag
 
 if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 60
-HELP = "break one thing on purpose, and follow the recovery"
-EXAMPLES = ("process zk-0", "storage")
-PROCESS_HELP = "end one member's ZooKeeper server, after a quorum gate, and follow its restart, election and rejoin"
-STORAGE_HELP = "delete the StatefulSet, apply it again as it was, and verify that the data is still there"
+HELP = "inject a failure and verify the recovery"
+EXAMPLES = (
+    "process zk-0  # Kill the ZooKeeper process in zk-0",
+    "storage  # Recreate the StatefulSet and verify its data",
+)
+PROCESS_HELP = "kill one member's ZooKeeper process if quorum allows, and wait for it to rejoin"
+STORAGE_HELP = "delete and recreate the StatefulSet, and verify that the data survived"
 CASCADE_HELP = """\
-orphan: the pods stay and clients notice nothing (default); background: the pods are deleted too, as by kubectl
-delete, and there is no ensemble until they are back: that needs --accept-outage"""
+orphan keeps the pods running (default); background also deletes the pods, which causes an outage and requires
+--accept-outage"""
 
 
 def add_flags(parser: Parser) -> None:
@@ -35,11 +38,11 @@ def add_flags(parser: Parser) -> None:
     storage.add_argument(
         "--accept-outage",
         action="store_true",
-        help="accept that there is no quorum meanwhile: needed for --cascade background",
+        help="allow the loss of quorum during the drill; required for --cascade background",
     )
-    storage.add_argument("--finish", action="store_true", help="finish a drill that was interrupted")
+    storage.add_argument("--finish", action="store_true", help="finish an interrupted drill")
     for subparser in (process, storage):
-        subparser.add_argument("-y", "--yes", action="store_true", help="do not ask for the name; no gate is skipped")
+        subparser.add_argument("-y", "--yes", action="store_true", help=YES_HELP)
         add_acknowledge_flag(subparser)
         add_output_flag(subparser, "jsonl")
 

@@ -11,18 +11,22 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 16
-HELP = "explain what happened to an ensemble, from logs, Events and maintenances"
-MORE = "Who led, who left and what came before it, with the log lines behind each entry."
-EXAMPLES = ("", "--since 14:05", "--since 1d -o json")
+HELP = "show an incident timeline from logs, Events and maintenance runs"
+MORE = "Lists leader changes, member failures and what preceded them, with the supporting log lines."
+EXAMPLES = (
+    "  # Show the last hour",
+    "--since 14:05  # Start at a local time",
+    "--since 1d -o json  # Export the last day as JSON",
+)
 
 
 def add_flags(parser: Parser) -> None:
     add_global_flags(parser)
-    since_help = "from then on: 10m, 14:05 or 2026-09-21T14:05:00Z (default: 1h)"
+    since_help = "start time, such as 10m, 14:05 or 2026-09-21T14:05:00Z (default: 1h)"
     parser.add_argument("--since", default="1h", metavar="TIME", help=since_help)
-    lines_help = "log lines to show behind each entry (default: 2)"
+    lines_help = "number of log lines to show for each entry (default: 2)"
     parser.add_argument("--lines", type=parse_non_negative_int, default=2, metavar="N", help=lines_help)
-    parser.add_argument("--utc", action="store_true", help="times in UTC (default: local time)")
+    parser.add_argument("--utc", action="store_true", help="show times in UTC (default: local time)")
     add_output_flag(parser)
 
 

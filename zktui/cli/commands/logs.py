@@ -12,37 +12,44 @@ if TYPE_CHECKING:
 
 RANK = 15
 HELP = "print the members' logs, merged by time"
-MORE = (
-    "Stack traces stay with the message that they belong to. As on the screen, lines about health checks alone "
-    "are left out."
+MORE = "Stack traces stay with their message. Lines caused by health checks are hidden by default."
+EXAMPLES = (
+    "-f  # Stream the logs of all members",
+    "--since 1h --level warn  # Show warnings and errors from the last hour",
+    "--grep 'took \\d{4,}ms' -C 3  # Search, with three lines of context",
+    "--run last  # Show the logs of the last maintenance run",
 )
-EXAMPLES = ("-f", "--since 1h --level warn", "--grep 'took \\d{4,}ms' -C 3", "--run last")
 LEVELS = ("trace", "debug", "info", "warn", "error", "fatal")
 
 
 def add_flags(parser: Parser) -> None:
     add_global_flags(parser)
     add = parser.add_argument
-    add("-f", "--follow", action="store_true", help="go on with what is logged from now on, until Ctrl-C")
-    add("--since", default="", metavar="TIME", help="from then on: 10m, 14:05 or 2026-09-21T14:05:00Z")
-    add("--tail", type=parse_non_negative_int, metavar="N", help="the last N lines of each member (default: all)")
-    add("-p", "--previous", action="store_true", help="of each member's container before its last restart")
-    member_help = "this member only, by name or number; may be repeated"
+    add("-f", "--follow", action="store_true", help="stream new lines until Ctrl-C")
+    add("--since", default="", metavar="TIME", help="start time, such as 10m, 14:05 or 2026-09-21T14:05:00Z")
+    add(
+        "--tail",
+        type=parse_non_negative_int,
+        metavar="N",
+        help="show only the last N lines of each member (default: all)",
+    )
+    add("-p", "--previous", action="store_true", help="show the logs of each member's previous container")
+    member_help = "show only this member, by name or ordinal; can be repeated"
     add("--member", action="append", default=[], metavar="POD", help=member_help)
-    level_help = f"events at least this bad: {', '.join(LEVELS)}"
+    level_help = f"minimum level: {', '.join(LEVELS)}"
     add("--level", type=str.lower, choices=LEVELS, metavar="LEVEL", help=level_help)
-    add("--grep", default="", metavar="REGEX", help="events in which this regular expression is found")
+    add("--grep", default="", metavar="REGEX", help="show only entries that match this regular expression")
     add(
         "-C",
         "--around",
         type=parse_non_negative_int,
         default=0,
         metavar="N",
-        help="N lines before and after each of them too",
+        help="show N lines of context around each match",
     )
-    add("--health-checks", action="store_true", help="also lines about health checks")
-    add("--utc", action="store_true", help="times in UTC (default: local time)")
-    run_help = "the time of this maintenance, with its steps among the lines: an id as zktui runs has it, or last"
+    add("--health-checks", action="store_true", help="include lines caused by health checks")
+    add("--utc", action="store_true", help="show times in UTC (default: local time)")
+    run_help = "show the logs and steps of a maintenance run: an ID from 'zktui runs', or 'last'"
     add("--run", default="", metavar="RUN", help=run_help)
     add_output_flag(parser)
 

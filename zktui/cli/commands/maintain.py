@@ -6,6 +6,7 @@ import argparse
 from typing import TYPE_CHECKING, Any
 
 from zktui.cli.arguments import (
+    YES_HELP,
     Parser,
     add_global_flags,
     add_output_flag,
@@ -23,12 +24,13 @@ if TYPE_CHECKING:
     from zktui.maintenance.model.options import Options, OptionSpec
 
 RANK = 70
-HELP = "drain nodes one after another, and wait until each member is back"
+HELP = "drain nodes one at a time without losing quorum"
+MORE = "A member is evicted only when the pre-eviction checks pass, and must rejoin before the next eviction."
 EXAMPLES = (
-    "node-3 --plan",
-    "node-3 node-4 --note 'kernel update'",
-    "--ensemble-nodes --yes --hold 10m",
-    "--ensemble-nodes --exec 'ssh {node} sudo reboot' --until rebooted",
+    "node-3 --plan  # Check whether a node is safe to drain",
+    "node-3 node-4 --note 'kernel update'  # Drain two nodes, and record why",
+    "--ensemble-nodes --yes --hold 10m  # Drain every ZooKeeper node for 10 minutes, without prompts",
+    "--ensemble-nodes --exec 'ssh {node} sudo reboot' --until rebooted  # Reboot every ZooKeeper node",
 )
 HOLD_FIELDS = ("hold", "exec", "until", "hold_timeout")
 
@@ -38,36 +40,43 @@ def add_flags(parser: Parser) -> None:
 
     add_global_flags(parser)
     parser.add_argument("nodes", nargs="*", metavar="NODE", help="nodes to drain; zktui chooses the order")
-    parser.add_argument("-l", "--selector", default="", metavar="SELECTOR", help="also the nodes with these labels")
-    ensemble_nodes_help = "also every node that hosts a member, plus any empty node that must host one"
+    parser.add_argument(
+        "-l", "--selector", default="", metavar="SELECTOR", help="select nodes by label, in addition to any NODE"
+    )
+    ensemble_nodes_help = "select all ZooKeeper nodes, plus a spare if needed"
     parser.add_argument("--ensemble-nodes", action="store_true", help=ensemble_nodes_help)
     parser.add_argument(
-        "--plan", action="store_true", help="print the review and change nothing (exit 0: go, 3: no-go)"
+        "--plan",
+        action="store_true",
+        help="show the plan without changing anything (exit code 0: OK to drain, 3: blocked)",
     )
     parser.add_argument(
         "--explain",
         action="store_true",
-        help="with --plan: show every finding, gate and step, and where each member can go",
+        help="with --plan, show every finding, check and step, and where each member can be scheduled",
     )
-    parser.add_argument("-y", "--yes", action="store_true", help="do not ask before beginning; no gate is skipped")
+    parser.add_argument("-y", "--yes", action="store_true", help=YES_HELP)
     add_output_flag(parser, "json", "jsonl")
     parser.add_argument(
-        "--note", default="", metavar="TEXT", help="the reason, shown to everyone who looks at this run"
+        "--note", default="", metavar="TEXT", help="reason for the maintenance, shown to anyone who views the run"
     )
-    hold_group = parser.add_argument_group("while a node is drained")
-    drain_group = parser.add_argument_group("as in kubectl drain")
-    zktui_group = parser.add_argument_group("only in zktui")
+    hold_group = parser.add_argument_group("options for drained nodes")
+    drain_group = parser.add_argument_group("kubectl drain options")
+    zktui_group = parser.add_argument_group("ZooKeeper options")
     for option in OPTION_SPECS:
         other_group = drain_group if option.from_kubectl else zktui_group
         _add_option(hold_group if option.field in HOLD_FIELDS else other_group, option)
     drain_group.add_argument(
-        "--dry-run", choices=("none", "server", "client"), default="none", help="server and client: the same as --plan"
+        "--dry-run",
+        choices=("none", "server", "client"),
+        default="none",
+        help="server and client are the same as --plan",
     )
     drain_group.add_argument(
-        "--chunk-size", type=int, default=500, metavar="N", help="accepted for compatibility; always 500"
+        "--chunk-size", type=int, default=500, metavar="N", help="ignored; accepted for compatibility with kubectl"
     )
     drain_group.add_argument(
-        "--disable-eviction", action="store_true", help="refused: zktui deletes no pod against its budget"
+        "--disable-eviction", action="store_true", help="not supported, because zktui never bypasses a PDB"
     )
 
 
@@ -112,15 +121,17 @@ def build_request(args: argparse.Namespace) -> MaintainRequest:
     from zktui.core.kube.labels import parse_selector
 
     if not (args.nodes or args.selector or args.ensemble_nodes):
-        raise UsageError("No node was named.", "Name nodes, or give --selector or --ensemble-nodes.")
+        raise UsageError("No nodes specified.", "Pass node names, --selector or --ensemble-nodes.")
     if args.disable_eviction:
-        reason = "--disable-eviction deletes pods past their budgets, which zktui never does: nothing was changed."
-        raise UsageError(reason, "Leave it out; a gate that stays closed says what would open it.")
+        reason = "--disable-eviction is not supported, because it bypasses PDBs."
+        raise UsageError(reason, "Nothing was changed. Remove the flag; --plan shows what blocks an eviction.")
     for option in ("selector", "pod_selector"):
         try:
             parse_selector(getattr(args, option))
         except ValueError as error:
-            raise UsageError(f"--{option.replace('_', '-')}: {error}.", "See kubectl get --show-labels.") from error
+            raise UsageError(
+                f"--{option.replace('_', '-')}: {error}.", "List labels with kubectl get --show-labels."
+            ) from error
     return MaintainRequest(
         nodes=tuple(dict.fromkeys(args.nodes)),
         selector=args.selector,

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 RANK = 160
 HELP = "print the manual page"
-MORE = "To read it: man -l zktui.1"
+MORE = "Save it to a file, and read it with: man -l zktui.1"
 EXAMPLES = ("> zktui.1",)
 
 

@@ -11,8 +11,9 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 110
-HELP = "measure client interruptions, with one session per member"
-EXAMPLES = ("", "--for 5m --writes")
+HELP = "measure client interruptions, using one session per member"
+MORE = "Exits with 3 if any operation failed, or if none completed."
+EXAMPLES = ("  # Measure reads until Ctrl-C", "--for 5m --writes  # Measure reads and writes for five minutes")
 
 
 def add_flags(parser: Parser) -> None:
@@ -27,7 +28,7 @@ def add_flags(parser: Parser) -> None:
     parser.add_argument(
         "--writes",
         action="store_true",
-        help="measure writes too: each session writes to an ephemeral znode of its own in the root",
+        help="also measure writes; each session creates one ephemeral znode under /",
     )
     add_output_flag(parser, "jsonl")
 

@@ -13,8 +13,11 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 140
-HELP = "print the roles that zktui needs, for kubectl apply"
-EXAMPLES = ("viewer | kubectl apply -f -", "operator | kubectl apply -f -")
+HELP = "print the RBAC roles that zktui needs"
+EXAMPLES = (
+    "viewer | kubectl apply -f -  # Create the read-only role",
+    "operator | kubectl apply -f -  # Create the role for node maintenance",
+)
 ROLES = {
     "viewer": "zktui-view",
     "operator": "zktui-maintain",
@@ -30,8 +33,8 @@ def add_flags(parser: Parser) -> None:
         "role",
         nargs="?",
         choices=tuple(ROLES),
-        help="viewer: look; operator: also maintain; mend, check, deploy and drill: what those commands need beside "
-        "that (default: all)",
+        help="role to print: viewer is read-only, operator adds node maintenance, mend adds repairs, and check, deploy "
+        "and drill add what those commands need (default: all)",
     )
 
 

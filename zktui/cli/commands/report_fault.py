@@ -15,25 +15,27 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 190
-HELP = "print versions and the last faults for a bug report"
-MORE = "Of each fault it prints the type and the place in the code, never the message, which may quote your data."
+HELP = "print versions and recent crashes for a bug report"
+MORE = "Prints the error type and stack of each crash. Error messages are omitted, because they may contain your data."
 EXAMPLES = ("", "--last 10")
 
 
 def add_flags(parser: Parser) -> None:
-    parser.add_argument("--last", type=parse_positive_int, default=3, metavar="N", help="number of faults (default: 3)")
+    parser.add_argument(
+        "--last", type=parse_positive_int, default=3, metavar="N", help="number of crashes to show (default: 3)"
+    )
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
     from zktui.util.crash_report import format_versions
 
     files = sorted(settings.state_dir.glob("fault-*.txt"))[-args.last :]
-    terminal.write_stdout(format_versions() + ("" if files else "\nNo fault is on record.\n"))
+    terminal.write_stdout(format_versions() + ("" if files else "\nNo crashes recorded.\n"))
     for file in files:
         try:
             lines = list(summarize_crash(file.read_text("utf-8", "replace")))
         except OSError as error:
-            lines = [f"can't be read: {error.strerror}"]
+            lines = [f"cannot read this report: {error.strerror}"]
         terminal.write_stdout("\n".join(("", file.name, *lines, "")))
     return EXIT_OK
 

@@ -20,25 +20,33 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 90
-HELP = "continue an unfinished run from where it stopped"
-EXAMPLES = ("", "--hold leave", "--exec 'ssh {node} sudo reboot' --hold-timeout 1h")
+HELP = "resume an unfinished run"
+EXAMPLES = (
+    "  # Continue from where the run stopped",
+    "--hold leave  # Leave drained nodes cordoned",
+    "--exec 'ssh {node} sudo reboot' --hold-timeout 1h  # Change the command and its timeout",
+)
 
 
 def add_flags(parser: Parser) -> None:
     add_takeover_flags(parser)
-    exec_help = "command for each drained node (default: the run's own, if it is stored on this machine)"
+    exec_help = "command to run for each drained node (default: the original command, if stored on this machine)"
     parser.add_argument("--exec", type=parse_exec, metavar="COMMAND", help=exec_help)
-    parser.add_argument("--until", type=parse_until, metavar="rebooted|replaced", help="override the run's setting")
-    parser.add_argument("--hold-timeout", type=parse_duration, metavar="DURATION", help="override the run's setting")
+    parser.add_argument("--until", type=parse_until, metavar="rebooted|replaced", help="override the run's --until")
+    parser.add_argument(
+        "--hold-timeout", type=parse_duration, metavar="DURATION", help="override the run's --hold-timeout"
+    )
 
 
 def add_takeover_flags(parser: Parser) -> None:
     """Add the flags that `zktui abort` shares."""
     add_global_flags(parser)
-    parser.add_argument("run", nargs="?", default="", metavar="RUN", help="id of the run, if there are several")
-    parser.add_argument("--take-over", default="", metavar="RUN", help="take over a run whose lease has expired")
-    parser.add_argument("-y", "--yes", action="store_true", help="do not ask before beginning")
-    parser.add_argument("--hold", type=parse_hold, metavar="ask|leave|SECONDS", help="override the run's setting")
+    parser.add_argument(
+        "run", nargs="?", default="", metavar="RUN", help="run ID; required if several runs are unfinished"
+    )
+    parser.add_argument("--take-over", default="", metavar="RUN", help="take over a run whose Lease has expired")
+    parser.add_argument("-y", "--yes", action="store_true", help="skip the confirmation prompt")
+    parser.add_argument("--hold", type=parse_hold, metavar="ask|leave|SECONDS", help="override the run's --hold")
     add_output_flag(parser, "jsonl")
 
 
@@ -53,7 +61,7 @@ def resume_or_abort(args: argparse.Namespace, settings: Settings, *, abort: bool
     from zktui.maintenance.model.options import OptionChanges
 
     if args.run and args.take_over not in ("", args.run):
-        raise UsageError("RUN and --take-over name different runs.", "Give one of them.")
+        raise UsageError("RUN and --take-over refer to different runs.", "Specify only one.")
     request = ResumeRequest(
         run=args.take_over or args.run,
         confirmation=args.take_over,

@@ -6,6 +6,7 @@ import argparse
 from typing import TYPE_CHECKING
 
 from zktui.cli.arguments import (
+    YES_HELP,
     Parser,
     add_command,
     add_global_flags,
@@ -21,19 +22,23 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 40
-HELP = "update the members' pods one by one, while quorum holds"
-EXAMPLES = ("status", "restart --yes", "undo --to-revision 3")
+HELP = "manage rolling updates without losing quorum"
+EXAMPLES = (
+    "status  # Watch the current rollout",
+    "restart --yes  # Restart all members, one at a time",
+    "undo --to-revision 3  # Roll back to revision 3",
+)
 VERBS = {
     "status": (
-        "show the progress of the update, and wait for its end unless --watch=false",
+        "show the status of the rollout, and wait until it finishes",
         "",
         "--watch=false -o json",
     ),
-    "history": ("list the revisions, and what changed from each to the next", "", "--revision 3"),
-    "undo": ("go back to the revision before, or to --to-revision", "", "--to-revision 3"),
-    "restart": ("replace every member's pod, one after another", "", "zk --yes"),
-    "pause": ("hold the update where it is, by the partition", ""),
-    "resume": ("continue an update that is held, member by member", "", "--dwell 30s"),
+    "history": ("list the revisions and their changes", "", "--revision 3"),
+    "undo": ("roll back to an earlier revision", "", "--to-revision 3"),
+    "restart": ("restart all members, one at a time", "", "zk --yes"),
+    "pause": ("pause the rollout by setting the StatefulSet's partition", ""),
+    "resume": ("resume a paused rollout", "", "--dwell 30s"),
 }
 
 
@@ -48,7 +53,7 @@ def add_flags(parser: Parser) -> None:
         else:
             add_output_flag(subparser)
         if verb == "status":
-            watch_help = "wait for the end of the update (default: true)"
+            watch_help = "wait until the rollout finishes (default: true)"
             subparser.add_argument(
                 "-w", "--watch", type=_parse_bool, nargs="?", const=True, default=True, metavar="BOOL", help=watch_help
             )
@@ -57,10 +62,10 @@ def add_flags(parser: Parser) -> None:
                 "--timeout", type=parse_duration, default=600.0, metavar="DURATION", help=timeout_help
             )
         if verb == "undo":
-            revision_help = "the revision to go back to (default: the one before)"
+            revision_help = "revision to roll back to (default: the previous revision)"
             subparser.add_argument("--to-revision", type=int, dest="revision", metavar="N", help=revision_help)
         if verb == "history":
-            subparser.add_argument("--revision", type=int, metavar="N", help="show this revision in full")
+            subparser.add_argument("--revision", type=int, metavar="N", help="show the details of this revision")
 
 
 def run(args: argparse.Namespace, settings: Settings) -> int:
@@ -85,22 +90,25 @@ def add_name_argument(parser: Parser) -> None:
 def add_change_flags(parser: Parser) -> None:
     from zktui.maintenance.model.options import OPTION_SPECS_BY_FIELD
 
-    parser.add_argument("-y", "--yes", action="store_true", help="do not ask before beginning; no gate is skipped")
+    parser.add_argument("-y", "--yes", action="store_true", help=YES_HELP)
     parser.add_argument(
-        "--override", default="", metavar="NAME", help="name of the StatefulSet: begin although a gate is closed"
+        "--override",
+        default="",
+        metavar="NAME",
+        help="start even if a safety check fails; NAME must be the StatefulSet's name",
     )
     parser.add_argument(
         "--timeout",
         type=parse_duration,
         default=300.0,
         metavar="DURATION",
-        help="time to wait for each member (default: 5m)",
+        help="how long to wait for each member (default: 5m)",
     )
     parser.add_argument(
         "--dwell",
         type=parse_duration,
         metavar="DURATION",
-        help="how long a member must be back before the next (default: syncLimit)",
+        help="stabilization period after a member rejoins (default: based on syncLimit)",
     )
     spare = OPTION_SPECS_BY_FIELD["spare"]
     parser.add_argument(spare.flag, type=parse_non_negative_int, metavar=spare.metavar, help=spare.help)
@@ -157,5 +165,5 @@ def build_change_options(args: argparse.Namespace) -> ChangeOptions:
 
 def _parse_bool(text: str) -> bool:
     if text.lower() not in ("true", "false"):
-        raise argparse.ArgumentTypeError(f"{text!r} is neither true nor false")
+        raise argparse.ArgumentTypeError(f"{text!r} is not true or false")
     return text.lower() == "true"

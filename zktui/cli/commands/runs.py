@@ -11,12 +11,12 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 120
-HELP = "list the past runs of this machine, or show the report of one"
-EXAMPLES = ("", "last -o json")
+HELP = "list past maintenance runs, or show a run's report"
+EXAMPLES = ("  # List the runs recorded on this machine", "last -o json  # Print the latest report as JSON")
 
 
 def add_flags(parser: Parser) -> None:
-    parser.add_argument("run", nargs="?", default="", metavar="RUN", help="id of the run or its beginning, or: last")
+    parser.add_argument("run", nargs="?", default="", metavar="RUN", help="run ID, a prefix of it, or 'last'")
     add_output_flag(parser, "json", "jsonl")
 
 

@@ -12,16 +12,18 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 50
-HELP = "change the members' CPU and memory, one member after another"
+HELP = "update CPU and memory requests and limits, one member at a time"
 EXAMPLES = ("--requests cpu=500m,memory=1Gi --limits memory=1Gi",)
 
 
 def add_flags(parser: Parser) -> None:
     add_global_flags(parser)
     add_name_argument(parser)
-    parser.add_argument("--requests", default="", metavar="cpu=…,memory=…", help="what the scheduler reserves")
-    parser.add_argument("--limits", default="", metavar="cpu=…,memory=…", help="what a member may not exceed")
-    parser.add_argument("-c", "--container", default="", metavar="NAME", help="default: ZooKeeper's")
+    parser.add_argument("--requests", default="", metavar="cpu=…,memory=…", help="resource requests of each member")
+    parser.add_argument("--limits", default="", metavar="cpu=…,memory=…", help="resource limits of each member")
+    parser.add_argument(
+        "-c", "--container", default="", metavar="NAME", help="container to update (default: the ZooKeeper container)"
+    )
     add_change_flags(parser)
 
 

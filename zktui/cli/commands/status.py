@@ -11,14 +11,14 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 10
-HELP = "show every ensemble once: quorum, members and budgets"
-EXAMPLES = ("", "-n zk -o json")
+HELP = "show the quorum, members and PDBs of each ensemble"
+EXAMPLES = ("  # Show the ensembles in the current namespace", "-n zk -o json  # Print namespace zk as JSON")
 
 
 def add_flags(parser: Parser) -> None:
     add_global_flags(parser)
     add_output_flag(parser)
-    explain_help = "show why each workload is taken for ZooKeeper or left out, and what each member reported"
+    explain_help = "show why each workload was or was not detected as ZooKeeper, and what each member reported"
     parser.add_argument("--explain", action="store_true", help=explain_help)
 
 

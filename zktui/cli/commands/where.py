@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from zktui.config.settings import Settings
 
 RANK = 80
-HELP = "list unfinished runs and cordoned nodes (exit 3 if any)"
+HELP = "list unfinished runs and cordoned nodes (exit code 3 if any)"
 EXAMPLES = ("", "-o json")
 
 

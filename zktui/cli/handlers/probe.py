@@ -16,7 +16,7 @@ from zktui.maintenance.report.probe_gaps import list_open_gaps
 from zktui.session import Session
 from zktui.util import terminal
 from zktui.util.errors import EXIT_BLOCKED, EXIT_OK, BlockedError, UsageError, ZktuiError
-from zktui.util.text import format_age, format_count, format_time, sanitize
+from zktui.util.text import format_age, format_count, format_duration, format_time, sanitize
 
 POLL_INTERVAL = 0.5
 """Seconds between checks of the probe's results and of the current pods."""
@@ -41,10 +41,10 @@ async def run_probe(session: Session, request: ProbeRequest) -> int:
     Raises ZktuiError if there is no ensemble.
     """
     if request.writes and session.settings.read_only:
-        raise UsageError(session.settings.read_only_reason, "Nothing was changed. Omit --writes to only read.")
+        raise UsageError(session.settings.read_only_reason, "Nothing was changed. Omit --writes to measure only reads.")
     if session.make_probe is None:
-        raise ZktuiError("There is no way to probe here.")
-    await wait_for_sync(session, "what is there is probed", lambda view: view.is_loaded)
+        raise ZktuiError("The probe is not available without a cluster connection.")
+    await wait_for_sync(session, "probing the members found so far", lambda view: view.is_loaded)
     if not session.store.get_view().ensembles:
         raise build_no_ensemble_error(session)
     summary = await _ProbeRunner(session, session.make_probe(request.writes), request).run()
@@ -127,16 +127,17 @@ class _ProbeRunner:
         unresponsive = ", ".join(sanitize(gap.session) for gap in list_open_gaps(summary))
         failed = f"{summary.failures} failed" if summary.failures else "none failed"
         operations = f"{summary.operations} operations in {format_age(seconds)}"
-        message = f"{operations}, {failed}, longest gap {summary.longest_gap:.1f} s"
-        echo(f"{format_time(now)}  {message}{f'; no answer in the session of {unresponsive}' if unresponsive else ''}")
+        message = f"{operations}, {failed}, longest gap {format_duration(summary.longest_gap)}"
+        echo(f"{format_time(now)}  {message}{f'; unresponsive sessions: {unresponsive}' if unresponsive else ''}")
 
 
 def format_gap(gap: ProbeGap) -> str:
     """Format a gap as one line, in local time."""
-    ending = f", then {sanitize(gap.next_member)} answered" if gap.next_member else ", and it lasts"
+    ending = f"recovered on {sanitize(gap.next_member)}" if gap.next_member else "not recovered"
     return (
-        f"{format_time(gap.timestamp)}  session of {sanitize(gap.session)}: {gap.seconds:.1f} s without an answer from "
-        f"{sanitize(gap.lost_member) or 'any member'} ({sanitize(gap.error)}){ending}"
+        f"{format_time(gap.timestamp)}  Session {sanitize(gap.session)}: no response from "
+        f"{sanitize(gap.lost_member) or 'any member'} "
+        f"for {format_duration(gap.seconds)} ({sanitize(gap.error)}); {ending}"
     )
 
 
@@ -176,15 +177,15 @@ def _print_summary(summary: ProbeSummary, request: ProbeRequest) -> None:
         return
     columns: list[TextColumn[ProbeSession]] = [
         TextColumn("SESSION", lambda session: session.home),
-        TextColumn("THROUGH", lambda session: session.through or "none"),
+        TextColumn("CONNECTED TO", lambda session: session.through or "none"),
         TextColumn("OPERATIONS", lambda session: str(session.operations), align_right=True),
         TextColumn("FAILED", lambda session: str(session.failures), align_right=True),
-        TextColumn("LONGEST GAP", lambda session: f"{session.longest_gap:.1f} s", align_right=True),
+        TextColumn("LONGEST GAP", lambda session: format_duration(session.longest_gap), align_right=True),
         TextColumn("EXPIRED", lambda session: str(session.expired), align_right=True),
     ]
     if request.writes:
         columns.append(TextColumn("WRITES", lambda session: session.refused or str(session.writes)))
-        columns.append(TextColumn("LOST", lambda session: str(session.lost_writes)))
+        columns.append(TextColumn("LOST WRITES", lambda session: str(session.lost_writes)))
     for gap in list_open_gaps(summary):
         echo(format_gap(gap))
     echo("")

@@ -32,6 +32,7 @@ from zktui.core.deltas import SourceKind
 from zktui.core.interfaces import Clock, ClusterContext, DeltaSource, Rejection, Success
 from zktui.core.interfaces.clock import SystemClock
 from zktui.core.kube.overrides import OverrideRule
+from zktui.util.debug_log import kube_log
 from zktui.util.errors import ConnectionFailedError, CredentialsRejectedError, NotPermittedError
 
 
@@ -75,26 +76,27 @@ class ClusterConnection:
         reply = self._transport.get("/version", decode, retry_budget=retry_budget)
         if isinstance(reply, Success):
             self.version = reply.value.git_version
+            kube_log.debug("Kubernetes %s", self.version)
             return
         if not isinstance(reply, Rejection):
             raise ConnectionFailedError(f"{_capitalize(reply.error)}.", self._build_connection_hint())
         if reply.code == 401:
             raise CredentialsRejectedError(
-                f"{self.context.server} does not accept the credentials of {self.context.user or 'nobody'} (401).",
-                self._endpoint.renewal_error or "Log in again, or choose another context with --context.",
+                f"{self.context.server} rejected the credentials of user {self.context.user or '(none)'} (401).",
+                self._endpoint.renewal_error or "Log in again, or select another context with --context.",
             )
         if reply.code == 403:
             raise NotPermittedError(
-                f"{self.context.user or 'An anonymous user'} may not read /version (403): {reply.message}.",
-                "Ask for a role that allows it.",
+                f"User {self.context.user or '(anonymous)'} is forbidden to get /version (403): {reply.message}.",
+                "Ask a cluster administrator for access.",
             )
         if reply.code == 429 or reply.code >= 500:
             raise ConnectionFailedError(
-                f"{self.context.server} has too much to do or is not well (HTTP {reply.code}: {reply.message[:200]}).",
-                "Nothing was changed. Try again in a while.",
+                f"{self.context.server} is overloaded or unhealthy (HTTP {reply.code}: {reply.message[:200]}).",
+                "Nothing was changed. Try again later.",
             )
         raise ConnectionFailedError(
-            f"{self.context.server} does not answer as an API server does (HTTP {reply.code}: {reply.message[:200]}).",
+            f"{self.context.server} is not a Kubernetes API server (HTTP {reply.code}: {reply.message[:200]}).",
             self._build_connection_hint(),
         )
 
@@ -102,7 +104,7 @@ class ClusterConnection:
         proxy = self._endpoint.proxy
         suspects = f"the proxy ({proxy.source}), the network" if proxy else "the network"
         context = self.context.context
-        return f"Nothing was changed. Check {suspects} and context {context}, or choose another with --context."
+        return f"Nothing was changed. Check {suspects} and context {context}, or select another with --context."
 
     def create_sources(self, namespace: str | None) -> tuple[DeltaSource, ...]:
         """Return one source per kind. A namespace of None watches all namespaces. Nodes and PVs are cluster-scoped.

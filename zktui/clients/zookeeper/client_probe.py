@@ -254,7 +254,7 @@ class _SessionWorker:
             self.rejected = isinstance(error, SessionDeniedError)
             return str(error)
         except Exception as error:  # noqa: BLE001 - a thread that died unnoticed would stop measuring
-            return report_handled_error(error, "a session of the probe")
+            return report_handled_error(error, "probe session")
         return ""
 
     def _connect(self) -> ZooKeeperSession:
@@ -263,7 +263,7 @@ class _SessionWorker:
             self._session = None
         pod = self._group.pods.get(self._current_member)
         if pod is None:
-            raise SessionLostError("its pod does not run")
+            raise SessionLostError("the pod is not running")
         session = ZooKeeperSession(self._probe.dialer, pod, self._group.port, resumable=True)
         try:
             session.open(self._stats.timeout, self._id)

@@ -180,7 +180,7 @@ class _MemberSession:
             with self._lock:
                 if self._aborted:
                     self._session.close()  # It was opened after `clean_up` had run.
-                    raise SessionLostError("the round was broken off")
+                    raise SessionLostError("the write check was canceled")
                 pending_create = self._session.send(
                     lambda client: client.create_async(self.path, ZNODE_DATA, ephemeral=True)
                 )
@@ -216,7 +216,7 @@ class _MemberSession:
             self._failure = StepFailure(str(error))
             return ReadResult(self._name, write.member, failure=self._failure)
         except RequestRejectedError as rejection:
-            reason = "it is not there after a sync" if rejection.no_node else str(rejection)
+            reason = "znode not found after a sync" if rejection.no_node else str(rejection)
             failure = StepFailure(reason, member_at_fault=not rejection.no_auth)
             return ReadResult(self._name, write.member, failure=failure)
         matches = data == ZNODE_DATA and stat.czxid == write.zxid

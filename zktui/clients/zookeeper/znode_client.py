@@ -159,7 +159,7 @@ class SessionClient:
             with self._translate_errors():
                 self._session.pin()
         except PinRefusedError as error:
-            cause = f"{feature} would take a connection that probes or safety reads need"
+            cause = f"{feature} needs a connection that is reserved for probes and safety checks"
             message = f"{cause}; on {self.member_name}, {error}; raise maxClientCnxns or use --connect"
             raise ZnodeError(path, ZnodeErrorReason.CONNECTION_LIMIT, message) from None
 

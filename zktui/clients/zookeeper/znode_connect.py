@@ -84,7 +84,9 @@ def connect(text: str, credentials: ClientCredentials, member: str = "") -> Znod
     if member:
         members = [(pod, port) for pod, port in members if member in (pod.name, pod.name.rpartition(":")[0])]
         if not members:
-            raise InvalidAddressError(f"{member} is none of {', '.join(f'{host}:{port}' for host, port in hosts)}.")
+            raise InvalidAddressError(
+                f"Server {member} is not one of {', '.join(f'{host}:{port}' for host, port in hosts)}."
+            )
     dialer: Dialer = _DirectDialer()
     if credentials.tls is not None:
         dialer = TlsDialer(dialer, credentials.tls, get_hostname=_get_host)
@@ -99,7 +101,7 @@ def parse_connect_string(text: str) -> tuple[list[tuple[str, int]], str]:
     for address in hosts.split(","):
         match = _ADDRESS_PATTERN.fullmatch(address.strip())
         if match is None or not 0 < int(match["port"] or DEFAULT_CLIENT_PORT) < 65536:
-            raise InvalidAddressError(f"{address.strip() or 'Nothing'} is not HOST:PORT.")
+            raise InvalidAddressError(f"Invalid server address {address.strip()!r}.")
         addresses.append((match["host"], int(match["port"] or DEFAULT_CLIENT_PORT)))
     return addresses, (slash + path).rstrip("/")
 
@@ -113,7 +115,7 @@ class _DirectDialer:
             sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             return sock
         except TimeoutError as error:
-            raise DialError(f"no answer in {timeout:g} s") from error
+            raise DialError(f"no response in {timeout:g}s") from error
         except OSError as error:
             raise DialError(error.errno, (error.strerror or str(error)).lower()) from error
 
@@ -151,7 +153,7 @@ class TlsDialer:
                 self._context.load_cert_chain(tls.cert, tls.key or None, lambda: tls.password)
         except (OSError, ValueError) as error:  # The file is not PEM, or the password is wrong.
             reason = getattr(error, "reason", None) or error
-            raise ConnectionLostError(f"the certificates can't be used: {reason}") from None
+            raise ConnectionLostError(f"cannot load the TLS certificates: {reason}") from None
         self._context.sslsocket_class = _TlsSocket
         if get_hostname is None:
             self._context.check_hostname = False
@@ -166,11 +168,11 @@ class TlsDialer:
             tls = self._context.wrap_socket(plain, server_hostname=hostname)
         except ssl.SSLCertVerificationError as error:
             plain.close()
-            raise DialError(0, f"its certificate is not trusted: {error.verify_message}") from error
+            raise DialError(0, f"cannot verify the TLS certificate: {error.verify_message}") from error
         except (OSError, ValueError) as error:
             plain.close()
             reason = getattr(error, "reason", "") or str(error)
-            raise DialError(0, f"no TLS connection: {reason}") from error
+            raise DialError(0, f"TLS handshake failed: {reason}") from error
         cast("_TlsSocket", tls).plain = plain
         return tls
 
@@ -206,7 +208,7 @@ def _connect_first(
             client.close()
     if read_only_client is not None:
         return read_only_client
-    raise ConnectionLostError(f"no member serves ({'; '.join(errors)})" if errors else "there is no member to ask")
+    raise ConnectionLostError(f"no member is available ({'; '.join(errors)})" if errors else "no members found")
 
 
 def _list_clients(dialer: Dialer, members: Sequence[tuple[PodKey, int]]) -> dict[str, str]:
@@ -251,5 +253,5 @@ def _open_session(dialer: Dialer, pod: PodKey, port: int, credentials: ClientCre
         session.close()
         if isinstance(error, SaslError):
             raise
-        raise SessionLostError(f"it refused {login.scheme} credentials of {login.user}") from None
+        raise SessionLostError(f"{login.scheme} authentication failed for {login.user}") from None
     return session

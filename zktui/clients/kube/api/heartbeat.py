@@ -88,5 +88,5 @@ class Heartbeat:
         if isinstance(failure, Rejection):
             # Any status below 500 shows that the server is up. It may forbid /livez or not serve it.
             code = failure.code
-            return f"the API server is not well (HTTP {code} on {self.PROBE_PATH})" if code >= 500 else ""
+            return f"the API server is unhealthy (HTTP {code} on {self.PROBE_PATH})" if code >= 500 else ""
         return failure.error

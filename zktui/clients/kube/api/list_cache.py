@@ -74,7 +74,7 @@ class ListCache:
                 self._requested.add(path)
                 return None
             watched = WatchedList(self._clock, result)
-            task = spawn_task(watched.follow(make_source(result.version if result else "")), "a list that is watched")
+            task = spawn_task(watched.follow(make_source(result.version if result else "")), "list watch")
             task.add_done_callback(lambda _: self._watches.pop(path, None))
             self._watches[path] = watched, task
         return self._watches[path][0]

@@ -19,9 +19,7 @@ HEAD_BYTES = 16_384
 START_GRACE = 5.0
 """Seconds that a container may take to write its first line."""
 _SERVER_STARTUP_PATTERN = re.compile(r"ZooKeeper JMX enabled|Using config: |Reading configuration from: ")
-_ROTATED_LOGS_HINT = (
-    "Kubernetes does not serve rotated log files; look in /var/log/pods on the node or in your log store"
-)
+_ROTATED_LOGS_HINT = "Kubernetes does not serve rotated logs. Check /var/log/pods on the node, or your log store"
 
 
 class ContainerLifetime(Struct, frozen=True):
@@ -58,11 +56,11 @@ def find_lifetime(status: structs.ContainerStatus | None, now: float, *, previou
 def describe_rotation(head: str, lifetime: ContainerLifetime, since: float) -> str:
     """Return why a log that begins with `head` lacks lines after `since`, or "" if it lacks none."""
     if not head:
-        return f"it is empty, and may just have been rotated. {_ROTATED_LOGS_HINT}"
+        return f"the log is empty and may have just been rotated. {_ROTATED_LOGS_HINT}"
     stamps = (line.partition(" ")[0] for line in head.split("\n"))
     first = next((stamp for stamp in stamps if stamp[10:11] == "T"), "")
     # A server that was slow to start has a late first line too.
     if not first or not lifetime.may_lack_lines(since, first) or _SERVER_STARTUP_PATTERN.search(head):
         return ""
     start = to_since_time(first)
-    return f"it begins at {start}, after the requested time and the container's start. {_ROTATED_LOGS_HINT}"
+    return f"the log starts at {start}, so earlier lines were probably rotated. {_ROTATED_LOGS_HINT}"

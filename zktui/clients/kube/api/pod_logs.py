@@ -158,7 +158,7 @@ class _LogFollower:
             except _TransientError as failure:
                 failing_for = self._transport.clock.now() - self._last_success_at
                 if failing_for > self._intervals.retry_timeout:
-                    end_reason = f"gave up after {failing_for:.0f} s: {failure}"
+                    end_reason = f"gave up after {failing_for:.0f}s: {failure}"
                 else:
                     self._back_off()
             except Exception as error:  # noqa: BLE001 - the reader would otherwise wait forever
@@ -189,7 +189,7 @@ class _LogFollower:
         if self._closed.is_set() or not ended:
             return
         if error := self._lines.find_kubelet_error():
-            raise _LogEndedError(f"the kubelet reports an error: {error}")
+            raise _LogEndedError(f"kubelet error: {error}")
         self._handle_end(start_cursor)
 
     def _handle_end(self, start_cursor: LogCursor | None) -> None:
@@ -218,7 +218,7 @@ class _LogFollower:
             raise self._classify_rejection(reply)
         pod = reply.value
         if pod.metadata.uid != self._pod.uid:
-            raise _LogEndedError(f"pod {self._pod.name} is gone; another of its name has taken its place")
+            raise _LogEndedError(f"pod {self._pod.name} was deleted and recreated")
         containers = (*(pod.spec.containers or ()), *(pod.spec.init_containers or ()))
         if all(container.name != self._container for container in containers):
             raise _LogEndedError(f"pod {self._pod.name} has no container {self._container}")
@@ -228,9 +228,9 @@ class _LogFollower:
         if state is None or state.running is not None:
             return ""
         if (terminated := state.terminated) is not None:
-            return f"container {self._container} ended ({terminated.reason or 'exit'}, code {terminated.exit_code})"
+            return f"container {self._container} exited ({terminated.reason or 'exit'}, code {terminated.exit_code})"
         waiting = state.waiting or structs.ContainerStateWaiting()
-        return f"container {self._container} waits ({waiting.reason or 'not started'})"
+        return f"container {self._container} is waiting ({waiting.reason or 'not started'})"
 
     def _open(self) -> ResponseStream | None:
         query = dict(self._query)
@@ -258,9 +258,9 @@ class _LogFollower:
         A 400 means that the container has not started yet. If it never will, the pod's status shows that.
         """
         if reply.is_not_found:
-            return _LogEndedError(f"pod {self._pod.name} is gone")
+            return _LogEndedError(f"pod {self._pod.name} was deleted")
         if reply.is_forbidden:
-            return _LogDeniedError(f"not permitted: {reply.message}")
+            return _LogDeniedError(f"permission denied: {reply.message}")
         if reply.code == 400:
             self._last_success_at = self._transport.clock.now()
         return _TransientError(f"{reply.message} ({reply.code})")
@@ -314,7 +314,7 @@ class _LogRangeReader(_LogFollower):
     def _handle_end(self, start_cursor: LogCursor | None) -> None:  # noqa: ARG002  # overrides
         self._emit(self._lines.finish())
         self._check_rotation("")
-        raise _LogCompleteError("all of it was read")
+        raise _LogCompleteError("end of log")
 
     def _check_rotation(self, first_stamp: str) -> None:
         """Report once if the log starts too late.
@@ -329,7 +329,7 @@ class _LogRangeReader(_LogFollower):
         try:
             reason = describe_rotation(self._read_head(), lifetime, since)
         except _TransientError as error:
-            reason = f"it may have been rotated, and its first line could not be read ({error})"
+            reason = f"cannot check whether the log was rotated ({error})"
         if reason:
             self._queue.put((LogBatch((), None, truncation_reason=reason),))
 

@@ -367,7 +367,7 @@ class HttpKubeClient:
             async with asyncio.timeout(READ_TIMEOUT):
                 return await future
         except TimeoutError:
-            return NoResponse(f"no answer from {self._transport.endpoint.server} within {READ_TIMEOUT:g} s", sent_at)
+            return NoResponse(f"no response from {self._transport.endpoint.server} in {READ_TIMEOUT:g}s", sent_at)
         finally:
             retry_budget.cancel()
 

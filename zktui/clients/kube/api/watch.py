@@ -350,7 +350,7 @@ class _WatchThread:
                 raise _WatchError(broken.reason) from broken
         except structs.DECODE_ERRORS as error:
             self._version = ""
-            raise _WatchError(f"the API server sent an event that can't be read: {error}") from error
+            raise _WatchError(f"invalid watch event from the API server: {error}") from error
 
     def _handle_rejection(self, error: Rejection) -> None:
         """Schedule a relist after a 410 (expired version), and raise `_WatchError` for any other rejection.

@@ -80,13 +80,13 @@ class Credentials:
         """Validate a header value and encode it as UTF-8, in the form that http.client sends unchanged."""
         if re.search(r"[\x00-\x08\x0a-\x1f\x7f]", value):
             label = "token" if name == "Authorization" else name
-            reason = f"The {label} of {self._user_label} has a line break or another control character."
-            raise CredentialsRejectedError(reason, "Log in again, or correct the kubeconfig.")
+            reason = f"The {label} of {self._user_label} contains a line break or another control character."
+            raise CredentialsRejectedError(reason, "Log in again, or fix the kubeconfig.")
         return value.encode("utf-8", "surrogateescape").decode("latin-1")
 
     @property
     def _token_file_hint(self) -> str:
-        return f"Log in again, or check tokenFile of {self._user_label}."
+        return f"Log in again, or check the tokenFile of {self._user_label}."
 
     def _read_token_file(self, path: str) -> str:
         """Return the file's token. If it is unreadable or empty, return the last token and let the server reject it."""
@@ -98,9 +98,9 @@ class Credentials:
         except (OSError, ValueError) as error:
             if last_token:
                 return last_token
-            reason = error.strerror if isinstance(error, OSError) else "it holds no text"
+            reason = error.strerror if isinstance(error, OSError) else "not UTF-8 text"
             raise CredentialsRejectedError(
-                f"The token file {path} can't be read: {reason}.", self._token_file_hint
+                f"Cannot read the token file {path}: {reason}.", self._token_file_hint
             ) from None
         if not token:
             if last_token:

@@ -34,7 +34,7 @@ STDERR_POLL_INTERVAL = 1.0
 """Seconds after which the stderr of a running plugin is shown, because the plugin may be waiting for the user."""
 _EXEC_EXTENSION = "client.authentication.k8s.io/exec"
 """The name of the kubeconfig cluster extension that is passed to exec plugins."""
-_LOGIN_HINT = "Log in again with the tool that it belongs to."
+_LOGIN_HINT = "Log in again with your provider's CLI."
 _RFC3339_PATTERN = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[-+]\d\d:\d\d)")
 _CASE_INSENSITIVE_KEYS = {"kind": "kind", "apiversion": "apiVersion"}
 _ESCAPE_SEQUENCE_PATTERN = re.compile(r"\x1b(?:\[[0-?]*[ -/]*[@-~]|\][^\x07\x1b]*(?:\x07|\x1b\\)?)")
@@ -72,15 +72,15 @@ def run_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) 
     has_terminal = foreground and sys.stdin is not None and sys.stdin.isatty()  # pyright: ignore[reportUnnecessaryComparison]
     if mode == "Always" and not has_terminal:
         raise CredentialsRejectedError(
-            f"The credential plugin {command} has to ask you, and there is no terminal for it now.",
-            "Log in with it in another terminal, then try again.",
+            f"The credential plugin {command} needs interactive input, but no terminal is available.",
+            "Log in from another terminal, then try again.",
         )
     interactive = has_terminal and mode != "Never"
     # Search our own $PATH, even if the plugin's `env` sets another.
     executable = command if os.sep in command else shutil.which(command)
     try:
         if executable is None:
-            raise FileNotFoundError(2, "it is not in $PATH")
+            raise FileNotFoundError(2, "not found in $PATH")
         process = subprocess.Popen(  # noqa: S603 - the command comes from the user's own kubeconfig
             [executable, *spec.args],
             env=_build_environment(context, spec, interactive),
@@ -91,9 +91,9 @@ def run_plugin(context: ResolvedContext, spec: ExecConfig, *, foreground: bool) 
             start_new_session=not foreground,
         )
     except (OSError, ValueError) as error:  # ValueError means a null byte
-        reason = error.strerror if isinstance(error, OSError) else "its arguments can't be passed on"
-        hint = _sanitize(spec.install_hint) or "Install it, or correct the command in the kubeconfig."
-        raise UsageError(f"The credential plugin {command} can't be run: {reason}.", hint) from None
+        reason = error.strerror if isinstance(error, OSError) else "args or env contain a null character"
+        hint = _sanitize(spec.install_hint) or "Install the plugin, or fix its command in the kubeconfig."
+        raise UsageError(f"Cannot run the credential plugin {command}: {reason}.", hint) from None
     output, stderr = _wait_for_plugin(process, command, foreground=foreground)
     if process.returncode != 0:
         reason = f"The credential plugin {command} failed with exit code {process.returncode}"
@@ -120,8 +120,8 @@ def _wait_for_plugin(process: subprocess.Popen[bytes], command: str, *, foregrou
                 if foreground:
                     shown = _echo_stderr(expired.stderr or b"", shown)
                 elif waited >= BACKGROUND_TIMEOUT:
-                    reason = f"The credential plugin {command} gave no answer within {BACKGROUND_TIMEOUT:g} s."
-                    raise CredentialsRejectedError(reason, "Run it by hand to see what it waits for.") from None
+                    reason = f"The credential plugin {command} timed out after {BACKGROUND_TIMEOUT:g}s."
+                    raise CredentialsRejectedError(reason, "Run the plugin in a terminal to see why.") from None
     finally:
         if process.returncode is None:
             with suppress(ProcessLookupError):
@@ -160,8 +160,8 @@ def _build_cluster_info(server: str, cluster: ClusterEntry) -> dict[str, Any]:
         try:
             authority = Path(cluster.certificate_authority).read_bytes()
         except OSError as error:
-            reason = f"The certificate authority {cluster.certificate_authority} can't be read: {error.strerror}."
-            raise CredentialsRejectedError(reason, "Check the file that the kubeconfig names.") from error
+            reason = f"Cannot read the CA file {cluster.certificate_authority}: {error.strerror}."
+            raise CredentialsRejectedError(reason, "Check certificate-authority in the kubeconfig.") from error
     fields = {
         "tls-server-name": cluster.tls_server_name,
         "insecure-skip-tls-verify": cluster.insecure_skip_tls_verify,
@@ -195,24 +195,26 @@ def _parse_output(output: bytes) -> _ExecCredential | None:
 
 
 def _parse_credential(command: str, version: str, output: bytes) -> PluginCredential:
-    def make_error(reason: str, hint: str = "Run it by hand to see why.") -> CredentialsRejectedError:
+    def make_error(reason: str, hint: str = "Run the plugin in a terminal to see why.") -> CredentialsRejectedError:
         return CredentialsRejectedError(f"The credential plugin {command} {reason}.", hint)
 
     response = _parse_output(output)
     if response is None:
-        raise make_error("did not answer with an ExecCredential")
+        raise make_error("did not return an ExecCredential")
     if (response.kind or "ExecCredential", response.api_version) != ("ExecCredential", version):
-        raise make_error(f"did not answer with an ExecCredential of {version}", "Correct apiVersion in its exec entry.")
+        raise make_error(
+            f"did not return an ExecCredential of {version}", "Fix apiVersion in the kubeconfig's exec entry."
+        )
     status = response.status or _ExecCredentialStatus()
     token, certificate, key = status.token or "", status.client_certificate_data or "", status.client_key_data or ""
     register_secrets(token, key)
     if bool(certificate) != bool(key):
-        raise make_error("answered with a certificate or a key alone", _LOGIN_HINT)
+        raise make_error("returned only one of clientCertificateData and clientKeyData", _LOGIN_HINT)
     if not token and not certificate:
-        raise make_error("answered without a token or a certificate with its key", _LOGIN_HINT)
+        raise make_error("returned no token or client certificate", _LOGIN_HINT)
     expires_at = parse_timestamp(status.expiration_timestamp)
     if status.expiration_timestamp is not None and (
         expires_at is None or not _RFC3339_PATTERN.fullmatch(status.expiration_timestamp)
     ):
-        raise make_error("answered with an expirationTimestamp that is no time by RFC 3339")
+        raise make_error("returned an expirationTimestamp that is not in RFC 3339 format")
     return PluginCredential(token, certificate, key, expires_at)

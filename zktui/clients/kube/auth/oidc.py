@@ -19,6 +19,7 @@ from urllib.parse import quote_plus, urlencode, urlsplit
 from zktui.clients.kube.kubeconfig.loader import ResolvedContext
 from zktui.clients.kube.kubeconfig.schema import AuthProvider
 from zktui.clients.kube.net.hostname import is_valid_host
+from zktui.util.debug_log import kube_log, log_request
 from zktui.util.errors import CredentialsRejectedError, UsageError
 from zktui.util.redact import register_secrets
 
@@ -30,20 +31,20 @@ EXPIRY_LEEWAY = 10.0
 ISSUER_TIMEOUT = 10.0
 """Seconds to wait for each response from the issuer."""
 _REMOVED_PROVIDER_HINTS = {
-    "gcp": "Use gke-gcloud-auth-plugin: `gcloud container clusters get-credentials` writes it into the kubeconfig.",
-    "azure": "Use kubelogin: `kubelogin convert-kubeconfig` writes it into the kubeconfig.",
+    "gcp": "Switch to gke-gcloud-auth-plugin by running `gcloud container clusters get-credentials`.",
+    "azure": "Switch to kubelogin by running `kubelogin convert-kubeconfig`.",
 }
-_LOGIN_HINT = "Log in again with the tool that it belongs to."
+_LOGIN_HINT = "Log in again with your provider's CLI."
 
 
 def validate_provider(provider: AuthProvider, user_label: str) -> None:
     """Raise `UsageError` for an auth-provider that kubectl rejects, even if it would not be used."""
     if provider.name != "oidc":
-        reason = f"The auth-provider {provider.name or '(none)'} of {user_label} is not known to kubectl."
-        raise UsageError(reason, _REMOVED_PROVIDER_HINTS.get(provider.name, "Use an exec plugin in its place."))
+        reason = f"The auth-provider {provider.name or '(none)'} of {user_label} is not supported."
+        raise UsageError(reason, _REMOVED_PROVIDER_HINTS.get(provider.name, "Use an exec plugin instead."))
     for name in ("idp-issuer-url", "client-id"):
         if not provider.config.get(name):
-            raise UsageError(f"The auth-provider oidc of {user_label} has no {name}.", "Correct the kubeconfig.")
+            raise UsageError(f"The auth-provider oidc of {user_label} has no {name}.", "Fix the kubeconfig.")
 
 
 def get_id_token(context: ResolvedContext, provider: AuthProvider, refresh_margin: float) -> tuple[str, float]:
@@ -81,7 +82,7 @@ def _parse_expiry(token: str, user_label: str) -> float:
         _, claims, _ = token.split(".")
         return float(json.loads(base64.urlsafe_b64decode(claims + "=" * (-len(claims) % 4)))["exp"])
     except (ValueError, KeyError, TypeError, OverflowError):
-        reason = f"The id-token of {user_label} is no JSON Web Token with an end."
+        reason = f"The id-token of {user_label} is not a valid JWT with an exp claim."
         raise CredentialsRejectedError(reason, _LOGIN_HINT) from None
 
 
@@ -91,7 +92,7 @@ def _refresh_tokens(config: Mapping[str, str], user_label: str) -> dict[str, str
     discovery = _request_json(config, user_label, "GET", issuer.removesuffix("/") + "/.well-known/openid-configuration")
     endpoint = discovery.get("token_endpoint")
     if not isinstance(endpoint, str) or not endpoint:
-        raise _make_refresh_error(user_label, issuer, "names no token_endpoint")
+        raise _make_refresh_error(user_label, issuer, "has no token_endpoint")
     client_id, secret = config["client-id"], config.get("client-secret", "")
     form = {"grant_type": "refresh_token", "refresh_token": config["refresh-token"]}
     basic_auth = base64.b64encode(f"{quote_plus(client_id)}:{quote_plus(secret)}".encode()).decode()
@@ -103,7 +104,7 @@ def _refresh_tokens(config: Mapping[str, str], user_label: str) -> dict[str, str
         payload = _request_json(config, user_label, "POST", endpoint, {**form, **client_fields})
     token, refresh_token = payload.get("id_token"), payload.get("refresh_token")
     if not isinstance(token, str) or not token:
-        raise _make_refresh_error(user_label, endpoint, "sent no id_token: was the scope openid asked for at login?")
+        raise _make_refresh_error(user_label, endpoint, "returned no id_token (the login needs the openid scope)")
     return {
         "id-token": token,
         **({"refresh-token": refresh_token} if isinstance(refresh_token, str) and refresh_token else {}),
@@ -122,12 +123,15 @@ def _request_json(
 
     if not _is_url(url):
         raise CredentialsRejectedError(
-            f"The login of {user_label} could not be renewed: its issuer's address is no URL.", _LOGIN_HINT
+            f"Cannot refresh the OIDC token of {user_label}: the issuer's URL is invalid.", _LOGIN_HINT
         )
     body = urlencode(form) if form is not None else None
     form_headers = {"Content-Type": "application/x-www-form-urlencoded"} if form is not None else {}
     try:
-        with _create_pool(config, url, user_label) as pool:
+        with (
+            _create_pool(config, url, user_label) as pool,
+            log_request(kube_log, f"{method} OIDC issuer {urlsplit(url).hostname}") as record,
+        ):
             response = pool.request(
                 method,
                 url,
@@ -136,16 +140,17 @@ def _request_json(
                 timeout=ISSUER_TIMEOUT,
                 redirect=form is None,
             )
-            payload = json.loads(response.data)
+            record.outcome = str(response.status)
+        payload = json.loads(response.data)
     except (exceptions.HTTPError, OSError) as error:
         # The error's text is not shown, because it may contain a proxy URL with a password.
         untrusted = "CERTIFICATE_VERIFY_FAILED" in str(error)
-        reason = "shows a certificate that can't be trusted" if untrusted else "can't be reached"
+        reason = "has an untrusted TLS certificate" if untrusted else "is unreachable"
         raise _make_refresh_error(user_label, url, reason) from None
     except ValueError:
-        raise _make_refresh_error(user_label, url, "did not answer with JSON") from None
+        raise _make_refresh_error(user_label, url, "did not return JSON") from None
     if response.status != 200 or not isinstance(payload, dict):
-        raise _make_refresh_error(user_label, url, f"refused it (HTTP {response.status})")
+        raise _make_refresh_error(user_label, url, f"rejected the request (HTTP {response.status})")
     return cast("dict[str, Any]", payload)
 
 
@@ -159,7 +164,7 @@ def _is_url(url: str) -> bool:
 
 def _make_refresh_error(user_label: str, url: str, reason: str) -> CredentialsRejectedError:
     host = urlsplit(url).netloc.rpartition("@")[2]
-    return CredentialsRejectedError(f"The login of {user_label} could not be renewed: {host} {reason}.", _LOGIN_HINT)
+    return CredentialsRejectedError(f"Cannot refresh the OIDC token of {user_label}: {host} {reason}.", _LOGIN_HINT)
 
 
 def _create_pool(config: Mapping[str, str], url: str, user_label: str) -> urllib3.PoolManager:
@@ -172,8 +177,8 @@ def _create_pool(config: Mapping[str, str], url: str, user_label: str) -> urllib
         if not authority and (file := config.get("idp-certificate-authority")):
             authority = Path(file).read_bytes()
     except (OSError, ValueError):
-        reason = f"The idp-certificate-authority of {user_label} can't be read."
-        raise UsageError(reason, "Correct the kubeconfig.") from None
+        reason = f"Cannot read the idp-certificate-authority of {user_label}."
+        raise UsageError(reason, "Fix the kubeconfig.") from None
     ssl_context = create_ssl_context(TlsMaterial(True, authority), cluster_label=f"the issuer of {user_label}")
     return create_pool_manager(find_proxy(url), {"ssl_context": ssl_context, "retries": False})
 

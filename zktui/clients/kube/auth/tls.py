@@ -76,8 +76,8 @@ def _load_ca_bundle(context: ssl.SSLContext, ca_bundle: bytes, cluster_label: st
         with suppress(ssl.SSLError):  # the bundle's other certificates are still used
             context.load_verify_locations(cadata=certificate.decode())
     if not context.cert_store_stats()["x509"]:
-        reason = f"The certificate authority of {cluster_label} can't be used: it holds no certificate in PEM."
-        raise UsageError(reason, "Correct it: nothing may stand before -----BEGIN on its line, not even a BOM.")
+        reason = f"The certificate authority of {cluster_label} contains no PEM certificate."
+        raise UsageError(reason, "Check that -----BEGIN starts its line, without spaces or a byte-order mark.")
 
 
 def _load_client_certificate(context: ssl.SSLContext, material: TlsMaterial, user_label: str) -> None:
@@ -88,8 +88,8 @@ def _load_client_certificate(context: ssl.SSLContext, material: TlsMaterial, use
             context.load_cert_chain(certificate, key, password=_refuse_password)
     except (ssl.SSLError, ValueError) as error:
         code = getattr(error, "reason", "")
-        reason = _SSL_ERROR_REASONS.get(code, "one of them is not PEM, or the key has a password")
-        message = f"The client certificate and key of {user_label} can't be used: {reason}."
+        reason = _SSL_ERROR_REASONS.get(code, "invalid PEM data, or the key is encrypted")
+        message = f"Cannot load the client certificate and key of {user_label}: {reason}."
         raise UsageError(message, _LOGIN_HINT) from None
 
 
@@ -120,10 +120,10 @@ def _as_temp_file(content: bytes) -> Generator[str]:
 
 
 _SSL_ERROR_REASONS = {
-    "KEY_VALUES_MISMATCH": "they do not belong together",
-    "EE_KEY_TOO_SMALL": "the key is too short, RSA needs 2048 bits",
+    "KEY_VALUES_MISMATCH": "the key does not match the certificate",
+    "EE_KEY_TOO_SMALL": "the key is too short (RSA needs 2048 bits)",
 }
-_LOGIN_HINT = "Log in again, or correct the kubeconfig."
+_LOGIN_HINT = "Log in again, or fix the kubeconfig."
 
 
 def _refuse_password() -> NoReturn:
@@ -136,8 +136,8 @@ def _read_file(path: str, label: str) -> bytes:
     try:
         return Path(path).read_bytes()
     except FileNotFoundError as error:
-        reason = f"The {label} is not there: {path}."
-        raise CredentialsRejectedError(reason, "Log in again, or check the file.") from error
+        reason = f"The {label} does not exist: {path}."
+        raise CredentialsRejectedError(reason, "Log in again, or check the path.") from error
     except OSError as error:
-        reason = f"The {label} can't be read: {path}: {error.strerror}."
-        raise CredentialsRejectedError(reason, "Check its owner and its mode.") from error
+        reason = f"Cannot read the {label}: {path}: {error.strerror}."
+        raise CredentialsRejectedError(reason, "Check the file's owner and permissions.") from error

@@ -214,7 +214,7 @@ def _describe_probe(item: structs.Probe | None) -> str:
         text = f"gRPC port {item.grpc.port}"
     else:
         return ""
-    return f"{' '.join(text.split())} every {item.period_seconds} s"
+    return f"{' '.join(text.split())} every {item.period_seconds}s"
 
 
 def summarize_status(pod: structs.Pod) -> tuple[str, str]:

@@ -70,7 +70,7 @@ class _Composer(_COMPOSER):
         else:
             self._aliased_values += self._extents[id(node)][0]
             if self._aliased_values > MAX_ALIASED_VALUES:
-                raise UnsupportedYamlError("its aliases stand for too many values")
+                raise UnsupportedYamlError("aliases expand to too many values")
         return node
 
     def _measure_extent(self, node: Any) -> tuple[int, int]:
@@ -157,14 +157,14 @@ def load(data: bytes) -> Any:
         composer: Any = loader if _is_simple(data) else _Composer(loader)
         return loader.construct_document(composer.get_node()) if composer.check_node() else None
     except RecursionError:
-        raise UnsupportedYamlError("it is nested too deeply") from None
+        raise UnsupportedYamlError("nested too deeply") from None
     except ScannerError as error:
         # Newer builds of libyaml have a depth limit of their own, and reach it first.
         if "nesting depth" in (error.problem or ""):
-            raise UnsupportedYamlError("it is nested too deeply") from None
+            raise UnsupportedYamlError("nested too deeply") from None
         raise
     except (ValueError, TypeError):
-        raise UnsupportedYamlError("a value does not fit its tag") from None
+        raise UnsupportedYamlError("a value does not match its tag") from None
     finally:
         loader.dispose()
 

@@ -27,7 +27,7 @@ from zktui.util.errors import UsageError
 DEMO_CONTEXT = "zktui-demo"
 IN_CLUSTER_CONTEXT = "in-cluster"
 SERVICE_ACCOUNT_DIR = Path("/var/run/secrets/kubernetes.io/serviceaccount")
-FIX_KUBECONFIG_HINT = "Correct the kubeconfig, or choose another context with --context."
+FIX_KUBECONFIG_HINT = "Fix the kubeconfig, or select another context with --context."
 
 
 @dataclass(frozen=True, slots=True)
@@ -87,8 +87,8 @@ def load_context(path: str | None, context: str | None, namespace: str | None) -
 
 def _make_missing_error(file: Path) -> UsageError:
     return UsageError(
-        f"There is no kubeconfig at {file}.",
-        "Give one with --kubeconfig or $KUBECONFIG; or try `zktui demo`, which needs none.",
+        f"No kubeconfig found at {file}.",
+        "Set --kubeconfig or $KUBECONFIG. To try zktui without a cluster, run `zktui demo`.",
     )
 
 
@@ -122,12 +122,12 @@ def _resolve_context(
     if not name:
         raise UsageError("The kubeconfig has no current context.", _build_context_hint([*contexts]))
     if name not in contexts:
-        problem = f"no context named {name}" if context else f"a current context, {name}, that it does not hold"
-        raise UsageError(f"The kubeconfig has {problem}.", _build_context_hint([*contexts]))
+        label = "Context" if context else "The current context"
+        raise UsageError(f"{label} {name} does not exist in the kubeconfig.", _build_context_hint([*contexts]))
     entry = contexts[name]
     cluster_file = next((file for file in files if entry.cluster in file.clusters), None)
     if cluster_file is None:
-        reason = f"Context {name} refers to cluster {entry.cluster}, which the kubeconfig does not hold."
+        reason = f"Context {name} refers to cluster {entry.cluster}, which is not in the kubeconfig."
         raise UsageError(reason, FIX_KUBECONFIG_HINT)
     cluster = _resolve_cluster(cluster_file, entry.cluster)
     server, login = _parse_server_url(cluster.server, f"cluster {entry.cluster} in {cluster_file.path}")
@@ -158,7 +158,7 @@ def _resolve_context(
     )
     if resolved.uses_tls and not has_credentials(user):
         missing = user_file is None and entry.user
-        reason = "which the kubeconfig does not hold" if missing else "which has nothing to log in with"
+        reason = "which is not in the kubeconfig" if missing else "which has no credentials"
         raise UsageError(f"Context {name} refers to user {entry.user or '(none)'}, {reason}.", FIX_KUBECONFIG_HINT)
     return resolved
 
@@ -172,21 +172,19 @@ def has_credentials(user: UserEntry) -> bool:
 def _parse_server_url(server: str, label: str) -> tuple[str, tuple[str, str] | None]:
     """Return the base URL without a trailing slash, and any username and password in it. The default scheme is http."""
     if not server:
-        raise UsageError(f"There is no server for {label}.", FIX_KUBECONFIG_HINT)
+        raise UsageError(f"No server is set for {label}.", FIX_KUBECONFIG_HINT)
     if server.startswith(" ") or not server.isprintable():
-        raise UsageError(
-            f"The server of {label} is no address of an API server.", "Remove a space or a line break from it."
-        )
+        raise UsageError(f"The server of {label} is not a valid URL.", "Remove any spaces and line breaks.")
     try:
         parts = urlsplit(server if "://" in server else f"http://{server}")
         host = parts.hostname if parts.port != 0 else None
     except ValueError:  # the port is invalid
         parts, host = urlsplit(""), None
     if parts.scheme not in ("http", "https") or not is_valid_host(host or "") or re.search(r"[\s\\]", parts.netloc):
-        raise UsageError(f"The server of {label} is no address of an API server.", "Write it as https://HOST:PORT.")
+        raise UsageError(f"The server of {label} is not a valid URL.", "Use https://HOST:PORT.")
     path = parts.path.rstrip("/")
     if path and "://" not in server:
-        raise UsageError(f"The server of {label} has a path, but no scheme.", "Write it as https://HOST:PORT/PATH.")
+        raise UsageError(f"The server of {label} has a path but no scheme.", "Use https://HOST:PORT/PATH.")
     login = (unquote(parts.username or ""), unquote(parts.password or "")) if "@" in parts.netloc else None
     return f"{parts.scheme}://{parts.netloc.rpartition('@')[2]}{path}", login
 
@@ -197,12 +195,12 @@ def _resolve_cluster(file: KubeconfigFile, name: str) -> ClusterEntry:
     label = f"Cluster {name} in {file.path}"
     if cluster.certificate_authority and cluster.certificate_authority_data:
         reason = f"{label} has both certificate-authority and certificate-authority-data."
-        raise UsageError(reason, "Remove one of them, as kubectl demands too.")
+        raise UsageError(reason, "Remove one of them.")
     if cluster.insecure_skip_tls_verify and (cluster.certificate_authority or cluster.certificate_authority_data):
-        reason = f"{label} names a certificate authority, and asks not to verify by insecure-skip-tls-verify."
-        raise UsageError(reason, "Remove insecure-skip-tls-verify, as kubectl demands too.")
+        reason = f"{label} has both a certificate authority and insecure-skip-tls-verify."
+        raise UsageError(reason, "Remove insecure-skip-tls-verify.")
     if cluster.tls_server_name and not is_valid_host(cluster.tls_server_name):
-        raise UsageError(f"{label} has a tls-server-name that is no host name.", FIX_KUBECONFIG_HINT)
+        raise UsageError(f"{label} has a tls-server-name that is not a valid host name.", FIX_KUBECONFIG_HINT)
     return msgspec.structs.replace(cluster, certificate_authority=_resolve_path(file, cluster.certificate_authority))
 
 
@@ -215,16 +213,17 @@ def _resolve_user(file: KubeconfigFile, name: str) -> UserEntry:
     for invalid, reason in (
         (user.token and (user.username or user.password), "both a token and a password"),
         (user.token_file and user.username, "both a tokenFile and a username"),
-        (user.client_certificate and user.client_certificate_data, "client-certificate and client-certificate-data"),
+        (
+            user.client_certificate and user.client_certificate_data,
+            "both client-certificate and client-certificate-data",
+        ),
         (has_certificate and user.client_key and user.client_key_data, "both client-key and client-key-data"),
         (has_certificate and not has_key, "a client-certificate without a client-key"),
         (user.exec and user.auth_provider, "both exec and auth-provider"),
         (impersonated and not user.as_user, "as-uid, as-groups or as-user-extra without `as`"),
     ):
         if invalid:
-            raise UsageError(
-                f"User {name} in {file.path} has {reason}.", "Correct it: kubectl does not take it either."
-            )
+            raise UsageError(f"User {name} in {file.path} has {reason}.", FIX_KUBECONFIG_HINT)
     return msgspec.structs.replace(
         user,
         client_certificate=_resolve_path(file, user.client_certificate),
@@ -241,13 +240,13 @@ _EXEC_API_PREFIX = "client.authentication.k8s.io/"
 def _resolve_exec(file: KubeconfigFile, user: str, spec: ExecConfig) -> ExecConfig:
     mode = spec.interactive_mode or ("IfAvailable" if spec.api_version == f"{_EXEC_API_PREFIX}v1beta1" else "")
     for invalid, reason in (
-        (not spec.command, "names no command"),
+        (not spec.command, "has no command"),
         (
             spec.api_version not in (f"{_EXEC_API_PREFIX}v1", f"{_EXEC_API_PREFIX}v1beta1"),
-            f"needs the apiVersion {_EXEC_API_PREFIX}v1 or {_EXEC_API_PREFIX}v1beta1",
+            f"needs apiVersion {_EXEC_API_PREFIX}v1 or {_EXEC_API_PREFIX}v1beta1",
         ),
-        (mode not in _INTERACTIVE_MODES, f"needs an interactiveMode: {', '.join(_INTERACTIVE_MODES)}"),
-        (any(not variable.name for variable in spec.env), "has a variable without a name in env"),
+        (mode not in _INTERACTIVE_MODES, f"needs interactiveMode set to one of {', '.join(_INTERACTIVE_MODES)}"),
+        (any(not variable.name for variable in spec.env), "has an env variable without a name"),
     ):
         if invalid:
             raise UsageError(f"The exec entry of user {user} in {file.path} {reason}.", FIX_KUBECONFIG_HINT)
@@ -258,19 +257,21 @@ def _resolve_exec(file: KubeconfigFile, user: str, spec: ExecConfig) -> ExecConf
 def _resolve_path(file: KubeconfigFile, name: str) -> str:
     """Resolve a path relative to the kubeconfig file that contains it. An empty path stays empty."""
     if "\0" in name:
-        raise UsageError(f"A path in {file.path} has a null character.", "Put a path with \\ in single quotes.")
+        raise UsageError(
+            f"A path in {file.path} contains a null character.", "Put paths that contain \\ in single quotes."
+        )
     return os.path.normpath(file.path.parent / name) if name else ""
 
 
 def _build_context_hint(names: list[str]) -> str:
     if not names:
-        return "It holds no contexts at all: choose another file with --kubeconfig."
-    return f"Choose one with --context: {', '.join(sorted(names))}."
+        return "The kubeconfig has no contexts. Select another file with --kubeconfig."
+    return f"Select one with --context: {', '.join(sorted(names))}."
 
 
 def _load_in_cluster(context: str | None, namespace: str | None) -> ResolvedContext:
     if context:
-        raise UsageError(f"There is no kubeconfig, so no context {context}.", "Give one with --kubeconfig.")
+        raise UsageError(f"Cannot use context {context}: no kubeconfig found.", "Set --kubeconfig.")
     default_namespace = os.environ.get("POD_NAMESPACE", "")
     if not default_namespace:
         with suppress(OSError):

@@ -133,9 +133,9 @@ def read_kubeconfig(path: Path) -> KubeconfigFile:
     except FileNotFoundError:
         raise
     except OSError as error:
-        reason = f"The kubeconfig {path} can't be read: {error.strerror}."
+        reason = f"Cannot read the kubeconfig {path}: {error.strerror}."
         denied = isinstance(error, PermissionError)
-        hint = "Check its owner and its mode." if denied else "Check the path in --kubeconfig or $KUBECONFIG."
+        hint = "Check the file's owner and permissions." if denied else "Check the path in --kubeconfig or $KUBECONFIG."
         raise UsageError(reason, hint) from error
     except go_yaml.UnsupportedYamlError as error:
         raise UsageError(f"The kubeconfig is not valid YAML ({path}: {error}).", _YAML_HINT) from None
@@ -146,14 +146,14 @@ def read_kubeconfig(path: Path) -> KubeconfigFile:
     if document is None:
         document = {}
     if not isinstance(document, dict):
-        raise UsageError(f"{path} is not a kubeconfig.", "Choose another with --kubeconfig.")
+        raise UsageError(f"{path} is not a kubeconfig.", "Select another file with --kubeconfig.")
     try:
         config = msgspec.convert(_drop_nulls(document), _Config, dec_hook=_decode_base64, str_keys=True)
     except msgspec.ValidationError as error:
         raise _to_usage_error(path, cast("dict[str, Any]", document), str(error)) from None
     if config.kind not in ("", "Config") or config.api_version not in ("", "v1"):
-        reason = f"{path} is not a kubeconfig: its kind and apiVersion are not Config and v1."
-        raise UsageError(reason, "Choose another with --kubeconfig.")
+        reason = f"{path} is not a kubeconfig: expected kind Config and apiVersion v1."
+        raise UsageError(reason, "Select another file with --kubeconfig.")
     return KubeconfigFile(
         path,
         config.current_context,
@@ -164,7 +164,7 @@ def read_kubeconfig(path: Path) -> KubeconfigFile:
 
 
 _STRING_LIST_KEYS = ("args", "as-groups", "as-user-extra")
-_YAML_HINT = "Correct it, or choose another."
+_YAML_HINT = "Fix the file, or select another with --kubeconfig."
 
 
 def _describe_yaml_error(path: Path, error: Any) -> str:
@@ -173,7 +173,7 @@ def _describe_yaml_error(path: Path, error: Any) -> str:
         return f"{path}: a control character, or an encoding other than UTF-8"
     # Only this libyaml message is recognized. Other messages may quote the file.
     bad_character = "cannot start any token" in str(getattr(error, "problem", ""))
-    suffix = ": a tab or another sign that may not stand there" if bad_character else ""
+    suffix = ": unexpected tab or other character" if bad_character else ""
     return f"line {mark.line + 1} of {path}{suffix}"
 
 
@@ -197,16 +197,16 @@ def _drop_nulls(node: Any, *, in_string_list: bool = False) -> Any:
 
 def _decode_base64(target_type: type, value: Any) -> Any:
     if target_type is not Base64Data or not isinstance(value, str):
-        raise TypeError("Expected `str`, got another kind")
+        raise TypeError("Expected `str`, got another type")
     try:
         return Base64Data(base64.b64decode(value.replace("\n", "").replace("\r", ""), validate=True))
     except (binascii.Error, ValueError):
-        raise ValueError("is not base64") from None
+        raise ValueError("is not valid base64") from None
 
 
-_EXPECTED_TYPE_NAMES = {"str": "text", "bool": "true or false", "array": "a list", "object": "a mapping"}
+_EXPECTED_TYPE_NAMES = {"str": "a string", "bool": "true or false", "array": "a list", "object": "a mapping"}
 _ACTUAL_TYPE_NAMES = {**_EXPECTED_TYPE_NAMES, "int": "a number", "float": "a number"}
-_TYPE_HINTS = {"str": "Put it in quotes.", "bool": "Write true or false, without quotes."}
+_TYPE_HINTS = {"str": "Quote the value.", "bool": "Write true or false, without quotes."}
 _VALIDATION_ERROR_PATTERN = re.compile(r"^(.*?)(?: - at `\$(.*)`)?$", re.DOTALL)
 
 
@@ -216,15 +216,15 @@ def _to_usage_error(path: Path, document: dict[str, Any], message: str) -> Usage
     problem, json_path = (match[1], match[2] or "") if match else (message, "")
     field = _describe_field(document, json_path)
     if "base64" in problem:
-        reason = "is not base64"
-        hint = "Encode it (base64 -w0 FILE), or name the file itself by the field without -data."
+        reason = "is not valid base64"
+        hint = "Encode the value (base64 -w0 FILE), or put the file's path in the field without -data."
     else:
         expected, actual = (*re.findall(r"`(\w+)`", problem), "", "")[:2]
-        actual_name = _ACTUAL_TYPE_NAMES.get(actual, "of another kind")
-        expected_name = _EXPECTED_TYPE_NAMES.get(expected, "of another kind")
-        reason = f"is {actual_name}, and has to be {expected_name}"
-        hint = _TYPE_HINTS.get(expected, "Correct the kubeconfig.")
-    return UsageError(f"{path} is not a kubeconfig that kubectl takes: {field} {reason}.", hint)
+        actual_name = _ACTUAL_TYPE_NAMES.get(actual, "another type")
+        expected_name = _EXPECTED_TYPE_NAMES.get(expected, "another type")
+        reason = f"must be {expected_name}, but is {actual_name}"
+        hint = _TYPE_HINTS.get(expected, "Fix the kubeconfig.")
+    return UsageError(f"Invalid kubeconfig {path}: {field} {reason}.", hint)
 
 
 def _describe_field(document: dict[str, Any], json_path: str) -> str:

@@ -25,7 +25,7 @@ def encode_request(request_line: str, headers: Iterable[tuple[str, str]]) -> byt
     """Encode a request line and its headers. Raises `ValueError` if any of them contains a line break."""
     lines = [request_line, *(f"{name}: {value}" for name, value in headers)]
     if any("\r" in line or "\n" in line for line in lines):
-        raise ValueError("a line break in a header")
+        raise ValueError("a header contains a line break")
     return ("\r\n".join(lines) + "\r\n\r\n").encode("latin-1", "replace")
 
 

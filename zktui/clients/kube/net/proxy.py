@@ -16,7 +16,7 @@ from zktui.util.errors import UsageError
 from zktui.util.redact import register_secrets
 
 DEFAULT_PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080}
-KUBECONFIG_SOURCE = "proxy-url of the kubeconfig"
+KUBECONFIG_SOURCE = "proxy-url in the kubeconfig"
 _BAD_ESCAPE_PATTERN = re.compile(r"%(?![0-9A-Fa-f]{2})")
 
 
@@ -80,8 +80,8 @@ def _is_unparsable(text: str) -> bool:
 def _parse_proxy_url(text: str, source: str) -> Proxy:
     label = f"The {source}" if source == KUBECONFIG_SOURCE else source
     unusable = UsageError(
-        f"{label} can't be used: it has to look like http://host:port, https://host:port or socks5://host:port.",
-        "Correct it. In a user or password, write %25 for %, %2F for /, %23 for # and %3F for ?.",
+        f"{label} is not a valid proxy URL. Expected http://host:port, https://host:port or socks5://host:port.",
+        "In a username or password, write %25 for %, %2F for /, %23 for # and %3F for ?.",
     )
     if any(char <= " " or char == "\x7f" for char in text) or _BAD_ESCAPE_PATTERN.search(text):
         raise unusable

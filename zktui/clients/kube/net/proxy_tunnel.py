@@ -13,12 +13,12 @@ from zktui.clients.kube.net.proxy import Proxy, ProxyError, format_authority
 from zktui.util.text import sanitize
 
 _SOCKS_ERROR_MESSAGES = {
-    1: "has failed",
+    1: "reported a general failure",
     2: "does not allow a connection to {}",
-    3: "can't reach {}: no network leads there",
-    4: "can't reach {}: the host is unreachable, or its name unknown",
-    5: "can't reach {}: it refuses connections",
-    6: "can't reach {} in time",
+    3: "cannot reach {}: network unreachable",
+    4: "cannot reach {}: host unreachable or unknown",
+    5: "cannot reach {}: the host refused the connection",
+    6: "timed out connecting to {}",
 }
 
 
@@ -91,23 +91,19 @@ def make_status_error(proxy: Proxy, status: int, reason: str, target: str) -> Pr
     status_text = f"{status} {sanitize(reason)[:80]}".strip()
     if status == 407:
         problem = (
-            "does not accept the user and password given"
-            if build_authorization(proxy)
-            else "requires a user and password"
+            "rejected the username and password" if build_authorization(proxy) else "requires a username and password"
         )
-        return ProxyError(
-            f"the {proxy} {problem} ({status_text}); they are written as {proxy.scheme}://user:password@host"
-        )
+        return ProxyError(f"the {proxy} {problem} ({status_text}); set them as {proxy.scheme}://user:password@host")
     if status in (502, 503, 504):
-        return ProxyError(f"the {proxy} can't reach {target} ({status_text})")
-    return ProxyError(f"the {proxy} refuses a tunnel to {target} ({status_text})")
+        return ProxyError(f"the {proxy} cannot reach {target} ({status_text})")
+    return ProxyError(f"the {proxy} refused a tunnel to {target} ({status_text})")
 
 
 def _connect_tcp(host: str, port: int, deadline: float) -> socket.socket:
     try:
         sock = socket.create_connection((host, port), timeout=get_remaining_time(deadline))
     except UnicodeError:  # a label is empty or longer than 63 characters
-        raise socket.gaierror(socket.EAI_NONAME, "this is no name") from None
+        raise socket.gaierror(socket.EAI_NONAME, "invalid host name") from None
     for option in build_socket_options():
         sock.setsockopt(*option)
     return sock
@@ -132,19 +128,19 @@ def _handshake_socks(sock: socket.socket, proxy: Proxy, host: str, port: int, de
         raise http1.InvalidResponseError
     if method == 2 and proxy.user:
         if any(not 0 < len(part) < 256 for part in credentials):
-            raise ProxyError(f"the {proxy} can't be given this user and password: each takes 1 to 255 bytes")
+            raise ProxyError(f"the {proxy} needs a username and a password of 1 to 255 bytes each")
         sock.sendall(b"\x01" + b"".join(bytes([len(part)]) + part for part in credentials))
         if _recv_exactly(sock, 2, deadline)[1]:
-            raise ProxyError(f"the {proxy} does not accept the user and password given")
+            raise ProxyError(f"the {proxy} rejected the username and password")
     elif method:
-        problem = "accepts no way to log in that zktui knows" if proxy.user else "requires a user and password"
-        raise ProxyError(f"the {proxy} {problem}; they are written as {proxy.scheme}://user:password@host")
+        problem = "offers no supported login method" if proxy.user else "requires a username and password"
+        raise ProxyError(f"the {proxy} {problem}; set them as {proxy.scheme}://user:password@host")
     sock.sendall(b"\x05\x01\x00" + _encode_socks_address(host) + port.to_bytes(2, "big"))
     version, code, _, address_type = _recv_exactly(sock, 4, deadline)
     if version != 5:
         raise http1.InvalidResponseError
     if code:
-        reason = _SOCKS_ERROR_MESSAGES.get(code, "refuses a connection to {}").format(format_authority(host, port))
+        reason = _SOCKS_ERROR_MESSAGES.get(code, "refused a connection to {}").format(format_authority(host, port))
         raise ProxyError(f"the {proxy} {reason}")
     address_size = _recv_exactly(sock, 1, deadline)[0] if address_type == 3 else 16 if address_type == 4 else 4
     _recv_exactly(sock, address_size + 2, deadline)  # skip the bound address and port
@@ -156,7 +152,7 @@ def _encode_socks_address(host: str) -> bytes:
     except ValueError:
         name = format_authority(host, 0).rpartition(":")[0].encode()
         if len(name) > 255:
-            raise OSError(0, "the server's name is too long") from None
+            raise OSError(0, "the host name is too long") from None
         return bytes([3, len(name)]) + name
     return bytes([1 if len(packed) == 4 else 4]) + packed
 
@@ -179,19 +175,19 @@ def _to_proxy_error(proxy: Proxy, error: OSError) -> ProxyError:
             return error
         case http1.InvalidResponseError():
             protocol = "SOCKS5" if proxy.is_socks else "HTTP"
-            return ProxyError(f"the {proxy} does not answer as {protocol} proxy")
+            return ProxyError(f"the {proxy} sent an invalid {protocol} response")
         case ssl.SSLCertVerificationError():
-            reason = f"shows a certificate that the cluster's authority has not signed ({error.verify_message})"
+            reason = f"has a certificate that the cluster's CA does not verify ({error.verify_message})"
         case socket.gaierror():
-            reason = "has a name that can't be resolved"
+            reason = "has a host name that cannot be resolved"
         case ConnectionRefusedError():
-            reason = "refuses connections"
+            reason = "refused the connection"
         case TimeoutError():
-            reason = "did not answer in time"
+            reason = "timed out"
         case ssl.SSLError():
-            reason = f"fails the TLS handshake ({error.reason or 'handshake failed'})"
+            reason = f"failed the TLS handshake ({error.reason or 'no reason given'})"
         case ConnectionError():
-            reason = "closes the connection without a reply"
+            reason = "closed the connection without a response"
         case _:
-            reason = f"can't be reached ({error.strerror or 'no connection'})"
+            reason = f"is unreachable ({error.strerror or 'no connection'})"
     return ProxyError(f"the {proxy} {reason}")

@@ -5,16 +5,20 @@ from __future__ import annotations
 import threading
 import time
 from contextlib import suppress
+from urllib.parse import urlsplit
 
 from msgspec import Struct
+from msgspec.structs import fields
 
 from zktui.clients.kube.auth.credentials import Credentials
 from zktui.clients.kube.auth.tls import TlsMaterial, create_ssl_context, load_tls_material
 from zktui.clients.kube.kubeconfig.loader import ResolvedContext, can_reread, load_context
+from zktui.clients.kube.kubeconfig.schema import UserEntry
 from zktui.clients.kube.net.proxy import Proxy, find_proxy
 from zktui.clients.kube.rest.official_client import RestClient
 from zktui.core.command_hints import ConnectionFlags
 from zktui.core.interfaces import ClusterContext
+from zktui.util.debug_log import kube_log, log_request
 from zktui.util.errors import UsageError, ZktuiError
 
 RENEW_MARGIN = 60.0
@@ -199,16 +203,17 @@ class ApiEndpoint:
         current, original = reloaded.context, self.context
         if (current.server, current.cluster, current.user) != (original.server, original.cluster, original.user):
             self._reload_error = (
-                f"Context {current.context} of the kubeconfig now leads to {current.server} "
-                f"as {current.user or 'nobody'}. "
-                f"This session stays with {original.server}: start zktui again to go there."
+                f"The kubeconfig changed: context {current.context} now points to {current.server} "
+                f"as user {current.user or '(none)'}. "
+                f"zktui is still using {original.server}. Restart zktui to switch."
             )
             return self._resolved
         self._resolved = reloaded
         return reloaded
 
     def _create_session(self, resolved: ResolvedContext, refresh_margin: float) -> _AuthSession:
-        credentials = Credentials(resolved, foreground=self._foreground, refresh_margin=refresh_margin)
+        with log_request(kube_log, f"load credentials ({_list_login_fields(resolved.user)})"):
+            credentials = Credentials(resolved, foreground=self._foreground, refresh_margin=refresh_margin)
         material = load_tls_material(resolved, credentials.plugin_credential) if resolved.uses_tls else None
         expires_at = renew_at = float("inf")
         # If new credentials have already expired, one of the clocks is wrong. Use them until a 401.
@@ -225,6 +230,19 @@ class ApiEndpoint:
             )
         tls = None if material is None else create_ssl_context(material, resolved.user_label, resolved.cluster_label)
         server_name = resolved.cluster.tls_server_name
+        kube_log.debug(
+            "context %s: server=%s namespace=%s verify=%s, %s",
+            self.context.context,
+            urlsplit(self.server)._replace(path="").geturl(),  # a gateway's path prefix may hold a key
+            self.context.namespace,
+            material is not None and material.verify,
+            self.proxy or "no proxy",
+        )
         client = RestClient(self.server, tls, server_name, self.proxy)
         upgrade_client = RestClient(self.server, tls, server_name, self.proxy, upgrade=True)
         return _AuthSession(resolved, credentials, material, client, upgrade_client, expires_at, renew_at)
+
+
+def _list_login_fields(user: UserEntry) -> str:
+    """Return the names of the fields that a kubeconfig user sets, without their values."""
+    return ", ".join(field.encode_name for field in fields(user) if getattr(user, field.name)) or "none"

@@ -37,7 +37,7 @@ def classify_response(
         status = structs.Status(code=code, message=_excerpt_page(body).rstrip(".") or f"HTTP {code}")
     if code < 400 and (target := headers.get("Location")):
         page = sanitize(re.split(r"[?#]", target)[0][:200])  # a login page's query may contain secrets
-        status = structs.Status(code=code, message=f"it redirects to {page}, and zktui follows no redirect")
+        status = structs.Status(code=code, message=f"redirected to {page}, but zktui does not follow redirects")
     if is_write and _is_ambiguous(code, status):
         return NoResponse(
             f"the API server failed without reporting an outcome (HTTP {code}: {status.message})", sent_at
@@ -71,7 +71,7 @@ def _excerpt_page(page: bytes) -> str:
 def describe_unauthorized(detail: str) -> str:
     """Return the message for a 401. `detail` is any further information, such as a plugin's error."""
     hint = "log in again" if detail in _GENERIC_401_MESSAGES else detail
-    return f"the API server does not accept the credentials (401): {hint}"
+    return f"the API server rejected the credentials (401): {hint}"
 
 
 def is_status(body: bytes) -> bool:
@@ -118,31 +118,35 @@ def to_no_response(error: BaseException, sent_at: float, server: str) -> NoRespo
 
 
 def describe_failure(chain: Sequence[BaseException], server: str) -> str:
-    """Describe an error chain in one clause. A `ProxyError` wins, and otherwise the innermost recognized cause."""
+    """Describe an error chain in one clause. A `ProxyError` wins, and otherwise the innermost recognized cause.
+
+    The clause must not say "connection refused" or "connection reset": the ZooKeeper clients take those phrases for the
+    kubelet's report on a pod's port.
+    """
     if proxy_error := next((cause for cause in chain if isinstance(cause, ProxyError)), None):
         return str(proxy_error)
     for cause in reversed(chain):
         match cause:
             case ssl.SSLCertVerificationError():
-                return f"{server} shows a certificate that can't be trusted ({cause.verify_message})"
+                return f"cannot verify the TLS certificate of {server} ({cause.verify_message})"
             case socket.gaierror():
-                return f"the name in {server} can't be resolved"
+                return f"cannot resolve the host name of {server}"
             case ConnectionRefusedError():
-                return f"{server} refuses connections"
+                return f"{server} refused the connection"
             case urllib3_errors.ConnectTimeoutError():
-                return f"{server} can't be reached: no connection in time"
+                return f"timed out connecting to {server}"
             case urllib3_errors.ReadTimeoutError() | TimeoutError():
-                return f"{server} did not answer in time"
+                return f"timed out waiting for a response from {server}"
             case ssl.SSLError():
-                return f"TLS with {server} failed ({cause.reason or cause})"
+                return f"TLS error from {server} ({cause.reason or cause})"
             case ConnectionResetError() | BrokenPipeError():
-                return f"the connection to {server} was cut"
+                return f"the connection to {server} was lost"
             case OSError() if cause.strerror:
-                return f"{server} can't be reached: {cause.strerror}"
+                return f"cannot connect to {server}: {cause.strerror}"
             case _:
                 continue
     if any(isinstance(cause, urllib3_errors.ProtocolError) for cause in chain):
-        return f"the connection to {server} was cut"
+        return f"the connection to {server} was lost"
     return f"{server}: {chain[0]}"
 
 

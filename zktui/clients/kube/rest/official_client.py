@@ -9,12 +9,14 @@ from __future__ import annotations
 import ssl
 from collections.abc import Iterable
 from typing import Any, cast
+from urllib.parse import parse_qsl
 
 import urllib3
 
 from zktui.clients.kube.net import pool, proxy_tunnel
 from zktui.clients.kube.net.proxy import Proxy
 from zktui.clients.kube.rest.partial_import import preload_submodules
+from zktui.util import debug_log
 
 # kubernetes/__init__.py imports every subpackage, with pydantic, requests and oauthlib: 0.25 s at each start.
 preload_submodules("kubernetes", ["client.configuration", "client.rest"])
@@ -25,6 +27,10 @@ from kubernetes.client.rest import RESTClientObject  # noqa: E402
 
 JSON_PATCH = "application/json-patch+json"
 POOL_SIZE = 32
+_LOGGED_PARAMETERS = frozenset(
+    {"watch", "resourceVersion", "limit", "labelSelector", "fieldSelector", "dryRun", "follow", "previous", "ports"}
+)
+"""The query parameters that the debug log shows. Others hold continue tokens and the command lines of exec."""
 
 Timeout = tuple[float, float]
 """The connect timeout and the per-read timeout, in seconds."""
@@ -40,6 +46,7 @@ class RestClient:
     def __init__(
         self, server: str, tls: ssl.SSLContext | None, server_name: str, proxy: Proxy | None, *, upgrade: bool = False
     ) -> None:
+        self._server = server
         insecure = tls is not None and tls.verify_mode == ssl.CERT_NONE
         if insecure:  # the kubeconfig asks for it, and the warning would be printed over the screen
             urllib3.disable_warnings(urllib3.exceptions.InsecureRequestWarning)
@@ -67,6 +74,18 @@ class RestClient:
         A single number as `timeout` covers connecting and waiting for the response.
         Raises urllib3's `HTTPError`, or `OSError`.
         """
+        if not debug_log.is_enabled():
+            return self._send(method, url, headers, timeout, body)
+        path, _, query = url.removeprefix(self._server).partition("?")
+        parameters = "&".join(f"{name}={value}" for name, value in parse_qsl(query) if name in _LOGGED_PARAMETERS)
+        with debug_log.log_request(debug_log.kube_log, f"{method} {path}?{parameters}".removesuffix("?")) as record:
+            response = self._send(method, url, headers, timeout, body)
+            record.outcome = str(response.status)
+        return response
+
+    def _send(
+        self, method: str, url: str, headers: urllib3.HTTPHeaderDict, timeout: Timeout | float, body: object
+    ) -> urllib3.BaseHTTPResponse:
         if headers.get("Content-Type") == JSON_PATCH:
             body = list(cast("Iterable[object]", body))  # the client relabels any other type as a strategic merge patch
         try:

@@ -23,6 +23,7 @@ from zktui.clients.kube.rest import errors
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.clients.kube.rest.official_client import Timeout
 from zktui.core.interfaces import Clock, NoResponse, Rejection, Reply, Success
+from zktui.util.debug_log import TimedRecord, kube_log
 from zktui.util.errors import ZktuiError
 from zktui.util.redact import redact_secrets
 
@@ -93,8 +94,11 @@ class StreamBrokenError(Exception):
 class ResponseStream:
     """A streamed response body. `close` can be called from any thread, and wakes the reader within milliseconds."""
 
-    def __init__(self, response: urllib3.BaseHTTPResponse, server: str) -> None:
+    def __init__(self, response: urllib3.BaseHTTPResponse, server: str, path: str) -> None:
         self._response = response
+        self._record = TimedRecord(kube_log, f"stream {path}")
+        self._record.outcome = "closed by zktui"
+        self._error: Exception | None = None
         self._server = server
         self._closed = threading.Event()
 
@@ -104,14 +108,18 @@ class ResponseStream:
         Raises `StreamBrokenError`.
         """
         try:
-            return self._response.read1(limit, decode_content=False)
+            data = self._response.read1(limit, decode_content=False)
         except (urllib3_errors.HTTPError, OSError, ValueError, AttributeError) as error:
             # Apart from real disconnects, http.client raises these when another thread shuts down its socket.
             if self._closed.is_set():
                 return b""
+            self._error = error
             timed_out = isinstance(error, urllib3_errors.ReadTimeoutError)
             reason = errors.describe_failure(errors.get_error_chain(error), self._server)
             raise StreamBrokenError(reason, timed_out=timed_out) from error
+        if not data and not self._closed.is_set():
+            self._record.outcome = "closed by the server"
+        return data
 
     def close(self) -> None:
         """Wake the reader. The flag is set first, because the shutdown looks like a broken connection to the reader."""
@@ -121,6 +129,7 @@ class ResponseStream:
 
     def release(self) -> None:
         """Close the connection. Only the reading thread may call this."""
+        self._record.finish(self._error)
         self._closed.set()
         with contextlib.suppress(OSError, urllib3_errors.HTTPError):
             self._response.close()
@@ -169,7 +178,7 @@ class Transport:
         sent_at = self.clock.now()
         try:
             response = self._send(method, path, query, timeout, body=body, content_type=content_type)
-            data = response.data
+            data = _read_body(response, path)
         except (urllib3_errors.HTTPError, OSError) as error:
             return errors.to_no_response(error, sent_at, self.endpoint.server)
         except ZktuiError as error:
@@ -214,7 +223,7 @@ class Transport:
         that it never mixes two points in time.
         """
         decode = structs.get_decoder(structs.ListPage[wire_type]).decode
-        reply: Reply[structs.ListPage[W]] = NoResponse("never asked", self.clock.now(), sent=False)
+        reply: Reply[structs.ListPage[W]] = NoResponse("not requested", self.clock.now(), sent=False)
         for _ in range(MAX_LIST_ATTEMPTS):
             items: list[T] = []
             started: float | None = None
@@ -243,8 +252,8 @@ class Transport:
             response = self._send_idempotent("GET", path, query, timeout)
             if response.status == 200:
                 _set_read_timeout(response, idle_timeout)
-                return ResponseStream(response, self.endpoint.server)
-            data = response.data
+                return ResponseStream(response, self.endpoint.server, path)
+            data = _read_body(response, path)
         except (urllib3_errors.HTTPError, OSError) as error:
             return errors.to_no_response(error, sent_at, self.endpoint.server)
         except ZktuiError as error:
@@ -269,7 +278,7 @@ class Transport:
         sent_at = self.clock.now()
         try:
             response = self._send_idempotent("GET", path, query, timeout)
-            data = response.data
+            data = _read_body(response, path)
             response.release_conn()
         except (urllib3_errors.HTTPError, OSError) as error:
             return errors.to_no_response(error, sent_at, self.endpoint.server)
@@ -324,7 +333,8 @@ class Transport:
         try:
             value = decode(data)
         except structs.DECODE_ERRORS as error:
-            return NoResponse(f"{self.endpoint.server} sent a reply that can't be read: {error}", sent_at)
+            kube_log.debug("invalid response body of %d bytes: %s", len(data), type(error).__name__)
+            return NoResponse(f"invalid response from {self.endpoint.server}: {error}", sent_at)
         return Success(value, sent_at, response.status, errors.parse_warnings(response.headers))
 
     def _to_failure(
@@ -340,6 +350,16 @@ class Transport:
             return replace(reply, error=redact_secrets(reply.error))
         renewal_error = self.endpoint.renewal_error if response.status == 401 else ""
         return replace(reply, message=redact_secrets(renewal_error or reply.message))
+
+
+def _read_body(response: urllib3.BaseHTTPResponse, path: str) -> bytes:
+    """Return the body. A failure is logged here, because the request's own record ends with the headers."""
+    record = TimedRecord(kube_log, f"body of {path}")
+    try:
+        return response.data
+    except (urllib3_errors.HTTPError, OSError) as error:
+        record.finish(error)
+        raise
 
 
 def _set_read_timeout(response: urllib3.BaseHTTPResponse, seconds: float) -> None:

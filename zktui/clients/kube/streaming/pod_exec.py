@@ -25,6 +25,7 @@ from zktui.clients.kube.streaming.websocket import FrameError
 from zktui.core.interfaces import Clock, DialError, ExecResult, NoResponse, Rejection, Reply, Success
 from zktui.core.kube.objects import PodKey
 from zktui.util.concurrency import DaemonThreadPool
+from zktui.util.debug_log import kube_log, log_request
 
 STDOUT, STDERR, STATUS = 1, 2, 3
 PROTOCOLS = (
@@ -51,7 +52,12 @@ class HttpPodExecutor:
         sent_at = self._clock.now()
         query = [("container", container), ("stdout", "true"), ("stderr", "true"), *(("command", c) for c in command)]
         path = f"{PODS.build_path(pod.namespace, pod.name)}/exec?{urlencode(query)}"
-        return await self._workers.submit(lambda: self._run(path, timeout, limit, sent_at))
+        with log_request(kube_log, f"exec in {pod.namespace}/{pod.name}") as record:
+            reply = await self._workers.submit(lambda: self._run(path, timeout, limit, sent_at))
+            record.outcome = (
+                f"exit code {reply.value.exit_code}" if isinstance(reply, Success) else type(reply).__name__
+            )
+        return reply
 
     def close(self) -> None:
         self._workers.close()
@@ -66,9 +72,9 @@ class HttpPodExecutor:
             try:
                 return _ExecReader(limit, _create_codec(protocol)).read(sock, buffered, deadline, sent_at)
             except TimeoutError:
-                return NoResponse(f"the command did not end within {timeout:g} s", sent_at)
+                return NoResponse(f"the command timed out after {timeout:g}s", sent_at)
             except (OSError, FrameError) as error:
-                return NoResponse(f"the connection to the container was cut ({error})", sent_at)
+                return NoResponse(f"the connection to the container was lost ({error})", sent_at)
 
 
 def _create_codec(protocol: UpgradeProtocol) -> ChannelCodec:
@@ -106,8 +112,8 @@ class _ExecReader:
                     return reply
             if self.channels.ended:
                 if self.status:
-                    return NoResponse("how the command ended can't be read", sent_at)
-                return NoResponse("the container's side closed without saying how the command ended", sent_at)
+                    return NoResponse("the command's exit status is invalid", sent_at)
+                return NoResponse("the exec stream closed without an exit status", sent_at)
             if self.channels.outgoing:
                 sock.sendall(self.channels.outgoing)
                 self.channels.outgoing.clear()
@@ -117,7 +123,7 @@ class _ExecReader:
             sock.settimeout(remaining)
             data = sock.recv(65536)
             if not data:
-                return NoResponse("the connection to the container was cut", sent_at)
+                return NoResponse("the connection to the container was lost", sent_at)
 
     def _handle_payload(self, channel: int, payload: bytes, sent_at: float) -> Reply[ExecResult] | None:
         if channel in (STDOUT, STDERR):

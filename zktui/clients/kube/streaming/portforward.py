@@ -133,7 +133,7 @@ class PortForwardDialer:
         relay.feed(buffered)
         if not self._pump.add(relay):
             caller_end.close()
-            raise DialError("zktui is closing its connections")
+            raise DialError("zktui is shutting down")
         sock = ForwardedSocket(fileno=caller_end.detach())
         sock.state = state
         return sock
@@ -211,7 +211,7 @@ class _ForwardRelay:
         try:
             chunks = self.channels.feed(data)
         except FrameError as error:
-            self._end_remote(f"the API server broke the protocol: {error}", lost=True)
+            self._end_remote(f"port-forward protocol error: {error}", lost=True)
             return
         for channel, payload in chunks:
             if channel == DATA and payload:
@@ -243,10 +243,10 @@ class _ForwardRelay:
             except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
                 return
             except OSError as error:
-                self._end_remote(f"the connection to the API server was cut ({error.strerror or error})", lost=True)
+                self._end_remote(f"the connection to the API server was lost ({error.strerror or error})", lost=True)
                 return
             if not data:
-                self._end_remote("the API server closed the connection without a reply", lost=True)
+                self._end_remote("the API server closed the connection without a response", lost=True)
                 return
             self.feed(data)
 
@@ -286,7 +286,7 @@ class _ForwardRelay:
         except (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError):
             return
         except OSError as error:
-            self._end_remote(f"the connection to the API server was cut ({error.strerror or error})", lost=True)
+            self._end_remote(f"the connection to the API server was lost ({error.strerror or error})", lost=True)
 
     def close(self) -> None:
         self.on_close()

@@ -21,6 +21,7 @@ from zktui.clients.kube.rest import errors
 from zktui.clients.kube.rest.endpoint import ApiEndpoint
 from zktui.clients.kube.streaming.websocket import compute_accept, generate_key
 from zktui.core.interfaces import DialError
+from zktui.util.debug_log import kube_log
 from zktui.util.errors import ZktuiError
 from zktui.util.text import sanitize
 
@@ -71,6 +72,7 @@ class Upgrader:
         """The protocol that last succeeded, or the preferred one if none has yet."""
         self._next_protocol = self._last_working
         """Where the next negotiation starts: at `_last_working`, or where a running or timed-out one has got to."""
+        self._has_succeeded = False
         self._cooldowns: dict[str, float] = {}
         """The monotonic time at which the cooldown ends, by request path."""
 
@@ -94,8 +96,13 @@ class Upgrader:
                     self._next_protocol = self._last_working
                 raise
             if not isinstance(result, _UpgradeRejection):
+                if rejections or not self._has_succeeded:
+                    kube_log.debug("%s uses %s (%s)", self._subresource, protocol.name, ", ".join(protocol.versions))
+                self._has_succeeded = True
                 self._next_protocol = self._last_working = protocol
                 return (*result, protocol)
+            hop = "a gateway or the kubelet" if result.hop else "the API server"
+            kube_log.debug("%s over %s rejected by %s: %d", self._subresource, protocol.name, hop, result.status)
             rejections.append(result)
             if result.is_final:
                 break
@@ -123,7 +130,7 @@ class Upgrader:
             client, headers = endpoint.upgrade_client, _build_request_headers(protocol, key, endpoint.build_headers())
             response = client.request(method, endpoint.server + path, headers, http1.get_remaining_time(deadline))
         except handshake.NoHttpResponseError:
-            return _UpgradeRejection(protocol, 0, "it closes the connection", endpoint.server)
+            return _UpgradeRejection(protocol, 0, "connection closed without a response", endpoint.server)
         except (HTTPError, OSError) as error:
             raise DialError(errors.describe_failure(errors.get_error_chain(error), endpoint.server)) from error
         except ZktuiError as error:
@@ -139,7 +146,7 @@ class Upgrader:
         else:
             text = _describe_rejections(rejections)
         if any(rejection.status == 403 and not rejection.hop for rejection in rejections):
-            text += f"; it takes a role with get and create on pods/{self._subresource}"
+            text += f"; requires get and create on pods/{self._subresource}"
         error = DialError(text)
         error.status = next((rejection.status for rejection in rejections if not rejection.hop), rejections[-1].status)
         return error
@@ -152,7 +159,7 @@ def _describe_rejections(rejections: Sequence[_UpgradeRejection]) -> str:
         message = (rejection.message or "no reason given") + (f" ({rejection.status})" if rejection.status else "")
         grouped.setdefault((rejection.hop, message), {})[rejection.protocol.name] = None
     return "; ".join(
-        f"{hop} refuses {' and '.join(names)}: {message}" if hop else message
+        f"{hop} rejected {' and '.join(names)}: {message}" if hop else message
         for (hop, message), names in grouped.items()
     )
 
@@ -182,14 +189,14 @@ def _parse_rejection(protocol: UpgradeProtocol, status: int, headers: HTTPHeader
     message = errors.extract_message(body)
     if (status, message) == (400, "Upgrade request required"):  # the request did ask for an upgrade
         return _UpgradeRejection(
-            protocol, status, "it does not pass the Upgrade header on to the API server", "a gateway on the way"
+            protocol, status, "the Upgrade header was not forwarded to the API server", "a gateway"
         )
     if errors.is_status(body):
-        return _UpgradeRejection(protocol, status, message or "the API server refused", "")
+        return _UpgradeRejection(protocol, status, message or "rejected by the API server", "")
     name = sanitize(headers.get("server", "") or headers.get("via", ""))[:40]
-    hop = f"a gateway on the way ({name})" if name else "a gateway on the way, or the kubelet,"
+    hop = f"a gateway ({name})" if name else "a gateway or the kubelet"
     if status in (101, 200):
-        message = f"it answers as if no {protocol.name} had been asked for"
+        message = f"the {protocol.name} upgrade was ignored"
     plain = " ".join(re.sub(r"<[^>]*>", " ", message).split())
     return _UpgradeRejection(protocol, status, plain[:200], hop)
 

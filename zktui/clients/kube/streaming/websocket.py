@@ -60,10 +60,10 @@ class FrameReader:
             parsed = self._parser.recv_frame()
         except BlockingIOError:
             if (size := self._parser.length or 0) > _MAX_FRAME_BYTES:
-                raise FrameError(f"a frame of {size} bytes") from None
+                raise FrameError(f"WebSocket frame too large ({size} bytes)") from None
             return None
         if parsed.mask_value:
-            raise FrameError("a server must not mask its frames")
+            raise FrameError("masked WebSocket frame from the server")
         return parsed
 
 

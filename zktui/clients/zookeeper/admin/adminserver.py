@@ -11,6 +11,7 @@ from http.client import HTTPException, HTTPResponse
 
 from zktui.clients.zookeeper.admin.four_letter import describe_error, is_connection_refused
 from zktui.clients.zookeeper.admin.parsers import NOT_SERVING_MESSAGE, ServerStatus, format_excerpt, parse_version
+from zktui.clients.zookeeper.admin.request_log import log_query
 from zktui.clients.zookeeper.connection.endpoints import Endpoint
 from zktui.core.interfaces import Clock, Dialer
 from zktui.core.kube.objects import PodKey
@@ -40,16 +41,16 @@ def query(
     The time excludes connecting. Blocks, and raises `AdminServerError`.
     """
     if endpoint.admin_port is None:
-        raise AdminServerError("there is none")
+        raise AdminServerError("not enabled")
     try:
         reply = _query_once(dialer, clock, pod, endpoint, endpoint.admin_port, command, timeout)
     except TimeoutError as error:
         if endpoint.admin_responded or not retry:
-            raise AdminServerError(f"no answer in {timeout:g} s") from error
+            raise AdminServerError(f"no response in {timeout:g}s") from error
         try:  # The first reply can take seconds, while later ones are fast.
             reply = _query_once(dialer, clock, pod, endpoint, endpoint.admin_port, command, timeout)
         except TimeoutError as retry_error:
-            raise AdminServerError(f"no answer in {2 * timeout:g} s") from retry_error
+            raise AdminServerError(f"no response in {2 * timeout:g}s") from retry_error
     endpoint.admin_responded = True
     return reply
 
@@ -59,9 +60,10 @@ def _query_once(
 ) -> tuple[bytes, float]:
     """Connect and send one request. Raises `AdminServerError` or `TimeoutError`."""
     try:
-        sock = dialer.dial(pod, port, timeout)
-        sent_at = clock.now()
-        return _send_request(sock, command, timeout), sent_at
+        with log_query(f"GET /commands/{command}", pod, port):
+            sock = dialer.dial(pod, port, timeout)
+            sent_at = clock.now()
+            return _send_request(sock, command, timeout), sent_at
     except TimeoutError:
         raise
     except ConnectionError as error:
@@ -69,7 +71,7 @@ def _query_once(
         raise AdminServerError(describe_error(error)) from error
     except HTTPException as error:
         endpoint.record_admin_miss(clock.now())
-        raise AdminServerError(f"port {port} is not AdminServer's") from error
+        raise AdminServerError(f"port {port} is not an AdminServer") from error
     except OSError as error:
         if error.errno == errno.ECONNREFUSED or is_connection_refused(str(error)):
             endpoint.record_admin_miss(clock.now())
@@ -104,7 +106,7 @@ def parse_stats(body: bytes) -> ServerStatus:
     low, average, high = (float(latency) if isinstance(latency, (int, float)) else None for latency in latencies)
     error = ""
     if mode is ServerMode.UNKNOWN:
-        error = f"{SOURCE} said: {format_excerpt(body.decode('utf-8', 'replace'))}"
+        error = f"unexpected {SOURCE} response: {format_excerpt(body.decode('utf-8', 'replace'))}"
     return ServerStatus(
         mode,
         zxid=Zxid(zxid) if zxid is not None else None,
@@ -127,11 +129,11 @@ def parse_voting_view(body: bytes) -> EnsembleConfig | str:
     reply = parse_object(body)
     view = get_mapping(reply, "current_config")
     if not view:
-        return format_excerpt(str(reply["error"])) if reply.get("error") else "its answer has no current_config"
+        return format_excerpt(str(reply["error"])) if reply.get("error") else "the response has no current_config"
     servers: list[Server] = []
     for myid, server in view.items():
         if not myid.isdecimal():
-            return f"{format_excerpt(myid)} is no server's id"
+            return f"invalid server id {format_excerpt(myid)}"
         servers.append(Server(int(myid), _parse_host(server), ServerRole.PARTICIPANT))
     return EnsembleConfig(tuple(sorted(servers, key=lambda server: server.myid)), source=SOURCE)
 

@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 
 from zktui.clients.zookeeper.admin.parsers import format_excerpt
+from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
 from zktui.clients.zookeeper.connection.counted_socket import is_reset
 from zktui.core.interfaces import Dialer, DialError
 from zktui.core.interfaces.zookeeper import AckingSocket, TunnelLostError
@@ -65,10 +66,17 @@ def send_word(
     Raises `DialError` if the tunnel to the port could not be opened or was lost, and `NoReplyError` as `exchange` does.
     A server at its connection limit closes without a reply, so the word is sent once more in that case.
     """
+
+    def send() -> str:
+        with log_query(word, pod, port) as record:
+            text = exchange(dialer.dial(pod, port, timeout), word, timeout, is_enough)
+            record.outcome = describe_word_reply(text)
+        return text
+
     with contextlib.suppress(ClosedWithoutReplyError):
-        return exchange(dialer.dial(pod, port, timeout), word, timeout, is_enough)
+        return send()
     time.sleep(RETRY_DELAY)
-    return exchange(dialer.dial(pod, port, timeout), word, timeout, is_enough)
+    return send()
 
 
 def exchange(
@@ -100,18 +108,18 @@ def exchange(
         text, finished = _read_reply(sock, word, deadline, is_enough)
     except TimeoutError:
         if not deadline.is_server_silent:
-            raise DialError(f"the way to it is slow or broken: nothing came back in {deadline.elapsed:.1f} s") from None
-        raise NoReplyError(f"no answer in {timeout:g} s") from None
+            raise DialError(f"the port-forward is slow or broken: no data in {deadline.elapsed:.1f}s") from None
+        raise NoReplyError(f"no response in {timeout:g}s") from None
     except _TruncatedReplyError as truncated:
-        raise NoReplyError(f"only {truncated.size} bytes of an answer in {timeout:g} s") from None
+        raise NoReplyError(f"incomplete response after {timeout:g}s ({truncated.size} bytes)") from None
     except TunnelLostError:
         raise
     except DialError as error:  # A port-forward reports the pod side's error in place of the reply.
         raise (ClosedWithoutReplyError if is_reset(error) else NoReplyError)(_shorten_error(str(error))) from error
     except ConnectionError as error:
-        raise ClosedWithoutReplyError(f"the connection was lost: {error.strerror or error}") from error
+        raise ClosedWithoutReplyError(f"connection lost: {error.strerror or error}") from error
     except OSError as error:
-        raise NoReplyError(f"the connection was lost: {error.strerror or error}") from error
+        raise NoReplyError(f"connection lost: {error.strerror or error}") from error
     finally:
         if finished or not _drain_in_background(sock):
             sock.close()
@@ -181,11 +189,11 @@ def _read_reply(
         chunks.append(chunk)
         size += len(chunk)
         if size > MAX_REPLY_BYTES:
-            raise NoReplyError(f"the answer to {word} does not end: this is not a ZooKeeper server")
+            raise NoReplyError(f"not a ZooKeeper server: the response to {word} is too large")
         if is_enough is not None and is_enough(lines := _decode_complete_lines(chunks)):
             return lines, False
     if not size:
-        raise ClosedWithoutReplyError("the connection was closed without an answer")
+        raise ClosedWithoutReplyError("connection closed without a response")
     return b"".join(chunks).decode("utf-8", "replace"), at_eof or word not in _POSSIBLE_END_PATTERNS
 
 

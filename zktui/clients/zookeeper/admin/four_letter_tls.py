@@ -67,14 +67,14 @@ def exchange(sock: socket.socket, word: str, timeout: float) -> str:
                 error_type = NoTlsError if _is_plaintext_error(error) else ClientCertRequiredError
                 raise error_type(describe_error(error)) from error
         except TimeoutError as error:
-            raise (NoReplyError if word_sent else NoTlsError)(f"no answer in {timeout:g} s") from error
+            raise (NoReplyError if word_sent else NoTlsError)(f"no response in {timeout:g}s") from error
         except OSError as error:
             if is_connection_refused(describe_error(error)):
                 raise DialError(error.errno, "connection refused") from error
             raise (ClientCertRequiredError if word_sent else NoTlsError)(describe_error(error)) from error
     if not reply:
         # In TLS 1.3 the server checks the client's certificate only after the client considers the handshake complete.
-        raise (ClientCertRequiredError if word_sent else NoTlsError)("the connection was closed without an answer")
+        raise (ClientCertRequiredError if word_sent else NoTlsError)("connection closed without a response")
     return reply.decode("utf-8", "replace")
 
 

@@ -28,6 +28,7 @@ from zktui.clients.zookeeper.admin.parsers import (
     parse_mntr,
     parse_srvr,
 )
+from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
 from zktui.clients.zookeeper.connection.endpoints import QUICK_RETRIES, Endpoint
 from zktui.clients.zookeeper.connection.predial import PredialPool
 from zktui.core.interfaces import Clock, DialError
@@ -55,7 +56,7 @@ _REFUSAL_TIMEOUT = 0.2
 _TLS_RETRY_INTERVAL = 30.0
 """Seconds between TLS handshakes with a server that has never answered, once the quick retries are used up."""
 REFUSED_MESSAGE = "connection refused"
-LEADER_NOT_SERVING_NOTE = "it leads, and serves no clients by itself (leaderServes=no)"
+LEADER_NOT_SERVING_NOTE = "the leader accepts no clients (leaderServes=no)"
 # Dial errors that prove that the pod was reached. After any other error, that is unknown.
 _POD_SIDE_ERRNOS = frozenset({errno.ECONNREFUSED, errno.ECONNRESET})
 
@@ -113,7 +114,7 @@ class MemberPoller:
             mode = ServerMode.UNREACHABLE if reached else ServerMode.UNKNOWN
             report = self._build_failure_report(pod, started_at, mode, error)
             if (dial_time := self._pool.get_dial_time(pod, port)) >= _REPORTED_DIAL_SECONDS:
-                report = replace(report, error=f"{report.error}; it takes {dial_time:.1f} s to connect to it")
+                report = replace(report, error=f"{report.error}; connecting takes {dial_time:.1f}s")
             return PollOutcome(report, reached=reached)
         except (NoReplyError, OSError) as error:
             may_speak_tls = not (endpoint.identified or is_connection_refused(str(error)))
@@ -123,7 +124,7 @@ class MemberPoller:
         if is_zookeeper(text):
             endpoint.identified = True
         elif not endpoint.identified:
-            endpoint.foreign_reason = f"what answers on port {port} is no ZooKeeper server: {format_excerpt(text, 60)}"
+            endpoint.foreign_reason = f"port {port} is not a ZooKeeper server: {format_excerpt(text, 60)}"
             return PollOutcome(MemberReport(pod, sent_at, error=endpoint.foreign_reason, source="srvr"), reached=True)
         report = self._build_detailed_report(port, pod, sent_at, timeout or DEFAULT_TIMEOUT, text, detail)
         is_looking = report.mode is ServerMode.LOOKING
@@ -162,9 +163,12 @@ class MemberPoller:
 
     def _query_over_tls(self, endpoint: Endpoint, pod: PodKey, timeout: float) -> MemberReport:
         """Send `srvr` over TLS. Raises as `four_letter_tls.exchange` does."""
-        sock = self._pool.dial(pod, endpoint.port, timeout)
-        sent_at = self._clock.now()
-        return self.parse_report(pod, sent_at, four_letter_tls.exchange(sock, "srvr", timeout))
+        with log_query("srvr over TLS", pod, endpoint.port) as record:
+            sock = self._pool.dial(pod, endpoint.port, timeout)
+            sent_at = self._clock.now()
+            text = four_letter_tls.exchange(sock, "srvr", timeout)
+            record.outcome = describe_word_reply(text)
+        return self.parse_report(pod, sent_at, text)
 
     def parse_report(self, pod: PodKey, sent_at: float, text: str) -> MemberReport:
         """Build a report from a reply to `srvr`, regardless of the route by which it arrived."""
@@ -180,7 +184,7 @@ class MemberPoller:
             # With hostNetwork, the AdminServer on this port can be another server's.
             reply, _ = adminserver.query(self._pool, self._clock, pod, scratch_endpoint, "configuration", timeout)
             if (port := adminserver.parse_client_port(reply)) not in (None, endpoint.port):
-                raise adminserver.AdminServerError(f"its client port is {port}")
+                raise adminserver.AdminServerError(f"belongs to a server with client port {port}")
         report = self._query_admin(scratch_endpoint, pod, timeout)
         if report.mode is ServerMode.UNKNOWN:
             raise adminserver.AdminServerError(report.error)
@@ -198,7 +202,7 @@ class MemberPoller:
             endpoint.identified = True
             return PollOutcome(replace(report, note=endpoint.tls_note), reached=True)
         except adminserver.AdminServerError as admin_error:
-            reason = f"{endpoint.tls_note}, and {adminserver.SOURCE} does not tell: {admin_error}"
+            reason = f"{endpoint.tls_note}; {adminserver.SOURCE}: {admin_error}"
         try:
             if endpoint.needs_client_cert:
                 self._check_listening(endpoint, pod)
@@ -234,16 +238,19 @@ class MemberPoller:
         self, port: int, pod: PodKey, timeout: float, *, wait_for_dial: bool = False, fresh: bool = False
     ) -> tuple[str, float]:
         """Return the reply to `srvr`, and the time at which the request was sent."""
-        connection = self._pool.acquire(pod, port, timeout, wait_for_dial=wait_for_dial, fresh=fresh)
-        sent_at = self._clock.now()
-        # Only a tunnel known to be slow gets extra time, because the other members' replies age during the wait.
-        max_wait = EVIDENCE_MAX_AGE if self._pool.get_dial_time(pod, port) >= _SLOW_DIAL_SECONDS else timeout
-        try:
-            return exchange(connection.sock, "srvr", timeout, max_wait=max_wait), sent_at
-        except (ClosedWithoutReplyError, TunnelLostError) as error:
-            if connection.predialed:
-                raise _StaleConnectionError from error
-            raise
+        with log_query("srvr", pod, port) as record:
+            connection = self._pool.acquire(pod, port, timeout, wait_for_dial=wait_for_dial, fresh=fresh)
+            sent_at = self._clock.now()
+            # Only a tunnel known to be slow gets extra time, because the other members' replies age meanwhile.
+            max_wait = EVIDENCE_MAX_AGE if self._pool.get_dial_time(pod, port) >= _SLOW_DIAL_SECONDS else timeout
+            try:
+                text = exchange(connection.sock, "srvr", timeout, max_wait=max_wait)
+            except (ClosedWithoutReplyError, TunnelLostError) as error:
+                if connection.predialed:
+                    raise _StaleConnectionError from error
+                raise
+            record.outcome = describe_word_reply(text)
+        return text, sent_at
 
     def _build_failure_report(self, pod: PodKey, started_at: float, mode: ServerMode, error: Exception) -> MemberReport:
         return MemberReport(pod, started_at, mode, error=describe_error(error), duration=self._clock.now() - started_at)

@@ -72,7 +72,9 @@ def parse_srvr(text: str) -> ServerStatus:
     error = ""
     if mode is ServerMode.UNKNOWN:
         error = (
-            f"its mode is {format_excerpt(fields['Mode'])}" if "Mode" in fields else f"it said: {format_excerpt(text)}"
+            f"unknown mode {format_excerpt(fields['Mode'])}"
+            if "Mode" in fields
+            else f"unexpected response: {format_excerpt(text)}"
         )
     return ServerStatus(
         mode,
@@ -157,7 +159,7 @@ def parse_conf(text: str) -> ConfReply | None:
         return None
     config = parse_config(text)
     if config.servers and not config.version:
-        raise ConfigParseError("the membership in conf is cut")  # The version is the last line.
+        raise ConfigParseError("the membership in conf is truncated")  # The version is the last line.
     server_id = _parse_count(fields.get("serverId"))
     return ConfReply(server_id, _parse_count(fields.get("minSessionTimeout")), config if config.servers else None)
 
@@ -218,7 +220,7 @@ def parse_config(text: str) -> EnsembleConfig:
         if key == "version":
             version = value
         elif kind in ("server", "group", "weight") and not number.isdecimal():
-            raise ConfigParseError(f"{format_excerpt(key)} has no number")
+            raise ConfigParseError(f"{format_excerpt(key)} has no numeric id")
         elif kind == "server":
             server_lines[int(number)] = value
         elif kind == "group":
@@ -232,12 +234,12 @@ def parse_config(text: str) -> EnsembleConfig:
         for myid, line in sorted(server_lines.items())
     )
     if undefined_ids := sorted(groups.keys() - server_lines.keys()):
-        raise ConfigParseError(f"server {undefined_ids[0]} is in a group, and no line names it")
+        raise ConfigParseError(f"server {undefined_ids[0]} is in a group but has no server line")
     ungrouped_ids = (
         server.myid for server in servers if server.role is ServerRole.PARTICIPANT and server.group is None
     )
     if groups and (ungrouped_id := next(ungrouped_ids, None)) is not None:
-        raise ConfigParseError(f"server {ungrouped_id} is in no group, and others are")
+        raise ConfigParseError(f"server {ungrouped_id} is not in any group")
     timing = parse_timing(text)
     return EnsembleConfig(servers, version=version, timing=None if timing == UNKNOWN_TIMING else timing)
 
@@ -259,7 +261,7 @@ def parse_server(myid: int, line: str, *, group: int | None = None, weight: int 
     for address in peers.split("|"):
         match = _ADDRESS_PATTERN.fullmatch(address.strip())
         if match is None or match["role"] not in (None, "participant", "observer"):
-            raise ConfigParseError(f"server.{myid}={format_excerpt(line)} is not understood")
+            raise ConfigParseError(f"cannot parse server.{myid}={format_excerpt(line)}")
         hosts.append(match["host"].strip("[]"))
         role = ServerRole(match["role"]) if match["role"] else role
     port = _parse_count(client.rpartition(":")[2])

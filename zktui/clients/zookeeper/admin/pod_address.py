@@ -18,6 +18,7 @@ from zktui.clients.zookeeper.admin import adminserver
 from zktui.clients.zookeeper.admin.four_letter import NoReplyError, is_connection_refused
 from zktui.clients.zookeeper.admin.member_poller import DEFAULT_TIMEOUT, REFUSED_MESSAGE, MemberPoller, PollOutcome
 from zktui.clients.zookeeper.admin.parsers import format_excerpt, is_zookeeper
+from zktui.clients.zookeeper.admin.request_log import describe_word_reply, log_query
 from zktui.clients.zookeeper.admin.tls_exec import TlsExecClient
 from zktui.clients.zookeeper.connection.endpoints import Endpoint, EndpointCache
 from zktui.core.interfaces import Clock, PodExecutor, Rejection, Success, failure_reason
@@ -107,7 +108,10 @@ class PodAddressFallback:
         if endpoint.exec_failure is not None and time.monotonic() < endpoint.exec_due:
             raise endpoint.exec_failure.with_traceback(None)
         try:
-            return await self._run_client(ensemble, pod, endpoint, word, math.ceil(timeout))
+            with log_query(f"{word} by exec", pod.key, endpoint.port) as record:
+                reply = await self._run_client(ensemble, pod, endpoint, word, math.ceil(timeout))
+                record.outcome = describe_word_reply(reply.value)
+                return reply
         except (NoReplyError, InconclusiveError) as error:
             delay = error.retry_after if isinstance(error, InconclusiveError) else _DOWN_RETRY_INTERVAL
             endpoint.exec_failure, endpoint.exec_due = error, time.monotonic() + delay
@@ -131,11 +135,11 @@ class PodAddressFallback:
         if not endpoint.tls_only:
             reply = await self.send_word(ensemble, pod, "srvr", timeout)
             if not is_zookeeper(reply.value):
-                raise InconclusiveError(f"the reply is not ZooKeeper's: {format_excerpt(reply.value, 60)}")
+                raise InconclusiveError(f"not a ZooKeeper response: {format_excerpt(reply.value, 60)}")
             return reply
         tls_reply = await self._tls_exec.send_srvr(ensemble, pod, endpoint, timeout, pod.ip) if self._tls_exec else None
         if tls_reply is None:
-            raise InconclusiveError("no reply through openssl")
+            raise InconclusiveError("no response through openssl")
         return Success(*tls_reply)
 
     async def _run_client(
@@ -170,15 +174,15 @@ class PodAddressFallback:
             if result.stdout:
                 return Success(result.stdout, sent_at)
             if self._clock.now() - sent_at >= wait_seconds:
-                raise NoReplyError(f"no answer in {wait_seconds} s")
+                raise NoReplyError(f"no response in {wait_seconds}s")
             if not refused:
-                raise InconclusiveError("the server closed the connection without a reply")
+                raise InconclusiveError("the server closed the connection without a response")
             if _parse_ip(endpoint.bind_address) not in (None, address):
                 raise InconclusiveError(
                     f"the server is bound to {endpoint.bind_address}, not the pod's IP", _UNAVAILABLE_RETRY_INTERVAL
                 )
             raise NoReplyError(REFUSED_MESSAGE)
-        raise InconclusiveError("neither bash nor nc runs in the container", _UNAVAILABLE_RETRY_INTERVAL)
+        raise InconclusiveError("the container has neither bash nor nc", _UNAVAILABLE_RETRY_INTERVAL)
 
     def _infer_outcome(
         self, ensemble: Ensemble, pod: Pod, endpoint: Endpoint, outcome: PollOutcome, cause: str

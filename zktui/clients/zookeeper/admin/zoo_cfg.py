@@ -67,7 +67,7 @@ class ZooCfgReader:
         except ConfigParseError as error:
             return f"{SOURCE}: {error}"
         if not config.servers:
-            return f"{SOURCE}: it has no server lines"
+            return f"{SOURCE}: no server lines"
         ids: dict[str, int] = {}
         if identity.resolve(config.servers) is None and data_dir is not None:
             myid = await self._read_file(ensemble, pod, f"{data_dir['path']}/myid", started_at)
@@ -101,7 +101,7 @@ class ZooCfgReader:
             return failure_reason(listing)
         servers = filter_server_processes(parse_processes(listing.value))
         server = next((process for process in servers if process.config_file), None)
-        return server or "no server among its processes names one"
+        return server or "no ZooKeeper process with a configuration file found"
 
     async def _read_file(self, ensemble: Ensemble, pod: Pod, path: str, started_at: float | None) -> Reply[str]:
         """Read a file. If `started_at` is given, fail unless the file is unchanged since the server read it."""
@@ -110,9 +110,9 @@ class ZooCfgReader:
             if not isinstance(mtime, Success):
                 return mtime
             if not mtime.value.strip().isdecimal():
-                return NoResponse("when it was written is not known", mtime.at)
+                return NoResponse("modification time unknown", mtime.at)
             if int(mtime.value) > started_at + STARTUP_WRITE_WINDOW:
-                return NoResponse("it was changed after the server had read it", mtime.at)
+                return NoResponse("modified after the server started", mtime.at)
         return await self._run(ensemble, pod, "cat", path)
 
     async def _run(self, ensemble: Ensemble, pod: Pod, *command: str) -> Reply[str]:
@@ -120,7 +120,7 @@ class ZooCfgReader:
         if not isinstance(reply, Success):
             return reply
         if reply.value.exit_code != 0:
-            error = reply.value.stderr.strip() or f"{command[0]} ended with {reply.value.exit_code}"
+            error = reply.value.stderr.strip() or f"{command[0]} exited with code {reply.value.exit_code}"
             return NoResponse(error, reply.at)
         return Success(reply.value.stdout, reply.at)
 

@@ -78,7 +78,7 @@ class Endpoint:
     @property
     def tls_note(self) -> str:
         """A note for the user if the server accepts only TLS clients, else ""."""
-        return f"clients are served by TLS only, on port {self.port}" if self.tls_only else ""
+        return f"port {self.port} accepts only TLS clients" if self.tls_only else ""
 
     @property
     def is_bound_by_config(self) -> bool:

@@ -175,7 +175,7 @@ class PredialPool:
         """Wait for a slot, then dial for this caller alone. A connection that comes too late is closed at once."""
         with self._changed:
             if self._closed:
-                raise DialError("zktui is closing its connections")
+                raise DialError("zktui is shutting down")
             state = self._record_request(pod, port, self._now())
             while state.spares:  # These were dialed before the limit was known to be low.
                 state.spares.pop().sock.close()
@@ -206,7 +206,7 @@ class PredialPool:
             return outcome.result(timeout)
         except TimeoutError as error:
             outcome.add_done_callback(lambda late: late.exception() or late.result().close())
-            raise DialError(f"no connection to it in {self._now() - started_at:.1f} s") from error
+            raise DialError(f"connecting timed out after {self._now() - started_at:.1f}s") from error
 
     def _record_request(self, pod: PodKey, port: int, now: float) -> _PortState:
         """Update the port's request rate and return its state. Also drop the states of ports that are long unused."""
@@ -225,7 +225,7 @@ class PredialPool:
         started_at, previous_dial, predialed = self._now(), state.last_dial_number, True
         while True:
             if self._closed:
-                raise DialError("zktui is closing its connections")
+                raise DialError("zktui is shutting down")
             while state.spares:
                 spare = state.spares.popleft()
                 self._changed.notify_all()  # Wake the thread that holds this spare.
@@ -237,7 +237,7 @@ class PredialPool:
             self._start_dials(pod, port, state)
             remaining = max(deadline, started_at + self._get_dial_wait(state, wait_for_dial, fresh)) - self._now()
             if remaining <= 0:
-                raise DialError(f"no connection to it in {self._now() - started_at:.1f} s") from TimeoutError()
+                raise DialError(f"connecting timed out after {self._now() - started_at:.1f}s") from TimeoutError()
             self._changed.wait(min(remaining, _RECHECK_INTERVAL))
             predialed = False
 

@@ -147,7 +147,7 @@ class MemberSlots:
                     if any(now - other.sent_at >= STALL_TIMEOUT and other.is_delivered() for other in counted):
                         self.stalled_at = now
                     cause = self.limit.reason or "zktui stays below maxClientCnxns"
-                    raise NoSlotError(f"no connection was free in {timeout:.1f} s ({cause})")
+                    raise NoSlotError(f"no free connection after {timeout:.1f}s ({cause})")
                 self._evict_user_session(slot)
                 yield _RECHECK_INTERVAL
         finally:

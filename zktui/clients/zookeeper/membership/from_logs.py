@@ -44,7 +44,7 @@ class LoggedRole(NamedTuple):
     """The last role in a log, or the reason why it is unknown."""
 
     mode: ServerMode = ServerMode.UNKNOWN
-    error: str = "its log does not show its role"
+    error: str = "no role found in the log"
 
 
 class LoggedRoleCache:
@@ -63,7 +63,7 @@ class LoggedRoleCache:
         if (cached := self._cache.get(pod.uid)) is None or cached[1] <= now:
             self._cache = {uid: entry for uid, entry in self._cache.items() if entry[1] > now}
             role = await read_role(self._logs, pod, container)
-            cached = self._cache[pod.uid] = role.error or f"by its log it was {role.mode} last", now + _ROLE_CACHE_TTL
+            cached = self._cache[pod.uid] = role.error or f"last role in the log: {role.mode}", now + _ROLE_CACHE_TTL
         return cached[0]
 
 
@@ -76,7 +76,7 @@ async def read_role(logs: LogSource, pod: PodKey, container: str) -> LoggedRole:
             role = LoggedRole(_MODES_BY_ROLE[(matches[-1][1] or matches[-1][2]).lower()], "")
         elif batch.end_reason and not batch.lines and role.error:
             cause = format_excerpt(batch.end_reason, 160)
-            return LoggedRole(error=f"its log, which shows its role, can't be read: {cause}")
+            return LoggedRole(error=f"cannot read the role from the log: {cause}")
     return role
 
 

@@ -94,7 +94,7 @@ class MembershipReport(Struct, frozen=True):
     @property
     def voter_view(self) -> VoterView:
         if self.membership is None or not self.authoritative:
-            return VoterView(error=self.reason or "it does not report it", pending=self.pending)
+            return VoterView(error=self.reason or "voter list not reported", pending=self.pending)
         return VoterView(self.membership.servers, self.membership.source)
 
 
@@ -159,13 +159,13 @@ class MembershipReader:
                 task.add_done_callback(partial(self._store_report, start))
         await self._wait_for_reports([self._tasks[start] for start in starts.values() if start in self._tasks], starts)
         reports = {
-            pod.uid: self._reports.get(starts[pod.uid], MembershipReport(reason="no answer yet", pending=True))
+            pod.uid: self._reports.get(starts[pod.uid], MembershipReport(reason="no response yet", pending=True))
             for pod in pods
         }
         merged = merge_reports([reports[pod.uid] for pod in pods])
         if merged is None:
             reason, pending = _format_reasons(pods, reports), any(report.pending for report in reports.values())
-            return NoResponse(reason or "no member reports its membership", requested_at, pending=pending)
+            return NoResponse(reason or "no member reported a voter list", requested_at, pending=pending)
         groups_known = any(report.covers_groups and report.membership is not None for report in reports.values())
         views = {uid: _get_trusted_view(report, merged, groups_known) for uid, report in reports.items()}
         ids = {
@@ -307,11 +307,11 @@ class MembershipReader:
         if endpoint.tls_only:
             return self._report_from_admin(pod, start, endpoint, endpoint.tls_note)
         if endpoint.non_serving_leader:
-            return self._report_from_admin(pod, start, endpoint, "it serves no clients while it leads")
+            return self._report_from_admin(pod, start, endpoint, "the leader accepts no clients")
         try:
             text = send_word(self._dialer, pod.key, endpoint.port, "conf", _REQUEST_TIMEOUT)
             if text.startswith(NOT_SERVING_MESSAGE):
-                return self._report_from_admin(pod, start, endpoint, "it does not serve")
+                return self._report_from_admin(pod, start, endpoint, "not serving requests")
             report = _report_from_conf(text)
         except (NoReplyError, OSError, ConfigParseError) as error:
             return MembershipReport(reason=describe_error(error))
@@ -330,7 +330,7 @@ class MembershipReader:
         try:
             znode_config, mtime = self._read_config_znode(session, pod, deadline)
         except RequestRejectedError as error:
-            reason = f"it has no {CONFIG_PATH}, as {_LEGACY_RELEASE}" if error.no_node else describe_error(error)
+            reason = f"no {CONFIG_PATH} (as in {_LEGACY_RELEASE})" if error.no_node else describe_error(error)
             report = self._report_from_admin(pod, start, endpoint, f"{reason}, and {_CONF_DISABLED_MESSAGE}")
             return replace(report, identity=report.identity.with_fallback(identity), indirect=report.authoritative)
         except SessionDeniedError as error:
@@ -347,12 +347,12 @@ class MembershipReader:
         if znode_config.servers and start[2] is not None and mtime >= start[2]:
             return MembershipReport(znode_config, authoritative=True)
         if znode_config.is_hierarchical:
-            reason = f"its {CONFIG_PATH} is older than its server, conf is closed, and {_NO_WEIGHTS_MESSAGE}"
+            reason = f"{CONFIG_PATH} may be stale, conf is disabled, and {_NO_WEIGHTS_MESSAGE}"
             return MembershipReport(znode_config, reason=reason, responsive=True)
         view = self._read_voting_view(pod, endpoint)
         if isinstance(view, EnsembleConfig):
             return MembershipReport(_with_hosts(view, znode_config), authoritative=True)
-        reason = f"its {CONFIG_PATH} is older than its server, conf is closed, and {adminserver.SOURCE} says: {view}"
+        reason = f"{CONFIG_PATH} may be stale and conf is disabled; {adminserver.SOURCE}: {view}"
         return MembershipReport(znode_config if znode_config.servers else None, reason=reason, responsive=True)
 
     def _report_from_admin(self, pod: Pod, start: ServerStart, endpoint: Endpoint, reason: str) -> MembershipReport:
@@ -412,8 +412,8 @@ class MembershipReader:
 
 
 _LEGACY_RELEASE = "ZooKeeper 3.4.x"
-_NO_WEIGHTS_MESSAGE = f"{adminserver.SOURCE} reports no groups and weights"
-_CONF_DISABLED_MESSAGE = "conf is closed (4lw.commands.whitelist opens it)"
+_NO_WEIGHTS_MESSAGE = f"{adminserver.SOURCE} does not report groups or weights"
+_CONF_DISABLED_MESSAGE = "conf is disabled (add it to 4lw.commands.whitelist)"
 
 
 def _report_from_conf(text: str) -> MembershipReport | None:
@@ -425,7 +425,7 @@ def _report_from_conf(text: str) -> MembershipReport | None:
     if conf.config is not None:
         return MembershipReport(replace(conf.config, source="conf"), authoritative=True, identity=identity)
     if "electionPort=" not in text:
-        return MembershipReport(reason="a standalone server has no membership")
+        return MembershipReport(reason="a standalone server has no voter list")
     return MembershipReport(reason=f"{_LEGACY_RELEASE} does not report its voters", responsive=True, identity=identity)
 
 
@@ -456,7 +456,7 @@ def _with_file(report: MembershipReport, file_config: EnsembleConfig) -> Members
     if report.voter_view.voters == VoterView(file_config.servers).voters:
         return MembershipReport(replace(file_config, version=_LIVE_VERSION), authoritative=True, indirect=True)
     if file_config.is_hierarchical:  # The groups belong to a membership that is no longer in use.
-        reason = f"{report.reason}, and {file_config.source} has other voters"
+        reason = f"{report.reason}, and {file_config.source} lists different voters"
         return replace(report, authoritative=False, reason=reason)
     return replace(report, covers_groups=True)
 

@@ -160,7 +160,7 @@ class _BatchingSocket:
             self._received += self._sock.recv(buffered)  # select() does not report data that is already decrypted.
         self._route_frames()
         if not self.pending():
-            raise ssl.SSLWantReadError(ssl.SSL_ERROR_WANT_READ, "nothing whole yet")
+            raise ssl.SSLWantReadError(ssl.SSL_ERROR_WANT_READ, "no complete packet yet")
 
     def _route_frames(self) -> None:
         """Pass complete frames on to kazoo, merging the replies to a `Batch` into one frame."""

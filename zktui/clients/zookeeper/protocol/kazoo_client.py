@@ -45,6 +45,7 @@ from zktui.clients.zookeeper.protocol.types import (
 from zktui.core.interfaces import Dialer
 from zktui.core.interfaces.znodes import WatchEventType, WatchListener
 from zktui.core.kube.objects import PodKey
+from zktui.util import debug_log
 
 _log = logging.getLogger("kazoo")
 # kazoo warns of each lost connection, and a logger without a handler prints warnings over the screen.
@@ -65,6 +66,7 @@ class DialerHandler(SequentialThreadingHandler):
         super().__init__()
         self._dial = dialer.dial
         self._pod, self._port, self._timeout = pod, port, timeout
+        self.address = f"{pod.name}:{port}"
         self.sock: socket.socket | None = None
         self.connected_at = time.monotonic() + MAX_DIAL_SECONDS
         """When the connection was established, by `time.monotonic`. Until then, it is the deadline for dialing."""
@@ -77,7 +79,7 @@ class DialerHandler(SequentialThreadingHandler):
         try:
             self.sock = self._dial(self._pod, self._port, self._timeout)
         except OSError as error:
-            self.dial_error = error.strerror or str(error) or "it can't be reached"
+            self.dial_error = error.strerror or str(error) or "unreachable"
             self.permanent_failure = isinstance(error, UnusablePortError)
             raise
         self.connected_at = time.monotonic()
@@ -88,7 +90,7 @@ class DialerHandler(SequentialThreadingHandler):
             try:
                 func(*args, **kwargs)
             except Exception as error:  # noqa: BLE001 - an uncaught error would be printed over the screen
-                _log.debug("kazoo's thread ended: %r", error)
+                debug_log.zookeeper_log.debug("session thread failed: %s", debug_log.describe_exception(error))
 
         thread = threading.Thread(target=run, name=f"zk-{self._pod.name}", daemon=True)
         thread.start()
@@ -117,19 +119,21 @@ class DialerHandler(SequentialThreadingHandler):
         try:
             return pending.get(timeout=timeout)
         except NoNodeError:
-            raise RequestRejectedError("it is gone", no_node=True, code=_get_error_code(NoNodeError)) from None
+            raise RequestRejectedError(
+                "znode does not exist", no_node=True, code=_get_error_code(NoNodeError)
+            ) from None
         except NoAuthError:
             code = _get_error_code(NoAuthError)
-            raise RequestRejectedError("not permitted by its ACL", no_auth=True, code=code) from None
+            raise RequestRejectedError("denied by the znode's ACL", no_auth=True, code=code) from None
         except SessionClosedRequireSaslError:
-            raise SessionDeniedError("its sessions need authentication") from None
+            raise SessionDeniedError("the server requires authentication") from None
         except KazooTimeoutError:
-            raise SessionLostError(f"no answer in {timeout:g} s") from None
+            raise SessionLostError(f"no response in {timeout:g}s") from None
         except _CONNECTION_ERRORS:
-            raise SessionLostError("the connection was lost") from None
+            raise SessionLostError("connection lost") from None
         except KazooException as error:
             code = _get_error_code(error)
-            raise RequestRejectedError(f"ZooKeeper answered {type(error).__name__}", code=code) from error
+            raise RequestRejectedError(f"ZooKeeper returned {type(error).__name__}", code=code) from error
 
     def close_client(self, client: KazooClientProtocol, graceful: bool) -> None:
         """Close the client and free kazoo's resources.
@@ -176,10 +180,18 @@ class _ExtendedClient(KazooClient):
     def is_read_only(self) -> bool:
         return cast("Any", self).client_state == KeeperState.CONNECTED_RO
 
+    def _call(self, request: object, async_object: Any) -> Any:
+        """Queue a request, and log its type and outcome. Its path and data are never logged."""
+        if debug_log.is_enabled():
+            operation = type(request).__name__.removesuffix("Request")
+            record = debug_log.TimedRecord(debug_log.zookeeper_log, f"{operation} {cast('Any', self).handler.address}")
+            async_object.rawlink(lambda _: record.finish(async_object.exception))
+        return cast("Any", super())._call(request, async_object)
+
     def request(self, record: object) -> object:
         result = cast("Any", self).handler.async_result()
         # kazoo has no public way to send a request type that it does not know.
-        cast("Any", self)._call(record, result)
+        self._call(record, result)
         return result
 
     def listen(self, listener: WatchListener) -> None:

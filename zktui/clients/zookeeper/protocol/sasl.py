@@ -29,10 +29,10 @@ class DigestMd5:
         challenge = parse_fields(token)
         if self._expected_rspauth:
             if not hmac.compare_digest(challenge.get("rspauth", ""), self._expected_rspauth):
-                raise SaslError("the server did not prove that it knows the password")
+                raise SaslError("the server failed SASL mutual authentication")
             return None
         if "nonce" not in challenge or challenge.get("algorithm") != "md5-sess":
-            raise SaslError("the server does not speak DIGEST-MD5")
+            raise SaslError("the server does not support DIGEST-MD5")
         return self._build_response(challenge["nonce"], challenge.get("realm", ""), secrets.token_hex(16))
 
     def _build_response(self, nonce: str, realm: str, cnonce: str) -> bytes:

@@ -23,6 +23,7 @@ from zktui.clients.zookeeper.protocol.types import (
 from zktui.core.interfaces import Dialer
 from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper import own_sessions
+from zktui.util.debug_log import log_request, zookeeper_log
 
 if TYPE_CHECKING:
     from zktui.clients.zookeeper.protocol.kazoo_client import DialerHandler
@@ -72,6 +73,10 @@ class ZooKeeperSession:
         `timeout` counts from when the connection is established. Dialing has the `Dialer`'s own timeout. Raises
         `SessionLostError` on a timeout, and `SessionExpiredError` if the session to resume has expired.
         """
+        with log_request(zookeeper_log, f"{'resume' if resume else 'open'} session {self.pod.name}:{self._port}"):
+            self._open(timeout, resume)
+
+    def _open(self, timeout: float, resume: SessionId | None) -> None:
         from zktui.clients.zookeeper.protocol import kazoo_client  # noqa: PLC0415 - many commands open no session
 
         handler = kazoo_client.DialerHandler(self._dialer, self.pod, self._port, timeout)
@@ -86,7 +91,7 @@ class ZooKeeperSession:
         while not connected.wait(_POLL_INTERVAL):
             if handler.is_disconnected or time.monotonic() - handler.connected_at > timeout or self._closed:
                 reason = handler.dial_error or (
-                    "it takes no sessions" if handler.is_disconnected else f"no session in {timeout:g} s"
+                    "not accepting sessions" if handler.is_disconnected else f"no session after {timeout:g}s"
                 )
                 expired = kazoo_client.is_expired(client)
                 # A new session that was confirmed too late cannot be resumed, because its id is unknown.

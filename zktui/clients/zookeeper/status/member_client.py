@@ -256,7 +256,7 @@ class PodMemberClient:
             outcome = await self._poll_once(ensemble, pod, timeout, detail=detail)
             report = outcome.report
             if not outcome.reached and slots.stalled_at >= started_at:
-                report = replace(report, mode=ServerMode.UNREACHABLE, error="no answer to an earlier question")
+                report = replace(report, mode=ServerMode.UNREACHABLE, error="no response to an earlier request")
                 return PollOutcome(report, reached=True)
             is_rejected = report.mode is ServerMode.UNREACHABLE and slots.rejected_at >= started_at
             if not is_rejected or not self._is_limit_plausible(ensemble, pod):
@@ -295,7 +295,7 @@ class PodMemberClient:
                     if outcome.report.mode is ServerMode.UNKNOWN:
                         outcome = await self._poll_by_tls_exec(ensemble, pod, endpoint, timeout) or outcome
         except TimeoutError:
-            report = MemberReport(pod.key, sent_at, error=f"not asked in {max_wait:g} s", duration=max_wait)
+            report = MemberReport(pod.key, sent_at, error=f"request not sent within {max_wait:g}s", duration=max_wait)
             return PollOutcome(report, reached=False)
         except RuntimeError as error:  # The pool is closed, because zktui is exiting.
             return PollOutcome(MemberReport(pod.key, sent_at, ServerMode.UNKNOWN, error=str(error)), reached=False)
@@ -382,7 +382,7 @@ class PodMemberClient:
         """Return each server's voter list, or `NoResponse` if none reports one, as with a standalone server."""
         running = [pod for pod in pods if not not_running_reason(pod)]
         if not running:
-            return NoResponse("no pod of the ensemble runs", self._clock.now(), sent=False)
+            return NoResponse("no member pod is running", self._clock.now(), sent=False)
         for pod in running:
             self._track(ensemble, pod)
         reply = await self._membership.read(ensemble, running)
@@ -404,7 +404,7 @@ class PodMemberClient:
                     work = partial(send_word, self._dialer, pod.key, ensemble.client_port, command, timeout)
                     text = await self._run(ensemble, pod, work)
         except TimeoutError:
-            return NoResponse(f"no answer in {timeout:g} s", sent_at)
+            return NoResponse(f"no response in {timeout:g}s", sent_at)
         except (NoReplyError, InconclusiveError, OSError, RuntimeError) as error:
             return NoResponse(describe_error(error), sent_at)
         if rejection_message := disabled_reason(text):
@@ -420,7 +420,7 @@ class PodMemberClient:
             async with asyncio.timeout(timeout + MAX_DIAL_WAIT + _TIMEOUT_MARGIN):
                 return await self._run(ensemble, pod, partial(self._run_synced_read, ensemble, pod.key, timeout))
         except TimeoutError:
-            return NoResponse(f"no answer in {timeout:g} s", sent_at)
+            return NoResponse(f"no response in {timeout:g}s", sent_at)
         except RuntimeError as error:
             return NoResponse(str(error), sent_at, sent=False)
 
@@ -432,7 +432,7 @@ class PodMemberClient:
                 work = partial(self._leader_check.check, ensemble, pod.key, timeout)
                 return Success(await self._run(ensemble, pod, work), sent_at)
         except TimeoutError:
-            return NoResponse(f"no answer in {timeout:g} s", sent_at)
+            return NoResponse(f"no response in {timeout:g}s", sent_at)
         except (SessionLostError, RuntimeError) as error:
             return NoResponse(describe_error(error), sent_at)
 
@@ -543,5 +543,5 @@ def not_running_reason(pod: Pod) -> str:
     if not pod.node:
         return "the pod is not scheduled"
     if pod.is_finished:
-        return f"the pod has {pod.phase.lower()}"
-    return "the pod is pending" if pod.phase == "Pending" else ""
+        return f"the pod has exited ({pod.phase})"
+    return "the pod is Pending" if pod.phase == "Pending" else ""

@@ -21,6 +21,7 @@ from zktui.core.kube.objects import PodKey
 from zktui.core.kube.unstructured import parse_object
 from zktui.core.zookeeper.types import MemberReport, ServerMode
 from zktui.util.concurrency import DaemonThreadPool, spawn_task
+from zktui.util.debug_log import log_request, zookeeper_log
 
 STATS_MAX_AGE = 10.0
 """Seconds for which unchanged statistics are reused. After that, `srvr` is sent to the client port again."""
@@ -188,7 +189,9 @@ class RolePoller:
         ):
             return None
         connection = member.connection
-        reply = await connection.query_leader()
+        with log_request(zookeeper_log, f"GET /commands/leader {pod.name}") as record:
+            reply = await connection.query_leader()
+            record.outcome = "no usable response" if reply is None else "ok"
         if reply is None:
             if not connection.is_open:
                 member.connection = None

@@ -1,0 +1,20 @@
+"""Records four-letter words and AdminServer commands in the debug log, without their replies."""
+
+from __future__ import annotations
+
+from contextlib import AbstractContextManager
+
+from zktui.clients.zookeeper.admin.parsers import NOT_SERVING_MESSAGE, disabled_reason
+from zktui.core.kube.objects import PodKey
+from zktui.util.debug_log import TimedRecord, log_request, zookeeper_log
+
+
+def log_query(query: str, pod: PodKey, port: int | None) -> AbstractContextManager[TimedRecord]:
+    return log_request(zookeeper_log, f"{query} {pod.name}:{port}")
+
+
+def describe_word_reply(text: str) -> str:
+    """Return the outcome of a four-letter word."""
+    if text.startswith(NOT_SERVING_MESSAGE):
+        return "not serving"
+    return "not in the whitelist" if disabled_reason(text) else f"ok, {len(text)} characters"

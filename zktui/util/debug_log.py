@@ -1,0 +1,95 @@
+"""The loggers behind `--debug-log`, and helpers for their records. They are off unless `util.debug_file` is attached.
+
+A record holds only names, numbers, codes and types. It never holds the text of an error, a reply or a journal event,
+because such text can quote a credential plugin, a gateway's copy of a request, or a znode. `describe_exception` gives
+an error's place in the source instead, which identifies its message.
+"""
+
+from __future__ import annotations
+
+import errno
+import logging
+import time
+import traceback
+from collections.abc import Generator, Iterator
+from contextlib import contextmanager
+from pathlib import PurePath
+
+from zktui.util.errors import ZktuiError
+
+ROOT_NAME = "zktui"
+"""The only logger that is written. The loggers of libraries stay out, because they record payloads."""
+main_log = logging.getLogger(f"{ROOT_NAME}.main")
+kube_log = logging.getLogger(f"{ROOT_NAME}.kube")
+zookeeper_log = logging.getLogger(f"{ROOT_NAME}.zookeeper")
+discovery_log = logging.getLogger(f"{ROOT_NAME}.discovery")
+engine_log = logging.getLogger(f"{ROOT_NAME}.engine")
+
+_MAX_CAUSES = 5
+
+
+def is_enabled() -> bool:
+    """Return whether records are written. Check this before any work that only a record needs."""
+    return main_log.isEnabledFor(logging.DEBUG)
+
+
+class TimedRecord:
+    """The record of one request, which is timed from its creation."""
+
+    def __init__(self, log: logging.Logger, subject: str) -> None:
+        self._log = log
+        self._subject = subject
+        self._started_at = time.monotonic()
+        self.outcome = "ok"
+
+    def finish(self, error: BaseException | None = None) -> None:
+        """Write the record with `outcome`, or with the error if there is one."""
+        if is_enabled():
+            outcome = self.outcome if error is None else f"failed: {describe_exception(error)}"
+            self._log.debug("%s -> %s (%.1fms)", self._subject, outcome, 1000 * (time.monotonic() - self._started_at))
+
+
+@contextmanager
+def log_request(log: logging.Logger, subject: str) -> Generator[TimedRecord]:
+    """Record the block's duration, with the `outcome` that it sets or the exception that it raises."""
+    record = TimedRecord(log, subject)
+    try:
+        yield record
+    except BaseException as error:
+        record.finish(error)
+        raise
+    record.finish()
+
+
+def log_crash(error: BaseException) -> None:
+    """Record an unexpected error with its stack."""
+    if is_enabled():
+        main_log.debug("internal error: %s; stack: %s", describe_exception(error), " > ".join(_list_frames(error)))
+
+
+def describe_exception(error: BaseException) -> str:
+    """Return the types and codes of an error and its causes, and the line that raised it. No message is included."""
+    causes = [error]
+    while len(causes) < _MAX_CAUSES and (cause := causes[-1].__cause__ or causes[-1].__context__) is not None:
+        causes.append(cause)
+    own_frames = [frame for frame in _list_frames(error) if frame.startswith(f"{ROOT_NAME}/")]
+    return " < ".join(map(_describe_type, causes)) + (f" at {own_frames[-1]}" if own_frames else "")
+
+
+def _describe_type(error: BaseException) -> str:
+    name = type(error).__name__
+    if isinstance(error, ZktuiError):
+        return f"{name}[exit {error.exit_code}]"
+    if not isinstance(error, OSError):
+        return name
+    if hasattr(error, "library"):  # an ssl.SSLError, whose errno is OpenSSL's
+        return f"{name}[{getattr(error, 'reason', None)}]"
+    return f"{name}[{errno.errorcode[error.errno]}]" if error.errno in errno.errorcode else name
+
+
+def _list_frames(error: BaseException) -> Iterator[str]:
+    """Yield each frame as `file:line`, outermost first. The directories above a package may name the user."""
+    for frame, line in traceback.walk_tb(error.__traceback__):
+        depth = str(frame.f_globals.get("__name__", "")).count(".") + 1
+        path = PurePath(frame.f_code.co_filename)
+        yield f"{'/'.join(path.parts[-depth - (path.name == '__init__.py') :])}:{line}"
