@@ -47,6 +47,7 @@ class DebugFileHandler(logging.Handler):
         logger = logging.getLogger(ROOT_NAME)
         logger.addHandler(self)
         logger.setLevel(logging.DEBUG)
+        logger.propagate = False  # a library's handler on the root logger would print over the screen
 
     def emit(self, record: logging.LogRecord) -> None:
         if self._queue.qsize() < MAX_PENDING_RECORDS:
@@ -74,6 +75,7 @@ class DebugFileHandler(logging.Handler):
         logger = logging.getLogger(ROOT_NAME)
         logger.setLevel(logging.NOTSET)
         logger.removeHandler(self)
+        logger.propagate = True
         self._queue.put(None)
         self._writer.join(CLOSE_TIMEOUT)
         super().close()

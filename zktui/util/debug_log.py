@@ -26,6 +26,7 @@ discovery_log = logging.getLogger(f"{ROOT_NAME}.discovery")
 engine_log = logging.getLogger(f"{ROOT_NAME}.engine")
 
 _MAX_CAUSES = 5
+_SELF = "util/debug_log.py"
 
 
 def is_enabled() -> bool:
@@ -72,7 +73,7 @@ def describe_exception(error: BaseException) -> str:
     causes = [error]
     while len(causes) < _MAX_CAUSES and (cause := causes[-1].__cause__ or causes[-1].__context__) is not None:
         causes.append(cause)
-    own_frames = [frame for frame in _list_frames(error) if frame.startswith(f"{ROOT_NAME}/")]
+    own_frames = [frame for frame in _list_frames(error) if frame.startswith(f"{ROOT_NAME}/") and _SELF not in frame]
     return " < ".join(map(_describe_type, causes)) + (f" at {own_frames[-1]}" if own_frames else "")
 
 

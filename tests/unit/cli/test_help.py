@@ -54,13 +54,13 @@ def test_every_command_has_description_examples_and_flag_help(name: str) -> None
         if not action.help and not isinstance(action, argparse._SubParsersAction)
     ]
     assert without_help == []
-    assert f"examples:\n  {name}" in parser.format_help()
+    assert f"\n  {name}" in parser.format_help().partition("examples:")[2]
 
 
 @pytest.mark.parametrize("name", PARSERS)
 def test_every_example_parses(name: str) -> None:
     for example in PARSERS[name].examples:
-        argv = shlex.split(example.partition(">")[0].partition("|")[0])
+        argv = shlex.split(example.partition(">")[0].partition("|")[0], comments=True)
         assert build_parser().parse_args([*name.split()[1:], *argv])
 
 

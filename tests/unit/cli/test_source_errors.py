@@ -42,7 +42,7 @@ async def test_failed_source_is_stale_until_reopened() -> None:
     try:
         view = await store.wait_for(lambda view: bool(view.list_stale_sources()), DEADLINE)
         freshness = view.sources[SourceKind.NODES]
-        assert (freshness.state, freshness.error) == (SourceState.STALE, "zktui failed to read it (LookupError)")
+        assert freshness.state is SourceState.STALE and freshness.error.endswith("(LookupError)")
         assert [cached_node.name for cached_node in view.nodes] == ["node-1"], "the cached nodes are kept"
         clock.advance(bootstrap.REOPEN_DELAY)
         view = await store.wait_for(lambda view: not view.list_stale_sources(), DEADLINE)

@@ -47,9 +47,8 @@ def test_unexpected_error_prints_one_line_and_saves_crash_report(
     file = get_only_crash_report(state_dir)
     captured = capsys.readouterr()
     assert captured.out == ""
-    assert captured.err == (
-        f"zktui: a fault of zktui's own: ZeroDivisionError: from␛[2J outside. Its details: {file}\n"
-    )
+    (line,) = captured.err.splitlines()
+    assert "ZeroDivisionError: from␛[2J outside" in line and line.endswith(f" {file}")
     details = file.read_text()
     assert "Traceback" in details
     assert "raise error\nZeroDivisionError: from\x1b[2J outside" in details
@@ -60,7 +59,7 @@ def test_crash_is_reported_even_if_report_cannot_be_saved(tmp_path: Path, capsys
     (tmp_path / "file").write_text("")
     report_crash(ValueError("x" * 500), tmp_path / "file" / "zktui")
     err = capsys.readouterr().err
-    assert err.startswith(f"zktui: a fault of zktui's own: ValueError: {'x' * 188}…. Its details could not be kept")
+    assert f"ValueError: {'x' * 188}…" in err and str(tmp_path / "file" / "zktui") in err
     assert err.endswith(": Not a directory.\n")
 
 

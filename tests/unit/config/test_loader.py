@@ -50,7 +50,7 @@ def test_workload_rules_are_parsed(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("invalid", "line", "message"),
     [
-        ("[[workload]]\nname = zk\nzookeeper = true", 2, "Invalid value (text needs quotes)"),
+        ("[[workload]]\nname = zk\nzookeeper = true", 2, "quotes"),
         ("[[workload\nname = 'zk'\nzookeeper = true", 1, "Expected ']]'"),
         ("[[workload]]\nname = 'zk'\nname = 'zk'", 3, "Cannot overwrite a value"),
         ("[[workload]]\nname = 'zk'\nensemble = '''a\nx = 1", 3, "Expected \"'''\""),
@@ -58,11 +58,11 @@ def test_workload_rules_are_parsed(tmp_path: Path) -> None:
         ("[[workload]]\nzookeeper = true", 1, "[[workload]] needs a name in quotes"),
         ("[[workload]]\nname = []\nzookeeper = true", 2, "[[workload]] needs a name in quotes"),
         ("[[workload]]\nname = 'zk'\nnamespace = 7\nzookeeper = true", 3, "[[workload]] needs a namespace in quotes"),
-        ("[[workload]]\nname = 'zk'\nnamespaces = 'a'", 3, "no key namespaces (did you mean namespace?)"),
-        ("[[workload]]\nname = 'zk'", 1, '[[workload]] says nothing of "zk"'),
+        ("[[workload]]\nname = 'zk'\nnamespaces = 'a'", 3, "namespaces in [[workload]] (did you mean namespace?)"),
+        ("[[workload]]\nname = 'zk'", 1, '[[workload]] for "zk"'),
         ("[[workload]]\nname = 'zk'\nzookeeper = 'no'", 3, 'zookeeper = "no": expected true or false'),
         ("[[workload]]\nname = 'zk'\nclient-port = 0", 3, "client-port = 0: expected a port from 1 to 65535"),
-        ("[workloads]\nname = 'zk'", 1, "there is no section or key workloads (did you mean workload?)"),
+        ("[workloads]\nname = 'zk'", 1, "workloads (did you mean workload?)"),
     ],
 )
 def test_invalid_section_is_reported_and_others_apply(tmp_path: Path, invalid: str, line: int, message: str) -> None:
@@ -77,7 +77,7 @@ def test_invalid_section_is_reported_and_others_apply(tmp_path: Path, invalid: s
 def test_unknown_top_level_key_is_reported(tmp_path: Path) -> None:
     config = load(tmp_path, f'\ntheme = "dark"\n{VALID_CONFIG}')
     assert len(config.rules) == 2
-    assert config.warnings[0].startswith(f"{tmp_path}/config.toml line 2: there is no section or key theme")
+    assert config.warnings[0].startswith(f"{tmp_path}/config.toml line 2: unknown section or key theme")
 
 
 def test_multiline_string_may_contain_section_header(tmp_path: Path) -> None:
@@ -98,11 +98,11 @@ def test_warnings_contain_no_secret_or_escape_sequence(tmp_path: Path) -> None:
     [(b"\xff\xfe", "line 1 is not UTF-8 text"), (b"#" * (MAX_CONFIG_BYTES + 1), "it is larger than 64 KiB")],
 )
 def test_undecodable_or_oversized_file_is_not_used(tmp_path: Path, data: bytes, reason: str) -> None:
-    assert load(tmp_path, data).warnings == (f"{tmp_path}/config.toml is not used: {reason}. {READ_ONLY_MESSAGE}",)
+    assert load(tmp_path, data).warnings == (f"{tmp_path}/config.toml was ignored: {reason}. {READ_ONLY_MESSAGE}",)
 
 
 def test_directory_warns_and_missing_file_gives_defaults(tmp_path: Path) -> None:
-    assert read_config(tmp_path).warnings == (f"{tmp_path} is not used: Is a directory. {READ_ONLY_MESSAGE}",)
+    assert read_config(tmp_path).warnings == (f"{tmp_path} was ignored: Is a directory. {READ_ONLY_MESSAGE}",)
     assert read_config(tmp_path / "none") == UserConfig()
 
 

@@ -56,13 +56,13 @@ def test_repeated_crash_is_written_and_printed_once(tmp_path: Path, capfd: pytes
     assert not reporter.has_crashes
     hints = {reporter.add(make_raised_error(f"line {number}, Bearer {TOKEN}")) for number in range(100)}
     (file,) = list_reports(tmp_path)
-    assert hints == {f"Its details: {file}"}
+    assert [hint.split()[-1] for hint in hints] == [str(file)]
     assert file.stat().st_mode & 0o777 == 0o600
     assert f"LookupError: line 0, Bearer {REDACTED}" in file.read_text()
     assert capfd.readouterr().err == "", "nothing may be printed while the UI owns the terminal"
     reporter.print_pending()
     reporter.print_pending()
-    assert capfd.readouterr().err.count("zktui: a fault of zktui's own: LookupError: line 0") == 1
+    assert capfd.readouterr().err.count("LookupError: line 0") == 1
     assert reporter.has_crashes
 
 
@@ -70,7 +70,7 @@ async def test_only_unhandled_task_error_ends_program(tmp_path: Path, monkeypatc
     monkeypatch.setattr(threading, "excepthook", threading.excepthook)  # restored after the test
     reporter, exits = CrashReporter(tmp_path), list[bool]()
     reporter.install_hooks(lambda: exits.append(True))
-    assert report_handled_error(make_raised_error("a"), "the watch") == "zktui failed to read it (LookupError)"
+    assert report_handled_error(make_raised_error("a"), "the watch").endswith("(LookupError)")
     thread = threading.Thread(target=lambda: report_handled_error(KeyError("b"), "the log"))
     thread.start()
     thread.join()

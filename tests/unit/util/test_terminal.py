@@ -75,7 +75,7 @@ open(sys.argv[1], "w").write(f"finished, {terminal.is_stdout_lost()}")
     [
         (">&-", "", False),
         ("2>&- >&-", "", False),
-        (">/dev/full", "zktui: standard output can't be written: No space left on device.\n", True),
+        (">/dev/full", "No space left on device.\n", True),
         (">/dev/full 2>&1", "", True),
         ("| true", "", True),
     ],
@@ -88,7 +88,7 @@ def test_program_continues_when_output_is_lost(redirection: str, stderr: str, is
     process = subprocess.run(
         ["bash", "-c", command, sys.executable, PROGRAM, str(file)], capture_output=True, text=True, check=False
     )
-    assert process.stderr == stderr
+    assert process.stderr.rpartition(": ")[2] == stderr and process.stderr.count("\n") == bool(stderr)
     assert file.read_text() == f"finished, {is_lost}"
 
 

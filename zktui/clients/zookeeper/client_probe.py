@@ -355,7 +355,7 @@ class _SessionStats:
             self._home,
             self._last_member,
             next_member,
-            self._first_error or "it was slow",
+            self._first_error or "slow response",  # reports count the gaps that say "slow"
         )
 
 

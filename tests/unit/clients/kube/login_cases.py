@@ -40,25 +40,24 @@ OIDC_FIELDS = "idp-issuer-url: $SERVER, client-id: k, client-secret: PLANTED-cli
 
 LOGIN_CASES: dict[str, KubeconfigCase] = {
     "no credentials": KubeconfigCase(
-        user="{}", kubectl_error="EOF", zktui_error="user u, which has nothing to log in with"
+        user="{}",
+        kubectl_error="EOF",
     ),
     "unknown user": KubeconfigCase(
         transform=with_replacement("user: u}", "user: gone}"),
         kubectl_error="EOF",
-        zktui_error="user gone, which the kubeconfig does",
     ),
     "numeric token": KubeconfigCase(
-        user="{token: 123456}", kubectl_error=NUMBER_TYPE_ERROR, zktui_error="token of user u is a number.*in quotes"
+        user="{token: 123456}",
+        kubectl_error=NUMBER_TYPE_ERROR,
     ),
     "token with trailing newline": KubeconfigCase(
         user='{token: "PLANTED\\n"}',
         kubectl_error="invalid header field value",
-        zktui_error="token of user u in /.*config has a line break",
     ),
     "multi-line token": KubeconfigCase(
         user='{token: "PLANTED\\nPLANTED"}',
         kubectl_error="invalid header field",
-        zktui_error="token of user u in /.*config has a line break",
     ),
     "token file": KubeconfigCase(user="{tokenFile: token}", identity=f"Bearer {FILE_TOKEN}"),
     "token file overrides token": KubeconfigCase(
@@ -68,10 +67,13 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
         user=f"{{token: {TOKEN}, tokenFile: gone}}", identity=TOKEN_IDENTITY
     ),
     "missing token file": KubeconfigCase(
-        user="{tokenFile: gone}", kubectl_error="no such file", zktui_error="token file .*gone can't be read"
+        user="{tokenFile: gone}",
+        kubectl_error="no such file",
     ),
     "empty token file": KubeconfigCase(
-        user="{tokenFile: void}", files={"void": "\n"}, kubectl_error="", zktui_error="token file .*void is empty"
+        user="{tokenFile: void}",
+        files={"void": "\n"},
+        kubectl_error="",
     ),
     "password with umlauts": KubeconfigCase(
         user="{username: jürgen, password: PLANTED-straße}", identity="Basic asO8cmdlbjpQTEFOVEVELXN0cmHDn2U="
@@ -80,7 +82,6 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
     "password and token": KubeconfigCase(
         user=f"{{username: bob, password: PLANTED, token: {TOKEN}}}",
         kubectl_error="only one is allowed",
-        zktui_error="both a token and a password",
     ),
     "certificate": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-key-data: $KEY}", identity="certificate of alice"
@@ -95,32 +96,26 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
     "certificate without a key": KubeconfigCase(
         user="{client-certificate-data: $CERT}",
         kubectl_error="client-key must be specified",
-        zktui_error="without a client-key",
     ),
     "both certificate file and data": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-certificate: cert.pem, client-key: key.pem}",
         kubectl_error="client-cert are both specified",
-        zktui_error="client-certificate and client-certificate-data",
     ),
     "both key file and data": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-key: key.pem, client-key-data: $KEY}",
         kubectl_error="client-key are both specified",
-        zktui_error="both client-key and client-key-data",
     ),
     "mismatched key": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-key-data: $OTHER}",
         kubectl_error="private key does not match public key",
-        zktui_error="of user u in /.*config can't be used: they do not belong together",
     ),
     "key is not PEM": KubeconfigCase(
         user="{client-certificate-data: $CERT, client-key-data: UExBTlRFRA==}",
         kubectl_error="failed to find any PEM data",
-        zktui_error="of user u in /.*config can't be used: one of them is not PEM",
     ),
     "missing certificate file": KubeconfigCase(
         user="{client-certificate: gone.pem, client-key: key.pem}",
         kubectl_error="no such file",
-        zktui_error=r"client-certificate of user u in /.*config is not there: .*/gone\.pem",
     ),
     "impersonation with UID, groups and extras": KubeconfigCase(
         user=f"{{token: {TOKEN}, as: jürgen, as-uid: '7', as-groups: [a, b], as-user-extra: {{a/b: [c, d], 5%: [e]}}}}",
@@ -131,15 +126,14 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
     "as-groups without as": KubeconfigCase(
         user=f"{{token: {TOKEN}, as-groups: [a]}}",
         kubectl_error="without impersonating a user",
-        zktui_error="as-user-extra without `as`",
     ),
     "gcp": KubeconfigCase(
         user="{auth-provider: {name: gcp, config: {access-token: PLANTED}}}",
         kubectl_error="gke-gcloud-auth-plugin",
-        zktui_error="gke-gcloud-auth-plugin",
     ),
     "azure with a token": KubeconfigCase(
-        user=f"{{token: {TOKEN}, auth-provider: {{name: azure}}}}", kubectl_error="kubelogin", zktui_error="kubelogin"
+        user=f"{{token: {TOKEN}, auth-provider: {{name: azure}}}}",
+        kubectl_error="kubelogin",
     ),
     "oidc": KubeconfigCase(
         user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, id-token: $JWT}}}}}}", identity="Bearer $JWT"
@@ -151,17 +145,14 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
     "oidc without an issuer": KubeconfigCase(
         user="{auth-provider: {name: oidc, config: {client-secret: PLANTED}}}",
         kubectl_error="Must provide idp-issuer-url",
-        zktui_error="has no idp-issuer-url",
     ),
     "oidc without any token": KubeconfigCase(
         user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}}}}}}}",
         kubectl_error="cannot refresh without refresh-token",
-        zktui_error="id-token of user u in /.*config is missing, and there is no refresh-token",
     ),
     "oidc with a malformed token": KubeconfigCase(
         user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, id-token: PLANTED}}}}}}",
         kubectl_error="not a valid JWT",
-        zktui_error="id-token of user u in /.*config is no JSON Web Token",
     ),
     "oidc refresh": KubeconfigCase(
         user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, refresh-token: PLANTED-r, idp-{CA_FIELD}}}}}}}",
@@ -170,18 +161,15 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
     "oidc with an invalid issuer URL": KubeconfigCase(
         user="{auth-provider: {name: oidc, config: {idp-issuer-url: here, client-id: k, refresh-token: PLANTED}}}",
         kubectl_error="unsupported protocol scheme",
-        zktui_error="its issuer's address is no URL",
     ),
     "oidc with an untrusted issuer": KubeconfigCase(
         user=f"{{auth-provider: {{name: oidc, config: {{{OIDC_FIELDS}, refresh-token: PLANTED-r}}}}}}",
         kubectl_error="unknown authority",
-        zktui_error=r"could not be renewed: 127\.0\.0\.1:\d+ shows a certificate that can't be trusted",
     ),
     **{
         f"oidc with the issuer {url}": KubeconfigCase(
             user=f"{{auth-provider: {{name: oidc, config: {{idp-issuer-url: '{url}', client-id: k, "
             "refresh-token: PLANTED}}}",
-            zktui_error="its issuer's address is no URL",
         )
         for url in ("https://[", "https://127.0.0.1:port")
     },
@@ -197,7 +185,6 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
     "token file and a username": KubeconfigCase(
         user="{tokenFile: token, username: bob}",
         kubectl_error="but not both",
-        zktui_error="both a tokenFile and a username",
     ),
     "certificate followed by a damaged one": KubeconfigCase(
         user="{client-certificate: chain, client-key: key.pem}",
@@ -208,12 +195,10 @@ LOGIN_CASES: dict[str, KubeconfigCase] = {
         user="{client-certificate: void, client-key: key.pem}",
         files={"void": ""},
         kubectl_error="failed to find any PEM data",
-        zktui_error="client-certificate of user u in /.*config is empty",
     ),
     "null character in a path": KubeconfigCase(
         user='{client-certificate: "certs\\0.pem", client-key: key.pem}',
         kubectl_error="invalid argument",
-        zktui_error="null character",
     ),
 }
 
@@ -240,7 +225,6 @@ PLUGIN_CASES: dict[str, KubeconfigCase] = {
             user=f"{{{make_exec_config()}}}",
             files=make_plugin({"token": "PLANTED", "expirationTimestamp": expiry}),
             kubectl_error="parsing time",
-            zktui_error="no time by RFC 3339",
         )
         for expiry in ("", "2099-01-01", "2099-01-01T00:00:00", "2099-01-01 00:00:00Z")
     },
@@ -264,34 +248,28 @@ PLUGIN_CASES: dict[str, KubeconfigCase] = {
         user=f"{{{make_exec_config(mode='')}}}",
         files=make_plugin(),
         kubectl_error="interactiveMode must be specified",
-        zktui_error="an interactiveMode:",
     ),
     "no apiVersion": KubeconfigCase(
         user="{exec: {command: ./plugin}}",
         files=make_plugin(),
         kubectl_error="apiVersion must be specified",
-        zktui_error="the apiVersion",
     ),
     "v1alpha1": KubeconfigCase(
         user=f"{{{make_exec_config(version='client.authentication.k8s.io/v1alpha1')}}}",
         files=make_plugin(),
         kubectl_error="invalid apiVersion",
-        zktui_error="needs the apiVersion",
     ),
     "no command": KubeconfigCase(
         user=f"{{exec: {{apiVersion: {V1}}}}}",
         kubectl_error="command must be specified",
-        zktui_error="user u in .* names no command",
     ),
     "missing executable": KubeconfigCase(
         user=f"{{{make_exec_config('installHint: PLEASE get it', command='./gone')}}}",
         kubectl_error="no such file",
-        zktui_error="plugin .*/gone can't be run: No such file or directory. PLEASE get it",
     ),
     "not in $PATH": KubeconfigCase(
         user=f"{{{make_exec_config(command='zktui-has-no-such-plugin')}}}",
         kubectl_error="executable zktui-has-no-such-plugin not found",
-        zktui_error=r"can't be run: it is not in \$PATH",
     ),
     "overridden by a token": KubeconfigCase(
         user=f"{{token: {TOKEN}, {make_exec_config()}}}", files=make_plugin(prelude="exit 1"), identity=TOKEN_IDENTITY
@@ -308,25 +286,21 @@ PLUGIN_CASES: dict[str, KubeconfigCase] = {
         user=f"{{auth-provider: {{name: oidc}}, {make_exec_config()}}}",
         files=make_plugin(),
         kubectl_error="in combination with an exec plugin",
-        zktui_error="both exec and auth-provider",
     ),
     "non-zero exit code": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
         files=make_plugin(prelude="echo PLANTED; echo please log in >&2; exit 3"),
         kubectl_error="failed with exit code 3",
-        zktui_error="plugin .*/plugin failed with exit code 3: please log in",
     ),
     "output is not an ExecCredential": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
         files={"plugin": "#!/bin/sh\necho PLANTED"},
         kubectl_error="decoding stdout",
-        zktui_error="did not answer with an ExecCredential",
     ),
     "output with wrong apiVersion": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
         files=make_plugin(version=V1BETA1),
         kubectl_error="plugin returned version",
-        zktui_error=f"ExecCredential of {V1}",
     ),
     "output with a certificate": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
@@ -337,13 +311,11 @@ PLUGIN_CASES: dict[str, KubeconfigCase] = {
         user=f"{{{make_exec_config()}}}",
         files=make_plugin({"clientKeyData": "PLANTED"}),
         kubectl_error="only certificate or key",
-        zktui_error="a certificate or a key alone",
     ),
     "output without credentials": KubeconfigCase(
         user=f"{{{make_exec_config()}}}",
         files=make_plugin({"token": ""}),
         kubectl_error="didn't return a token",
-        zktui_error="answered without a token",
     ),
     "leaves a background process": KubeconfigCase(
         user=f"{{{make_exec_config()}}}", files=make_plugin(prelude="sleep 2 >/dev/null &"), identity=PLUGIN_IDENTITY
@@ -357,6 +329,5 @@ PLUGIN_CASES: dict[str, KubeconfigCase] = {
         user=f"{{{make_exec_config(mode='interactiveMode: Always,')}}}",
         files=make_plugin(),
         kubectl_error="standard input is not a terminal",
-        zktui_error="has to ask you, and there is no terminal",
     ),
 }

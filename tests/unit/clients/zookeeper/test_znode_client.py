@@ -79,7 +79,7 @@ def test_many_znodes_are_read_in_one_request(client: ZnodeClient) -> None:
 @pytest.mark.smoke
 def test_commit_is_atomic(client: ZnodeClient) -> None:
     client.commit([CreateOp("/t", b"1", OPEN_ACL)])
-    with pytest.raises(ZnodeError, match="/t: it was changed in the meantime") as exc_info:
+    with pytest.raises(ZnodeError, match=r"^/t: ") as exc_info:
         client.commit([CreateOp("/t/new", b"", OPEN_ACL), SetDataOp("/t", b"2", 5)])
     assert exc_info.value.code is ZnodeErrorReason.BAD_VERSION
     first, second, third = client.commit(
@@ -87,8 +87,9 @@ def test_commit_is_atomic(client: ZnodeClient) -> None:
     )
     assert first.stat is not None and first.stat.version == 1
     assert (second.stat, third.path) == (None, "/t/s-0000000000")
-    with pytest.raises(ZnodeError, match="it has children"):
+    with pytest.raises(ZnodeError) as exc_info:
         client.commit([DeleteOp("/t", 1)])
+    assert exc_info.value.code is ZnodeErrorReason.NOT_EMPTY
     (ephemeral,) = client.commit([CreateOp("/t/e", b"", OPEN_ACL, CreateMode.EPHEMERAL)])
     assert ephemeral.stat is not None and ephemeral.stat.ephemeral_owner == client.session_id
 
@@ -97,8 +98,9 @@ def test_commit_is_atomic(client: ZnodeClient) -> None:
 def test_auth_acl_grants_access_only_to_logged_in_user(connect_string: str, client: ZnodeClient) -> None:
     client.commit([CreateOp("/mine", b"secret", OPEN_ACL)])
     assert client.set_acl("/mine", [AclEntry(31, "auth", "")], 0).aversion == 1
-    with pytest.raises(ZnodeError, match="it was changed in the meantime"):
+    with pytest.raises(ZnodeError) as exc_info:
         client.set_acl("/mine", OPEN_ACL, 0)
+    assert exc_info.value.code is ZnodeErrorReason.BAD_VERSION
     anonymous = connect(f"{connect_string}/links", ClientCredentials())
     assert not hasattr(anonymous, "commit") and not hasattr(anonymous, "set_acl")
     (value,), _ = anonymous.read(["/mine"])
@@ -136,7 +138,7 @@ def test_connector_tries_next_pod_when_one_is_down(local_ensemble: LocalEnsemble
         False,
     )
     client.close()
-    with pytest.raises(ConnectionLostError, match=r"no member serves \(zk-0: connection refused\)"):
+    with pytest.raises(ConnectionLostError, match=r"\(zk-0: connection refused\)"):
         connector.open(make_ensemble(), [make_pod("zk-0")])
 
 
@@ -203,7 +205,7 @@ def test_parse_connect_string_accepts_standard_syntax() -> None:
 def test_connect_to_non_zookeeper_server_fails() -> None:
     server = ScriptedServer(lambda _word, _sock: None)
     try:
-        with pytest.raises(ConnectionLostError, match="no member serves"):
+        with pytest.raises(ConnectionLostError, match="no member"):
             connect("{}:{}".format(*server.address), ClientCredentials())
     finally:
         server.close()

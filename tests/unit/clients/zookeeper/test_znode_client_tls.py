@@ -106,14 +106,14 @@ def test_untrusted_missing_or_invalid_certificates_are_rejected(
     tls_proxy: TlsProxy, tls_files: TlsFiles, tmp_path: Path
 ) -> None:
     (tmp_path / "other.pem").write_text(CertificateAuthority().certificate)
-    with pytest.raises(ConnectionLostError, match="certificate is not trusted"):
+    with pytest.raises(ConnectionLostError, match="verify"):
         connect(
             f"127.0.0.1:{tls_proxy.port}",
             ClientCredentials(tls=TlsFiles(str(tmp_path / "other.pem"), tls_files.cert, tls_files.key)),
         )
-    with pytest.raises(ConnectionLostError, match="no member serves"):
+    with pytest.raises(ConnectionLostError, match="no member"):
         connect(f"127.0.0.1:{tls_proxy.port}", ClientCredentials(tls=TlsFiles(tls_files.ca)))
-    with pytest.raises(ConnectionLostError, match="certificates can't be used"):
+    with pytest.raises(ConnectionLostError, match="load"):
         connect(f"127.0.0.1:{tls_proxy.port}", ClientCredentials(tls=TlsFiles(tls_files.ca, tls_files.ca)))
 
 

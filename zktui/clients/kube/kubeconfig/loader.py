@@ -265,7 +265,7 @@ def _resolve_path(file: KubeconfigFile, name: str) -> str:
 
 def _build_context_hint(names: list[str]) -> str:
     if not names:
-        return "The kubeconfig has no contexts. Select another file with --kubeconfig."
+        return "No contexts are defined. Select another file with --kubeconfig."
     return f"Select one with --context: {', '.join(sorted(names))}."
 
 

@@ -45,11 +45,9 @@ async def read_errors(make_connection: ConnectionFactory, log_range: LogRange) -
 @pytest.mark.parametrize(
     ("since", "head", "expected"),
     [
-        pytest.param(SINCE, make_log_line(40, 5, "a"), "it begins at 2026-01-01T00:00:40Z", id="rotated"),
-        pytest.param(
-            BEFORE_START, make_log_line(40, 5, "a"), "it begins at 2026-01-01T00:00:40Z", id="rotated since start"
-        ),
-        pytest.param(SINCE, b"", "it is empty", id="just rotated"),
+        pytest.param(SINCE, make_log_line(40, 5, "a"), "2026-01-01T00:00:40Z", id="rotated"),
+        pytest.param(BEFORE_START, make_log_line(40, 5, "a"), "2026-01-01T00:00:40Z", id="rotated since start"),
+        pytest.param(SINCE, b"", "empty", id="just rotated"),
         pytest.param(SINCE, make_log_line(15, 0, "a"), "", id="rotated before the requested time"),
         pytest.param(BEFORE_START, make_log_line(2, 0, "a"), "", id="started after the requested time"),
         pytest.param(SINCE, make_log_line(40, 0, "Reading configuration from: zoo.cfg"), "", id="slow start"),
@@ -62,7 +60,7 @@ async def test_rotation_after_requested_time_is_reported(
     server.on("GET", POD_PATH, respond_with(make_pod(RUNNING)))
     serve_log(server, head, head and make_log_line(40, 5, "a"))
     reason = (await read_errors(make_connection, LogRange(since=since))).get("zk-0", "")
-    assert reason.partition(",")[0] == expected
+    assert expected in reason and bool(reason) == bool(expected)
 
 
 @pytest.mark.parametrize(("tail", "incomplete"), [(1, False), (2, True)])
@@ -101,9 +99,7 @@ async def test_kubelet_error_fails_read(
 ) -> None:
     server.on("GET", POD_PATH, respond_with(make_pod(RUNNING)))
     serve_log(server, body, body)
-    assert await read_errors(make_connection, LogRange(since=since)) == {
-        "zk-0": f"the kubelet reports an error: {KUBELET_ERROR}"
-    }
+    assert await read_errors(make_connection, LogRange(since=since)) == {"zk-0": f"kubelet error: {KUBELET_ERROR}"}
 
 
 async def test_kubelet_error_ends_followed_log(server: FakeApiServer, make_connection: ConnectionFactory) -> None:

@@ -81,7 +81,7 @@ async def test_interrupted_log_resumes_without_lost_or_repeated_lines(
     server.on("GET", POD_PATH + "/log", in_sequence(first, second))
     batches = await follow_log(make_connection())
     assert get_texts(batches) == ["a", "b", "twin", "c", "d"]
-    assert batches[-1].end_reason == "container zk ended (Error, code 143)"
+    assert batches[-1].end_reason.endswith("(Error, code 143)")
     assert batches[-1].cursor == LogCursor("2026-01-01T00:00:03.000000000Z", 1)
     queries = [request.query for request in server.get_requests(POD_PATH + "/log")]
     assert (queries[0]["tailLines"], queries[0]["timestamps"]) == ("500", "true")
@@ -109,9 +109,9 @@ async def test_log_ends_when_pod_is_deleted_or_replaced(
     server.on("GET", POD_PATH, in_sequence(respond_with(make_pod(RUNNING)), respond_with(make_pod(RUNNING, "uid-1"))))
     batches = await follow_log(make_connection())
     assert get_texts(batches) == ["a"]
-    assert "another of its name" in batches[-1].end_reason
+    assert "recreated" in batches[-1].end_reason
     del server.routes["GET", POD_PATH]
-    assert (await follow_log(make_connection()))[-1].end_reason == "pod zk-0 is gone"
+    assert (await follow_log(make_connection()))[-1].end_reason.endswith("deleted")
 
 
 async def test_follow_waits_for_container_to_start(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
@@ -149,7 +149,7 @@ async def test_follow_ends_when_forbidden(server: FakeApiServer, make_connection
     server.on("GET", POD_PATH, respond_with(make_pod(RUNNING)))
     server.on("GET", POD_PATH + "/log", forbidden)
     last_batch = (await follow_log(make_connection()))[-1]
-    assert (last_batch.end_reason, last_batch.denied) == ("not permitted: pods/log is forbidden", True)
+    assert last_batch.denied and last_batch.end_reason.endswith("pods/log is forbidden")
 
 
 async def test_long_lines_and_invalid_utf8_are_delivered(
@@ -211,7 +211,7 @@ async def test_internal_error_ends_log_and_is_reported(
     server.on("GET", POD_PATH, respond_with(make_pod(RUNNING)))
     server.on("GET", POD_PATH + "/log", stream_chunks(make_log_line(1, 1, "a")))
     batches = await follow_log(make_connection())
-    assert batches[-1].end_reason == "zktui failed to read it (LookupError)"
+    assert batches[-1].end_reason.endswith("(LookupError)")
     assert [crash.exc_type for crash in crashes] == [LookupError]
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import re
 
 import pytest
 from aiohttp import web
@@ -126,7 +127,7 @@ async def test_eviction_is_not_resent_after_timeout(server: FakeApiServer, make_
     reply = await make_connection(timeouts=Timeouts(DEADLINE, DEADLINE, write=1.0)).cluster.evict(POD_KEY)
     assert isinstance(reply, NoResponse)
     assert reply.sent
-    assert "in time" in reply.error
+    assert "timed out" in reply.error
     assert len(server.get_requests(EVICTION_PATH)) == 1
 
 
@@ -166,7 +167,7 @@ async def test_eviction_is_marked_unsent_when_connection_is_refused(
     reply = await connection.cluster.evict(POD_KEY)
     assert isinstance(reply, NoResponse)
     assert not reply.sent
-    assert "refuses connections" in reply.error
+    assert "refused" in reply.error
 
 
 async def test_cancellation_does_not_abort_write(
@@ -265,7 +266,7 @@ async def test_redirect_is_reported_and_not_followed(server, make_connection):
 
     server.on("GET", "/api/v1/nodes/a", handler)
     reply = await make_connection().cluster.get_node("a")
-    assert reply.message == "it redirects to /login, and zktui follows no redirect"
+    assert re.findall(r"/[^\s,]*", reply.message) == ["/login"]
     assert not server.get_requests("/login")
 
 

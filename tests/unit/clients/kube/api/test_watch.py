@@ -212,7 +212,7 @@ async def test_heartbeat_detects_frozen_server_while_watch_is_open(
     )
     failure = deltas[-1]
     assert isinstance(failure, SourceFailure)
-    assert "did not answer in time" in failure.error
+    assert "timed out" in failure.error
     assert len(get_watch_versions(server)) == 1
 
 
@@ -233,7 +233,7 @@ async def test_frozen_server_is_detected_before_watch_opens(
     deltas = await collect_deltas(make_connection(timeouts=Timeouts(DEADLINE, read=2.0)), until_count(SourceFailure, 1))
     failure = deltas[-1]
     assert isinstance(failure, SourceFailure)
-    assert "did not answer in time" in failure.error
+    assert "timed out" in failure.error
 
 
 async def test_expired_credentials_are_detected_while_watch_is_open(
@@ -244,7 +244,7 @@ async def test_expired_credentials_are_detected_while_watch_is_open(
     server.on("GET", NODES_PATH, route_by_query("watch", HOLD_OPEN, respond_with(make_page(make_node("a")))))
     failure = (await collect_deltas(make_connection(), until_count(SourceFailure, 1)))[-1]
     assert isinstance(failure, SourceFailure)
-    assert failure.error == "the API server does not accept the credentials (401): log in again"
+    assert "(401)" in failure.error
 
 
 async def test_401_on_livez_alone_does_not_fail_watch(
@@ -315,9 +315,7 @@ async def test_internal_error_is_reported_and_watch_recovers(
     )
     deltas = await collect_deltas(make_connection(), until_count(Upsert, 1))
     assert get_delta_types(deltas)[:4] == ["Reset", "SourceFailure", "Reset", "Upsert"]
-    assert [delta.error for delta in deltas if isinstance(delta, SourceFailure)] == [
-        "zktui failed to read it (LookupError)"
-    ]
+    assert [delta.error for delta in deltas if isinstance(delta, SourceFailure)] == ["internal error (LookupError)"]
     assert [crash.exc_type for crash in crashes] == [LookupError]
 
 

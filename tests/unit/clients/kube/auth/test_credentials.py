@@ -62,7 +62,7 @@ def test_in_cluster_service_account_is_used(tmp_path: Path, monkeypatch: pytest.
     assert endpoint.build_headers() == [("Authorization", "Bearer pod")]
     assert find_handshake_error(endpoint, key_pair) == ""
     (tmp_path / "ca.crt").unlink()
-    with pytest.raises(CredentialsRejectedError, match=r"is not there: .*ca\.crt"):
+    with pytest.raises(CredentialsRejectedError, match=r"does not exist: .*ca\.crt"):
         ApiEndpoint.from_kubeconfig(None, None, None).prepare()
 
 
@@ -96,5 +96,5 @@ def test_encrypted_key_is_rejected_without_prompt(tmp_path: Path) -> None:
         "client-certificate-data": key_pair.to_base64(),
         "client-key-data": base64.b64encode(encrypted_key.encode()).decode(),
     }
-    with pytest.raises(UsageError, match="or the key has a password"):
+    with pytest.raises(UsageError, match="encrypted"):
         make_endpoint(tmp_path, user).prepare()

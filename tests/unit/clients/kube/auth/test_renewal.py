@@ -154,7 +154,7 @@ def test_reloaded_kubeconfig_with_different_server_is_rejected(
     file.write_text(file.read_text().replace("127.0.0.1", "localhost").replace("token: old", "token: theirs"))
     reply = get_accepted_token(connection)
     assert isinstance(reply, Rejection)
-    assert f"now leads to https://localhost:{server.port} as u. This session stays with {server.url}" in reply.message
+    assert f"https://localhost:{server.port}" in reply.message and server.url in reply.message
     assert {request.headers["Authorization"] for request in server.received} == {"Bearer old"}
 
 
@@ -270,7 +270,7 @@ def test_port_forward_error_explains_failed_renewal(
         server.on(method, PORT_FORWARD_PATH, respond_with_text(401, body))
     set_plugin_status(tmp_path, token="one")
     connection = log_in(server.write_kubeconfig(tmp_path, write_scripted_plugin(tmp_path)))
-    with pytest.raises(DialError, match=r"^the API server does not accept the credentials \(401\): log in again$"):
+    with pytest.raises(DialError, match=r"\(401\): log in again$"):
         connection.dialer.dial(POD_KEY, 2181, 10.0)
     (tmp_path / "next").write_text("echo run sso login >&2; exit 7\n")
     with pytest.raises(DialError, match=r"credentials \(401\): The .* exit code 7: run sso login$") as error:

@@ -247,7 +247,7 @@ def test_pod_volumes_mounts_and_containers() -> None:
     assert spec.grace_period == 0
     (decoded,) = spec.containers
     assert (decoded.command, decoded.ports, decoded.env) == (("sh", "-c", "run"), (("client", 2181),), (("A", "1"),))
-    assert decoded.readiness == "sh -c zk ready 2181 every 5 s"
+    assert decoded.readiness == "sh -c zk ready 2181 every 5s"
     assert decoded.mounts == spec.get_mounts("c") == (("data", "/data"),)
 
 

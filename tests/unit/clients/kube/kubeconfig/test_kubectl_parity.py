@@ -1,7 +1,7 @@
 """Tests that zktui treats a kubeconfig as kubectl does.
 
 If `kubectl get nodes` works, zktui works as the same user. If kubectl rejects the file, zktui rejects it too. No output
-contains a secret.
+contains a secret, and neither does the debug log. The snapshot holds zktui's exit code and message for each rejection.
 """
 
 from __future__ import annotations
@@ -23,6 +23,7 @@ from typing import Any
 
 import pytest
 from aiohttp import web
+from syrupy.assertion import SnapshotAssertion
 
 from tests.deadline import DEADLINE
 from tests.unit.clients.kube.apiserver import ANY_PATH, FakeApiServer, respond_with
@@ -30,7 +31,6 @@ from tests.unit.clients.kube.kubeconfig_cases import FILE_CASES, SERVER_CASES, K
 from tests.unit.clients.kube.login_cases import LOGIN_CASES, PLUGIN_CASES
 from zktui.cli.main import main
 from zktui.demo.certificates import CertificateAuthority, KeyPair
-from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_USAGE
 
 KUBECTL = shutil.which("kubectl")
 CASES: dict[str, KubeconfigCase] = {
@@ -173,6 +173,12 @@ def build_flags(case: KubeconfigCase) -> list[str]:
     return [f"{flag}={value}" for flag, value in options.items() if value]
 
 
+def normalize(output: str, folder: Path) -> str:
+    """Remove what depends on the machine: the directory, ports, and the wording of OpenSSL."""
+    text = re.sub(r"(?<=127\.0\.0\.1:)\d{4,5}", "PORT", output.strip().replace(str(folder), "DIR"))
+    return re.sub(r"((?:TLS certificate of|TLS error from) \S+) \(.*?\)\.", r"\1 (...).", text)
+
+
 def run_status(case: KubeconfigCase) -> int:
     """Run `zktui status`, and wait for the threads that it leaves to the end of the process.
 
@@ -180,7 +186,7 @@ def run_status(case: KubeconfigCase) -> int:
     about an unverified connection into an error of the next test.
     """
     earlier_threads = set(threading.enumerate())
-    exit_code = main(["status", *build_flags(case)])
+    exit_code = main(["status", "--debug-log=debug.log", *build_flags(case)])
     for thread in set(threading.enumerate()) - earlier_threads:
         if thread.name.startswith("zktui-"):
             thread.join(DEADLINE)
@@ -195,6 +201,7 @@ def test_zktui_matches_table(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     capfd: pytest.CaptureFixture[str],
+    snapshot: SnapshotAssertion,
 ) -> None:
     case = CASES[name]
     harness.write_files(case, tmp_path)
@@ -205,14 +212,17 @@ def test_zktui_matches_table(
     harness.identities.clear()
     exit_code = run_status(case)
     output = "".join(capfd.readouterr())
-    if case.zktui_error:
-        assert re.search(case.zktui_error, output), output
+    if case.only_zktui_fails or not case.identity:
         assert harness.identities == []
-        assert exit_code in {EXIT_FAILED, EXIT_USAGE, EXIT_FORBIDDEN}
+        assert f"exit {exit_code}: {normalize(output, tmp_path)}" == snapshot
     else:
         assert "the gateway saw" in output
         assert harness.identities == [get_expected_identity(case, harness)]
-    assert "fault of zktui's own" not in output
+    assert list(tmp_path.rglob("fault-*.txt")) == []
+    debug_log = (tmp_path / "debug.log").read_text()
+    assert " main exit: " in debug_log
+    assert "[hidden]" not in debug_log, "a secret reached a record, and only redaction removed it"
+    output += debug_log
     output += "".join(file.read_text() for file in (tmp_path / "state").rglob("*") if file.is_file())
     assert [secret for secret in harness.secrets if secret in output] == []
 

@@ -94,7 +94,7 @@ def test_slow_drip_response_does_not_extend_timeout(make_dialer, prefix):
             time.sleep(0.02)
         client_waited.set()
 
-    with pytest.raises(DialError, match="did not answer in time"):
+    with pytest.raises(DialError, match="timed out"):
         make_dialer(drip).dial(POD_KEY, 2181, 0.3)
     assert not client_waited.is_set()
 
@@ -130,7 +130,7 @@ def test_connection_is_not_reused_after_rejected_upgrade(make_dialer):
         sock.sendall(b"HTTP/1.1 400 No\r\nContent-Length: 2\r\n\r\nno")
         after_rejection.append(sock.recv(100))
 
-    with pytest.raises(DialError, match="refuses WebSocket and SPDY: no"):
+    with pytest.raises(DialError, match="WebSocket and SPDY: no"):
         make_dialer(reject).dial(POD_KEY, 2181, DEADLINE)
     assert after_rejection[:2] == [b"", b""]
 
@@ -143,7 +143,7 @@ def test_reset_during_tls_handshake_does_not_trigger_protocol_fallback(make_dial
         connections.append(sock.recv(65536))
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
 
-    with pytest.raises(DialError, match="was cut"):
+    with pytest.raises(DialError, match="lost"):
         make_dialer(reset, KeyPair.create_self_signed("127.0.0.1")).dial(POD_KEY, 2181, DEADLINE)
     assert len(connections) == 1
 
@@ -164,5 +164,5 @@ def test_malformed_response_raises_dial_error(make_dialer):
     for _ in range(500):
         with pytest.raises(DialError) as error:
             dialer.dial(POD_KEY, 2181, DEADLINE)
-        assert "in time" not in str(error.value)
+        assert "timed out" not in str(error.value)
         assert str(error.value).isprintable()

@@ -58,7 +58,7 @@ def write_plugin(folder: Path, body: str) -> str:
 def test_missing_kubeconfig_is_usage_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("KUBECONFIG", str(tmp_path / "none"))
     monkeypatch.delenv("KUBERNETES_SERVICE_HOST", raising=False)
-    with pytest.raises(UsageError, match=r"no kubeconfig at .*none.*--kubeconfig"):
+    with pytest.raises(UsageError, match=r"none.*--kubeconfig"):
         connect()
 
 
@@ -68,10 +68,10 @@ def test_missing_kubeconfig_is_usage_error(tmp_path: Path, monkeypatch: pytest.M
         ("a: [b", "not valid YAML"),
         ("just words", "is not a kubeconfig"),
         ("- a\n- list", "is not a kubeconfig"),
-        ("contexts: {a: b}", "is not a kubeconfig"),
+        ("contexts: {a: b}", "contexts .* list"),
         ("", "no current context"),
         ("kind: Config", "no current context"),
-        ("current-context: gone", "a current context, gone, that it does not hold"),
+        ("current-context: gone", "current context gone"),
     ],
 )
 def test_invalid_kubeconfig_is_usage_error(tmp_path: Path, text: str, message: str) -> None:
@@ -82,7 +82,7 @@ def test_invalid_kubeconfig_is_usage_error(tmp_path: Path, text: str, message: s
 
 
 def test_unknown_context_error_lists_available_contexts(server: FakeApiServer, tmp_path: Path) -> None:
-    with pytest.raises(UsageError, match=r"no context named prod\. Choose one with --context: here\."):
+    with pytest.raises(UsageError, match=r" prod .*--context: here\."):
         open_connection(server.write_kubeconfig(tmp_path), "prod")
 
 
@@ -107,7 +107,7 @@ def test_unreachable_server_raises_connection_failed(server: FakeApiServer, tmp_
     server.stop()
     error = get_prepare_error(path)
     assert isinstance(error, ConnectionFailedError)
-    assert "refuses connections" in error.message
+    assert "refused" in error.message
     assert "--context" in error.hint
 
 
@@ -115,7 +115,7 @@ def test_401_raises_credentials_rejected(server: FakeApiServer, tmp_path: Path) 
     server.on("GET", "/version", unauthorized)
     error = get_prepare_error(server.write_kubeconfig(tmp_path))
     assert isinstance(error, CredentialsRejectedError)
-    assert "credentials of u (401)" in error.message
+    assert "u (401)" in error.message
 
 
 def test_html_response_raises_connection_failed(server: FakeApiServer, tmp_path: Path) -> None:

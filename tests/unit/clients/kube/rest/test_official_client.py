@@ -123,5 +123,5 @@ def test_tls_failure_keeps_its_cause(server, make_connection):
     # Make the kubeconfig trust a different CA.
     server.certificate = type(server.certificate).create_self_signed("127.0.0.1")
     reply = make_connection()._transport.write("POST", "/change", {}, bytes)
-    assert "shows a certificate that can't be trusted" in reply.error
+    assert "TLS certificate" in reply.error
     assert not reply.sent

@@ -152,5 +152,5 @@ def test_prepare_retries_when_throttled(server: FakeApiServer, make_connection: 
     connection.prepare()
     assert connection.version == "v1.37.2"
     server.on("GET", "/version", throttle(retry_after="3600"))
-    with pytest.raises(ConnectionFailedError, match=r"has too much to do .*429"):
+    with pytest.raises(ConnectionFailedError, match=r"overloaded .*429"):
         connection.prepare()

@@ -135,14 +135,14 @@ async def test_close_without_status_is_no_response(server: FakeApiServer, make_c
     reply = await run_command(make_connection())
     assert isinstance(reply, NoResponse)
     assert reply.sent
-    assert "without saying how" in reply.error
+    assert "without an exit status" in reply.error
 
 
 async def test_malformed_status_is_no_response(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
     server.on("GET", EXEC_PATH, make_exec_handler(status=b"{nonsense"))
     reply = await run_command(make_connection())
     assert isinstance(reply, NoResponse)
-    assert "can't be read" in reply.error
+    assert "invalid" in reply.error
 
 
 async def test_connection_reset_is_no_response(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
@@ -158,7 +158,7 @@ async def test_connection_reset_is_no_response(server: FakeApiServer, make_conne
     server.on("GET", EXEC_PATH, handler)
     reply = await run_command(make_connection())
     assert isinstance(reply, NoResponse)
-    assert "cut" in reply.error
+    assert "lost" in reply.error
 
 
 @pytest.mark.parametrize("upgraded", [False, True], ids=["handshake hangs", "command hangs"])
@@ -176,7 +176,7 @@ async def test_exec_honors_timeout(
     assert max(socket_timeouts) <= 0.4
     assert reply.sent is upgraded
     if upgraded:
-        assert "did not end within 0.4 s" in reply.error
+        assert "0.4s" in reply.error
 
 
 async def test_ping_is_answered(server: FakeApiServer, make_connection: ConnectionFactory) -> None:

@@ -101,7 +101,7 @@ def test_lost_websocket_is_eof_after_data_and_error_before(
         if data:
             assert read_all(sock) == data
         else:
-            with pytest.raises(TunnelLostError, match="without a reply"):
+            with pytest.raises(TunnelLostError, match="closed"):
                 sock.recv(100)
 
 
@@ -120,7 +120,7 @@ def test_send_on_lost_tunnel_raises_tunnel_lost_error(
     server.on("GET", PORT_FORWARD_PATH, drop_connection)
     with dial_pod(make_connection()) as sock:
         assert select.select([sock], [], [], DEADLINE)[0]
-        with pytest.raises(TunnelLostError, match="without a reply"):
+        with pytest.raises(TunnelLostError, match="closed"):
             sock.sendall(b"srvr")
 
 
@@ -187,7 +187,7 @@ def test_dial_honors_timeout(
     server: FakeApiServer, make_connection: ConnectionFactory, socket_timeouts: list[float]
 ) -> None:
     server.on("GET", PORT_FORWARD_PATH, stall)
-    with pytest.raises(DialError, match="in time"):
+    with pytest.raises(DialError, match="timed out"):
         make_connection().dialer.dial(POD_KEY, 2181, 0.3)
     assert max(socket_timeouts) <= 0.3
 
@@ -195,7 +195,7 @@ def test_dial_honors_timeout(
 def test_dial_fails_when_connection_is_refused(server: FakeApiServer, make_connection: ConnectionFactory) -> None:
     connection = make_connection()
     server.stop()
-    with pytest.raises(DialError, match="refuses connections"):
+    with pytest.raises(DialError, match="refused"):
         connection.dialer.dial(POD_KEY, 2181, 1.0)
 
 

@@ -223,7 +223,7 @@ def test_server_restart_does_not_change_protocol(server: FakeApiServer, make_con
     port = server.port
     for _ in range(2):
         server.port = port
-        with pytest.raises(DialError, match="refuses connections"):
+        with pytest.raises(DialError, match="refused"):
             connection.dialer.dial(POD_KEY, 2181, 3.0)
     assert [get_protocol(request) for request in server.received] == ["WebSocket", "WebSocket"]
 
@@ -296,24 +296,24 @@ def test_429_does_not_trigger_protocol_fallback(server: FakeApiServer, make_conn
 @pytest.mark.parametrize(
     ("get", "post", "message"),
     [
-        (NGINX, NGINX, r"a gateway on the way \(nginx\) refuses WebSocket and SPDY: 400 Bad Request \(400\)"),
-        (upgrade_required, upgrade_required, "^a gateway on the way refuses WebSocket and SPDY: .* Upgrade header"),
-        (NGINX, reset_connection, r"\(nginx\) refuses WebSocket: .*; http://127.0.0.1:\d+ refuses SPDY: it closes the"),
+        (NGINX, NGINX, r"a gateway \(nginx\) rejected WebSocket and SPDY: 400 Bad Request \(400\)"),
+        (upgrade_required, upgrade_required, "^a gateway rejected WebSocket and SPDY: .* Upgrade header"),
+        (NGINX, reset_connection, r"\(nginx\) rejected WebSocket: .*; http://127.0.0.1:\d+ rejected SPDY: .*closed"),
         (
             forbid("get", "pods/portforward"),
             forbid("create", "pods/portforward"),
             r'cannot get resource "pods/portforward" \(403\); .* cannot create resource "pods/portforward" \(403\); '
-            "it takes a role with get and create on pods/portforward",
+            ".*get and create on pods/portforward",
         ),
         (
             forbid("create", "pods/portforward"),
             forbid("create", "pods/portforward"),
-            r'^User "u" cannot create resource "pods/portforward" \(403\); it takes a role with get and create',
+            r'^User "u" cannot create resource "pods/portforward" \(403\); .*get and create',
         ),
         (
             respond_with_text(503, "\x1b[31mred", Server="Envoy"),
             NGINX,
-            r"\(Envoy\) refuses WebSocket: ␛\[31mred \(503\)",
+            r"\(Envoy\) rejected WebSocket: ␛\[31mred \(503\)",
         ),
     ],
 )
@@ -421,7 +421,7 @@ def test_header_decompression_bomb_is_rejected() -> None:
     framer = spdy.Framer()
     bomb = framer.encode_syn_stream(1, {"a": "0" * 2**24})
     assert len(bomb) < 2**15
-    with pytest.raises(spdy.MalformedFrameError, match="without end"):
+    with pytest.raises(spdy.MalformedFrameError, match="too large"):
         spdy.Framer().feed(bomb)
 
 

@@ -82,16 +82,16 @@ def test_disabled_srvr_is_unknown_with_server_reason() -> None:
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("HTTP/1.1 400 Bad Request\r\n\r\n", "it said: HTTP/1.1 400 Bad Request"),
-        ("\x1b[2Jhello", "it said: \N{REPLACEMENT CHARACTER}[2Jhello"),
-        ("Zookeeper version: 4.0.0\nMode: emperor\n", "its mode is emperor"),
-        ("Zxid: 0xzz\nLatency min/avg/max: a/b\nConnections: many", "it said: Zxid: 0xzz"),
+        ("HTTP/1.1 400 Bad Request\r\n\r\n", "HTTP/1.1 400 Bad Request"),
+        ("\x1b[2Jhello", "\N{REPLACEMENT CHARACTER}[2Jhello"),
+        ("Zookeeper version: 4.0.0\nMode: emperor\n", "mode emperor"),
+        ("Zxid: 0xzz\nLatency min/avg/max: a/b\nConnections: many", "Zxid: 0xzz"),
     ],
 )
 def test_unrecognized_srvr_reply_is_unknown_and_quoted(text: str, message: str) -> None:
     status = parse_srvr(text)
     assert status.mode is ServerMode.UNKNOWN
-    assert status.error.startswith(message)
+    assert message in status.error
     assert (status.zxid, status.latency, status.connections) == (None, None, None)
 
 
@@ -145,7 +145,7 @@ def test_parse_conf_without_membership(name: str, myid: int) -> None:
 
 def test_parse_conf_rejects_truncated_reply() -> None:
     text = load_reply("conf-3.9.4")
-    with pytest.raises(ConfigParseError, match="cut"):
+    with pytest.raises(ConfigParseError, match="truncated"):
         parse_conf(text[: text.index("server.3")])
     assert parse_conf("conf is not executed because it is not in the whitelist.") is None
 
@@ -325,9 +325,7 @@ def _send_partial_reply(word: bytes, sock: socket.socket) -> bytes | None:
     return _hold_open(word, sock)
 
 
-@pytest.mark.parametrize(
-    ("handler", "message"), [(_hold_open, "no answer in 0.2 s"), (_send_partial_reply, "only 22 bytes of an answer in")]
-)
+@pytest.mark.parametrize(("handler", "message"), [(_hold_open, r"0\.2s$"), (_send_partial_reply, "22 bytes")])
 def test_stalled_reply_times_out_at_deadline(
     make_server: ServerFactory,
     handler: Callable[[bytes, socket.socket], bytes | None],
@@ -349,7 +347,7 @@ def test_trickling_reply_does_not_extend_deadline(make_server: ServerFactory, so
             time.sleep(0.01)
 
     dialer = LoopbackDialer({"zk-0": make_server(trickle).address})
-    with pytest.raises(NoReplyError, match=r"in 0\.3 s"):
+    with pytest.raises(NoReplyError, match=r"0\.3s"):
         send_word(dialer, make_pod("zk-0").key, 2181, "srvr", 0.3)
     assert max(socket_timeouts) <= 0.3
     assert socket_timeouts[-1] < socket_timeouts[0], "each read gets only the time that remains"
@@ -361,9 +359,9 @@ def test_endless_and_empty_replies_raise_no_reply_error(make_server: ServerFacto
             sock.sendall(b"x" * 65536)
 
     dialer = LoopbackDialer({"zk-0": make_server(flood).address, "zk-1": make_server(lambda word, sock: None).address})
-    with pytest.raises(NoReplyError, match="does not end"):
+    with pytest.raises(NoReplyError, match="too large"):
         send_word(dialer, make_pod("zk-0").key, 2181, "srvr", 10)
-    with pytest.raises(NoReplyError, match="closed without an answer"):
+    with pytest.raises(NoReplyError, match="closed"):
         send_word(dialer, make_pod("zk-1").key, 2181, "srvr", 5)
 
 

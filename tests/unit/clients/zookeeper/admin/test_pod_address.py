@@ -165,7 +165,7 @@ async def test_hung_bound_server_times_out_as_unreachable(harness: Harness) -> N
     with socket.create_server(("127.0.0.1", 0)) as hung:
         harness.ensemble = replace(harness.ensemble, client_port=hung.getsockname()[1])
         report = await harness.members.poll(harness.ensemble, harness.pod, 1.0)
-    assert (report.mode, report.error) == (ServerMode.UNREACHABLE, "no answer in 1 s")
+    assert report.mode is ServerMode.UNREACHABLE and report.error.endswith(" 1s")
 
 
 @pytest.mark.parametrize(

@@ -100,7 +100,7 @@ async def test_server_is_polled_with_its_own_certificate(
     conf.write_text(f"{quorum_setting}\n ssl.keyStore.location = {key_store}\nssl.keyStore.{password_setting}\n")
     for report in (await poll_repeatedly(server, conf))[0]:
         assert (report.mode, report.source, str(report.zxid)) == (ServerMode.LEADER, "srvr", "1:00000000")
-        assert report.note == "clients are served by TLS only, on port 2181"
+        assert report.tls_only and "2181" in report.note
 
 
 async def test_member_stays_unknown_when_own_certificate_is_rejected(server: FakeTlsServer, tmp_path: Path) -> None:

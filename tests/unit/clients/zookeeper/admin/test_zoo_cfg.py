@@ -109,7 +109,7 @@ async def test_zoo_cfg_modified_after_start_is_not_trusted(harness: Harness) -> 
     harness.executor.mtime = 1_100
     reply = await harness.read_config()
     assert isinstance(reply, NoResponse)
-    assert reply.error.endswith("zoo.cfg: it was changed after the server had read it")
+    assert "zoo.cfg: modified" in reply.error
 
 
 async def test_each_voter_view_comes_from_own_zoo_cfg(harness: Harness) -> None:

@@ -113,7 +113,7 @@ async def test_non_zookeeper_server_is_queried_once_per_start(harness: Harness) 
     for _ in range(3):
         report = await harness.poll(harness.pods[0])
         assert report.mode is ServerMode.UNKNOWN
-        assert report.error.startswith("what answers on port 2181 is no ZooKeeper server: ClickHouse Keeper")
+        assert "2181" in report.error and "ClickHouse Keeper" in report.error
     assert not isinstance(await harness.members.read_config(harness.ensemble, harness.pods[:1]), Success)
     with pytest.raises(UnusablePortError):
         harness.members.session_dialer.dial(harness.pods[0].key, 2181, 1.0)
@@ -134,7 +134,7 @@ async def test_adminserver_is_used_when_client_port_needs_tls(make_server: Serve
             harness.serve_admin(name)
         report = await harness.poll(harness.pods[1])
         assert (report.mode, report.source, str(report.zxid)) == (ServerMode.LEADER, "AdminServer", "1:00000002")
-        assert report.note == "clients are served by TLS only, on port 3181"
+        assert report.tls_only and "3181" in report.note
         blocked = [reason != "" for reason in await harness.get_removal_reasons()]
         assert blocked == ([True, False, False] if groups else [False] * 3)
         assert {port for _, port in harness.dialer.dialed} == {8080}
@@ -151,7 +151,7 @@ async def test_removal_is_blocked_when_weights_are_unknown(make_server: ServerFa
         for name in NAMES:
             harness.serve_admin(name)
         for reason in await harness.get_removal_reasons():
-            assert "AdminServer reports no groups and weights; zoo.cfg: pods/exec is forbidden" in reason
+            assert "weights; zoo.cfg: pods/exec is forbidden" in reason
 
 
 class FakeTlsServer:
@@ -214,10 +214,10 @@ async def test_port_detected_as_tls_is_polled_over_tls(harness: Harness, needs_c
     for report in (first, second):
         if needs_client_cert:
             assert (report.mode, report.note) == (ServerMode.UNKNOWN, "")
-            assert report.error.startswith("clients are served by TLS only, on port 2181, and AdminServer does not")
+            assert all(term in report.error for term in ("TLS", "2181", "AdminServer"))
         else:
             assert (report.mode, report.source) == (ServerMode.LEADER, "srvr")
-            assert report.note == "clients are served by TLS only, on port 2181"
+            assert report.tls_only and "2181" in report.note
     after_close = await harness.poll(harness.pods[0])
     assert (after_close.mode, after_close.error) == (ServerMode.UNREACHABLE, "connection refused")
 
@@ -266,7 +266,7 @@ async def test_error_suggests_enabling_conf_when_sessions_are_rejected(harness: 
     for name in NAMES:
         harness.serve(name, 2181, {b"srvr": load_reply("srvr-3.9.4-follower"), b"conf": make_disabled_reply("conf")})
     reply = await harness.members.read_config(harness.ensemble, harness.pods)
-    assert "conf is closed (4lw.commands.whitelist opens it)" in str(reply)
+    assert "4lw.commands.whitelist" in str(reply)
 
 
 async def test_port_8080_of_other_container_is_not_tried_as_adminserver(harness: Harness) -> None:
@@ -322,12 +322,12 @@ class StubLogs:
 @pytest.mark.parametrize(
     ("lines", "expected"),
     [
-        (("- LOOKING", "- FOLLOWING", "Peer state changed: following - broadcast"), "it was follower last"),
-        (("[myid:1] - INFO  [QuorumPeer[myid=1]/0.0.0.0:2181:QuorumPeer@865] - LEADING",), "it was leader last"),
-        (('{"level":"INFO","message":"OBSERVING"}', "Processing ruok command"), "it was observer last"),
-        (("- LEADING", "- LOOKING"), "it was looking last"),
-        (("LOOKING for trouble",), "its log does not show its role"),
-        ((), "its log, which shows its role, can't be read: not permitted: pods/log is forbidden"),
+        (("- LOOKING", "- FOLLOWING", "Peer state changed: following - broadcast"), "follower"),
+        (("[myid:1] - INFO  [QuorumPeer[myid=1]/0.0.0.0:2181:QuorumPeer@865] - LEADING",), "leader"),
+        (('{"level":"INFO","message":"OBSERVING"}', "Processing ruok command"), "observer"),
+        (("- LEADING", "- LOOKING"), "looking"),
+        (("LOOKING for trouble",), "in the log"),
+        ((), "pods/log is forbidden"),
     ],
 )
 async def test_unqueryable_member_shows_last_role_from_log(

@@ -120,7 +120,7 @@ def test_dial_outlives_timed_out_request(
 ) -> None:
     monkeypatch.setattr(predial, "MAX_DIAL_WAIT", 0.0)
     dialer.unblocked.clear()
-    with pytest.raises(DialError, match="no connection"):
+    with pytest.raises(DialError, match="timed out"):
         pool.acquire(POD_KEY, 2181, 0.0)
     dialer.unblocked.set()
     wait_until(lambda: bool(dialer.server_socks) and pool.estimate_wait(POD_KEY, 2181) == 0.0)
@@ -156,7 +156,7 @@ def test_close_closes_idle_connections_and_rejects_requests(pool: PredialPool, d
     wait_until(lambda: len(dialer.server_socks) == 2)
     pool.close()
     assert is_closed_by_client(dialer.server_socks[1])
-    with pytest.raises(DialError, match="closing"):
+    with pytest.raises(DialError, match="shutting down"):
         pool.acquire(POD_KEY, 2181, 1.5)
     connection.sock.close()
 

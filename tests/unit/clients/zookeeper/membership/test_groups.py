@@ -47,9 +47,9 @@ def test_observer_needs_no_group() -> None:
 @pytest.mark.parametrize(
     ("groups", "message"),
     [
-        ("group.1=1:2", "server 3 is in no group, and others are"),
+        ("group.1=1:2", "server 3 .* any group"),
         ("group.1=1:2:3\ngroup.2=3", "server 3 is in several groups"),
-        ("group.1=1:2:3:4", "server 4 is in a group, and no line names it"),
+        ("group.1=1:2:3:4", "server 4 .* server line"),
         ("group.1=1:2:3\nweight.1=-1", "-1 is not a number"),
     ],
 )
@@ -118,4 +118,4 @@ async def test_adminserver_voting_view_is_not_used_for_weighted_ensemble(
     views = reply.value.voter_views or {}
     assert [format_voters(views[pod.uid]) for pod in pods] == [expected_voters, *["1 (weight 10), 2, 3"] * 2]
     assert views[pods[0].uid].source == source
-    assert source or "AdminServer reports no groups and weights" in views[pods[0].uid].error
+    assert source or "weights" in views[pods[0].uid].error

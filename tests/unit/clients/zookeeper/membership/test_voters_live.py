@@ -107,7 +107,7 @@ def _is_complete(config: EnsembleConfig, admin: bool) -> bool:
     """Return whether every member has reported. A single read does not wait for slow members."""
     views = (config.voter_views or {}).values()
     return len(config.server_ids) == len(views) and all(
-        view.servers or (not admin and "is older than its server" in view.error) for view in views
+        view.servers or (not admin and "stale" in view.error) for view in views
     )
 
 

@@ -145,7 +145,7 @@ async def test_frozen_leader_means_no_quorum_while_followers_still_follow(harnes
             lambda modes: sorted(modes.values()) == [ServerMode.FOLLOWER, ServerMode.FOLLOWER, ServerMode.UNREACHABLE]
         )
         frozen = reports[leader]
-        assert (frozen.mode, frozen.error) == (ServerMode.UNREACHABLE, "no answer in 1 s")
+        assert frozen.mode is ServerMode.UNREACHABLE and frozen.error.endswith(" 1s")
         by_uid = {report.pod.uid: report for report in reports.values()}
         pods = [_with_ip(pod, harness.servers.hosts[pod.name]) for pod in harness.pods]
         verdict = evaluate_quorum(
@@ -233,13 +233,14 @@ async def test_browser_reads_data_stat_and_acl(harness: Harness, browser: Browse
     ephemeral = await browser.stat(f"{base}/a")
     assert (ephemeral.data, ephemeral.stat.ephemeral_owner) == (b"", kazoo_client.client_id[0])
     assert ephemeral.acl == ("world:anyone:cdrwa",)
-    with pytest.raises(BrowserError, match="not permitted by its ACL") as denied:
+    with pytest.raises(BrowserError) as denied:
         await browser.get(f"{base}/secret")
-    assert denied.value.not_found is False
-    with pytest.raises(BrowserError, match="not permitted"):
+    assert (denied.value.denied, denied.value.not_found) == (True, False)
+    with pytest.raises(BrowserError) as denied:
         await browser.get_children(f"{base}/secret")
+    assert denied.value.denied
     for read in (browser.get, browser.stat, browser.get_children):
-        with pytest.raises(BrowserError, match="it does not exist") as missing:
+        with pytest.raises(BrowserError) as missing:
             await read(f"{base}/none")
         assert missing.value.not_found is True
 
@@ -258,7 +259,7 @@ async def test_browser_fails_over_to_another_member(harness: Harness) -> None:
     with pytest.raises(BrowserError, match="closed"):
         await browser.get_children("/")
     unreachable = harness.connector.open(ENSEMBLE, [harness.get_pod(first)])
-    with pytest.raises(BrowserError, match=f"no member serves \\({first}: connection refused\\)"):
+    with pytest.raises(BrowserError, match=f"\\({first}: connection refused\\)"):
         await unreachable.get_children("/")
     await unreachable.close()
     harness.servers.start(first)

@@ -12,7 +12,7 @@ from zktui.core.deltas import ConfigUpdate, PollResult
 from zktui.core.zookeeper.types import ServerMode
 from zktui.util.concurrency import HANDLED_KEY
 
-INTERNAL_ERROR_MESSAGE = "zktui failed to read it (LookupError)"
+INTERNAL_ERROR_MESSAGE = "internal error (LookupError)"
 
 
 @pytest.fixture

@@ -59,7 +59,7 @@ async def test_unpollable_pod_is_reported_once_and_polled_when_it_runs() -> None
         assert (first_report.mode, first_report.error) == (ServerMode.UNREACHABLE, "the pod is not scheduled")
         harness.pods[1] = make_pod("zk-1", phase="Pending")
         await harness.clock.advance(3.0)
-        assert [report.error for report in get_reports(harness, "zk-1")] == [first_report.error, "the pod is pending"]
+        assert [report.error for report in get_reports(harness, "zk-1")] == [first_report.error, "the pod is Pending"]
         harness.pods[1] = make_pod("zk-1")
         await harness.clock.advance(0.4)
         assert get_reports(harness, "zk-1")[-1].mode is ServerMode.FOLLOWER

@@ -1,0 +1,108 @@
+"""Records the decisions of a maintenance in the debug log: plans, gate verdicts, and the engine's inputs and effects.
+
+Only names, codes and enum values are recorded. Texts can quote a server or a plugin, and --exec can hold a secret.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from zktui.core.interfaces import NoResponse, Rejection
+from zktui.core.kube.objects import PodKey
+from zktui.maintenance.model.plan import Gate, Plan
+from zktui.maintenance.model.run import Run
+from zktui.maintenance.state.effects import (
+    AnnotateNode,
+    AppendEvent,
+    CommandInput,
+    CordonNode,
+    DeletePod,
+    Effect,
+    EvictPod,
+    ExecEndedInput,
+    Input,
+    ReadSnapshot,
+    ReplyInput,
+    SetTimer,
+    SnapshotInput,
+    StartExec,
+    TaintNode,
+    TimerInput,
+)
+from zktui.util.debug_log import engine_log, is_enabled
+
+
+class GateLog:
+    """Records each gate's verdict when it changes."""
+
+    def __init__(self) -> None:
+        self._verdicts: dict[tuple[PodKey, str], str] = {}
+
+    def update(self, pod: PodKey, gates: Iterable[Gate]) -> None:
+        for gate in gates if is_enabled() else ():
+            verdict = f"{gate.status}{', overridden' if gate.overridden else ''}"
+            if self._verdicts.get((pod, gate.name)) != verdict:
+                self._verdicts[pod, gate.name] = verdict
+                engine_log.debug("gate %s for %s: %s", gate.name, pod.name, verdict)
+
+
+class RunLog:
+    """Records the steps of one run, except for the timers and reads that repeat every second."""
+
+    def __init__(self) -> None:
+        self._gates = GateLog()
+        self._state = ""
+
+    def record_step(self, event: Input, run: Run, effects: Sequence[Effect]) -> None:
+        """Record an input, the state that it led to, and the effects that are about to be carried out."""
+        if not is_enabled():
+            return
+        if not isinstance(event, TimerInput | SnapshotInput):
+            engine_log.debug("input %s", _describe_input(event))
+        node = run.node
+        for pod in node.pods if node is not None else ():
+            self._gates.update(pod.pod, pod.gates)
+        if (state := f"{run.status}{f' node={node.name} step={node.step}' if node else ''}") != self._state:
+            self._state = state
+            engine_log.debug("run %s: %s", run.id, state)
+        for effect in effects:
+            if not isinstance(effect, SetTimer | ReadSnapshot):
+                engine_log.debug("effect %s", _describe_effect(effect))
+
+
+def log_plan(plan: Plan) -> None:
+    if is_enabled():
+        findings = ",".join(f"{finding.level}:{finding.code or '-'}" for finding in plan.list_findings())
+        engine_log.debug("plan: nodes=%s findings=%s", ",".join(node.name for node in plan.nodes), findings or "-")
+        for node in plan.nodes:
+            for member in node.members:
+                gates = " ".join(f"{gate.name}={gate.status}" for gate in member.gates)
+                engine_log.debug("plan for %s on %s: %s", member.pod.name, node.name, gates or "no gates")
+
+
+def _describe_input(event: Input) -> str:
+    match event:
+        case ReplyInput(change, reply):
+            outcome = f"rejected with {reply.code}" if isinstance(reply, Rejection) else "ok"
+            return f"reply to {_describe_effect(change)}: {'unknown' if isinstance(reply, NoResponse) else outcome}"
+        case CommandInput(command):
+            return " ".join(filter(None, ("command", command.kind, command.gate, command.node, command.choice)))
+        case ExecEndedInput(result):
+            return f"exec {result.status}: exit code {result.exit_code}"
+        case _:
+            return type(event).__name__
+
+
+def _describe_effect(effect: Effect) -> str:
+    name = type(effect).__name__
+    match effect:
+        case AppendEvent(event):
+            return " ".join(filter(None, (name, event.kind, event.node, event.pod)))
+        case CordonNode():
+            return f"{name} {effect.node.name} unschedulable={effect.unschedulable}"
+        case AnnotateNode() | TaintNode() | StartExec():
+            return f"{name} {effect.node.name}"
+        case EvictPod() | DeletePod():
+            return f"{name} {effect.pod.name}"
+        case _:
+            return name
