@@ -8,12 +8,14 @@ an error's place in the source instead, which identifies its message.
 from __future__ import annotations
 
 import errno
+import inspect
 import logging
 import time
 import traceback
-from collections.abc import Generator, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from contextlib import contextmanager
 from pathlib import PurePath
+from types import FrameType
 
 from zktui.util.errors import ZktuiError
 
@@ -26,7 +28,7 @@ discovery_log = logging.getLogger(f"{ROOT_NAME}.discovery")
 engine_log = logging.getLogger(f"{ROOT_NAME}.engine")
 
 _MAX_CAUSES = 5
-_SELF = "util/debug_log.py"
+_MAX_CALLERS = 3
 
 
 def is_enabled() -> bool:
@@ -65,7 +67,15 @@ def log_request(log: logging.Logger, subject: str) -> Generator[TimedRecord]:
 def log_crash(error: BaseException) -> None:
     """Record an unexpected error with its stack."""
     if is_enabled():
-        main_log.debug("internal error: %s; stack: %s", describe_exception(error), " > ".join(_list_frames(error)))
+        stack = " > ".join(_format_frames(traceback.walk_tb(error.__traceback__)))
+        main_log.debug("internal error: %s; stack: %s", describe_exception(error), stack)
+
+
+def log_notification(severity: str) -> None:
+    """Record that the screen shows a warning or an error, such as a guard's refusal, and which code showed it."""
+    if is_enabled() and severity != "information":
+        callers = _list_own_frames(traceback.walk_stack(inspect.currentframe()))
+        main_log.debug("%s shown by %s", severity, " < ".join(callers[:_MAX_CALLERS]))
 
 
 def describe_exception(error: BaseException) -> str:
@@ -73,7 +83,7 @@ def describe_exception(error: BaseException) -> str:
     causes = [error]
     while len(causes) < _MAX_CAUSES and (cause := causes[-1].__cause__ or causes[-1].__context__) is not None:
         causes.append(cause)
-    own_frames = [frame for frame in _list_frames(error) if frame.startswith(f"{ROOT_NAME}/") and _SELF not in frame]
+    own_frames = _list_own_frames(traceback.walk_tb(error.__traceback__))
     return " < ".join(map(_describe_type, causes)) + (f" at {own_frames[-1]}" if own_frames else "")
 
 
@@ -85,12 +95,18 @@ def _describe_type(error: BaseException) -> str:
         return name
     if hasattr(error, "library"):  # an ssl.SSLError, whose errno is OpenSSL's
         return f"{name}[{getattr(error, 'reason', None)}]"
-    return f"{name}[{errno.errorcode[error.errno]}]" if error.errno in errno.errorcode else name
+    code = errno.errorcode.get(error.errno or 0)
+    return f"{name}[{code}]" if code else name
 
 
-def _list_frames(error: BaseException) -> Iterator[str]:
-    """Yield each frame as `file:line`, outermost first. The directories above a package may name the user."""
-    for frame, line in traceback.walk_tb(error.__traceback__):
+def _list_own_frames(frames: Iterable[tuple[FrameType, int]]) -> list[str]:
+    locations = _format_frames((frame, line) for frame, line in frames if frame.f_globals is not globals())
+    return [location for location in locations if location.startswith(f"{ROOT_NAME}/")]
+
+
+def _format_frames(frames: Iterable[tuple[FrameType, int]]) -> Iterator[str]:
+    """Yield each frame as `file:line`. The directories above a package may name the user."""
+    for frame, line in frames:
         depth = str(frame.f_globals.get("__name__", "")).count(".") + 1
         path = PurePath(frame.f_code.co_filename)
         yield f"{'/'.join(path.parts[-depth - (path.name == '__init__.py') :])}:{line}"

@@ -171,11 +171,16 @@ def test_znode_commands_are_recorded_without_paths_data_or_passwords(distributio
     flags = [f"--connect={host}:{port}", "--auth=digest:PLANTED-user", f"--debug-log={log}"]
     try:
         wait_for("ZooKeeper to serve", lambda: main(["znode", "ls", "/", flags[0]]) == 0)
-        assert main(["znode", "create", "/PLANTED-path", "PLANTED-data", "--yes", *flags]) == 0
+        assert main(["znode", "create", "/PLANTED-path", "PLANTED-data", *flags]) == 0
         assert main(["znode", "get", "/PLANTED-path", *flags]) == 0
     finally:
         servers.stop()
     assert capsys.readouterr().out.rstrip().endswith("PLANTED-data")
     assert_logged(
-        log, r"open session \S+ -> ok", r"Auth \S+ -> ok", r"(Transaction|SingleChange) \S+ -> ok", "exit: code 0"
+        log,
+        r"open session \S+ -> ok",
+        r"Auth \S+ -> ok",
+        r"SingleChange \S+ -> ok",
+        r"\w+ \S+ -> error -101",
+        "exit: code 0",
     )

@@ -97,7 +97,9 @@ class Upgrader:
                 raise
             if not isinstance(result, _UpgradeRejection):
                 if rejections or not self._has_succeeded:
-                    kube_log.debug("%s uses %s (%s)", self._subresource, protocol.name, ", ".join(protocol.versions))
+                    kube_log.debug(
+                        "%s uses %s (offered: %s)", self._subresource, protocol.name, ", ".join(protocol.versions)
+                    )
                 self._has_succeeded = True
                 self._next_protocol = self._last_working = protocol
                 return (*result, protocol)

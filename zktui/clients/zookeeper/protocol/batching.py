@@ -51,18 +51,18 @@ class Batch:
     type = _BATCH_OPCODE
 
     def __init__(self, records: Sequence[RequestRecord]) -> None:
-        self._records = records
+        self.records = records
 
     def serialize(self) -> bytes:
         parts: list[bytes] = []
-        for record in self._records:
+        for record in self.records:
             body = record.serialize()
             parts += (_PART_HEADER.pack(record.type, len(body)), body)
         return b"".join(parts)
 
     def deserialize(self, raw: bytes, offset: int) -> list[Any]:
         results: list[Any] = []
-        for record in self._records:
+        for record in self.records:
             code, length = _PART_HEADER.unpack_from(raw, offset)
             offset += _PART_HEADER.size
             results.append(ErrorCode(code) if code else record.deserialize(raw[offset : offset + length], 0))

@@ -33,6 +33,7 @@ from kazoo.protocol.states import KazooState, KeeperState
 from kazoo.retry import KazooRetry
 
 from zktui.clients.zookeeper.connection.endpoints import UnusablePortError
+from zktui.clients.zookeeper.protocol.request_log import start_record
 from zktui.clients.zookeeper.protocol.types import (
     MAX_DIAL_SECONDS,
     KazooClientProtocol,
@@ -66,7 +67,7 @@ class DialerHandler(SequentialThreadingHandler):
         super().__init__()
         self._dial = dialer.dial
         self._pod, self._port, self._timeout = pod, port, timeout
-        self.address = f"{pod.name}:{port}"
+        self.member_name = pod.name
         self.sock: socket.socket | None = None
         self.connected_at = time.monotonic() + MAX_DIAL_SECONDS
         """When the connection was established, by `time.monotonic`. Until then, it is the deadline for dialing."""
@@ -181,11 +182,9 @@ class _ExtendedClient(KazooClient):
         return cast("Any", self).client_state == KeeperState.CONNECTED_RO
 
     def _call(self, request: object, async_object: Any) -> Any:
-        """Queue a request, and log its type and outcome. Its path and data are never logged."""
+        """Queue a request and log it. Every method of kazoo sends its request through here."""
         if debug_log.is_enabled():
-            operation = type(request).__name__.removesuffix("Request")
-            record = debug_log.TimedRecord(debug_log.zookeeper_log, f"{operation} {cast('Any', self).handler.address}")
-            async_object.rawlink(lambda _: record.finish(async_object.exception))
+            async_object.rawlink(start_record(request, cast("Any", self).handler.member_name))
         return cast("Any", super())._call(request, async_object)
 
     def request(self, record: object) -> object:

@@ -73,7 +73,7 @@ class ZooKeeperSession:
         `timeout` counts from when the connection is established. Dialing has the `Dialer`'s own timeout. Raises
         `SessionLostError` on a timeout, and `SessionExpiredError` if the session to resume has expired.
         """
-        with log_request(zookeeper_log, f"{'resume' if resume else 'open'} session {self.pod.name}:{self._port}"):
+        with log_request(zookeeper_log, f"{'resume' if resume else 'open'} session {self.pod.name}"):
             self._open(timeout, resume)
 
     def _open(self, timeout: float, resume: SessionId | None) -> None:
