@@ -51,18 +51,18 @@ class Batch:
     type = _BATCH_OPCODE
 
     def __init__(self, records: Sequence[RequestRecord]) -> None:
-        self._records = records
+        self.records = records
 
     def serialize(self) -> bytes:
         parts: list[bytes] = []
-        for record in self._records:
+        for record in self.records:
             body = record.serialize()
             parts += (_PART_HEADER.pack(record.type, len(body)), body)
         return b"".join(parts)
 
     def deserialize(self, raw: bytes, offset: int) -> list[Any]:
         results: list[Any] = []
-        for record in self._records:
+        for record in self.records:
             code, length = _PART_HEADER.unpack_from(raw, offset)
             offset += _PART_HEADER.size
             results.append(ErrorCode(code) if code else record.deserialize(raw[offset : offset + length], 0))
@@ -160,7 +160,7 @@ class _BatchingSocket:
             self._received += self._sock.recv(buffered)  # select() does not report data that is already decrypted.
         self._route_frames()
         if not self.pending():
-            raise ssl.SSLWantReadError(ssl.SSL_ERROR_WANT_READ, "nothing whole yet")
+            raise ssl.SSLWantReadError(ssl.SSL_ERROR_WANT_READ, "no complete packet yet")
 
     def _route_frames(self) -> None:
         """Pass complete frames on to kazoo, merging the replies to a `Batch` into one frame."""
