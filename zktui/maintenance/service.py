@@ -206,20 +206,22 @@ class MaintenanceService:
         self._require_can_change()
         if not plan.can_start:
             stop = plan.stops[0]
-            raise PlanBlockedError(f"The review says stop: {stop.text}.", stop.remedy)
+            raise PlanBlockedError(f"The plan is blocked. {stop.text}.", stop.remedy)
         if plan.unacknowledged:
             finding = plan.unacknowledged[0]
-            raise UnacknowledgedFindingError(f"To be accepted first: {finding.text}.", f"--acknowledge {finding.code}")
+            raise UnacknowledgedFindingError(
+                f"A warning must be acknowledged first. {finding.text}.", f"--acknowledge {finding.code}"
+            )
         ensembles = [self._reviewed[key] for key in plan.ensembles if key in self._reviewed]
         if len(ensembles) < len(plan.ensembles):
-            raise RunStartError("The plan was not reviewed here: nothing was changed.", "Review it again.")
+            raise RunStartError(
+                "The plan was not reviewed in this session. Nothing was changed.", "Review the plan again."
+            )
         run_id = generate_run_id(self._clock.timestamp())
         state = create_state(run_id, plan, ensembles, f"{self.holder} ({run_id})", note)
         size_error = find_plan_size_error(state)
         if size_error:
-            raise RunStartError(
-                f"The plan is too large: {size_error}. Nothing was changed.", "Take fewer nodes at a time."
-            )
+            raise RunStartError(f"The plan is too large: {size_error}. Nothing was changed.", "Select fewer nodes.")
         return self._launch(state)
 
     async def list_unfinished(self) -> tuple[UnfinishedRun, ...]:
@@ -298,11 +300,11 @@ class MaintenanceService:
         runs = await self._lease_observer.find_runs({run.namespace})
         match = next((leased for leased in runs if leased.run_id == run.run_id), None)
         if match is None and self._lease_observer.read_failures:
-            text = f"Whether run {run.run_id} can be resumed is not known: {self._lease_observer.read_failures[0]}."
+            text = f"Cannot check whether run {run.run_id} can be resumed: {self._lease_observer.read_failures[0]}."
             raise RunStartError(text, "Nothing was changed. Try again.")
         if match is None:
             raise RunStartError(
-                f"Run {run.run_id} is not there any more.", f"Look again: {command_hints.format_zktui('where')}"
+                f"Run {run.run_id} was not found.", f"To list unfinished runs: {command_hints.format_zktui('where')}"
             )
         require_takeover_allowed(run, match, self._lease_observer.get_takeover_status(match), confirmation)
         return match
@@ -315,7 +317,7 @@ class MaintenanceService:
         if self.read_only:
             raise ReadOnlyError(self.read_only_reason, "Nothing was changed.")
         if self.engine is not None and self._is_in_progress(self.engine.run.id):
-            raise RunInProgressError("A run is under way: one at a time.", "Abort it, or wait for its end.")
+            raise RunInProgressError("Another run is in progress.", "Wait for it to finish, or abort it.")
 
     def _launch(self, state: MachineState) -> Engine:
         self._require_can_change()  # again, because a run may have started during the reads
@@ -354,7 +356,7 @@ class MaintenanceService:
             if command.template:
                 save_command(self._folder, state.run.id, command)
         except OSError as error:
-            text = f"The command can't be stored in {self._folder}: {error.strerror}. Nothing was changed."
+            text = f"Cannot save the command in {self._folder}: {error.strerror}. Nothing was changed."
             raise RunStartError(text, JOURNAL_ERROR_HINT) from error
 
     def _clean_up(self, run: Run, journal: FileJournal) -> None:

@@ -21,12 +21,14 @@ from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.node_work import ExecStatus
 from zktui.maintenance.model.options import NO_HOLD
 from zktui.maintenance.model.run import (
+    ActionKind,
     CommandKind,
     Hold,
     HoldKind,
     JournalEvent,
     Options,
     Plan,
+    PodStep,
     Run,
     RunCommand,
     RunStatus,
@@ -46,7 +48,7 @@ from zktui.util.errors import (
     BlockedError,
     UsageError,
 )
-from zktui.util.text import format_time, sanitize
+from zktui.util.text import format_time, sanitize, summarize_names
 
 STATUS_INTERVAL = 10.0
 """Seconds without an event after which the run's current message is printed."""
@@ -74,7 +76,7 @@ class MaintainRequest(Struct, frozen=True):
 
 async def run_maintain(session: Session, request: MaintainRequest) -> int:
     """Plan, confirm and run a maintenance, and return the exit code. Raises ZktuiError if planning is impossible."""
-    await wait_for_sync(session, "the review says what is not known")
+    await wait_for_sync(session, "the plan may be incomplete")
     if not session.store.get_view().ensembles:
         raise build_no_ensemble_error(session)
     nodes = await _select_nodes(session, request)
@@ -84,7 +86,7 @@ async def run_maintain(session: Session, request: MaintainRequest) -> int:
         return get_plan_exit_code(plan)
     if plan.unacknowledged:
         finding = plan.unacknowledged[0]
-        raise BlockedError(f"{finding.text}. Nothing was changed.", f"If you accept that: --acknowledge {finding.code}")
+        raise BlockedError(f"{finding.text}. Nothing was changed.", f"To accept this, add --acknowledge {finding.code}")
     if not request.yes and not await _confirm_plan(plan):
         warn("Nothing was changed.")
         return EXIT_FAILED
@@ -102,18 +104,18 @@ async def follow_run(engine: Engine, *, jsonl: bool, suggest_resume: bool) -> in
 
 async def attach_to_run(engine: Engine) -> int:
     """Follow a run that the UI started to its end in a plain terminal, and return its exit code."""
-    warn("The run continues here. Ctrl-C stops it after the current request.")
+    warn("The run continues in this terminal. Press Ctrl-C to abort it after the current request.")
     return await _RunFollower(engine, jsonl=False, last_seq=len(engine.journal.events)).follow()
 
 
 async def detach_from_run(service: MaintenanceService, run: Run) -> int:
     """Stop driving a run that the UI started, and leave it unattended in its current state."""
-    warn("Waiting for the request already sent.")
+    warn("Waiting for the current request to finish.")
     await service.detach()
     where_command, resume_command = command_hints.format_zktui("where"), command_hints.format_zktui("resume")
     warn(
         f"The run is unattended.{sanitize(describe_command(run))} {_describe_cordoned(run)}\n"
-        f"To see its progress: {where_command}. To continue: {resume_command}"
+        f"To see its status: {where_command}\nTo continue: {resume_command}"
     )
     return EXIT_INTERRUPTED
 
@@ -142,16 +144,16 @@ def resolve_options(request: MaintainRequest, node_count: int) -> Options:
         hold = NO_HOLD if request.yes or request.options.has_work else Hold(HoldKind.ASK)
     if hold.kind is HoldKind.LEAVE and node_count > 1:
         raise UsageError(
-            "--hold leave takes one node: the members of a second one would have nowhere to go.",
-            "Run it for one node after another.",
+            "--hold leave supports only one node, because the next node's members may have nowhere to run.",
+            "Run the command once for each node.",
         )
     if hold.kind is HoldKind.ASK and not request.plan_only and not is_interactive():
         raise UsageError(
-            "There is no terminal to ask whether to begin, or when to uncordon.",
-            "Give --yes, and with it --hold SECONDS or --hold leave.",
+            "Cannot ask for confirmation: no terminal. Nothing was changed.",
+            "Add --yes. To keep a drained node cordoned, also add --hold SECONDS or --hold leave.",
         )
     if request.options.has_work and not request.yes and not request.plan_only and not is_interactive():
-        raise UsageError("There is no terminal to confirm the run. Nothing was changed.", "Give --yes.")
+        raise UsageError("Cannot ask for confirmation: no terminal. Nothing was changed.", "Add --yes.")
     implied = {BUDGET_NEVER_CODE} if request.yes else set[str]()
     return replace(request.options, hold=hold, acknowledged=request.options.acknowledged | implied)
 
@@ -169,12 +171,14 @@ def _print_plan(plan: Plan, request: MaintainRequest) -> None:
 
 
 async def _confirm_plan(plan: Plan) -> bool:
-    names = ", ".join(sanitize(node.name) for node in plan.nodes)
+    names = sanitize(summarize_names(node.name for node in plan.nodes))
+    context = command_hints.get_cluster_context()
+    location = f" in context {sanitize(context.context)}" if context is not None and context.context else ""
     for other in (other for node in plan.nodes for other in node.others):
         for finding in (finding for finding in other.findings if get_confirmation(finding.code)):
             echo(f"\n{sanitize(f'{other.pod.namespace}/{other.pod.name} {finding.text}')}.")
-    action = " and run the command for each" if plan.options.exec is not None else ""
-    echo(f"\nDrain {names}{action}? Type yes to begin: ")
+    action = " and run the --exec command" if plan.options.exec is not None else ""
+    echo(f"\nDrain {names}{location}{action}? Type yes to start: ")
     return (await read_line() or "").strip().lower() == "yes"
 
 
@@ -229,10 +233,10 @@ class _RunFollower:
         if node is not None and work is not None and isinstance(journal, FileJournal):
             path = get_output_path(journal.path.parents[1], run.id, node.name, work.attempts)
             if path.exists():
-                warn(f"Output of the command: {sanitize(str(path))}")
+                warn(f"Command output: {sanitize(str(path))}")
         hint = f"To continue the run: {sanitize(command_hints.format_zktui('resume', run.id))}"
         if work is not None and work.result.status is ExecStatus.UNKNOWN and run.plan.options.until is None:
-            hint += " (in a terminal, because it asks whether to repeat the command)"
+            hint += " (needs a terminal, to ask whether to repeat the command)"
         if self._suggest_resume:
             warn(hint)
 
@@ -246,7 +250,7 @@ class _RunFollower:
                 elif loop.time() - printed_at > STATUS_INTERVAL and not self._jsonl:
                     # During a long wait, periodically print what the run is waiting for.
                     printed_at = loop.time()
-                    echo(f"          {sanitize(self._engine.run.message)}")
+                    echo("\n".join(f"          {line}" for line in format_status(self._engine.run)))
                 await changed.wait()
                 changed.clear()
 
@@ -303,9 +307,25 @@ def get_exit_code(run: Run, *, interrupted: bool = False) -> int:
 
 def _describe_cordoned(run: Run) -> str:
     if not run.cordoned:
-        return "Nothing stays cordoned by this run."
+        return "No nodes left cordoned by this run."
     uncordon_command = sanitize(command_hints.format_kubectl("uncordon", *run.cordoned))
-    return f"Still cordoned by this run: {sanitize(' '.join(run.cordoned))}. When you are done: {uncordon_command}"
+    return f"Still cordoned: {sanitize(summarize_names(run.cordoned))}. To uncordon: {uncordon_command}"
+
+
+def format_status(run: Run) -> list[str]:
+    """Return the lines that say what the run is waiting for: its message, or every failing pre-eviction check."""
+    pods = run.node.pods if run.node is not None and run.status is RunStatus.RUNNING else ()
+    pod = next((p for p in pods if p.step is PodStep.GATE and not all(gate.is_open for gate in p.gates)), None)
+    if pod is None:
+        return [sanitize(run.message)]
+    lines = [f"Waiting to evict {pod.pod.name}. Failing checks:"]
+    for gate in (gate for gate in pod.gates if not gate.is_open):
+        lines.append(f"  {gate.name.label}: {gate.evidence}")
+        # An override needs the interactive screen, so it is not a remedy here.
+        override = gate.action.text if gate.action is not None and gate.action.kind is ActionKind.OVERRIDE else ""
+        if gate.remedy not in ("", override):
+            lines.append(f"    → {gate.remedy}")
+    return [sanitize(line) for line in lines]
 
 
 def format_event(event: JournalEvent) -> str:

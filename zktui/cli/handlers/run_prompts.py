@@ -16,8 +16,8 @@ from zktui.util.text import sanitize
 
 _CHOICE_TEXTS = {
     WorkChoice.RETRY: "Run the command again",
-    WorkChoice.CONTINUE: "Go on with this node anyway",
-    WorkChoice.LEAVE: "Leave this node cordoned and go on (members may then stay Pending longer)",
+    WorkChoice.CONTINUE: "Continue with this node anyway",
+    WorkChoice.LEAVE: "Leave this node cordoned and continue (members may stay Pending longer)",
 }
 
 
@@ -43,10 +43,10 @@ def find_prompt(run: Run) -> RunPrompt | None:
     if run.node.active_work is not None:
         return _find_work_prompt(name, run.node.active_work)
     if run.node.is_held and not run.release_locked:
-        text = f"{name} is drained. Press Enter to uncordon it when its maintenance is done: "
+        text = f"{name} is ready for maintenance. Press Enter to uncordon: "
         return RunPrompt(text, {"": RunCommand(CommandKind.UNCORDON)})
     if run.awaiting_node:
-        text = f"To uncordon {name} without waiting for it, type its name: "
+        text = f"To uncordon {name} without waiting, type its name: "
         return RunPrompt(text, {name: RunCommand(CommandKind.UNCORDON, confirmation=name, node=name)})
     return None
 
@@ -61,8 +61,8 @@ def _find_work_prompt(name: str, work: NodeWork) -> RunPrompt | None:
     lines = (f"  {choice.value:<10}{_CHOICE_TEXTS[choice]}" for choice in work.choices)
     menu = (*lines, "Type your choice, or press Ctrl-C to abort: ")
     if not work.problem:
-        text = f"The command for {name} did not report success, which is normal if it was cut off. Still waiting."
-        return RunPrompt(f"{text} No answer is needed, but you can choose:", answers, menu=menu)
+        text = f"The command for {name} did not report success. This is normal if its connection was cut."
+        return RunPrompt(f"{text} Still waiting. You can also choose:", answers, menu=menu)
     stop = RunCommand(CommandKind.CHOOSE, node=name, choice=WorkChoice.STOP)
     return RunPrompt(f"{work.problem}. {name} stays cordoned until you choose:", answers, stop, menu)
 
@@ -89,7 +89,7 @@ async def _ask(engine: Engine, prompt: RunPrompt) -> None:
         await _read_answers(engine, prompt)
     elif engine.run.status is RunStatus.PAUSED:
         next_command = command_hints.format_zktui("resume") if engine.run.cordoned else "the same command again"
-        warn(f"The run is paused, and there is no terminal to resume it. Stop it (SIGTERM), then run {next_command}.")
+        warn(f"The run is paused and cannot be resumed without a terminal. Stop it (SIGTERM), then run {next_command}.")
     if prompt.fallback is not None and find_prompt(engine.run) == prompt:
         engine.send_command(prompt.fallback)
 

@@ -20,10 +20,12 @@ def read_run_timeline(state_dir: Path, name: str) -> tuple[float, float | None, 
     candidates = find_runs(state_dir, name)
     matches = [run for run in candidates if run.id == name] or list(candidates)
     if not matches:
-        raise UsageError(f"There is no run {sanitize(name)} in {state_dir / 'runs'}.", "See: zktui runs")
+        raise UsageError(f"Run {sanitize(name)} was not found in {state_dir / 'runs'}.", "To list runs: zktui runs")
     if len(matches) > 1:
         names = ", ".join(run.id for run in matches[:5])
-        raise UsageError(f"{sanitize(name)} may be any of {sanitize(names)}.", "Give more of its id.")
+        raise UsageError(
+            f"{sanitize(name)} matches several runs: {sanitize(names)}.", "Give a longer part of the run ID."
+        )
     run = matches[0]
     if run.report is None:
         raise ZktuiError(f"{sanitize(run.id)}: {sanitize(run.problem)}")

@@ -45,26 +45,32 @@ def _describe_in_flight(ctx: StepContext) -> str:
     """Describe the change that awaits its reply, or return "". No command keeps its outcome from being recorded."""
     effect = ctx.state.pending_effect
     if effect is not None and not isinstance(effect, ReadSnapshot):
-        return ctx.run.in_flight or "the lease"
+        return ctx.run.in_flight or "Updating the Lease"
     return ""
 
 
 def _pause(ctx: StepContext) -> None:
     if ctx.run.status is not RunStatus.RUNNING or ctx.run.pausing:
         return
-    ctx.record("pause", "the operator pauses the run")
+    ctx.record("pause", f"Paused by {ctx.user}")
     in_flight = _describe_in_flight(ctx)
     if in_flight:
-        ctx.update_run(pausing=True, message=f"Pausing: waiting for the answer to: {in_flight}")
+        ctx.update_run(pausing=True, message=f"Pausing after the current request ({in_flight})")
     else:
-        ctx.update_run(status=RunStatus.PAUSED, message="Paused", reason="")
+        ctx.update_run(status=RunStatus.PAUSED, message="Paused", reason="", reason_code="")
 
 
 def _resume(ctx: StepContext) -> None:
     if ctx.run.status is not RunStatus.PAUSED and not ctx.run.pausing:
         return
-    ctx.record("resume", "the operator resumes the run")
-    ctx.update_run(status=RunStatus.RUNNING, pausing=False, message="Resumed: reading everything again", reason="")
+    ctx.record("resume", f"Resumed by {ctx.user}")
+    ctx.update_run(
+        status=RunStatus.RUNNING,
+        pausing=False,
+        message="Resumed. Refreshing the cluster state",
+        reason="",
+        reason_code="",
+    )
     # Time spent paused does not count toward --timeout.
     ctx.update(wait_started=dict.fromkeys(ctx.state.wait_started, ctx.now))
 
@@ -73,8 +79,8 @@ def _abort(ctx: StepContext) -> None:
     if ctx.run.aborting:
         return
     in_flight = _describe_in_flight(ctx)
-    ctx.record("abort", "the operator aborts the run")
-    waiting = f": waiting for the answer to: {in_flight}" if in_flight else ""
+    ctx.record("abort", f"Abort requested by {ctx.user}")
+    waiting = f" after the current request ({in_flight})" if in_flight else ""
     ctx.update_run(aborting=True, pausing=False, message=f"Aborting{waiting}")
     exec_steps.stop_command(ctx)
 
@@ -82,15 +88,15 @@ def _abort(ctx: StepContext) -> None:
 def _uncordon(ctx: StepContext, command: RunCommand) -> None:
     node = ctx.run.node
     if ctx.run.status is RunStatus.PAUSED:
-        ctx.update_run(message="Paused: resume before you uncordon")
+        ctx.update_run(message="The run is paused. Resume it before you uncordon")
     elif node is not None and command.node in ("", node.name):
         if node.active_work is not None:
-            ctx.update_run(message=f"{node.name} was not uncordoned, because its maintenance is still in progress")
+            ctx.update_run(message=f"{node.name} was not uncordoned: its maintenance is still in progress")
         elif hold.get_release_delay(ctx) > 0:
-            text = f"Ignored, because the previous node was only just released. {node.name} stays cordoned"
+            text = f"Ignored as a repeated key press. {node.name} stays cordoned"
             ctx.update_run(message=text)
         elif node.step is NodeStep.HOLD:
-            ctx.record("uncordon", f"the operator is done with {node.name}")
+            ctx.record("uncordon", f"Hold on {node.name} released by {ctx.user}")
             ctx.update(released_at=ctx.now)
             ctx.enter_node_step(NodeStep.UNCORDON)
             # Remove this run's out-of-service taint first. Like any action, it is prepared from the next snapshot.
@@ -101,15 +107,15 @@ def _uncordon(ctx: StepContext, command: RunCommand) -> None:
         elif ctx.run.awaiting_node and command.confirmation == node.name:
             node_heartbeat.override_heartbeat(ctx)
         elif not node.step.is_releasing:
-            ctx.update_run(message=f"{node.name} is not held yet: it is uncordoned once it is drained")
+            ctx.update_run(message=f"Cannot uncordon {node.name} yet: the drain is not complete")
     elif command.node in ctx.run.cordoned:
-        ctx.record("uncordon", f"the operator wants {command.node}, cordoned ahead, uncordoned")
+        ctx.record("uncordon", f"Early uncordon of {command.node} requested by {ctx.user}")
         ctx.update(extra_uncordon=command.node)
     elif command.node and command.confirmation == command.node:
-        ctx.record("uncordon", f"the operator typed {command.node}, to have it uncordoned")
+        ctx.record("uncordon", f"Uncordon of {command.node} confirmed by {ctx.user}")
         ctx.update(extra_uncordon=command.node)
     elif command.node:
-        text = f"{command.node} was not cordoned by this run: type its name to have it uncordoned"
+        text = f"{command.node} was not cordoned by this run. Type its name to uncordon it"
         ctx.update_run(message=text)
 
 
@@ -122,7 +128,7 @@ def _choose(ctx: StepContext, command: RunCommand) -> None:
 
 
 def _set_note(ctx: StepContext, command: RunCommand) -> None:
-    text = f"the operator notes: {command.text}" if command.text else "the operator takes the note away"
+    text = f"Note from {ctx.user}: {command.text}" if command.text else f"Note cleared by {ctx.user}"
     ctx.record("note", text, data={"note": command.text})
     ctx.update_run(note=command.text)
 
@@ -135,13 +141,18 @@ def _override(ctx: StepContext, command: RunCommand) -> None:
     pod = next((p for p in gated if p.pod.name == command.confirmation), gated[0] if gated else None)
     gate = next((g for g in pod.gates if g.name is command.gate), None) if pod is not None else None
     if pod is None or gate is None or gate.is_open:
-        ctx.update_run(message="There is no such closed gate to override")
+        ctx.update_run(message="Nothing to override: that check is not failing")
     elif gate.final:
-        ctx.update_run(message=f"The gate {gate.name} can't be overridden: {gate.evidence}")
+        ctx.update_run(message=f'Check "{gate.name.label}" cannot be overridden. {gate.evidence}')
     elif command.confirmation != pod.pod.name:
-        ctx.update_run(message=f"Not overridden: type {pod.pod.name}, the pod's own name")
+        ctx.update_run(message=f"Not overridden. Type the pod name, {pod.pod.name}, to confirm")
     else:
-        ctx.record("override", f"{gate.name} overridden for {pod.pod.name}: {gate.evidence}", pod.pod)
+        ctx.record(
+            "override",
+            f'Check "{gate.name.label}" overridden for {pod.pod.name} by {ctx.user}. {gate.evidence}',
+            pod.pod,
+            {"gate": gate.name.value},
+        )
         ctx.update(overrides=ctx.state.overrides | {(pod.pod.uid, gate.name)})
 
 
@@ -152,23 +163,25 @@ def request_skip(ctx: StepContext) -> None:
     """Mark the current node to be skipped."""
     node = ctx.run.node
     if node is None:
-        ctx.update_run(message="No node is left to skip")
+        ctx.update_run(message="No node left to skip")
     elif node.step.is_releasing:
-        ctx.update_run(message=f"{node.name} is being uncordoned already")
+        ctx.update_run(message=f"{node.name} is already being uncordoned")
     elif ctx.run.has_running_command:
-        ctx.update_run(message=f"{node.name} was not skipped, because its command is running. Abort stops the command")
+        ctx.update_run(
+            message=f"Cannot skip {node.name} while its command is running. Abort the run to stop the command"
+        )
     elif ctx.state.skipping != node.name:
-        ctx.record("skip", f"the operator skips {node.name}: {_describe_skip(node)}")
+        ctx.record("skip", f"{node.name} skipped by {ctx.user}. {_describe_skip(node)}")
         ctx.update(skipping=node.name)
         pausing = ctx.run.status is RunStatus.PAUSED or ctx.run.pausing
-        when = " once the run is resumed" if pausing else ""
-        ctx.update_run(message=f"Skipping {node.name}{when}: {_describe_skip(node)}")
+        when = " after the run is resumed" if pausing else ""
+        ctx.update_run(message=f"Skipping {node.name}{when}. {_describe_skip(node)}")
 
 
 def _describe_skip(node: NodeRun) -> str:
     if node.step.is_untouched and not node.cordoned_by_us:
-        return "it stays as it is"
-    return "nothing more is evicted, and it is uncordoned"
+        return "The node is unchanged"
+    return "Evictions stop and the node is uncordoned"
 
 
 def advance_skip(ctx: StepContext) -> bool:
@@ -179,7 +192,7 @@ def advance_skip(ctx: StepContext) -> bool:
             ctx.update(skipping="")
         return False
     if node.step.is_untouched and not node.cordoned_by_us:
-        ctx.enter_node_step(NodeStep.SKIPPED, "skipped by the operator")
+        ctx.enter_node_step(NodeStep.SKIPPED, "skipped on request")
         ctx.move_to_next_node()
         ctx.update(skipping="")
         return True
@@ -198,5 +211,5 @@ def _skip_remaining_pods(ctx: StepContext) -> bool:
     evict.track_sent_evictions(ctx)
     for pod in ctx.node.pods:
         if pod.step.awaits_eviction:
-            ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note="its node was skipped")
+            ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note="node skipped")
     return ctx.state.closing is not None or any(pod.step is PodStep.EVICT for pod in ctx.node.pods)

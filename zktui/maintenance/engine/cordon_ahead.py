@@ -17,7 +17,7 @@ def resolve_unconfirmed_cordon(ctx: StepContext, observed: Node) -> None:
     ctx.update(unconfirmed_cordons=ctx.state.unconfirmed_cordons - {observed.name})
     is_own = get_cordon_run_id(observed) == ctx.run.id
     ctx.update_named_node(observed.name, cordoned_by_us=is_own)
-    ctx.record("note", f"{observed.name} is cordoned, {'by this run' if is_own else 'by someone else'}")
+    ctx.note("cordon-resolved", f"{observed.name} was cordoned by {'this run' if is_own else 'someone else'}")
 
 
 def cordon_ahead(ctx: StepContext) -> bool:
@@ -30,12 +30,12 @@ def cordon_ahead(ctx: StepContext) -> bool:
         if later_node is None or later_node.step is not NodeStep.PENDING or name in ctx.state.cordon_ahead_done:
             continue
         if not ctx.snapshot.nodes.is_fresh(ctx.now):
-            reason = ctx.snapshot.nodes.reason or "the nodes were read too long ago"
-            ctx.set_message(f"{name} is to be cordoned ahead: {reason}")
+            reason = ctx.snapshot.nodes.reason or "node data is stale"
+            ctx.set_message(f"Waiting to cordon {name} early: {reason}")
             return True
         observed = next((n for n in ctx.snapshot.nodes.value or () if n.name == name and n.uid == later_node.uid), None)
         if observed is None:
-            _mark_done(ctx, name, f"{name} is not there any more: nothing to cordon ahead")
+            _mark_done(ctx, name, f"{name} no longer exists; early cordon skipped")
         elif observed.unschedulable:
             resolve_unconfirmed_cordon(ctx, observed)
             _mark_done(ctx, name)
@@ -54,16 +54,16 @@ def _list_planned_cordons(ctx: StepContext) -> tuple[str, ...]:
 def _mark_done(ctx: StepContext, name: str, text: str = "") -> None:
     ctx.update(cordon_ahead_done=ctx.state.cordon_ahead_done | {name})
     if text:
-        ctx.record("note", text)
+        ctx.note("early-cordon-skipped", text)
 
 
 def _send_cordon(ctx: StepContext, observed: Node) -> None:
     if ctx.now < ctx.state.cordon_retry_at or not lease_renewal.announce_intent(ctx, "cordon", observed.name):
         return
-    ctx.set_message(f"cordoning {observed.name} ahead")
+    ctx.set_message(f"Cordoning {observed.name} early")
     patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.keep_node)
     change = CordonNode(observed, True, patch)
-    ctx.send(change, "cordon", f"cordon ahead {observed.name}, so that no member lands there to be moved again")
+    ctx.send(change, "cordon", f"Cordoning {observed.name} early, so that no member moves twice")
 
 
 def track_early_cordons(ctx: StepContext) -> None:
@@ -79,8 +79,10 @@ def track_early_cordons(ctx: StepContext) -> None:
 def _check_early_cordon(ctx: StepContext, later_node: NodeRun, observed: Node | None) -> None:
     if observed is None or observed.uid != later_node.uid:
         ctx.update_named_node(later_node.name, cordoned_by_us=False)
-        ctx.record("note", f"{later_node.name}, cordoned ahead, is gone: nothing to uncordon")
+        ctx.note(
+            "early-cordon-node-deleted", f"{later_node.name} was deleted after its early cordon; nothing to uncordon"
+        )
     elif not observed.unschedulable:
         ctx.update_named_node(later_node.name, cordoned_by_us=False)
-        text = f"{later_node.name}, cordoned ahead, was uncordoned by someone else: it stays so until its turn"
-        ctx.record("note", text)
+        text = f"{later_node.name} was uncordoned by someone else. It stays schedulable until its turn"
+        ctx.note("early-cordon-removed", text)

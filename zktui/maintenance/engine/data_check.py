@@ -49,11 +49,11 @@ def _verify_replacement(ctx: StepContext, ensemble: Ensemble, pod: PodRun, befor
         result, name = compare_watermarks(before, after), replacement.name
         planned = ctx.state.find_planned_member(pod, ctx.node.name)
         if result.warning:
-            ctx.record("note", f"Warning: {name} could not be checked for data loss: {result.warning}", replacement.key)
+            ctx.note("data-unchecked", f"Warning: cannot check {name} for data loss: {result.warning}", replacement.key)
         elif result.loss and is_loss_accepted(ctx.snapshot, ensemble, replacement, ctx.run.plan.options, planned):
-            ctx.record("note", f"{name} lost data, as acknowledged: {result.loss}", replacement.key)
+            ctx.note("data-loss-accepted", f"{name} lost data (acknowledged): {result.loss}", replacement.key)
         elif result.loss:
             advice = "Stop its clients, and restore the data from a backup or from its old node"
-            fail_run(ctx, f"Data loss on {name}: {result.loss}, and no other voter holds a copy. {advice}")
+            fail_run(ctx, "data-loss", f"Data loss on {name}: {result.loss}. No other voter has a copy. {advice}")
         return True
     return False

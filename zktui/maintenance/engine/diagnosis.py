@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from zktui.core.diagnosis.absences import Absence, AbsenceCause
 from zktui.maintenance.model.run import NodeStep, PodRun, PodStep
-from zktui.maintenance.state.run_state import PauseReason, StepContext
+from zktui.maintenance.state.run_state import PauseReason, StepContext, find_node
 
 
 def report_causes(ctx: StepContext, causes: Sequence[AbsenceCause]) -> None:
@@ -17,22 +17,50 @@ def report_causes(ctx: StepContext, causes: Sequence[AbsenceCause]) -> None:
     evicted = [pod for pod in node.pods if pod.member and pod.step.is_deleted]
     # Before the uncordon, a member that has no other node is Pending as planned.
     planned = [pod for pod in evicted if pod.step is PodStep.UNSCHEDULABLE and node.step is not NodeStep.REJOIN]
+    dead_nodes = [entry for pod in evicted if (entry := _find_dead_node(ctx, pod)) is not None]
+    explained = {entry.absence.name for entry in dead_nodes}
+    causes = [*dead_nodes, *(entry for entry in causes if entry.absence.name not in explained)]
     unexpected = [entry for entry in causes if not any(_is_replacement(entry.absence, pod) for pod in planned)]
     for entry in unexpected:
         absence = entry.absence
         key = absence.pod.key if absence.pod is not None else None
-        text = f"{absence.name} {'is down' if key else 'cannot be recreated'}: {entry.cause}"
+        text = f"{absence.name} {_describe_state(absence)}: {entry.cause}"
         if ctx.mark_reported(PauseReason("cause", f"{key.uid if key else node.name} {text}", text)):
-            ctx.record("note", text, key)
+            ctx.note("member-down", text, key)
     for pod in evicted:
         matches = (entry.cause for entry in unexpected if _is_replacement(entry.absence, pod))
         cause = next(matches, "") if pod.step.is_down else ""
         if cause and cause not in pod.note:
             # The note of an unscheduled pod only repeats the scheduler's message.
             is_unscheduled = pod.successor is not None and not pod.successor_node
-            ctx.update_pod(pod.pod.uid, note=f"{'Pending' if is_unscheduled else pod.note}; {cause}")
+            ctx.update_pod(pod.pod.uid, note=f"{'Pending' if is_unscheduled else pod.note}: {cause}")
         if cause != pod.cause:
             ctx.update_pod(pod.pod.uid, cause=cause)
+
+
+def _describe_state(absence: Absence) -> str:
+    if absence.pod is None:
+        return "cannot be recreated"
+    return "is Pending" if absence.pod.phase == "Pending" else "is down"
+
+
+def _find_dead_node(ctx: StepContext, evicted: PodRun) -> AbsenceCause | None:
+    """Return the cause if the snapshot shows that the replacement's node, or the only one that fits it, is NotReady.
+
+    The background lookup finds a dead node only for a scheduled pod, and only after some seconds.
+    """
+    ensemble = ctx.state.get_ensemble(evicted.ensemble)
+    if ensemble is None or not evicted.step.is_down:
+        return None
+    pod = next((p for p in ctx.snapshot.get_member_pods(ensemble) if p.key == evicted.successor), None)
+    if pod is None or pod.ready:
+        return None
+    planned = ctx.state.find_planned_member(evicted, ctx.node.name)
+    needs_own_node = planned is not None and planned.placement.needs_uncordon
+    node = find_node(ctx.snapshot, pod.node or (ctx.node.name if needs_own_node else ""))
+    if node is None or node.ready is True:
+        return None
+    return AbsenceCause(Absence(ensemble.get_owner_group(pod), pod.name, pod), f"{node.name} is NotReady", "Kubernetes")
 
 
 def _is_replacement(absence: Absence, evicted: PodRun) -> bool:

@@ -34,8 +34,8 @@ def find_excess_elections(ctx: StepContext) -> PauseReason | None:
         for p in ctx.snapshot.get_member_pods(e)
         if p.uid in remaining and _is_leader(ctx, p.uid)
     ]
-    cause = f", since {' and '.join(leader_names)} on {ctx.node.name} leads now" if leader_names else ""
-    text = f"the plan had {format_count(planned, 'election')}, and now it takes {total}{cause}"
+    cause = f". The leader on {ctx.node.name} is now {' and '.join(leader_names)}" if leader_names else ""
+    text = f"The run now needs {format_count(total, 'election')} ({planned} planned){cause}"
     return PauseReason("elections", " ".join((str(total), ctx.node.name, *leader_names)), text)
 
 

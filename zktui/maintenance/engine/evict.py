@@ -22,6 +22,7 @@ from zktui.maintenance.model.run import Gate, GateName, GateStatus, HoldKind, No
 from zktui.maintenance.snapshot.drain_filters import check_delete_timeout
 from zktui.maintenance.state.effects import EvictPod
 from zktui.maintenance.state.run_state import StepContext, find_node, find_pod
+from zktui.util.text import format_duration
 
 GRACE_MARGIN = 30.0
 """Seconds beyond its grace period after which a terminating pod is overdue."""
@@ -139,13 +140,18 @@ def update_gates(ctx: StepContext, pod: PodRun) -> bool:
     already_blocked = {gate.name for gate in pod.gates if gate.status is GateStatus.BLOCKED}
     for gate in closed:
         if gate.status is GateStatus.BLOCKED and gate.name not in already_blocked:
-            ctx.record("gate", f"{pod.pod.name}: {gate.name} is blocked: {gate.evidence}", pod.pod)
+            ctx.record(
+                "gate",
+                f'Eviction of {pod.pod.name} blocked by check "{gate.name.label}". {gate.evidence}',
+                pod.pod,
+                {"gate": gate.name.value},
+            )
     ctx.update_pod(
         pod.pod.uid, step=PodStep.GATE, gates=gates, note=note, outage_accepted=_is_outage_accepted(ctx, pod)
     )
     if closed:
-        ctx.set_message(f"{pod.pod.name} waits for {closed[0].name}: {closed[0].evidence}")
-        _fail_on_timeout(ctx, pod, f"{pod.pod.name} waited for {closed[0].name}", f": {closed[0].evidence}")
+        ctx.set_message(f"Waiting to evict {pod.pod.name}. {closed[0].evidence}")
+        _fail_on_timeout(ctx, pod, f"to evict {pod.pod.name}", closed[0].evidence)
     return not closed
 
 
@@ -188,8 +194,8 @@ def _evict_next_member(ctx: StepContext, members: list[PodRun]) -> None:
         if lease_renewal.announce_intent(ctx, "evict", chosen.pod.uid) and _is_snapshot_uncached(ctx):
             _evict(ctx, chosen)
     elif all(gate.is_open for pod in ctx.node.pods if pod.pod == ordered[0].pod for gate in pod.gates):
-        ctx.set_message(f"{ordered[0].pod.name} was refused and is tried again soon: {ordered[0].last_reply}")
-        _fail_on_timeout(ctx, ordered[0], f"{ordered[0].pod.name} was refused")
+        ctx.set_message(f"Retrying the eviction of {ordered[0].pod.name} shortly. Last reply: {ordered[0].last_reply}")
+        _fail_on_timeout(ctx, ordered[0], f"to evict {ordered[0].pod.name}")
 
 
 def _get_budget_version(ctx: StepContext, pod: Pod) -> str:
@@ -224,10 +230,12 @@ def _evict_next_other(ctx: StepContext, others: list[PodRun]) -> None:
             _evict(ctx, pod)
         return
     waiting = next((p for p in ctx.node.pods if not p.member and not p.step.is_finished), others[0])
-    ctx.set_message(f"{waiting.pod.name} has to leave first: {waiting.note or waiting.last_reply or 'it is leaving'}")
+    ctx.set_message(
+        f"Waiting for {waiting.pod.name} to be evicted: {waiting.note or waiting.last_reply or 'terminating'}"
+    )
     for pod in others:
         if pod.step.awaits_eviction:
-            _fail_on_timeout(ctx, pod, f"{pod.pod.name} could not be evicted")
+            _fail_on_timeout(ctx, pod, f"to evict {pod.pod.name}")
 
 
 def _is_snapshot_uncached(ctx: StepContext) -> bool:
@@ -260,9 +268,9 @@ def _check_other_pod(ctx: StepContext, pod: Pod) -> Gate | None:
 def _evict(ctx: StepContext, pod: PodRun) -> None:
     grace = _get_grace_period(ctx, pod)
     ctx.update(evicted=ctx.state.evicted | {pod.pod.uid})
-    ctx.update_pod(pod.pod.uid, step=PodStep.EVICT, attempts=pod.attempts + 1, retry_at=None, note="eviction sent")
-    ctx.set_message(f"evicting {pod.pod.name}")
-    ctx.send(EvictPod(pod.pod, grace), "evict", f"evict {pod.pod.name} (uid {pod.pod.uid[:8]})", pod.pod)
+    ctx.update_pod(pod.pod.uid, step=PodStep.EVICT, attempts=pod.attempts + 1, retry_at=None, note="eviction requested")
+    ctx.set_message(f"Evicting {pod.pod.name}")
+    ctx.send(EvictPod(pod.pod, grace), "evict", f"Evicting {pod.pod.name}", pod.pod)
 
 
 def _get_grace_period(ctx: StepContext, pod: PodRun) -> int | None:
@@ -275,7 +283,7 @@ def on_reply(ctx: StepContext, change: EvictPod, reply: Reply[EvictionReceipt]) 
     if pod is None:
         return
     result = classify_reply(reply, pod.attempts)
-    ctx.record("reply", f"evict {pod.pod.name}: {result.message}", pod.pod, {"outcome": result.outcome.value})
+    ctx.record("reply", result.describe(pod.pod.name), pod.pod, {"outcome": result.outcome.value})
     match result.outcome:
         case EvictionOutcome.GRANTED:
             ctx.update_pod(
@@ -287,12 +295,12 @@ def on_reply(ctx: StepContext, change: EvictPod, reply: Reply[EvictionReceipt]) 
                 note="terminating",
             )
         case EvictionOutcome.UNKNOWN | EvictionOutcome.GONE:
-            note = "outcome unknown: reading before anything else"
+            note = "eviction outcome unknown; checking the pod"
             ctx.update_pod(pod.pod.uid, last_reply=result.message, retry_at=ctx.now + result.retry_delay, note=note)
         case EvictionOutcome.FORBIDDEN:
             ctx.update_pod(pod.pod.uid, step=PodStep.GATE, last_reply=result.message)
             ctx.update(evicted=ctx.state.evicted - {pod.pod.uid})
-            fail_run(ctx, f"{pod.pod.name} was not evicted: {result.message}")
+            fail_run(ctx, "forbidden", result.describe(pod.pod.name))
         case _:
             _on_rejected(ctx, pod, result)
 
@@ -331,11 +339,11 @@ def _resolve_unknown_eviction(ctx: StepContext, pod: PodRun) -> None:
         return
     granting = [b for b in find_pod_budgets(observed, budgets.value or ()) if observed.name in b.disrupted_pods]
     if granting:
-        note = f"{granting[0].name} counts it as being disrupted: the deletion may still come"
+        note = f"listed as disrupted in PDB {granting[0].name}; the deletion may still follow"
         ctx.update_pod(pod.pod.uid, note=note)
         return
     # The UID stays in `evicted`, because a server that crashed midway may have marked the pod for this eviction.
-    ctx.record("note", f"{pod.pod.name} was not evicted; checking its gates again", pod.pod)
+    ctx.note("not-evicted", f"{pod.pod.name} was not evicted. Repeating the pre-eviction checks", pod.pod)
     ctx.update_pod(pod.pod.uid, step=PodStep.GATE, gates=(), note="")
 
 
@@ -346,25 +354,28 @@ def _track_termination(ctx: StepContext, pod: PodRun) -> None:
         grace = observed.spec.grace_period if observed is not None else 30
     time_limit = grace + GRACE_MARGIN
     waited = ctx.get_wait_time(pod.pod.uid)
-    ctx.set_message(f"{pod.pod.name} terminates")
+    node = find_node(ctx.snapshot, ctx.node.name)
+    not_ready = node is not None and node.ready is not True
+    node_hint = f": {ctx.node.name} is NotReady" if not_ready else ""
+    ctx.set_message(f"{pod.pod.name} is terminating{node_hint}")
     overdue_finding = (
         check_delete_timeout(observed, ctx.run.plan.options, ctx.timestamp)
         if observed is not None and not pod.member
         else None
     )
     if overdue_finding is not None:
-        ctx.record("note", f"{pod.pod.name}: {overdue_finding.text}", pod.pod)
+        ctx.note("delete-timeout", f"{pod.pod.name}: {overdue_finding.text}", pod.pod)
         ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=overdue_finding.text)
         return
     if waited > time_limit:
-        node = find_node(ctx.snapshot, ctx.node.name)
-        not_ready = node is not None and node.ready is not True
-        node_hint = f"{ctx.node.name} is not Ready" if not_ready else "is its node alive?"
-        reason = f"{pod.pod.name} terminates for {waited:.0f} s, and had {time_limit - GRACE_MARGIN:.0f} s: {node_hint}"
+        reason = (
+            f"{pod.pod.name} is still terminating after {format_duration(waited)} (grace period "
+            f"{format_duration(grace)}){node_hint}"
+        )
         since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
         action = build_out_of_service_action(ctx.node.name) if not_ready else None
         command = command_hints.format_kubectl("describe", "pod", pod.pod.name, namespace=pod.pod.namespace)
-        remedy = action.text if action else f"{command}: zktui never deletes by force"
+        remedy = action.text if action else f"zktui does not force-delete pods. Inspect the pod: {command}"
         gate = Gate(
             GateName.RECOVERY,
             GateStatus.BLOCKED,
@@ -376,10 +387,11 @@ def _track_termination(ctx: StepContext, pod: PodRun) -> None:
         )
         ctx.update_pod(pod.pod.uid, gates=(gate,), note=reason)
         ctx.set_message(reason)
-    _fail_on_timeout(ctx, pod, f"{pod.pod.name} did not leave")
+    _fail_on_timeout(ctx, pod, f"for {pod.pod.name} to terminate")
 
 
-def _fail_on_timeout(ctx: StepContext, pod: PodRun, summary: str, detail: str = "") -> None:
+def _fail_on_timeout(ctx: StepContext, pod: PodRun, awaited: str, detail: str = "") -> None:
     limit = ctx.run.plan.options.timeout
     if limit > 0 and ctx.get_wait_time(pod.pod.uid) > limit:
-        fail_run(ctx, f"{summary} for longer than --timeout {limit:.0f} s{detail}")
+        suffix = f". {detail}" if detail else ""
+        fail_run(ctx, "timeout", f"Timed out after {format_duration(limit)} (--timeout) waiting {awaited}{suffix}")

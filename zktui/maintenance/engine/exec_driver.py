@@ -54,12 +54,16 @@ class ExecDriver:
         self._task = asyncio.get_running_loop().create_task(self._wait(process))
 
     async def _wait(self, process: ExecProcess | None) -> None:
-        result = ExecResult(ExecStatus.UNKNOWN, reason="this session has no access to it, and it may still be running")
+        result = ExecResult(
+            ExecStatus.UNKNOWN, reason="this session cannot access the command, which may still be running"
+        )
         try:
             if process is not None:
                 result = await process.wait(self._add_lines)
         except Exception as error:  # noqa: BLE001 - the run must not wait forever for a result
-            result = ExecResult(ExecStatus.UNKNOWN, reason=f"zktui failed to follow it ({type(error).__name__})")
+            result = ExecResult(
+                ExecStatus.UNKNOWN, reason=f"zktui could not monitor the command ({type(error).__name__})"
+            )
         self._process = None
         self._on_ended(result)
 

@@ -50,9 +50,9 @@ def attach_to_command(ctx: StepContext) -> None:
 def stop_command(ctx: StepContext) -> None:
     """Stop the command if it is running. The run does not end before the command has."""
     if ctx.run.has_running_command and not ctx.run.stopping_command:
-        text = f"Stopping the command for {ctx.node.name}: SIGTERM now, SIGKILL in 10 s. Remote work may continue"
+        text = f"Stopping the command for {ctx.node.name} (SIGTERM, then SIGKILL after 10s). Remote work may continue"
         ctx.update_run(stopping_command=True, message=text)
-        ctx.record("note", text)
+        ctx.note("stopping-command", text)
         ctx.effects.append(StopExec())
 
 

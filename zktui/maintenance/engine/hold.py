@@ -6,6 +6,7 @@ from zktui.maintenance.engine import node_health, node_work
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import HoldKind, NodeStep, PodStep
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, is_node_gone
+from zktui.util.text import format_duration, summarize_names
 
 REPEAT_GUARD = 5.0
 """Seconds after the user has released one node in which a release of the next is taken for a repeated key press."""
@@ -21,8 +22,7 @@ def enter_hold(ctx: StepContext) -> None:
         return
     ctx.enter_node_step(NodeStep.HOLD, _describe_hold(ctx))
     node_work.begin_work(ctx)
-    state = "is ready for maintenance" if ctx.node.active_work is not None else "is yours"
-    ctx.record("hold", ctx.node.note if is_node_gone(ctx) else f"{name} {state}: {ctx.node.note}")
+    ctx.record("hold", ctx.node.note if is_node_gone(ctx) else f"{name} is ready for maintenance. {ctx.node.note}")
 
 
 def advance_hold(ctx: StepContext, *, has_leases: bool) -> None:
@@ -42,8 +42,8 @@ def advance_hold(ctx: StepContext, *, has_leases: bool) -> None:
         ctx.enter_node_step(NodeStep.UNCORDON)
     else:
         is_timed = hold.kind is HoldKind.SECONDS
-        remaining = f", {hold.seconds - elapsed:.0f} s more" if is_timed else " until you uncordon it"
-        ctx.set_message(f"{node.name} is held{remaining}: {_describe_hold(ctx)}")
+        remaining = f"for another {format_duration(round(hold.seconds - elapsed))}" if is_timed else "until released"
+        ctx.set_message(f"Holding {node.name} {remaining}. {_describe_hold(ctx)}")
 
 
 def _stays_cordoned(ctx: StepContext) -> bool:
@@ -52,7 +52,7 @@ def _stays_cordoned(ctx: StepContext) -> bool:
 
 def _leave_cordoned(ctx: StepContext) -> None:
     ctx.enter_node_step(NodeStep.LEFT_CORDONED)
-    text = describe_gone_node(ctx) if is_node_gone(ctx) else f"{ctx.node.name} stays cordoned, as asked"
+    text = describe_gone_node(ctx) if is_node_gone(ctx) else f"{ctx.node.name} stays cordoned, as requested"
     ctx.record("note" if ctx.node.work is not None else "drained", text)
     ctx.move_to_next_node()
 
@@ -68,10 +68,10 @@ def get_release_delay(ctx: StepContext) -> float:
 def _describe_hold(ctx: StepContext) -> str:
     """Describe the state of the held node, including members that wait for it and the autoscaler risk."""
     waiting = [p.pod.name for p in ctx.node.pods if p.step is PodStep.UNSCHEDULABLE]
+    pending = f"{summarize_names(waiting)} {'is' if len(waiting) == 1 else 'are'} Pending"
     if is_node_gone(ctx):
-        suffix = f"; {', '.join(waiting)} waits for another node" if waiting else ""
-        return f"{describe_gone_node(ctx)}: nothing is there to hold{suffix}"
-    text = "cordoned and empty, it is a candidate for removal by an autoscaler"
+        return f"{describe_gone_node(ctx)}. {pending} until a node has room" if waiting else describe_gone_node(ctx)
+    text = "The cluster autoscaler may delete this node (--keep-node prevents that)"
     if ctx.run.plan.options.keep_node and ctx.node.cordoned_by_us:
-        text = "autoscalers are asked to spare it while it is cordoned"
-    return f"{', '.join(waiting)} waits for its uncordon; {text}" if waiting else text
+        text = "The node is annotated against deletion by autoscalers"
+    return f"{pending} until the uncordon. {text}" if waiting else text

@@ -26,7 +26,7 @@ def build_events(before: MachineState, after: MachineState) -> tuple[EventSpec, 
         event for node in after.run.nodes for event in builder.iter_node_events(old_nodes.get(node.name, node), node)
     ]
     if after.run.status.has_ended and not before.run.status.has_ended:
-        message = f"run {after.run.id} has ended ({after.run.status.value}) and leaves it cordoned"
+        message = f"Node is still cordoned: run {after.run.id} ended with status {after.run.status.value}"
         still_cordoned = (n for n in after.run.nodes if n.cordoned_by_us and n.step is not NodeStep.LEFT_CORDONED)
         events += [_build_node_event(node, REASON_STOPPED, message, warning=True) for node in still_cordoned]
     return tuple(events)
@@ -42,27 +42,25 @@ class _EventBuilder:
         members = [pod for pod in new.pods if pod.member]
         names = ", ".join(pod.pod.name for pod in members)
         if _has_confirmed_cordon(self._after, new) and not _has_confirmed_cordon(self._before, old):
-            yield _build_node_event(new, REASON_CORDONED, f"cordoned for maintenance by {self._after.holder}")
+            yield _build_node_event(new, REASON_CORDONED, f"Cordoned for maintenance by {self._after.holder}")
         if new.step in DRAINED_STEPS and old.step not in DRAINED_STEPS:
-            suffix = f"; {names} had to leave" if names else ""
-            yield _build_node_event(new, REASON_DRAINED, f"drained by {self._run_label}{suffix}")
+            suffix = f"; evicted {names}" if names else ""
+            yield _build_node_event(new, REASON_DRAINED, f"Drained by {self._run_label}{suffix}")
             yield from _build_statefulset_events(
-                self._after, new, REASON_DRAINED, f"{names} had to leave node {new.name}, by {self._run_label}"
+                self._after, new, REASON_DRAINED, f"Evicted {names} from node {new.name} ({self._run_label})"
             )
         if (
             _has_confirmed_cordon(self._before, old)
             and not new.cordoned_by_us
             and self._was_uncordoned_by_run(old, new)
         ):
-            yield _build_node_event(new, REASON_UNCORDONED, f"uncordoned by {self._run_label}, which had cordoned it")
+            yield _build_node_event(new, REASON_UNCORDONED, f"Uncordoned by {self._run_label}")
         if new.step is NodeStep.VERIFIED and old.step is not NodeStep.VERIFIED:
             placements = ", ".join(f"{pod.pod.name} on {pod.successor_node}" for pod in members if pod.successor_node)
-            serving = (
-                f"every member that had to leave serves again: {placements}" if placements else "no member had to leave"
-            )
+            serving = f"Maintenance complete; rejoined: {placements}" if placements else "Maintenance complete"
             yield _build_node_event(new, REASON_VERIFIED, f"{serving} ({self._run_label})")
             yield from _build_statefulset_events(
-                self._after, new, REASON_VERIFIED, f"Ready, serving and caught up: {placements} ({self._run_label})"
+                self._after, new, REASON_VERIFIED, f"Rejoined and in sync: {placements} ({self._run_label})"
             )
 
     def _was_uncordoned_by_run(self, old: NodeRun, new: NodeRun) -> bool:

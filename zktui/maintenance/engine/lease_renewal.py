@@ -26,6 +26,7 @@ from zktui.maintenance.state.lease import (
 )
 from zktui.maintenance.state.lease_record import build_lease_annotations, encode_record, find_record_size_error
 from zktui.maintenance.state.run_state import StepContext
+from zktui.util.text import summarize_names
 
 RETRY_DELAY = 1.0
 """Seconds before the next attempt after a rejection or a lost reply."""
@@ -57,16 +58,16 @@ def ensure_leases(ctx: StepContext) -> bool:
 
 def _on_lease_lost(ctx: StepContext, lease: Lease) -> None:
     """Fail the run. If another process took over this same run, it owns the cordons, so suggest no undo."""
-    holder = lease.holder or "someone who has released it since"
-    reason = f"the lease {lease.namespace}/{lease.name} was lost to {holder}"
+    holder = lease.holder or "another process, which has since released it"
+    reason = f"Lost Lease {lease.namespace}/{lease.name} to {holder}"
     if lease.annotations.get(RUN_ANNOTATION) != ctx.run.id:
-        fail_run(ctx, reason)
+        fail_run(ctx, "lease-lost", reason)
         return
     names = ctx.run.cordoned
     for name in names:
         ctx.update_named_node(name, cordoned_by_us=False)
-    leftovers = f"Cordoned for it: {', '.join(names)}." if names else ""
-    fail_run(ctx, f"{reason}, where this run continues: nothing has to be undone here", leftovers)
+    leftovers = f"Cordoned by the run: {summarize_names(names)}." if names else ""
+    fail_run(ctx, "taken-over", f"{reason}. The run continues there; nothing needs to be undone", leftovers)
 
 
 def save_progress(ctx: StepContext) -> None:
@@ -100,7 +101,7 @@ def _renew_if_due(ctx: StepContext, max_age: float, max_progress_delay: float = 
         lease = state.leases.get(namespace)
         if lease is None or ctx.now < state.lease_retry_at:
             return False
-        _write_lease(ctx, replace(lease, renewed_at=ctx.timestamp), "renew", f"renew the lease in {namespace}")
+        _write_lease(ctx, replace(lease, renewed_at=ctx.timestamp), "renew", f"Renewing the Lease in {namespace}")
         return False
     return True
 
@@ -111,7 +112,7 @@ def _write_lease(ctx: StepContext, lease: Lease, kind: str, text: str) -> None:
     payload = lease.annotations.get(STATE_ANNOTATION, "")
     size_error = find_record_size_error(payload, len(ctx.run.nodes))
     if size_error:
-        fail_run(ctx, f"the run's state can't be kept: {size_error}")
+        fail_run(ctx, "state-too-large", f"Cannot save the run's state: {size_error}")
         return
     comparable = encode_record(ctx.state, comparable=True)
     if payload:
@@ -157,17 +158,17 @@ def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
         if current is not None:
             _on_lease_lost(ctx, current)
         else:
-            fail_run(ctx, f"the lease {lease_name} was deleted meanwhile")
+            fail_run(ctx, "lease-lost", f"Lease {lease_name} was deleted before the run could be taken over")
         return
     if current is None:
-        _write_lease(ctx, lease, "claim", f"take the lease {lease_name}")
+        _write_lease(ctx, lease, "claim", f"Acquiring Lease {lease_name}")
         return
     if current.holder and takeover_version is None and not _has_expired(ctx, current):
-        ctx.set_message(f"waiting: {describe_holder(current, state.holder)}")
+        ctx.set_message(f"Waiting for another operation to finish: {describe_holder(current, state.holder)}")
         return
     conflict = unfinished_run_reason(current, ctx.run.id)
     if conflict:
-        fail_run(ctx, conflict)
+        fail_run(ctx, "unfinished-run", conflict)
         return
     updated = replace(
         lease,
@@ -176,8 +177,8 @@ def _acquire(ctx: StepContext, namespace: str, current: Lease | None) -> None:
         transitions=current.transitions + 1,
         annotations=current.annotations,
     )
-    previous_holder = f", which {current.holder} left" if current.holder else ""
-    _write_lease(ctx, updated, "claim", f"take the lease {lease_name}{previous_holder}")
+    previous_holder = f" (previously held by {current.holder})" if current.holder else ""
+    _write_lease(ctx, updated, "claim", f"Acquiring Lease {lease_name}{previous_holder}")
 
 
 def _has_expired(ctx: StepContext, lease: Lease) -> bool:
@@ -208,4 +209,6 @@ def on_reply(ctx: StepContext, change: CreateLease | UpdateLease, reply: Reply[L
     )
     if isinstance(reply, Rejection) and reply.is_forbidden:
         verb = "create" if isinstance(change, CreateLease) else "update"
-        fail_run(ctx, f"not permitted to {verb} leases.coordination.k8s.io in {namespace}: {reply.message}")
+        fail_run(
+            ctx, "forbidden", f"No permission to {verb} leases.coordination.k8s.io in {namespace}: {reply.message}"
+        )

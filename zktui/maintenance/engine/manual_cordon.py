@@ -27,30 +27,36 @@ async def set_cordon(
     """
     if unschedulable:
         await _require_leases_free(cluster, namespaces)
-    current = _unwrap(await cluster.get_node(node.name), f"{node.name} could not be read")
+    current = _unwrap(await cluster.get_node(node.name), f"Cannot read {node.name}")
     if current.uid != node.uid:
-        raise RunStartError(f"{node.name} is another node of the same name now. Nothing was changed.")
+        raise RunStartError(f"{node.name} was replaced by a new node with the same name. Nothing was changed.")
     if current.unschedulable is unschedulable:
-        return f"{node.name} is {'cordoned' if unschedulable else 'open'} already."
-    description = f"{'cordon' if unschedulable else 'uncordon'} {node.name}"
+        return f"{node.name} is already {'cordoned' if unschedulable else 'schedulable'}."
+    kind = "cordon" if unschedulable else "uncordon"
+    description = f"{kind.capitalize()}ing {node.name}"
     data = {"node": current.name, "uid": current.uid, "unschedulable": unschedulable}
-    kind = description.partition(" ")[0]
     journal.append(JournalEvent(0, clock.timestamp(), kind, description, current.name, data=data))
     reply = await cluster.cordon(current, unschedulable, None if unschedulable else build_uncordon_annotations(current))
-    result = "done" if isinstance(reply, Success) else reply.message if isinstance(reply, Rejection) else reply.error
-    journal.append(JournalEvent(0, clock.timestamp(), "reply", f"{description}: {result}", current.name))
+    result = describe_cordon_reply(node.name, reply, unschedulable=unschedulable)
+    journal.append(JournalEvent(0, clock.timestamp(), "reply", result, current.name))
     if isinstance(reply, Rejection):
-        raise RunStartError(
-            f"{description}: {result}. Nothing was changed.", "Read the node again before you repeat it."
-        )
+        raise RunStartError(f"{result}. Nothing was changed.", "Check the node, then try again.")
     if not isinstance(reply, Success):
-        raise RunStartError(
-            f"{description}: no answer ({result}). Whether it was done is not known.", "Read the node again."
-        )
+        raise RunStartError(f"{result}. The request may have been applied.", "Check the node before you try again.")
     if unschedulable:
-        return f"{node.name} is cordoned: no new pod goes there, and those that run there stay."
+        return f"{node.name} cordoned. Its running pods are not affected."
     run_id = get_cordon_run_id(current)
-    return f"{node.name} is open again{f', which maintenance {run_id} had cordoned' if run_id else ''}."
+    return f"{node.name} uncordoned.{f' It was cordoned by run {run_id}.' if run_id else ''}"
+
+
+def describe_cordon_reply(node: str, reply: Reply[Node], *, unschedulable: bool) -> str:
+    """Describe the reply to a cordon or an uncordon in one line."""
+    verb = "cordon" if unschedulable else "uncordon"
+    if isinstance(reply, Success):
+        return f"{node} {verb}ed"
+    if isinstance(reply, Rejection):
+        return f"Cannot {verb} {node}: {reply.message} (HTTP {reply.code})"
+    return f"No response to the {verb} of {node} ({reply.error})"
 
 
 async def _require_leases_free(cluster: KubeClient, namespaces: Iterable[str]) -> None:
@@ -58,10 +64,11 @@ async def _require_leases_free(cluster: KubeClient, namespaces: Iterable[str]) -
         reply = await cluster.get_lease(namespace, LEASE_NAME)
         if isinstance(reply, Rejection) and reply.code == 404:
             continue
-        lease = _unwrap(reply, f"Whether a maintenance is under way in {namespace} is not known")
+        lease = _unwrap(reply, f"Cannot check for another maintenance in {namespace}")
         if held_by := describe_holder(lease):
             raise RunStartError(
-                f"{held_by}. Nothing was changed.", f"Wait for its end, or look: {command_hints.format_zktui('where')}"
+                f"{held_by}. Nothing was changed.",
+                f"Wait for that operation to finish. For details: {command_hints.format_zktui('where')}",
             )
 
 

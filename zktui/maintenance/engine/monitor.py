@@ -24,6 +24,7 @@ from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.lease_lock import LeaseLock
 from zktui.maintenance.state.run_state import StablePeriod
+from zktui.util.text import format_duration
 
 GATE_TIMEOUT = 60.0
 """Seconds, beyond the stabilization period, that a drill or a repair waits for gates that can open by themselves."""
@@ -133,7 +134,7 @@ class MemberMonitor:
     def describe_absence(self, pod: Pod) -> str:
         """Describe why this member has not rejoined yet."""
         if self.has_rejoined(pod):
-            return "has not served for the dwell yet"
+            return "still in the stabilization period"
         return not_rejoined_reason(self.snapshot, self.ensemble, pod, self._clock.now())
 
     def evaluate_gates(
@@ -186,17 +187,17 @@ class MemberMonitor:
             gates = await read_gates()
             closed = [gate for gate in gates if not gate.is_open]
             if blocked := next((gate for gate in closed if gate.status is GateStatus.BLOCKED), None):
-                raise RunStartError(f"The {blocked.name} gate is closed: {blocked.evidence}.", blocked.remedy)
+                raise RunStartError(f'Check "{blocked.name.label}" failed. {blocked.evidence}.', blocked.remedy)
             if renewed and not closed:
                 return gates
-            awaited = [f"{gate.name}: {gate.evidence}" for gate in closed] or ["the lease to be renewed"]
+            awaited = [f'check "{gate.name.label}" ({gate.evidence})' for gate in closed] or ["the Lease renewal"]
             timeout = GATE_TIMEOUT + self.ensemble.stabilization_period
             if self._clock.now() - started >= timeout:
                 hint = next((gate.remedy for gate in closed), "")
-                raise RunStartError(f"Waited {timeout:.0f} s in vain for {awaited[0]}.", hint)
+                raise RunStartError(f"Timed out after {format_duration(timeout)} waiting for {awaited[0]}.", hint)
             if reported != (names := [gate.name.value for gate in closed]):
                 reported = names
-                on_wait(f"waiting for {'; '.join(awaited)}")
+                on_wait(f"Waiting for {'; '.join(awaited)}")
             await self._clock.sleep(GATE_POLL_INTERVAL)
 
 

@@ -13,6 +13,7 @@ from zktui.maintenance.engine.finish import fail_run
 from zktui.maintenance.model.node_work import WorkOutcome
 from zktui.maintenance.model.run import NodeRun, NodeStep
 from zktui.maintenance.state.run_state import Heartbeat, MachineState, StepContext
+from zktui.util.text import format_duration
 
 UNREADABLE_TIMEOUT = 15.0
 """Seconds for which failed reads of the Lease are retried before the Ready condition alone decides."""
@@ -83,30 +84,32 @@ def _count_renewal(ctx: StepContext, since: float) -> None:
         baseline = version or heartbeat.baseline or ""
         heartbeat = replace(heartbeat, baseline=baseline, renewals=heartbeat.renewals + is_renewal, unavailable=False)
     elif heartbeat.baseline is None and not heartbeat.unavailable and is_hopeless:
-        ctx.record("note", f"Warning: {lease.reason}. Only the Ready condition shows whether {heartbeat.node} is back")
+        ctx.note(
+            "heartbeat-unavailable", f"Warning: {lease.reason}. Using only the Ready condition of {heartbeat.node}"
+        )
         heartbeat = replace(heartbeat, unavailable=True)
     ctx.update(heartbeat=heartbeat)
 
 
 def override_heartbeat(ctx: StepContext) -> None:
     """Let the node be uncordoned although it is not known to be back."""
-    ctx.record("override", f"Heartbeat check of {ctx.node.name} overridden: {ctx.run.awaiting_node}")
+    ctx.record("override", f"Heartbeat check of {ctx.node.name} overridden by {ctx.user}. Was: {ctx.run.awaiting_node}")
     ctx.update(heartbeat=replace(_get_heartbeat(ctx), overridden=True))
-    ctx.update_run(awaiting_node="", message=f"Uncordoning {ctx.node.name} without waiting for it")
+    ctx.update_run(awaiting_node="", message=f"Uncordoning {ctx.node.name} without waiting for a heartbeat")
 
 
 def wait_for_node(ctx: StepContext, node: Node) -> bool:
     """Return True while the node must not be uncordoned. The run fails once --timeout has passed."""
     reason = _waiting_reason(ctx, node)
     if reason and reason != ctx.run.awaiting_node:
-        ctx.record("note", reason)
+        ctx.note("awaiting-node", reason)
     ctx.update_run(awaiting_node=reason)
     if not reason:
         return False
     ctx.set_message(reason)
     limit = ctx.run.plan.options.timeout
     if 0 < limit < ctx.get_wait_time(node.name):
-        fail_run(ctx, f"{node.name} did not come back within --timeout {limit:.0f} s. {reason}")
+        fail_run(ctx, "timeout", f"Timed out after {format_duration(limit)} (--timeout). {reason}")
     return True
 
 
@@ -119,8 +122,8 @@ def _waiting_reason(ctx: StepContext, node: Node) -> str:
     if renewals is None or renewals >= _get_required_renewals(ctx):
         return ""
     if renewals:
-        return f"Waiting for a second heartbeat from {node.name}, because the node may still be shutting down"
-    return f"Waiting for a heartbeat from {node.name} before uncordoning it: its kubelet must renew its Lease"
+        return f"Waiting for a second heartbeat from {node.name}, which may still be shutting down"
+    return f"Waiting for a kubelet heartbeat from {node.name} before uncordoning"
 
 
 def _get_required_renewals(ctx: StepContext) -> int:

@@ -20,7 +20,9 @@ from zktui.maintenance.engine import (
     unknown_servers,
 )
 from zktui.maintenance.engine.finish import fail_run, pause_run
+from zktui.maintenance.engine.manual_cordon import describe_cordon_reply
 from zktui.maintenance.engine.pod_list import PodListing, list_pods
+from zktui.maintenance.gates.phrases import describe_not_ready_node
 from zktui.maintenance.gates.remediations import find_discard_action
 from zktui.maintenance.model.eviction_result import is_outcome_unknown
 from zktui.maintenance.model.run import (
@@ -28,6 +30,7 @@ from zktui.maintenance.model.run import (
     Gate,
     GateName,
     GateStatus,
+    NodeRun,
     NodeStep,
     PodRun,
     PodStep,
@@ -41,6 +44,7 @@ from zktui.maintenance.state.node_annotations import (
     get_cordon_run_id,
 )
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
+from zktui.util.text import format_duration, summarize_names
 
 MAX_CORDON_ATTEMPTS = 5
 
@@ -61,7 +65,7 @@ def advance_node(ctx: StepContext, *, has_leases: bool) -> None:
 def _on_node_gone(ctx: StepContext) -> None:
     """Skip a node that no longer exists, but first wait for its members, on which the next node's gates depend."""
     ctx.update_node(cordoned_by_us=False)
-    ctx.record("note", f"{describe_gone_node(ctx)}: nothing to drain")
+    ctx.note("node-gone", f"{describe_gone_node(ctx)}; nothing to drain")
     if any(p.member and p.step.is_down for p in ctx.node.pods):
         ctx.enter_node_step(NodeStep.REJOIN, describe_gone_node(ctx))
     else:
@@ -76,7 +80,7 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
     if ctx.node.step is NodeStep.PENDING:
         ctx.update(pods_listed=False, cordon_attempts=0, cordon_retry_at=ctx.now)
         ctx.enter_node_step(NodeStep.ACQUIRE)
-        ctx.record("claim", f"{ctx.node.name} is next")
+        ctx.record("claim", f"Starting {ctx.node.name} (node {ctx.run.current + 1}/{len(ctx.run.nodes)})")
     if not _prepare_node(ctx):
         return
     node = ctx.node
@@ -89,9 +93,9 @@ def _step_acquire(ctx: StepContext, *, has_leases: bool) -> None:
         _on_already_cordoned(ctx, observed)
     elif ctx.now >= ctx.state.cordon_retry_at and lease_renewal.announce_intent(ctx, "cordon", node.name):
         ctx.enter_node_step(NodeStep.CORDON)
-        ctx.set_message(f"cordoning {node.name}")
+        ctx.set_message(f"Cordoning {node.name}")
         patch = build_cordon_annotations(observed, ctx.run.id, keep_node=ctx.run.plan.options.keep_node)
-        ctx.send(CordonNode(observed, True, patch), "cordon", f"cordon {node.name}")
+        ctx.send(CordonNode(observed, True, patch), "cordon", f"Cordoning {node.name}")
 
 
 def _pause_for_elections(ctx: StepContext) -> bool:
@@ -100,9 +104,9 @@ def _pause_for_elections(ctx: StepContext) -> bool:
     if reason is None or not ctx.mark_reported(reason):
         return False
     if election_budget.ELECTIONS_CODE in ctx.run.plan.options.acknowledged:
-        ctx.record("note", f"{reason.text}: accepted beforehand")
+        ctx.note("elections-accepted", f"{reason.text}. Accepted in advance")
         return False
-    pause_run(ctx, reason.text, "Resume to accept that")
+    pause_run(ctx, "elections", reason.text, "Resume to accept this")
     return True
 
 
@@ -111,7 +115,7 @@ def _on_already_cordoned(ctx: StepContext, observed: Node) -> None:
     if not ctx.node.cordoned_by_us:
         run_id = get_cordon_run_id(observed)
         author = f"run {run_id}" if run_id else "someone else"
-        ctx.record("note", f"{observed.name} is cordoned already, by {author}: it stays so when we are done")
+        ctx.note("already-cordoned", f"{observed.name} was already cordoned by {author}, and will stay cordoned")
     _enter_drain(ctx)
 
 
@@ -128,7 +132,7 @@ def _prepare_node(ctx: StepContext) -> bool:
         _wait_for_snapshot(ctx, observation.reason)
         return False
     if observation.value.ready is not True:
-        fail_run(ctx, f"{node.name} is not Ready: its kubelet can't end pods, so an eviction would never complete")
+        fail_run(ctx, "node-not-ready", describe_not_ready_node(node.name))
         return False
     return _refresh_pods(ctx)
 
@@ -147,9 +151,9 @@ def _refresh_pods(ctx: StepContext) -> bool:
     listing = list_pods(ctx.state, ctx.snapshot, ctx.node)
     if listing.error:
         if listing.final:
-            fail_run(ctx, listing.error)
+            fail_run(ctx, "unreviewed-ensemble", listing.error)
         elif listing.needs_user and ctx.run.status is RunStatus.RUNNING:
-            pause_run(ctx, listing.error, "Move or delete that pod, then resume")
+            pause_run(ctx, "pod-not-evictable", listing.error, "Move or delete that pod, then resume")
         else:
             _wait_for_snapshot(ctx, listing.error)
         return False
@@ -161,7 +165,7 @@ def _refresh_pods(ctx: StepContext) -> bool:
 
 def _record_new_pods(ctx: StepContext, listing: PodListing) -> None:
     for text in listing.new_pod_messages:
-        ctx.record("note", text)
+        ctx.note("new-pod", text)
 
 
 def _reorder_nodes(ctx: StepContext) -> bool:
@@ -191,9 +195,11 @@ def _reorder_nodes(ctx: StepContext) -> bool:
     if not changed:
         return False
     reason = (
-        "its leader keeps the others from going" if remaining[0].name in blocking_nodes else "where the leader is now"
+        "its leader blocks the eviction of the other members"
+        if remaining[0].name in blocking_nodes
+        else "the leader goes last"
     )
-    ctx.record("note", f"{remaining[0].name} is drained before {node.name}, {reason}")
+    ctx.note("reordered", f"Order changed: {remaining[0].name} before {node.name}, because {reason}")
     return True
 
 
@@ -219,9 +225,10 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
     node, verb = change.node.name, "cordon" if change.unschedulable else "uncordon"
     is_current = ctx.run.node is not None and ctx.node.name == node
     is_early = change.unschedulable and not is_current
+    result = describe_cordon_reply(node, reply, unschedulable=change.unschedulable)
+    ctx.record("reply", result)
     match reply:
         case Success():
-            ctx.record("reply", f"{verb} {node}: done")
             ctx.update(
                 unconfirmed_cordons=ctx.state.unconfirmed_cordons - {node},
                 foreign_cordons=ctx.state.foreign_cordons - {node},
@@ -236,16 +243,14 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
                 ctx.update_node(cordoned_by_us=True)
                 _enter_drain(ctx)
             else:
-                ctx.update_node(cordoned_by_us=False)
+                ctx.update_node(cordoned_by_us=False, uncordoned=True)
                 _enter_rejoin(ctx)
             return
-        case NoResponse(error=reason):
-            ctx.record("reply", f"{verb} {node}: no answer ({reason}); reading what came of it")
-        case Rejection(code=code, message=message):
-            ctx.record("reply", f"{verb} {node}: {code}, {message}")
-            if code not in (404, 409, 429) and code < 500:
-                fail_run(ctx, f"{node} could not be {verb}ed: {message}")
-                return
+        case Rejection(code=code) if code not in (404, 409, 429) and code < 500:
+            fail_run(ctx, "cordon-rejected", result)
+            return
+        case _:
+            pass
     unknown = is_outcome_unknown(reply)
     if unknown and change.unschedulable:
         # Assume that the cordon is this run's until a read shows otherwise, so that none goes unreported.
@@ -256,7 +261,7 @@ def on_cordon_reply(ctx: StepContext, change: CordonNode, reply: Reply[Node]) ->
     if not is_current and not is_early:
         ctx.update(extra_uncordon="")
     if attempts >= MAX_CORDON_ATTEMPTS:
-        fail_run(ctx, f"{node} could not be {verb}ed in {attempts} tries")
+        fail_run(ctx, "cordon-failed", f"Cannot {verb} {node}: {attempts} attempts failed")
     elif is_current and change.unschedulable and not unknown:
         ctx.enter_node_step(NodeStep.ACQUIRE)
 
@@ -266,12 +271,12 @@ def on_annotate_reply(ctx: StepContext, change: AnnotateNode, reply: Reply[Node]
     node = change.node.name
     match reply:
         case Success():
-            result = "done"
+            result = "succeeded"
         case Rejection(code=code, message=message):
-            result = f"{code}, {message}"
+            result = f"rejected: {message} (HTTP {code})"
         case NoResponse(error=reason):
-            result = f"no answer ({reason})"
-    ctx.record("reply", f"annotations of {node}: {result}")
+            result = f"got no response ({reason})"
+    ctx.record("reply", f"Removal of the run's annotations from {node} {result}")
     if ctx.run.node is not None and ctx.node.name == node:
         ctx.update_node(cordoned_by_us=False)
         _enter_rejoin(ctx)
@@ -292,12 +297,17 @@ def _step_drain(ctx: StepContext) -> None:
         _skip_remaining_pods(ctx)
     observation = ctx.snapshot.target_nodes.get(node.name)
     if observation is None or (observation.value is None and not observation.absent):
-        _wait_for_snapshot(ctx, observation.reason if observation is not None else "it was not read yet")
+        _wait_for_snapshot(ctx, observation.reason if observation is not None else "not read yet")
         return
     observed = observation.value
     if observed is not None and not observed.unschedulable and observed.uid == node.uid:
         ctx.enter_node_step(NodeStep.ACQUIRE)
-        pause_run(ctx, f"someone uncordoned {node.name} while it was drained", "Resume to cordon it again")
+        pause_run(
+            ctx,
+            "foreign-uncordon",
+            f"{node.name} was uncordoned by someone else during the drain",
+            "Resume to cordon it again",
+        )
         return
     if not ctx.state.pods_listed and not is_node_gone(ctx):
         if ctx.state.scope is None or not ctx.state.scope.for_drain_filters or not _refresh_pods(ctx):
@@ -305,24 +315,28 @@ def _step_drain(ctx: StepContext) -> None:
         ctx.update(pods_listed=True)
     if not observation.is_fresh(ctx.now) and any(pod.step.awaits_eviction for pod in ctx.node.pods):
         # The cordon may have been removed, so an evicted pod could be scheduled here again.
-        _wait_for_snapshot(ctx, f"it was read {ctx.now - observation.at:.0f} s ago, too long to evict anybody from it")
+        _wait_for_snapshot(ctx, "node data is stale; refreshing")
         return
     _end_snapshot_wait(ctx)
     if evict.advance_drain(ctx):
         ctx.enter_node_step(NodeStep.DRAINED)
-        ctx.record("drained", f"{node.name} is drained")
+        ctx.record("drained", f"{node.name} drained")
         node_health.start_tracking(ctx)
         _step_drained(ctx, has_leases=True)
 
 
 def _wait_for_snapshot(ctx: StepContext, reason: str) -> None:
     """Wait for a snapshot that is good enough to decide on, under the same --timeout as a pod."""
-    ctx.set_message(f"{ctx.node.name} waits: {reason}")
+    ctx.set_message(f"Waiting to drain {ctx.node.name}: {reason}")
     key, limit = _get_snapshot_wait_key(ctx), ctx.run.plan.options.timeout
     if key not in ctx.state.wait_started:
         ctx.start_wait(key)
     if 0 < limit < ctx.get_wait_time(key):
-        fail_run(ctx, f"{ctx.node.name} waited for longer than --timeout {limit:.0f} s: {reason}")
+        fail_run(
+            ctx,
+            "timeout",
+            f"Timed out after {format_duration(limit)} (--timeout) waiting to drain {ctx.node.name}: {reason}",
+        )
 
 
 def _end_snapshot_wait(ctx: StepContext) -> None:
@@ -339,7 +353,7 @@ def _skip_remaining_pods(ctx: StepContext) -> None:
     """Skip the pods not yet evicted, because the planned node no longer exists."""
     for pod in ctx.node.pods:
         if pod.step.awaits_eviction:
-            ctx.record("note", f"{pod.pod.name} is left alone: {describe_gone_node(ctx)}", pod.pod)
+            ctx.note("node-gone", f"{pod.pod.name} not evicted: {describe_gone_node(ctx)}", pod.pod)
             ctx.update_pod(pod.pod.uid, step=PodStep.SKIPPED, gates=(), note=describe_gone_node(ctx))
 
 
@@ -371,23 +385,23 @@ def _step_uncordon(ctx: StepContext) -> None:
     observation = ctx.snapshot.target_nodes.get(node.name)
     if is_node_gone(ctx):
         ctx.update_node(cordoned_by_us=False)
-        ctx.record("uncordon", f"{describe_gone_node(ctx)}: nothing to uncordon")
+        ctx.record("uncordon", f"{describe_gone_node(ctx)}; nothing to uncordon")
         _enter_rejoin(ctx)
     elif observation is None or observation.value is None:
-        reason = observation.reason if observation is not None else "it was not read yet"
-        ctx.set_message(f"{node.name} is to be uncordoned: {reason}")
+        reason = observation.reason if observation is not None else "not read yet"
+        ctx.set_message(f"Waiting to uncordon {node.name}: {reason}")
     elif not _has_foreign_cordon(ctx, observation.value) and node_heartbeat.wait_for_node(ctx, observation.value):
         return
     elif not observation.value.unschedulable or _has_foreign_cordon(ctx, observation.value):
         _remove_annotations(ctx, observation.value)
     elif ctx.now < ctx.state.cordon_retry_at:
-        ctx.set_message(f"{node.name} could not be uncordoned: it is tried again soon")
+        ctx.set_message(f"Retrying the uncordon of {node.name} shortly")
     elif not lease_renewal.announce_intent(ctx, "uncordon", node.name):
-        ctx.set_message(f"{node.name} is to be uncordoned: renewing this run's lease first")
+        ctx.set_message(f"Uncordoning {node.name}…")
     else:
-        ctx.set_message(f"uncordoning {node.name}")
+        ctx.set_message(f"Uncordoning {node.name}…")
         change = CordonNode(observation.value, False, build_uncordon_annotations(observation.value))
-        ctx.send(change, "uncordon", f"uncordon {node.name}")
+        ctx.send(change, "uncordon", f"Uncordoning {node.name}")
 
 
 def _has_foreign_cordon(ctx: StepContext, node: Node) -> bool:
@@ -397,15 +411,16 @@ def _has_foreign_cordon(ctx: StepContext, node: Node) -> bool:
 
 def _remove_annotations(ctx: StepContext, observed: Node) -> None:
     """Remove the run's annotations, which kubectl uncordon leaves behind, without changing the node's cordon."""
+    ctx.update_node(uncordoned=not observed.unschedulable)
     is_own = observed.annotations.get(RUN_ANNOTATION) == ctx.run.id
     patch: AnnotationPatch = build_uncordon_annotations(observed) if is_own else {}
     if not patch:
         ctx.update_node(cordoned_by_us=False)
-        result = "nothing to undo, its cordon is someone else's" if observed.unschedulable else "it is open already"
-        ctx.record("uncordon", f"{observed.name}: {result}")
+        result = "stays cordoned: this run did not cordon it" if observed.unschedulable else "is already schedulable"
+        ctx.record("uncordon", f"{observed.name} {result}")
         _enter_rejoin(ctx)
     elif ctx.now >= ctx.state.cordon_retry_at and lease_renewal.announce_intent(ctx, "uncordon", observed.name):
-        text = f"{observed.name} was uncordoned by someone else: take our annotations off"
+        text = f"{observed.name} was uncordoned by someone else. Removing the run's annotations"
         ctx.send(AnnotateNode(observed, patch), "note", text)
 
 
@@ -432,23 +447,31 @@ def _step_rejoin(ctx: StepContext) -> None:
         _wait_for_rejoin(ctx, pending)
         return
     if ctx.state.skipping == ctx.node.name:
-        ctx.record("note", f"{ctx.node.name} was skipped, and every member that had to leave serves again")
-        ctx.enter_node_step(NodeStep.SKIPPED, "skipped by the operator")
+        ctx.note("node-skipped", f"{ctx.node.name} skipped{_describe_rejoined(ctx.node)}")
+        ctx.enter_node_step(NodeStep.SKIPPED, "skipped on request")
         ctx.move_to_next_node()
         return
     ctx.enter_node_step(NodeStep.VERIFIED)
-    ctx.record("verified", f"{ctx.node.name} is done: every member that was there serves again")
+    ctx.record("verified", f"{ctx.node.name} complete{_describe_rejoined(ctx.node)}")
     ctx.move_to_next_node()
+
+
+def _describe_rejoined(node: NodeRun) -> str:
+    """Return a clause on the members that moved and have rejoined, or "" if there are none."""
+    names = [(pod.successor or pod.pod).name for pod in node.pods if pod.member and pod.step is PodStep.REJOINED]
+    return f"; {summarize_names(names)} {'has' if len(names) == 1 else 'have'} rejoined" if names else ""
 
 
 def _wait_for_rejoin(ctx: StepContext, pending: list[PodRun]) -> None:
     pod = pending[0]
-    location = f" on {pod.successor_node}" if pod.successor_node else ""
-    ctx.set_message(f"{pod.pod.name}{location}: {pod.note or 'coming back'}")
+    status = f"{pod.pod.name} is {pod.note}" if pod.note else f"Waiting for {pod.pod.name} to rejoin"
+    ctx.set_message(status)
     _offer_discard(ctx, pod)
     limit = ctx.run.plan.options.timeout
     if limit > 0 and ctx.get_wait_time(pod.pod.uid) > limit:
-        fail_run(ctx, f"{pod.pod.name} did not come back for longer than --timeout {limit:.0f} s")
+        fail_run(
+            ctx, "timeout", f"Timed out after {format_duration(limit)} (--timeout) waiting for {pod.pod.name} to rejoin"
+        )
 
 
 def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
@@ -458,7 +481,7 @@ def _offer_discard(ctx: StepContext, pod: PodRun) -> None:
     gates: tuple[Gate, ...] = ()
     if action is not None:
         since = next((gate.closed_since for gate in pod.gates), None) or ctx.now
-        reason = f"{pod.pod.name} waits for a volume that is tied to a node that does not exist any more"
+        reason = f"{pod.pod.name} is Pending: its volume is bound to a deleted node"
         at = ctx.snapshot.volumes.at
         gate = Gate(
             GateName.PLACEMENT, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action, closed_since=since

@@ -61,7 +61,12 @@ def _advance_start(ctx: StepContext, *, has_leases: bool) -> bool:
     if node is not None and not node.unschedulable:
         ctx.update(intent=None, pods_listed=False)
         ctx.enter_node_step(NodeStep.ACQUIRE)
-        pause_run(ctx, f"{name} was uncordoned by someone else, so its command was not started", "Resume to drain it")
+        pause_run(
+            ctx,
+            "foreign-uncordon",
+            f"{name} was uncordoned by someone else, so its command was not started",
+            "Resume to drain it",
+        )
         return True
     blocker = exec_steps.start_command(ctx, work, has_leases=has_leases)
     if ctx.work.is_running:
@@ -99,7 +104,7 @@ def _list_choices(ctx: StepContext, work: NodeWork) -> tuple[WorkChoice, ...]:
 def _ask_user(ctx: StepContext, problem: str) -> None:
     """Wait for the user's choice, without a timeout."""
     if problem not in (ctx.work.problem, exec_steps.describe_result(ctx.node.name, ctx.work.result)):
-        ctx.record("note", problem)  # the command's result is already in the journal
+        ctx.note("work-problem", problem)  # the command's result is already in the journal
     ctx.update_work(problem=problem, waiting_for="", choices=_list_choices(ctx, ctx.work))
     ctx.set_message(problem)
 
@@ -118,7 +123,7 @@ def _wait(ctx: StepContext, reason: str, choices: tuple[WorkChoice, ...] = (), *
         exec_steps.stop_command(ctx)
         ctx.update_run(blocked=True)
         detail = "The command was still running" if ctx.work.is_running else reason
-        fail_run(ctx, f"--hold-timeout {format_age(limit)} expired on {ctx.node.name}. {detail}")
+        fail_run(ctx, "hold-timeout", f"--hold-timeout {format_age(limit)} expired on {ctx.node.name}. {detail}")
 
 
 def get_time_left(ctx: StepContext) -> float | None:
@@ -131,9 +136,9 @@ def finish_work(ctx: StepContext, outcome: WorkOutcome) -> None:
     name, condition = ctx.node.name, ctx.run.plan.options.until
     texts = {
         WorkOutcome.COMPLETED: f"{name} has been {condition}" if condition else f"The command for {name} is complete",
-        WorkOutcome.OVERRIDDEN: f"Continuing without proof that the work on {name} is complete",
-        WorkOutcome.LEFT_CORDONED: f"{name} is left cordoned, and its work is incomplete",
-        WorkOutcome.NODE_GONE: f"{name} no longer exists, so the command was not run for it",
+        WorkOutcome.OVERRIDDEN: f"Continuing without confirmation that the work on {name} is complete",
+        WorkOutcome.LEFT_CORDONED: f"{name} stays cordoned; its work is incomplete",
+        WorkOutcome.NODE_GONE: f"{name} no longer exists; the command was not run",
     }
     ctx.record("work", texts[outcome], data={"outcome": outcome.value, "until": condition and condition.value})
     ctx.update(intent=None)
@@ -148,13 +153,13 @@ def apply_choice(ctx: StepContext, command: RunCommand) -> None:
     work = node.active_work if node is not None and node.name == command.node else None
     if work is not None and work.problem and choice is WorkChoice.STOP:
         ctx.update_run(blocked=work.result.status is not ExecStatus.FAILED or work.failure_accepted)
-        fail_run(ctx, work.problem)
+        fail_run(ctx, "work-problem", work.problem)
     elif work is None or choice is None or choice not in work.choices or ctx.run.aborting:
         ctx.update_run(message=f"That choice no longer applies to {command.node}. Nothing was changed")
     elif ctx.run.status is RunStatus.PAUSED:
         ctx.update_run(message="The run is paused. Resume it first")
     else:
-        text = f"The user chose “{choice}” for {command.node}. {work.problem or work.waiting_for}"
+        text = f'{ctx.user} chose "{choice}" for {command.node}. {work.problem or work.waiting_for}'
         ctx.record("override", text, data={"choice": choice.value})
         _carry_out_choice(ctx, work, choice)
 

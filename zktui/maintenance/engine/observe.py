@@ -11,10 +11,12 @@ from zktui.maintenance.engine import unknown_servers
 from zktui.maintenance.engine.cordon_ahead import track_early_cordons
 from zktui.maintenance.engine.quorum_tracker import track_quorum
 from zktui.maintenance.gates.foreign_disruptions import track_foreign_cordons
+from zktui.maintenance.gates.phrases import describe_stabilization
 from zktui.maintenance.gates.rejoin import has_rejoined, not_rejoined_reason, track_members
 from zktui.maintenance.model.run import RUN_ANNOTATION, JsonValue, NodeStep, PodRun, PodStep
 from zktui.maintenance.snapshot.recreation import build_replacement_tracker, find_successors, record_siblings
 from zktui.maintenance.state.run_state import StepContext, describe_gone_node, find_node, find_pod, is_node_gone
+from zktui.util.text import format_duration
 
 UNSCHEDULABLE_AFTER = 5.0
 """Seconds that a successor may remain unscheduled before it counts as UNSCHEDULABLE."""
@@ -65,9 +67,9 @@ def _record_leaders(ctx: StepContext) -> None:
             continue
         leaders[ensemble.key] = leader.pod
         if old is not None:
-            epoch = f" in epoch {leader.zxid.epoch}" if leader.zxid is not None else ""
-            text = f"{leader.pod.name} leads {ensemble.name} now{epoch}; before, {old.name} did"
-            ctx.record("note", text, leader.pod)
+            epoch = f" (epoch {leader.zxid.epoch})" if leader.zxid is not None else ""
+            text = ctx.label_ensemble(ensemble, f"Leader changed: {old.name} → {leader.pod.name}{epoch}")
+            ctx.note("leader-changed", text, leader.pod)
     ctx.update(leaders=leaders)
 
 
@@ -81,9 +83,10 @@ def _record_budgets(ctx: StepContext) -> None:
             counts = (budget.disruptions_allowed, budget.current_healthy, budget.desired_healthy, budget.expected_pods)
             if budget_counts.get(uid) != counts:
                 budget_counts[uid] = counts
+                allowed = f"{budget.disruptions_allowed} disruption{'' if budget.disruptions_allowed == 1 else 's'}"
                 text = (
-                    f"{budget.name} allows {budget.disruptions_allowed}: {budget.current_healthy} healthy, "
-                    f"{budget.desired_healthy} needed, {budget.expected_pods} expected"
+                    f"PDB {budget.name} allows {allowed} ({budget.current_healthy} healthy, minimum "
+                    f"{budget.desired_healthy})"
                 )
                 data = dict(zip(("allowed", "current", "desired", "expected"), counts, strict=True))
                 ctx.record("budget", text, data={**data, "budget": budget.name})
@@ -96,7 +99,7 @@ def _track_cordon(ctx: StepContext) -> None:
     if node is None or not node.cordoned_by_us:
         return
     if is_node_gone(ctx):
-        ctx.record("note", f"{describe_gone_node(ctx)}: nothing to uncordon")
+        ctx.note("node-gone", f"{describe_gone_node(ctx)}; nothing to uncordon")
         ctx.update_node(cordoned_by_us=False, note=describe_gone_node(ctx))
         return
     observed = find_node(ctx.snapshot, node.name)
@@ -110,8 +113,8 @@ def _track_cordon(ctx: StepContext) -> None:
         by_us = (
             node.step is NodeStep.UNCORDON and ctx.state.cordon_attempts and RUN_ANNOTATION not in observed.annotations
         )
-        author = "as this run has asked: the answer was lost" if by_us else "by someone else"
-        ctx.record("note", f"{node.name} was uncordoned {author}")
+        author = "by this run (the reply was lost)" if by_us else "by someone else"
+        ctx.note("uncordon-confirmed" if by_us else "foreign-uncordon", f"{node.name} was uncordoned {author}")
         ctx.update_node(cordoned_by_us=False)
 
 
@@ -137,11 +140,11 @@ def _track_pod(ctx: StepContext, pod: PodRun) -> None:
     if pod.step in (PodStep.PENDING, PodStep.GATE, PodStep.EVICT, PodStep.TERMINATING):
         if observed is None and lists_known:
             by_us = pod.pod.uid in ctx.state.evicted
-            text = f"{pod.pod.name} is gone" if by_us else f"{pod.pod.name} is gone, though not by an eviction of ours"
-            ctx.record("gone", text, pod.pod)
+            text = f"Pod {pod.pod.name} deleted" if by_us else f"Pod {pod.pod.name} deleted, not by this run"
+            ctx.record("gone", text, pod.pod, {"evicted": by_us})
             pod = ctx.update_pod(pod.pod.uid, step=PodStep.DELETED, deleted_at=ctx.now, gates=(), note="")
         elif observed is not None and observed.is_terminating and pod.step is not PodStep.TERMINATING:
-            ctx.record("note", f"{pod.pod.name} is terminating: no eviction is needed", pod.pod)
+            ctx.note("already-terminating", f"{pod.pod.name} is already terminating; no eviction needed", pod.pod)
             ctx.update_pod(pod.pod.uid, step=PodStep.TERMINATING, gates=(), note="terminating")
     if pod.member and pod.step.is_deleted and pod.step is not PodStep.REJOINED:
         _track_successor(ctx, pod)
@@ -166,10 +169,10 @@ def _track_successor(ctx: StepContext, pod: PodRun) -> None:
     if not successor.node:
         _track_unscheduled(ctx, pod, successor)
     elif successor.node == ctx.node.name and ctx.node.step in _EMPTYING_STEPS and not is_node_gone(ctx):
-        text = f"{successor.name} was recreated on {successor.node}: it will be evicted again"
-        ctx.record("note", text, successor.key)
+        text = f"{successor.name} was recreated on {successor.node} and will be evicted again"
+        ctx.note("recreated", text, successor.key)
         requeued = PodRun(
-            successor.key, True, PodStep.PENDING, pod.ensemble, attempts=pod.attempts, note="recreated here"
+            successor.key, True, PodStep.PENDING, pod.ensemble, attempts=pod.attempts, note="recreated on the same node"
         )
         requeued = replace(requeued, tracker=build_replacement_tracker(successor))
         pods = tuple(requeued if p.pod == pod.pod else p for p in ctx.node.pods)
@@ -187,24 +190,26 @@ def _track_unscheduled(ctx: StepContext, pod: PodRun, successor: Pod) -> None:
         step = PodStep.UNSCHEDULABLE
     note = f"Pending{': ' + successor.message if successor.message else ''}"
     if step is PodStep.UNSCHEDULABLE and pod.step is not PodStep.UNSCHEDULABLE:
-        ctx.record("note", f"{successor.name} has nowhere to land and waits for an uncordon", successor.key)
+        ctx.note(
+            "unschedulable", f"{successor.name} is Pending: no node can take it until one is uncordoned", successor.key
+        )
     ctx.update_pod(pod.pod.uid, step=step, successor=successor.key, successor_node="", note=note)
 
 
 def _track_scheduled(ctx: StepContext, pod: PodRun, successor: Pod, ensemble: Ensemble) -> None:
     if pod.successor_node != successor.node or pod.successor != successor.key or pod.step is not PodStep.SCHEDULED:
         data: dict[str, JsonValue] = {"node": successor.node, "was": pod.pod.uid}
-        ctx.record("placed", f"{successor.name} is placed on {successor.node}", successor.key, data)
+        ctx.record("placed", f"Pod {successor.name} scheduled on {successor.node}", successor.key, data)
         pod = ctx.update_pod(
             pod.pod.uid, step=PodStep.SCHEDULED, successor=successor.key, successor_node=successor.node, note=""
         )
     period, stabilization = ctx.state.stable_periods.get(successor.uid), get_stabilization_period(ctx, ensemble)
     if has_rejoined(ctx.snapshot, ctx.state.stable_periods, successor.uid, stabilization, ctx.now):
-        took = f" {ctx.now - pod.deleted_at:.0f} s after it was gone" if pod.deleted_at is not None else ""
-        text = f"{successor.name} is Ready, serves and has caught up{took}"
+        took = f" ({format_duration(ctx.now - pod.deleted_at)})" if pod.deleted_at is not None else ""
+        text = f"{successor.name} rejoined, in sync{took}"
         ctx.record("rejoined", text, successor.key, {"was": pod.pod.uid})
         ctx.update_pod(pod.pod.uid, step=PodStep.REJOINED, rejoined_at=ctx.now, note="")
     elif period is None or ctx.now - period.since >= stabilization:
         ctx.update_pod(pod.pod.uid, note=not_rejoined_reason(ctx.snapshot, ensemble, successor, ctx.now))
     else:
-        ctx.update_pod(pod.pod.uid, note=f"serves for {ctx.now - period.since:.0f} s of {stabilization:.0f} s")
+        ctx.update_pod(pod.pod.uid, note=describe_stabilization(ctx.now - period.since, stabilization))

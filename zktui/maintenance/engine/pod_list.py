@@ -39,14 +39,14 @@ def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> 
     """List and classify the node's pods, keeping the progress that the run has already made on them."""
     node_pods = snapshot.pods_by_node.get(node.name)
     if node_pods is None or node_pods.value is None:
-        return PodListing(error=f"pods on {node.name} are not known: {node_pods.reason if node_pods else 'not read'}")
+        return PodListing(error=f"Cannot list the pods on {node.name}: {node_pods.reason if node_pods else 'not read'}")
     options = without_zero_grace(_acknowledge_successors(state, node_pods.value))
     selected = classify_pods(snapshot, node.name, state.ensembles, options)
     known_keys = {group.key for ensemble in state.ensembles for group in ensemble.parts}
     unreviewed = {e.key for e in discover_ensembles(snapshot)} - known_keys
     for pod, verdict in selected.others:
         if pod.owner is not None and any(key.uid == pod.owner.uid for key in unreviewed):
-            text = f"{pod.name} on {node.name} is a member of an ensemble that the review did not know: review again"
+            text = f"{pod.name} on {node.name} belongs to an ensemble that is not in the plan. Review the plan again"
             return PodListing(error=text, final=True)
         maybe_member = (
             pod.owner is not None and pod.owner.kind == "StatefulSet" and verdict.action is not DrainAction.SKIP
@@ -54,12 +54,12 @@ def list_pods(state: MachineState, snapshot: ClusterSnapshot, node: NodeRun) -> 
         statefulsets = snapshot.statefulsets.get(pod.namespace)
         if maybe_member and (statefulsets is None or statefulsets.value is None):
             reason = statefulsets.reason if statefulsets is not None else "not read"
-            return PodListing(error=f"whether {pod.name} belongs to an ensemble is not known: {reason}")
+            return PodListing(error=f"Cannot tell whether {pod.name} belongs to an ensemble: {reason}")
     refused = [v for _, v in selected.others if v.action is DrainAction.REFUSE]
     refused += [v for _, _, v in selected.members if v.action is DrainAction.REFUSE]
     if refused:
         finding = refused[0].findings[0] if refused[0].findings else None
-        text = f"{refused[0].pod.name} on {node.name} can't be evicted: {finding.text if finding else 'refused'}"
+        text = f"Cannot evict {refused[0].pod.name} from {node.name}: {finding.text if finding else 'not allowed'}"
         # A failed read may succeed next time, so involve the user only if they can change something.
         read_failed = finding is not None and finding.code == "daemonset-unknown"
         needs_user = not read_failed or any(owner.denied for owner in snapshot.owners.values())
@@ -131,4 +131,4 @@ def _describe_new_pods(
     new_pods = [
         p for p in pods if p.pod.uid not in planned_uids and p.pod.uid not in previous and p.step is not PodStep.IGNORED
     ]
-    return tuple(f"{p.pod.name} came to {node.name} since the review: it will be evicted too" for p in new_pods)
+    return tuple(f"{p.pod.name} is new on {node.name} since the review, and will also be evicted" for p in new_pods)

@@ -67,7 +67,7 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus) -
     new = QuorumObservation(quorum.health.value, quorum.serving, quorum.leader, poll_window, bool(late), ctx.now)
     if old is not None and replace(old, poll_window=poll_window, journaled_at=ctx.now) == new:
         if quorum.health is not QuorumHealth.QUORUM and ctx.now - old.journaled_at >= JOURNAL_POLL_INTERVAL:
-            ctx.record("poll", f"{ensemble.name}: no change since the last poll", data={"polled": [*poll_window]})
+            ctx.record("poll", ctx.label_ensemble(ensemble, "Quorum state unchanged"), data={"polled": [*poll_window]})
         else:
             new = replace(new, journaled_at=old.journaled_at)
         ctx.update(quorum_observations={**ctx.state.quorum_observations, ensemble.key: new})
@@ -86,14 +86,14 @@ def _record_quorum(ctx: StepContext, ensemble: Ensemble, quorum: QuorumStatus) -
         "before": [*old.poll_window] if old is not None else None,
     }
     text = describe_late_members(late) if late else describe_quorum(quorum)
-    ctx.record("quorum", f"{ensemble.name}: {text}", data=data)
+    ctx.record("quorum", ctx.label_ensemble(ensemble, text), data=data)
 
 
 def describe_quorum(quorum: QuorumStatus) -> str:
     """Describe the quorum status. An unknown status has no counts, because the unreachable voters may be serving."""
     if quorum.health is QuorumHealth.UNKNOWN:
-        return f"who serves is not known: {quorum.reason}"
-    counts = f"{quorum.serving} of {quorum.voters} voters serve" if quorum.voters else "voter count unknown"
+        return f"Quorum unknown: {quorum.reason}"
+    counts = f"{quorum.serving}/{quorum.voters} up" if quorum.voters else "voter count unknown"
     if quorum.health is QuorumHealth.NO_QUORUM:
-        return f"{counts}, no quorum: {quorum.reason}"
-    return f"{counts}, {quorum.leader} leads" if quorum.leader else f"{counts}, and a leader that answers late"
+        return f"No quorum ({counts}): {quorum.reason}"
+    return f"{counts}, leader {quorum.leader}" if quorum.leader else f"{counts}, leader slow to respond"

@@ -20,6 +20,7 @@ from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.report.probe_gaps import describe_longest_gap
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.state.run_state import MachineState
+from zktui.util.text import format_count
 
 SHUTDOWN_TIMEOUT = 3.0
 """Seconds that the end of a run waits for pending Events, and for the probe to stop."""
@@ -68,7 +69,7 @@ class RunRecorder:
                 self._probe.start(ensemble, snapshot.get_member_pods(ensemble))
         if not self._probe_off_reason and (reason := self._probe.summarize().off):
             self._probe_off_reason = reason
-            self._append(JournalEvent(0, 0.0, "note", reason))
+            self._append(JournalEvent(0, 0.0, "note", reason, data={"code": "probe-off"}))
 
     def on_transition(self, before: MachineState, after: MachineState) -> None:
         """Write the Events for a state transition in the background."""
@@ -96,8 +97,8 @@ class RunRecorder:
         if reason not in self._reported_errors:
             self._reported_errors.add(reason)
             target = f"{event.kind} {event.name}"
-            text = f"the Event {event.reason} could not be written on {target}: {reason}"
-            self._append(JournalEvent(0, 0.0, "note", text))
+            text = f"Cannot write Event {event.reason} on {target}: {reason}"
+            self._append(JournalEvent(0, 0.0, "note", text, data={"code": "event-failed"}))
 
     async def finish(self) -> None:
         """Stop the probe and journal its results, once the run has ended or is left unattended. Never raises."""
@@ -121,9 +122,10 @@ class RunRecorder:
 def describe_client_impact(summary: ProbeSummary | None, *, resumed: bool = False) -> str:
     """Describe this process's probe results in one line. They do not cover a resumed run's earlier parts."""
     if summary is not None and summary.off and not summary.sessions:
-        return f"client impact was not measured. {summary.off}"
+        return f"Client impact not measured. {summary.off}"
     if summary is None or not summary.sessions:
-        return "client impact was not measured"
-    failed = f"{summary.failures} of {summary.operations} operations failed"
+        return "Client impact not measured"
+    failed = f"{summary.failures}/{summary.operations} operations failed"
+    sessions = format_count(len(summary.sessions), "session")
     since = " since the run was resumed" if resumed else ""
-    return f"probe{since}: {len(summary.sessions)} sessions, {failed}, longest gap {describe_longest_gap(summary)}"
+    return f"Client impact{since}: {failed}, longest gap {describe_longest_gap(summary)} ({sessions})"

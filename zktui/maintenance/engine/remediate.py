@@ -69,11 +69,11 @@ def request_remediation(ctx: StepContext, command: RunCommand) -> None:
     """Store the user's requested action, to be prepared from the next snapshot."""
     action = command.action
     if action is None or action.kind not in REMEDIATION_KINDS:
-        ctx.update_run(message="There is no such thing that zktui could do")
+        ctx.update_run(message="That action is not available")
     elif command.confirmation != action.confirmation:
-        ctx.update_run(message=f"Not done: type “{action.confirmation}”")
+        ctx.update_run(message=f'Nothing was changed. Type "{action.confirmation}" to confirm')
     else:
-        ctx.record("act", f"the operator wants: {action.text}")
+        ctx.record("act", f"Requested by {ctx.user}: {action.text}")
         ctx.update(requested_action=(action, command.confirmation))
 
 
@@ -111,8 +111,8 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
             if needs_quorum(action):
                 _require_open_gates(ctx, action)
         except RemediationRejectedError as error:
-            ctx.record("act", f"not done: {error}")
-            ctx.set_message(f"Not done: {error}")
+            ctx.record("act", f"Nothing was changed: {error}", data={"code": "rejected"})
+            ctx.set_message(f"Nothing was changed: {error}")
             return False
         ctx.update(pending_remediations=changes)
     if not ctx.state.pending_remediations or not has_leases:
@@ -123,7 +123,7 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
         if isinstance(change, TaintNode):
             # Keep this run's own taint from being reported as a foreign disruption.
             ctx.mark_reported(build_taint_reason(change.node.name, change.taint.key))
-        ctx.send(change, "act", describe_remediation(change))
+        ctx.send(change, "act", f"Sending the request to {describe_remediation(change)}")
     return True
 
 
@@ -144,17 +144,17 @@ def _require_open_gates(ctx: StepContext, action: Action) -> None:
     for gate in evaluate_shared_gates(ctx.snapshot, request, pod, ctx.now):
         if not gate.is_open:
             raise RemediationRejectedError(
-                f"the {gate.name} gate is closed ({gate.evidence}); ask again once it is open"
+                f'check "{gate.name.label}" is failing ({gate.evidence}). Try again when it passes'
             )
 
 
 def on_reply(ctx: StepContext, change: Remediation, reply: Reply[object]) -> None:
     """Record the reply. A failure ends the action, and a repeated request is prepared again from the new state."""
     result, succeeded = interpret_reply(change, reply)
-    ctx.record("reply", f"{describe_remediation(change)}: {result}")
+    ctx.record("reply", result)
     if not succeeded:
         ctx.update(pending_remediations=())
-        ctx.set_message(f"{describe_remediation(change)}: {result}")
+        ctx.set_message(result)
 
 
 def interpret_reply(change: Remediation, reply: Reply[object]) -> tuple[str, bool]:
@@ -163,13 +163,16 @@ def interpret_reply(change: Remediation, reply: Reply[object]) -> tuple[str, boo
     A 404 counts as success only for a removal, because then there is nothing left to remove.
     """
     is_removal = not change.present if isinstance(change, TaintNode) else isinstance(change, DeleteClaim | DeletePod)
+    description = describe_remediation(change)
     match reply:
         case Success():
-            return "done", True
+            return f"Done: {description}", True
+        case Rejection(code=404) if is_removal:
+            return f"No need to {description}: not found", True
         case Rejection(code=code, message=message):
-            return f"{code}, {message}", code == 404 and is_removal
+            return f"Cannot {description}: {message} (HTTP {code})", False
         case NoResponse(error=reason):
-            return f"no answer ({reason})", False
+            return f"No response to the request to {description} ({reason}). It may have been applied", False
 
 
 async def run_remediation(
@@ -210,7 +213,7 @@ async def run_remediation(
         changes = plan_remediation(action, confirmation, snapshot, ensembles, clock.now(), holder)
         return await _apply_changes(cluster, clock, journal, changes)
     except RemediationRejectedError as error:
-        raise RunStartError(f"Not done: {error}.") from error
+        raise RunStartError(f"Nothing was changed: {error}.") from error
     finally:
         for lease in leases.values():
             await lease.release()
@@ -251,13 +254,13 @@ def list_affected_namespaces(
 async def _apply_changes(cluster: KubeClient, clock: Clock, journal: Journal, changes: Sequence[Remediation]) -> str:
     done: list[str] = []
     for change in changes:
-        journal.append(JournalEvent(0, clock.timestamp(), "act", describe_remediation(change)))
+        journal.append(
+            JournalEvent(0, clock.timestamp(), "act", f"Sending the request to {describe_remediation(change)}")
+        )
         result, succeeded = interpret_reply(change, await send_remediation(cluster, change))
-        journal.append(JournalEvent(0, clock.timestamp(), "reply", f"{describe_remediation(change)}: {result}"))
+        journal.append(JournalEvent(0, clock.timestamp(), "reply", result))
         if not succeeded:
-            before = f" Done before: {'; '.join(done)}." if done else ""
-            raise RunStartError(
-                f"{describe_remediation(change)}: {result}.{before}", "Look again before you repeat it."
-            )
+            before = f" Already done: {'; '.join(done)}." if done else ""
+            raise RunStartError(f"{result}.{before}", "Check the cluster before you try again.")
         done.append(describe_remediation(change))
     return f"Done: {'; '.join(done)}."

@@ -242,9 +242,9 @@ class Engine:
             try:
                 problem = save_report(self._journal.path)
             except Exception as error:  # noqa: BLE001 - a bug in the report must not fail the run
-                problem = f"A defect in zktui: the report could not be made ({type(error).__name__}: {error})."
+                problem = f"Internal error: cannot create the report ({type(error).__name__}: {error})."
             if problem:
-                self._append(JournalEvent(0, 0.0, "note", problem))
+                self._append(JournalEvent(0, 0.0, "note", problem, data={"code": "report-failed"}))
         self._notify()
 
     async def _detach(self) -> None:
@@ -260,7 +260,7 @@ class Engine:
         for task in (self._task, self._timer, self._watch_task):
             if task is not None:
                 task.cancel()
-        text = f"zktui quits: the run is unattended. {describe_leftovers(self.run)}"
+        text = f"zktui exited. The run is unattended. {describe_leftovers(self.run)}"
         await self._finish_once(JournalEvent(0, 0.0, "note", text, data={"cordoned": [*self.run.cordoned]}))
 
     def _feed(self, event: Input) -> None:
@@ -383,8 +383,12 @@ class Engine:
                 return await send_remediation(self._cluster, change)
 
     def _on_internal_error(self, error: Exception) -> None:
-        reason = f"A defect in zktui stopped the run ({type(error).__name__}: {error})."
+        reason = f"Internal error: the run stopped ({type(error).__name__}: {error})."
         text = f"{reason} {describe_leftovers(self.run)}"
-        self._append(JournalEvent(0, 0.0, "failed", text, data={"cordoned": [*self.run.cordoned]}))
-        failed = replace(self.run, status=RunStatus.FAILED, message=text, ended_at=self._clock.now())
+        self._append(
+            JournalEvent(0, 0.0, "failed", text, data={"cordoned": [*self.run.cordoned], "code": "internal-error"})
+        )
+        failed = replace(
+            self.run, status=RunStatus.FAILED, message=text, reason_code="internal-error", ended_at=self._clock.now()
+        )
         self._state = replace(self._state, run=failed)

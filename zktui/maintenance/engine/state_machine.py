@@ -66,9 +66,8 @@ from zktui.maintenance.state.journal import IN_DOUBT_OUTCOME
 from zktui.maintenance.state.journal_metadata import plan_to_json
 from zktui.maintenance.state.node_annotations import build_uncordon_annotations
 from zktui.maintenance.state.run_state import MachineState, StepContext, find_node
-from zktui.util.text import join_names
+from zktui.util.text import summarize_names
 
-DONE_MESSAGE = "Done: every node of the plan"
 FINAL_QUORUM_TIMEOUT = 10.0
 """Seconds that a completed run keeps polling until every ensemble is observed with a quorum."""
 FINAL_ELECTION_TIMEOUT = 75.0
@@ -131,15 +130,15 @@ def _start(ctx: StepContext) -> None:
     """Start a new run, or continue a resumed run from the state in its Lease."""
     run = ctx.run
     started = run.started_at if run.started_at is not None else ctx.now
-    ctx.update_run(status=RunStatus.RUNNING, started_at=started, message="reading everything again")
+    ctx.update_run(status=RunStatus.RUNNING, started_at=started, message="Reading the cluster state")
     if ctx.state.resume_message:
         ctx.record("note", ctx.state.resume_message, data={"resumes": run.id, "part": ctx.state.part})
         for pod in (p for n in run.nodes for p in n.pods if p.step is PodStep.EVICT):
             ctx.record("note", f"{pod.pod.name}: {pod.note}", pod.pod, {"outcome": IN_DOUBT_OUTCOME})
-    names = ", ".join(node.name for node in run.nodes)
-    ctx.record("plan", f"maintenance of {names}", data=plan_to_json(ctx.state))
+    names = summarize_names(node.name for node in run.nodes)
+    ctx.record("plan", f"Maintenance of {names}", data=plan_to_json(ctx.state))
     if run.note:
-        ctx.record("note", f"the operator notes: {run.note}", data={"note": run.note})
+        ctx.record("note", f"Note from {ctx.user}: {run.note}", data={"note": run.note})
     exec_steps.attach_to_command(ctx)
 
 
@@ -275,7 +274,7 @@ def _advance(ctx: StepContext, *, has_leases: bool) -> None:
     if ctx.state.abandoning:
         if has_leases:
             exec_steps.stop_command(ctx)
-            reason = "Abandoned" if ctx.run.stopping_command else "Abandoned: nothing was changed"
+            reason = "Abandoned" if ctx.run.stopping_command else "Run discarded; nothing was changed"
             close_run(ctx, RunStatus.ABORTED, reason)
         return
     if ctx.state.resume_message and not ctx.state.acquired_namespaces:
@@ -306,13 +305,13 @@ def _finish(ctx: StepContext) -> None:
         or observation.health != QuorumHealth.QUORUM
     ]
     if unconfirmed and ctx.get_wait_time(_FINAL_WAIT_KEY) < FINAL_QUORUM_TIMEOUT:
-        ctx.set_message(f"every node is done; who serves in {', '.join(unconfirmed)} is looked at once more")
+        ctx.set_message(f"All nodes complete. Confirming the quorum of {summarize_names(unconfirmed)}")
         return
     looking = [
         pod.name for e in ctx.state.ensembles for pod in ctx.snapshot.get_member_pods(e) if _is_looking(ctx, pod)
     ]
     if looking and ctx.get_wait_time(_FINAL_WAIT_KEY) < FINAL_ELECTION_TIMEOUT:
-        ctx.set_message(f"every node is done; {join_names(looking)} still look{'s' * (not looking[1:])} for a leader")
+        ctx.set_message(f"All nodes complete. Waiting for {summarize_names(looking)} to find the leader")
         return
     close_run(ctx, RunStatus.DONE, _describe_completion(ctx.run))
 
@@ -320,8 +319,10 @@ def _finish(ctx: StepContext) -> None:
 def _describe_completion(run: Run) -> str:
     skipped = [node.name for node in run.nodes if node.step is NodeStep.SKIPPED]
     incomplete = [n.name for n in run.nodes if n.work is not None and n.work.outcome is WorkOutcome.LEFT_CORDONED]
-    text = f"{DONE_MESSAGE} but {', '.join(skipped)}, skipped" if skipped else DONE_MESSAGE
-    return f"{text}. The work on {', '.join(incomplete)} is incomplete" if incomplete else text
+    noun = "node" if len(run.nodes) == 1 else "nodes"
+    counts = f"Done: {len(run.nodes) - len(skipped)}/{len(run.nodes)} {noun}"
+    text = f"{counts} ({summarize_names(skipped)} skipped)" if skipped else counts
+    return f"{text}. The work on {summarize_names(incomplete)} is incomplete" if incomplete else text
 
 
 def _is_looking(ctx: StepContext, pod: Pod) -> bool:
@@ -343,7 +344,7 @@ def _pause_for_disruption(ctx: StepContext) -> bool:
     ]
     for reason in (*disruptions, *find_foreign_drains(ctx)):
         if ctx.mark_reported(reason):
-            pause_run(ctx, reason.text, "Resume when that disruption is over")
+            pause_run(ctx, "disruption", reason.text, "Resume when that disruption is over")
             return True
     return False
 
@@ -417,7 +418,7 @@ def _uncordon_extra_node(ctx: StepContext, *, has_leases: bool) -> bool:
         return False
     if lease_renewal.announce_intent(ctx, "uncordon", name):
         change = CordonNode(node, False, build_uncordon_annotations(node))
-        ctx.send(change, "uncordon", f"uncordon {name}, as the operator asked")
+        ctx.send(change, "uncordon", f"Uncordoning {name}, as requested")
     return True
 
 
@@ -447,7 +448,7 @@ def _on_reply(ctx: StepContext, event: ReplyInput) -> None:
         if isinstance(change, CordonNode) and is_active and ctx.state.closing is None:
             node_steps.announce_first_eviction(ctx)
     if ctx.run.pausing:
-        ctx.update_run(pausing=False, status=RunStatus.PAUSED, message="Paused", reason="")
+        ctx.update_run(pausing=False, status=RunStatus.PAUSED, message="Paused", reason="", reason_code="")
 
 
 def _on_journal_failure(ctx: StepContext, reason: str) -> None:
@@ -457,5 +458,5 @@ def _on_journal_failure(ctx: StepContext, reason: str) -> None:
         ctx.run.message if ctx.state.closing is not None and not ctx.run.cordoned else describe_current_leftovers(ctx)
     )
     ctx.update(closing=RunStatus.FAILED, pending_effect=None)
-    ctx.update_run(message=f"{reason} {leftovers}", reason=reason.rstrip("."))
+    ctx.update_run(message=f"{reason} {leftovers}", reason=reason.rstrip("."), reason_code="journal-error")
     end_run(ctx)

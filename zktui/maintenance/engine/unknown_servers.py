@@ -15,11 +15,13 @@ from msgspec.structs import replace
 from zktui.core.discovery.workloads import build_pod_ensemble
 from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.types import Ensemble, ServerMode
+from zktui.maintenance.gates.phrases import describe_mode
 from zktui.maintenance.model.run import Action, ActionKind, Gate, GateName, GateStatus, NodeRun, PodRun, PodStep
 from zktui.maintenance.model.unknown_servers import ReplacementTracker, is_related
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation, Pods
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.run_state import MachineState, StepContext
+from zktui.util.text import format_duration
 
 MIN_READY_SECONDS = 10.0
 """The time for which a successor that cannot be queried must have been Ready."""
@@ -90,7 +92,8 @@ def _build_namespace_ensemble(namespace: str) -> Ensemble:
 
 def _get_namespace_pods(snapshot: ClusterSnapshot, namespace: str) -> Observation[Pods]:
     return snapshot.pods.get(
-        _build_namespace_ensemble(namespace).key, Observation[Pods](reason=f"pods of {namespace} are not read yet")
+        _build_namespace_ensemble(namespace).key,
+        Observation[Pods](reason=f"pods in {namespace} have not been read yet"),
     )
 
 
@@ -156,20 +159,21 @@ def _get_time_since_deletion(ctx: StepContext, uid: str) -> float:
 def _track_successor(ctx: StepContext, node: NodeRun, pod: PodRun, tracker: ReplacementTracker) -> None:
     shortfall = _find_shortfall(ctx, pod, tracker)
     if shortfall is not None:
-        _update_pod(ctx, node, pod, note=shortfall.reason if shortfall.name == pod.pod.name else str(shortfall))
+        _update_pod(
+            ctx,
+            node,
+            pod,
+            note=shortfall.reason if shortfall.name == pod.pod.name else f"not replaced yet: {shortfall}",
+        )
         return
     successors = [
         p for p in _list_siblings(ctx.snapshot, pod, tracker) if p.uid not in tracker.siblings and p.uid != pod.pod.uid
     ]
-    successor = f"{successors[0].name} on {successors[0].node}" if successors else "its successor"
+    successor = f"{successors[0].name} on {successors[0].node}" if successors else "a new pod"
     reports = [ctx.snapshot.reports[p.uid] for p in successors if p.uid in ctx.snapshot.reports]
     confirmed = any(report.mode.is_serving for report in reports)
-    evidence = (
-        "is Ready and serves"
-        if confirmed
-        else f"is Ready for {MIN_READY_SECONDS:.0f} s; whether it serves can't be asked"
-    )
-    ctx.record("note", f"{pod.pod.name} is replaced: {successor} {evidence}", pod.pod)
+    evidence = "up and Ready" if confirmed else f"Ready for {format_duration(MIN_READY_SECONDS)}; srvr is unavailable"
+    ctx.note("server-replaced", f"{pod.pod.name} replaced by {successor} ({evidence})", pod.pod)
     key = successors[0].key if successors else None
     successor_node = successors[0].node if successors else ""
     _update_pod(ctx, node, pod, step=PodStep.REJOINED, successor=key, successor_node=successor_node, note="")
@@ -188,7 +192,7 @@ class _Shortfall(Struct, frozen=True):
     reason: str
 
     def __str__(self) -> str:
-        return f"{self.name} {self.reason}"
+        return f"{self.name} is {self.reason}"
 
 
 def _find_shortfall(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) -> _Shortfall | None:
@@ -200,28 +204,28 @@ def _find_shortfall(ctx: StepContext, pod: PodRun, tracker: ReplacementTracker) 
         return None
     if reasons:
         return _Shortfall(*next(iter(reasons.items())))
-    reason = "is not recreated yet" if tracker.owner_uid else "had no controller: it will not be recreated"
+    reason = "not recreated yet" if tracker.owner_uid else "deleted and has no controller to recreate it"
     return _Shortfall(pod.pod.name, reason)
 
 
 def _not_serving_reason(ctx: StepContext, pod: Pod, tracker: ReplacementTracker, min_ready: float) -> str:
     """Return why the pod does not count as serving, or "" if it does."""
     if pod.is_terminating:
-        return "terminates"
+        return "terminating"
     if not pod.node:
-        return f"has no node yet{f': {pod.message}' if pod.message else ''}"
+        return f"Pending{f': {pod.message}' if pod.message else ''}"
     if not pod.ready:
-        return "is not Ready"
+        return "not Ready"
     report = ctx.snapshot.reports.get(pod.uid)
     if report is not None and report.mode not in _UNREACHABLE_MODES:
-        return "" if report.is_serving(ctx.now) else f"is Ready, and says that it does not serve ({report.mode})"
+        return "" if report.is_serving(ctx.now) else f"Ready but {describe_mode(report, ctx.now)}"
     if tracker.responds:
-        return f"is Ready, and does not answer srvr{f': {report.error}' if report is not None else ' yet'}"
+        return f"Ready but not responding to srvr{f': {report.error}' if report is not None else ' yet'}"
     since, _ = ctx.state.sibling_periods.get(pod.uid, (ctx.now, ctx.now))
     ready_for = ctx.now - since
     if ready_for >= min_ready:
         return ""
-    return f"is Ready for {ready_for:.0f} s of {min_ready:.0f} s: it can't be asked whether it serves"
+    return f"Ready for {format_duration(int(ready_for))} of {format_duration(min_ready)} (srvr is unavailable)"
 
 
 def awaits_successor(pod: PodRun) -> bool:
@@ -261,7 +265,7 @@ def can_start_drain(ctx: StepContext) -> bool:
     if gate.is_open:
         return True
     ctx.update_pod(waiting.pod.uid, step=PodStep.GATE, gates=(gate,), note=gate.evidence)
-    ctx.set_message(f"{waiting.pod.name} waits: {gate.evidence}")
+    ctx.set_message(f"Waiting to evict {waiting.pod.name}. {gate.evidence}")
     return False
 
 
@@ -278,24 +282,24 @@ def check_gate(ctx: StepContext, pod: PodRun) -> Gate | None:
             continue
         pods = _get_namespace_pods(ctx.snapshot, other.pod.namespace)
         if not pods.is_fresh(ctx.now):
-            return _build_gate(ctx, pod, other, pods.reason or f"pods of {other.pod.namespace} were read too long ago")
+            return _build_gate(ctx, pod, other, pods.reason or "Pod data is stale; refreshing")
         shortfall = _find_shortfall(ctx, other, tracker)
         if shortfall or other.step not in (PodStep.SKIPPED, PodStep.REJOINED):
-            reason = str(shortfall or f"{other.pod.name} leaves")
+            reason = str(shortfall or f"{other.pod.name} is terminating")
             return _build_gate(ctx, pod, other, reason, permanent=_is_permanently_deleted(other, tracker))
     pods = _get_namespace_pods(ctx.snapshot, pod.pod.namespace)
     if not pods.is_fresh(ctx.now) or not pod.unknown_server.siblings:
-        return _build_gate(ctx, pod, pod, pods.reason or f"pods of {pod.pod.namespace} were read too long ago")
+        return _build_gate(ctx, pod, pod, pods.reason or "Pod data is stale; refreshing")
     if pod.unknown_server.owner_uid and pod.pod.uid not in ctx.snapshot.reports:
         # The check on its successor depends on whether these servers respond to `srvr`.
-        return _build_gate(ctx, pod, pod, f"{pod.pod.name} is not asked yet whether it serves")
+        return _build_gate(ctx, pod, pod, f"Querying {pod.pod.name}")
     siblings = _list_siblings(ctx.snapshot, pod, pod.unknown_server)
     for sibling in siblings:
         reason = _not_serving_reason(ctx, sibling, pod.unknown_server, 0.0) if sibling.uid != pod.pod.uid else ""
         if reason:
-            return _build_gate(ctx, pod, pod, f"{sibling.name}, of the same owner, {reason}")
+            return _build_gate(ctx, pod, pod, f"{sibling.name} (same owner) is {reason}")
     if len(siblings) < len(pod.unknown_server.siblings):
-        return _build_gate(ctx, pod, pod, "another one of the same owner is gone, and not recreated yet")
+        return _build_gate(ctx, pod, pod, "A pod with the same owner was deleted and is not recreated yet")
     return None
 
 
@@ -304,10 +308,10 @@ def _build_gate(ctx: StepContext, pod: PodRun, blocker: PodRun, reason: str, *, 
     since = next((gate.closed_since for gate in pod.gates if gate.name is name), None)
     overridden = (pod.pod.uid, name) in ctx.state.overrides
     status = GateStatus.BLOCKED if permanent else GateStatus.WAITING
-    action = Action(ActionKind.OVERRIDE, pod.pod.name, f"type {pod.pod.name} to evict it anyway")
+    action = Action(ActionKind.OVERRIDE, pod.pod.name, f"evict {pod.pod.name} anyway")
     offered = permanent or blocker.step is PodStep.REJOINED  # it was serving again, and may not recover a second time
-    condition = f"make {blocker.pod.name} again" if permanent else "it serves"
-    remedy = f"{condition}; or {action.text}" if offered else condition
+    condition = f"Recreate {blocker.pod.name}" if permanent else "Wait until the other servers are up"
+    remedy = f"{condition}, or {action.text}" if offered else condition
     return Gate(
         name,
         status,

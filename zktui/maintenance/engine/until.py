@@ -80,8 +80,8 @@ def _find_member_reason(ctx: StepContext, pod: PodRun) -> str:
     successors = (p for p in _list_successors(ctx.state, pod) if not p.is_terminating)
     serving = [p for p in successors if p.uid in reports and reports[p.uid].is_serving(ctx.now)]
     if not serving:
-        return f"{prefix} to serve"
+        return f"{prefix} to come back up"
     hosts = (find_node(ctx.snapshot, p.node) for p in serving)
     if not any(host is not None and host.ready is True for host in hosts):
-        return f"{prefix}: its node {serving[0].node} is not known to be Ready"
+        return f"{prefix}: its node {serving[0].node} is NotReady or unknown"
     return ""

@@ -65,14 +65,14 @@ def data_loss_reason(
     """
     if _is_stray_standalone(snapshot, ensemble, pod):
         return (
-            f"{pod.name} runs in standalone mode and holds separate data. "
-            "A restart makes it join the ensemble, which discards that data"
+            f"{pod.name} runs in standalone mode with its own data. After a restart it joins the ensemble and loses "
+            "that data"
         )
     volatile = find_volatile_data(snapshot, ensemble, pod, leaves_node=leaves_node and replaces_pod)
     lost = [directory for directory in volatile if replaces_pod or directory.storage.kind is VolumeKind.NONE]
     if not lost or not is_only_copy(snapshot, ensemble, pod):
         return ""
-    return f"{pod.name} would lose its data: {describe_dirs(lost)}, and no other voter holds a copy"
+    return f"{pod.name} would lose its data: {describe_dirs(lost)}. No other voter has a copy"
 
 
 def describe_dirs(dirs: Collection[VolatileDir]) -> str:
@@ -95,7 +95,7 @@ def check_data_loss(
     code = format_data_loss_code(pod)
     if code in acknowledged:
         return Finding(FindingLevel.WARN, reason, code=code, needs_acknowledgment=True)
-    remedy = f"back it up first (zktui znode export); to accept the loss, --acknowledge {code}"
+    remedy = f"Back up the data first (zktui znode export). To accept the loss, use --acknowledge {code}"
     return Finding(FindingLevel.STOP, reason, remedy, code, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION)
 
 
@@ -139,5 +139,5 @@ def check_data_dirs_known(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Po
     dirs = resolve_data_dirs(pod, ensemble.get_owner_group(pod).container, snapshot.data_dirs.get(pod.uid))
     if (dirs.data and dirs.log) or not is_only_copy(snapshot, ensemble, pod):
         return None
-    text = f"{pod.name} holds the only copy of the data, and its dataDir or dataLogDir could not be read"
-    return Finding(FindingLevel.WARN, text, "check that both are on persistent volumes", "data-dirs-unknown")
+    text = f"{pod.name} has the only copy of the data, and its dataDir or dataLogDir is unknown"
+    return Finding(FindingLevel.WARN, text, "Check that both are on persistent volumes", "data-dirs-unknown")

@@ -24,6 +24,7 @@ from zktui.core.zookeeper.quorum_verifier import compute_margin, majority_size
 from zktui.core.zookeeper.separate_data import describe_separate_servers
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, Member, ServerMode, VoterView
 from zktui.maintenance.gates.foreign_disruptions import find_foreign_disruptions
+from zktui.maintenance.gates.phrases import describe_mode, describe_stabilization, describe_stale
 from zktui.maintenance.gates.recovery import evaluate_placement_gate, evaluate_recovery_gate
 from zktui.maintenance.gates.rejoin import not_rejoined_reason
 from zktui.maintenance.gates.remediations import find_discard_action
@@ -40,7 +41,7 @@ from zktui.maintenance.model.run import (
 )
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.placement import find_uncordon_candidates
-from zktui.util.text import format_count
+from zktui.util.text import format_count, format_duration, summarize_names
 
 RECENT_START_WINDOW = 60.0
 """Seconds for which a Ready member counts as newly started.
@@ -93,7 +94,7 @@ def evaluate_gates(snapshot: ClusterSnapshot, request: GateInput, now: float) ->
     pod = _find_pod(snapshot, request)
     if pod is None:
         names = tuple(GateName)
-        return tuple(Gate(name, GateStatus.WAITING, f"{request.pod.name} can't be seen", snapshot.at) for name in names)
+        return tuple(Gate(name, GateStatus.WAITING, f"Pod {request.pod.name} not found", snapshot.at) for name in names)
     quorum, settled, alone = evaluate_shared_gates(snapshot, request, pod, now)
     gates = (
         evaluate_budget_gate(snapshot, request, pod, now),
@@ -137,31 +138,31 @@ def _require_fresh_pods(
     gates: tuple[Gate, ...], snapshot: ClusterSnapshot, request: GateInput, now: float
 ) -> tuple[Gate, ...]:
     pods = snapshot.pods[request.ensemble.key]
-    return gates if pods.is_fresh(now) else tuple(_mark_stale(gate, pods, now) for gate in gates)
+    return gates if pods.is_fresh(now) else tuple(_mark_stale(gate) for gate in gates)
 
 
 def _find_pod(snapshot: ClusterSnapshot, request: GateInput) -> Pod | None:
     return next((p for p in snapshot.get_member_pods(request.ensemble) if p.uid == request.pod.uid), None)
 
 
-def _mark_stale(gate: Gate, pods: Observation[tuple[Pod, ...]], now: float) -> Gate:
+def _mark_stale(gate: Gate) -> Gate:
     """Turn an OK gate into a waiting one, because the pod list is too old to decide on."""
     if gate.status is not GateStatus.OK:
         return gate
-    return replace(gate, status=GateStatus.WAITING, evidence=f"the pods were read {now - pods.at:.1f} s ago")
+    return replace(gate, status=GateStatus.WAITING, evidence=describe_stale("Pod"))
 
 
-def _build_unknown_gate(name: GateName, observation: Observation[object], subject: str, now: float) -> Gate:
+def _build_unknown_gate(name: GateName, observation: Observation[object], subject: str) -> Gate:
     if observation.denied:
         return Gate(
             name,
             GateStatus.BLOCKED,
             observation.reason,
             observation.at,
-            remedy="the permission to read it",
+            remedy="Ask for permission to read this resource",
             remedy_kind=RemedyKind.PERMISSION,
         )
-    reason = observation.reason or f"{subject} read {now - observation.at:.1f} s ago: too old to decide on"
+    reason = observation.reason or describe_stale(subject)
     return Gate(name, GateStatus.WAITING, reason, observation.at)
 
 
@@ -171,12 +172,8 @@ def find_uncordon_action(snapshot: ClusterSnapshot, ensemble: Ensemble, current_
         if pod.phase == "Pending" and not pod.node and not pod.is_terminating:
             for node in find_uncordon_candidates(pod, snapshot):
                 if node != current_node:
-                    return Action(ActionKind.UNCORDON, node, f"uncordon {node} so that {pod.name} can schedule")
+                    return Action(ActionKind.UNCORDON, node, f"uncordon {node} so that {pod.name} can be scheduled")
     return None
-
-
-def build_override_action(pod: Pod, purpose: str) -> Action:
-    return Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to {purpose}")
 
 
 def evaluate_budget_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod, now: float) -> Gate:
@@ -184,32 +181,36 @@ def evaluate_budget_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
     name = GateName.BUDGET
     budgets = snapshot.get_budgets(pod.namespace)
     if not budgets.is_fresh(now):
-        return _build_unknown_gate(name, budgets, "budgets", now)
+        return _build_unknown_gate(name, budgets, "PDB")
     verdict = predict_eviction(pod, budgets.value or ())
     at, reason = budgets.at, verdict.reason
     message, version = request.last_rejection
     if message and verdict.budget is not None and verdict.budget.resource_version == version:
-        reason = f"{reason}; the server said: {message}"
+        reason = f"{reason}. Last reply: {message}"
     if verdict.allowance is EvictionAllowance.YES:
         return Gate(name, GateStatus.OK, reason, at)
     if verdict.allowance is EvictionAllowance.MULTIPLE_BUDGETS:
-        return Gate(name, GateStatus.BLOCKED, reason, at, remedy="let one budget cover this pod")
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy="Change the PDBs so that only one selects this pod")
     if verdict.allowance is EvictionAllowance.STALE:
-        return Gate(name, GateStatus.WAITING, reason, at, remedy="the disruption controller sees the change")
+        return Gate(
+            name, GateStatus.WAITING, reason, at, remedy="Waiting for the disruption controller to update the PDB"
+        )
     budget = verdict.budget
     if budget is not None and budget.error:
-        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=f"{budget.name} gets minAvailable as a number")
+        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=f"Set minAvailable of PDB {budget.name} to a number")
     if budget is not None and pod.name in budget.disrupted_pods and pod.uid not in request.evicted:
         remaining = budget.disrupted_pods[pod.name] + 120 - snapshot.timestamp
         if remaining > 0:
-            reason = f"{reason}; held by our refused eviction for up to {remaining:.0f} s more"
+            reason = f"{reason}. A rejected eviction counts against the PDB for up to {format_duration(remaining)} more"
             return Gate(name, GateStatus.WAITING, reason, at)
     if budget is not None and budget.expected_pods and budget.desired_healthy >= budget.expected_pods:
-        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=f"{budget.name} never allows a disruption: change it")
+        return Gate(
+            name, GateStatus.BLOCKED, reason, at, remedy=f"Change PDB {budget.name}, which never allows a disruption"
+        )
     action = find_uncordon_action(snapshot, request.ensemble, request.node)
     if action is not None:
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action)
-    return Gate(name, GateStatus.WAITING, reason, at, remedy="more of its pods become Ready")
+    return Gate(name, GateStatus.WAITING, reason, at, remedy="Waiting for more of the PDB's pods to become Ready")
 
 
 def _list_remaining_members(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod) -> tuple[Member, ...]:
@@ -250,9 +251,9 @@ def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
     is_single = _is_single_server(snapshot, ensemble)
     members = snapshot.list_members(ensemble)
     if separate := describe_separate_servers(members):
-        return Gate(name, GateStatus.BLOCKED, separate, snapshot.at, remedy="server.N lines in zoo.cfg")
+        return Gate(name, GateStatus.BLOCKED, separate, snapshot.at, remedy="Add the server.N lines to zoo.cfg")
     if not is_single and (observation is None or not observation.is_fresh(now)):
-        return _build_unknown_gate(name, observation or Observation(snapshot.at), "the running configuration", now)
+        return _build_unknown_gate(name, observation or Observation(snapshot.at), "Voter list")
     at = min((m.report.at for m in members if m.report.at > float("-inf")), default=snapshot.at)
     config = snapshot.get_config(ensemble)
     target = next((m for m in members if m.pod.uid == pod.uid), None)
@@ -278,19 +279,25 @@ def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
     )
     margin = compute_margin(VoterView(config.servers), serving)
     requirement = _describe_requirement(config, margin, spare)
-    summary = f"{serving_count} of {voter_count} serve without {pod.name}, {requirement}"
+    summary = f"{serving_count}/{voter_count} up without {pod.name} ({requirement})"
     if verdict.margin >= spare:
         veto = _unsynced_followers_reason(snapshot, ensemble, voter_ids, now)
         if veto:
             return Gate(name, GateStatus.WAITING, f"{summary}, but {veto}", at)
         return Gate(name, GateStatus.OK, summary, at)
     quorum = snapshot.evaluate_quorum(ensemble, now)
-    reason = f"{summary}, but {verdict.reason}" if margin >= spare else summary
+    missing = _find_missing_members(snapshot, ensemble, pod, now)
+    details = f": {', '.join(f'{name} {state}' for name, state in missing.items())}" if missing else ""
     if quorum.health is QuorumHealth.UNKNOWN:
-        reason = f"quorum is unknown: {quorum.reason}"
+        reason, details = f"Quorum unknown: {quorum.reason}", ""
+    elif margin >= spare:
+        reason = f"{summary}, but {verdict.reason}"
+    else:
+        result = "lose quorum" if margin < 0 and missing else f"leave {serving_count}/{voter_count} up ({requirement})"
+        reason = f"{'Evicting' if request.node else 'Stopping'} {pod.name} would {result}"
     action = find_uncordon_action(snapshot, ensemble, request.node)
     if action is not None:
-        return Gate(name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action)
+        return Gate(name, GateStatus.BLOCKED, reason + details, at, remedy=action.text, action=action)
     if verdict.unreported_pod:
         remedy = _describe_voter_list_remedy(verdict.unreported_pod, snapshot, ensemble)
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=remedy)
@@ -298,32 +305,39 @@ def evaluate_quorum_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Pod
     if _is_member_expected(snapshot, ensemble, pod, now):
         status = GateStatus.WAITING
     shortfall = max(1, spare - (verdict.margin if verdict.margin >= 0 else margin))
-    spare_hint = f"; or --spare {verdict.margin}" if verdict.ok and request.has_options else ""
-    remedy = f"{shortfall} more of the others serve{spare_hint}"
-    return Gate(name, status, f"{reason}{_describe_missing_members(snapshot, ensemble, pod, now)}", at, remedy=remedy)
+    spare_hint = f", or use --spare {verdict.margin}" if verdict.ok and request.has_options else ""
+    remedy = _describe_quorum_remedy(status, tuple(missing), shortfall) + spare_hint
+    return Gate(name, status, reason + details, at, remedy=remedy)
+
+
+def _describe_quorum_remedy(status: GateStatus, missing: tuple[str, ...], shortfall: int) -> str:
+    """Describe how many more voters must be up, and name the candidates."""
+    voters = summarize_names(missing) if missing else format_count(shortfall, "more voter")
+    if shortfall < len(missing):
+        voters = f"{shortfall} of {voters}"
+    return f"Waiting for {voters} to rejoin" if status is GateStatus.WAITING else f"Restore {voters}"
 
 
 def _describe_requirement(config: EnsembleConfig, margin: int, spare: int) -> str:
     """Describe the quorum requirement that the remaining voters must meet."""
     if not config.is_hierarchical:
-        return f"majority is {majority_size(len(config.voters))}" + (f" and {spare} to spare" if spare else "")
+        return f"quorum needs {majority_size(len(config.voters))}" + (f", plus {spare} spare" if spare else "")
     if margin < 0:
         return "no quorum by groups and weights"
-    return "a quorum by groups and weights" + (f", {margin} to spare, {spare} wanted" if spare else "")
+    return "quorum by groups and weights" + (f"; {margin} spare, {spare} required" if spare else "")
 
 
 def _build_outage_gate(request: GateInput, pod: Pod, config: EnsembleConfig | None, at: float) -> Gate:
     """Return the gate for a member whose eviction is an unavoidable outage, which the user must accept."""
     name, summary = GateName.QUORUM, format_count(len(config.voters) if config is not None else 1, "voter")
     if config is not None and config.is_hierarchical:
-        summary += f", and no quorum without {pod.name} by groups and weights"
+        summary += " with groups and weights"
     if request.options.accept_outage:
-        return Gate(name, GateStatus.OK, f"{summary}: the outage until it is back is accepted", at)
-    which = "its" if config is not None and config.is_hierarchical else "any"
-    reason = f"{summary}: {which} eviction is an outage until the member is back (5 to 40 s as a rule)"
+        return Gate(name, GateStatus.OK, f"{summary}: outage accepted until {pod.name} rejoins", at)
+    reason = f"{summary}: stopping {pod.name} causes an outage until it rejoins (usually 5s to 40s)"
     if not request.has_options:
         return Gate(name, GateStatus.BLOCKED, reason, at)
-    action = build_override_action(pod, "accept it")
+    action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and accept the outage")
     return Gate(
         name, GateStatus.BLOCKED, reason, at, remedy="--accept-outage", action=action, remedy_kind=RemedyKind.OPTION
     )
@@ -333,8 +347,8 @@ def _describe_voter_list_remedy(name: str, snapshot: ClusterSnapshot, ensemble: 
     """Describe how to get a member to report its voter list."""
     leader = snapshot.find_leader(ensemble)
     if leader is not None and leader.pod.name == name:
-        return f"{name} is evicted first; or it answers conf (4lw.commands.whitelist)"
-    return f"{name} answers conf (4lw.commands.whitelist)"
+        return f"Evict {name} first, or add conf to its 4lw.commands.whitelist"
+    return f"Add conf to 4lw.commands.whitelist on {name}"
 
 
 def _unsynced_followers_reason(snapshot: ClusterSnapshot, ensemble: Ensemble, voter_ids: set[int], now: float) -> str:
@@ -349,7 +363,7 @@ def _unsynced_followers_reason(snapshot: ClusterSnapshot, ensemble: Ensemble, vo
         return ""
     other_voters = [m for m in snapshot.list_members(ensemble) if m.myid in voter_ids and m.pod.uid != leader.pod.uid]
     followers = sum(1 for m in other_voters if m.report.mode is ServerMode.FOLLOWER and m.report.is_serving(now))
-    return f"{leader.pod.name} counts {synced} of {followers} followers as synced" if synced < followers else ""
+    return f"leader {leader.pod.name} reports {synced}/{followers} followers in sync" if synced < followers else ""
 
 
 def _is_possibly_serving(member: Member) -> bool:
@@ -362,21 +376,19 @@ def _resolve_spare(options: Options, voter_count: int) -> int:
     return options.spare if options.spare is not None else (1 if voter_count >= 5 else 0)
 
 
-def _describe_missing_members(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> str:
-    """Describe the other members that are not serving or are leaving, and the unqueried voters outside this cluster."""
+def _find_missing_members(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> dict[str, str]:
+    """Return the state, by name, of the other members that are down or terminating, and of voters without a pod."""
     remaining = {m.pod.uid for m in _list_remaining_members(snapshot, ensemble, pod)}
-    problems: list[str] = []
+    missing: dict[str, str] = {}
     for member in snapshot.list_members(ensemble):
         if member.pod.uid == pod.uid:
             continue
         if member.pod.uid not in remaining:
-            problems.append(f"{member.pod.name} is leaving")
+            missing[member.pod.name] = "is terminating"
         elif not member.report.is_serving(now):
-            status = member.report.mode if member.report.is_fresh(now) else "silent for 2 s"
-            problems.append(f"{member.pod.name} {status}")
+            missing[member.pod.name] = f"is {describe_mode(member.report, now) if member.pod.node else 'Pending'}"
     absent = find_voters_without_pod(snapshot.list_members(ensemble), snapshot.get_config(ensemble))
-    problems += [f"{server.host} has no pod here" for server in absent]
-    return f": {', '.join(problems)}" if problems else ""
+    return missing | {server.host: "has no pod in this cluster" for server in absent}
 
 
 def _is_member_expected(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> bool:
@@ -412,10 +424,10 @@ def evaluate_settled_gate(snapshot: ClusterSnapshot, request: GateInput, pod: Po
             waiting.append((now - since, member.pod.name))
     if waiting:
         elapsed, pod_name = min(waiting)
-        reason = f"{pod_name} started recently and has served for {elapsed:.0f} s of {period:.0f} s"
+        reason = f"{pod_name} started recently and is {describe_stabilization(elapsed, period)}"
         return Gate(name, GateStatus.WAITING, reason, snapshot.at, progress=(elapsed, period))
     moved_count = sum(1 for m in request.moved if m.ensemble_uid == request.ensemble.key.uid)
-    evidence = f"all {moved_count} moved so far are back" if moved_count else "none moved yet"
+    evidence = f"{format_count(moved_count, 'moved member')} in sync" if moved_count else "No member moved yet"
     return Gate(name, GateStatus.OK, evidence, snapshot.at)
 
 
@@ -425,7 +437,7 @@ def _build_unsettled_gate(
     name = GateName.SETTLED
     successor = next((p for p in snapshot.get_member_pods(request.ensemble) if p.uid == moved.successor_uid), None)
     if successor is None:
-        return Gate(name, GateStatus.WAITING, f"{moved.name} is not back yet", snapshot.at)
+        return Gate(name, GateStatus.WAITING, f"{moved.name} has not rejoined yet", snapshot.at)
     if not successor.node:
         uncordon = find_uncordon_action(snapshot, request.ensemble, request.node)
         action = uncordon or find_discard_action(successor, snapshot)
@@ -433,16 +445,16 @@ def _build_unsettled_gate(
         remedy_kind = (
             RemedyKind.CONFIRMATION if action is not None and action.confirmation else RemedyKind.CLUSTER_CHANGE
         )
-        remedy = action.text if action is not None else "room"
+        remedy = action.text if action is not None else f"Free or add capacity for {moved.name}"
         return Gate(
             name, GateStatus.BLOCKED, reason, snapshot.at, remedy=remedy, action=action, remedy_kind=remedy_kind
         )
     since = request.stable_since.get(successor.uid)
     if since is None or (now - since >= period and not successor.ready):
-        reason = f"{moved.name} on {successor.node}: {not_rejoined_reason(snapshot, request.ensemble, successor, now)}"
+        reason = f"{moved.name} is {not_rejoined_reason(snapshot, request.ensemble, successor, now)}"
         return Gate(name, GateStatus.WAITING, reason, snapshot.at)
     elapsed = min(now - since, period)
-    reason = f"{moved.name} rejoined {elapsed:.0f} s ago, waiting {period:.0f} s"
+    reason = f"{moved.name} is {describe_stabilization(elapsed, period)}"
     return Gate(name, GateStatus.WAITING, reason, snapshot.at, progress=(elapsed, period))
 
 
@@ -453,12 +465,12 @@ def evaluate_alone_gate(snapshot: ClusterSnapshot, request: GateInput, now: floa
     for namespace in sorted(snapshot.leases):
         observation = snapshot.leases[namespace]
         if not observation.is_fresh(now):
-            return replace(_build_unknown_gate(name, observation, "the lease", now), final=True)
+            return replace(_build_unknown_gate(name, observation, "Lease"), final=True)
         lease, own_lease = observation.value, request.leases.get(namespace)
         if lease is not None and lease.holder and lease.holder != request.holder:
             return _build_lease_held_gate(lease, snapshot.timestamp, observation.at)
         if lease is None or own_lease is None or lease.holder != request.holder:
-            evidence = f"the lease in {namespace} is to be taken"
+            evidence = f"Acquiring the Lease in {namespace}"
             return Gate(name, GateStatus.WAITING, evidence, observation.at, final=True)
         at = min(at, observation.at)
     disruptions = [
@@ -468,15 +480,17 @@ def evaluate_alone_gate(snapshot: ClusterSnapshot, request: GateInput, now: floa
     ]
     if disruptions:
         evidence = "; ".join(reason.text for reason in disruptions)
-        return Gate(name, GateStatus.BLOCKED, evidence, at, remedy="the other disruption is over")
-    return Gate(name, GateStatus.OK, f"{'lease held, ' if snapshot.leases else ''}no other disruption", at)
+        return Gate(name, GateStatus.BLOCKED, evidence, at, remedy="Wait for the other disruption to end")
+    return Gate(name, GateStatus.OK, "No other maintenance or disruption found", at)
 
 
 def _build_lease_held_gate(lease: Lease, timestamp: float, at: float) -> Gate:
-    ago = f"{timestamp - lease.renewed_at:.0f} s ago" if lease.renewed_at is not None else "at an unknown time"
+    ago = (
+        f"{format_duration(timestamp - lease.renewed_at)} ago" if lease.renewed_at is not None else "at an unknown time"
+    )
     lease_name = f"{lease.namespace}/{lease.name}"
     if lease.is_expired(timestamp):
-        reason = f"{lease.holder} held {lease_name} and renewed it last {ago}: it has expired and is being taken"
+        reason = f"Taking over expired Lease {lease_name} from {lease.holder} (last renewed {ago})"
         return Gate(GateName.ALONE, GateStatus.WAITING, reason, at, final=True)
-    reason = f"{lease.holder} holds {lease_name}, renewed {ago}"
-    return Gate(GateName.ALONE, GateStatus.BLOCKED, reason, at, remedy=f"{lease.holder} ends", final=True)
+    reason = f"{lease.holder} holds Lease {lease_name} (renewed {ago})"
+    return Gate(GateName.ALONE, GateStatus.BLOCKED, reason, at, remedy=f"Wait for {lease.holder} to finish", final=True)

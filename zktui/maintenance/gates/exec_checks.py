@@ -34,10 +34,10 @@ def _check_quorums(ctx: StepContext) -> str:
 def _check_node(ctx: StepContext) -> str:
     observation = ctx.snapshot.target_nodes.get(ctx.node.name)
     if observation is None or observation.value is None or not observation.is_fresh(ctx.now):
-        return (observation is not None and observation.reason) or "the node's data is stale"
+        return (observation is not None and observation.reason) or "node data is stale"
     node = observation.value
     if node.uid != ctx.node.uid or get_cordon_run_id(node) != ctx.run.id:
-        return "the node's cordon is not this run's"
+        return "the node was not cordoned by this run"
     if ctx.run.plan.options.until is Until.REBOOTED and not node.info.boot_id:
         return "the node reports no boot ID, so its reboot could not be verified"
     return ""
@@ -46,9 +46,9 @@ def _check_node(ctx: StepContext) -> str:
 def _check_pods(ctx: StepContext) -> str:
     observation = ctx.snapshot.pods_by_node.get(ctx.node.name)
     if observation is None or observation.value is None or not observation.is_fresh(ctx.now):
-        return (observation is not None and observation.reason) or "the node's pod list is stale"
+        return (observation is not None and observation.reason) or "pod data is stale"
     for pod in observation.value:
         is_server = any(ensemble.owns(pod) for ensemble in ctx.state.ensembles) or find_server_evidence(pod)
         if is_server and (pod.is_terminating or not pod.is_finished):
-            return f"the ZooKeeper server {pod.namespace}/{pod.name} runs on the node"
+            return f"ZooKeeper server {pod.namespace}/{pod.name} is running on the node"
     return ""

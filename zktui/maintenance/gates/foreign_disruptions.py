@@ -30,7 +30,7 @@ DISRUPTION_TAINTS = frozenset(
 def _describe_notice(taint: Taint) -> str:
     """Describe a taint that only announces a possible disruption and never pauses a run. Return "" for any other."""
     if taint.key == "DeletionCandidateOfClusterAutoscaler":
-        return "an autoscaler may remove it"
+        return "the cluster autoscaler may delete it"
     if taint.key == KURED_TAINT and taint.effect == "PreferNoSchedule":
         return "kured is waiting to reboot it"
     return ""
@@ -69,7 +69,7 @@ def find_foreign_disruptions(
 
 
 def build_taint_reason(node: str, key: str) -> PauseReason:
-    return PauseReason("taint", f"{node} {key}", f"{node} carries the taint {key}")
+    return PauseReason("taint", f"{node} {key}", f"{node} has the taint {key}")
 
 
 def _find_node(snapshot: ClusterSnapshot, name: str) -> Node | None:
@@ -93,7 +93,7 @@ def track_foreign_cordons(ctx: StepContext) -> None:
         return
     foreign = cordoned - initial
     for name in sorted(foreign - ctx.state.foreign_cordons):
-        ctx.record("note", _build_cordon_reason(name).text)
+        ctx.note("foreign-cordon", _build_cordon_reason(name).text)
     # A node that was uncordoned and then cordoned again counts as a new cordon.
     ctx.update(foreign_cordons=foreign, initial_cordons=initial & cordoned)
 
@@ -103,11 +103,11 @@ def _record_notices(ctx: StepContext) -> None:
     remaining_nodes = {n.name for n in ctx.run.nodes[ctx.run.current :]}
     for reason in find_disruption_notices(ctx.snapshot, member_nodes | remaining_nodes):
         if ctx.mark_reported(reason):
-            ctx.record("note", reason.text)
+            ctx.note("disruption-notice", reason.text)
 
 
 def _build_cordon_reason(name: str) -> PauseReason:
-    return PauseReason("cordon", name, f"{name} was cordoned by someone else while this run is under way")
+    return PauseReason("cordon", name, f"{name} was cordoned by someone else during this run")
 
 
 def find_foreign_drains(ctx: StepContext) -> tuple[PauseReason, ...]:

@@ -10,6 +10,7 @@ from zktui.core.kube.objects import Pod, StatefulSet
 from zktui.core.zookeeper.quorum import find_voters_without_pod
 from zktui.core.zookeeper.types import Ensemble, parse_ordinal
 from zktui.maintenance.gates import data_loss
+from zktui.maintenance.gates.phrases import describe_not_ready_node, describe_stale
 from zktui.maintenance.gates.remediations import build_out_of_service_action
 from zktui.maintenance.gates.rollout_in_progress import (
     describe_active_update,
@@ -35,6 +36,7 @@ from zktui.maintenance.snapshot.recreation import (
     format_rollout_status_command,
 )
 from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
+from zktui.util.text import format_count, summarize_names
 
 
 def evaluate_recovery_gate(
@@ -67,14 +69,14 @@ def evaluate_recovery_gate(
     missing = unready_ordinals_reason(statefulset, pods, pod)
     if missing:
         status = GateStatus.WAITING if recovering else GateStatus.BLOCKED
-        return Gate(name, status, missing, observation.at, remedy="the lower ordinals become Ready")
+        return Gate(name, status, missing, observation.at, remedy="Waiting for the lower ordinals to become Ready")
     if sum(1 for p in pods if not p.is_terminating) > statefulset.replicas:
-        reason = f"{statefulset.name} is being scaled to {statefulset.replicas}: it may not be recreated"
+        reason = f"{statefulset.name} is scaling down to {statefulset.replicas}, so {pod.name} may not be recreated"
         return Gate(name, GateStatus.WAITING, reason, observation.at)
     revision = get_next_revision(statefulset, pod)
     if pod.revision and revision and pod.revision != revision:
-        reason = f"this drain will also upgrade the member: revision {pod.revision}, it comes back as {revision}"
-        action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to upgrade it along the way")
+        reason = f"Evicting {pod.name} also upgrades it: revision {pod.revision} → {revision}"
+        action = Action(ActionKind.OVERRIDE, pod.name, f"evict and upgrade {pod.name}")
         return Gate(
             name,
             GateStatus.BLOCKED,
@@ -84,7 +86,7 @@ def evaluate_recovery_gate(
             action=action,
             remedy_kind=RemedyKind.CONFIRMATION,
         )
-    return Gate(name, GateStatus.OK, f"no update in progress, revision {pod.revision or 'unchanged'}", observation.at)
+    return Gate(name, GateStatus.OK, f"No update in progress (revision {pod.revision or 'unchanged'})", observation.at)
 
 
 def _check_group_stable(
@@ -99,8 +101,7 @@ def _check_group_stable(
     observation = snapshot.get_statefulset(group)
     if observation.value is None or not observation.is_fresh(now):
         status = GateStatus.BLOCKED if observation.denied or observation.absent else GateStatus.WAITING
-        age = now - observation.at
-        reason = observation.reason or f"the StatefulSet was read {age:.1f} s ago: too old to decide on"
+        reason = observation.reason or describe_stale("StatefulSet")
         return Gate(name, status, reason, observation.at)
     statefulset = observation.value
     if reason := describe_active_update(statefulset, pods) or (
@@ -111,7 +112,7 @@ def _check_group_stable(
         )
         return Gate(name, GateStatus.WAITING, reason, observation.at, remedy=command, command=command)
     if reason := describe_not_yet_available(statefulset, pods, pod.uid):
-        return Gate(name, GateStatus.WAITING, reason, observation.at, remedy="the controller calls it available")
+        return Gate(name, GateStatus.WAITING, reason, observation.at, remedy="Waiting for minReadySeconds to pass")
     return None
 
 
@@ -126,10 +127,10 @@ def check_node_ready(snapshot: ClusterSnapshot, pod: Pod) -> Gate | None:
         node = next((n for n in snapshot.nodes.value or () if n.name == pod.node), None)
     if node is None or node.ready is True:
         return None
-    reason = f"{node.name} is not Ready: its kubelet can't end pods, so an eviction would never complete"
+    reason = describe_not_ready_node(node.name)
     action = build_out_of_service_action(node.name)
     at = observation.at if observation is not None and observation.value is not None else snapshot.nodes.at
-    remedy = f"it is Ready again; or {action.text}"
+    remedy = f"Restore the node, or {action.text}"
     return Gate(GateName.RECOVERY, GateStatus.BLOCKED, reason, at, remedy=remedy, action=action)
 
 
@@ -143,7 +144,8 @@ def unready_ordinals_reason(statefulset: StatefulSet, pods: Sequence[Pod], pod: 
     unready = [f"{statefulset.name}-{n}" for n in missing]
     if not unready:
         return ""
-    return f"{', '.join(unready)} not Ready: under OrderedReady {pod.name} would not be recreated before"
+    verb = "is" if len(unready) == 1 else "are"
+    return f"With OrderedReady, {pod.name} is not recreated until {summarize_names(unready)} {verb} Ready"
 
 
 def _is_up(pod: Pod) -> bool:
@@ -177,10 +179,10 @@ def evaluate_placement_gate(
     Waiting for the uncordon is allowed only if the plan predicted it, or if the user left the spare node cordoned.
     """
     name = GateName.PLACEMENT
-    for observation, subject in ((snapshot.nodes, "nodes"), *_list_storage_observations(snapshot, pod)):
+    for observation, subject in ((snapshot.nodes, "Node"), *_list_storage_observations(snapshot, pod)):
         if not observation.is_fresh(now):
             status = GateStatus.BLOCKED if observation.denied else GateStatus.WAITING
-            reason = observation.reason or f"{subject} read {now - observation.at:.1f} s ago: too old to decide on"
+            reason = observation.reason or describe_stale(subject)
             return Gate(name, status, reason, observation.at)
     at = snapshot.nodes.at
     placement = find_placement(pod, build_scheduling_state(snapshot, drained=node))
@@ -191,32 +193,41 @@ def evaluate_placement_gate(
         return data_gate
     if placement.nodes:
         first, more = placement.nodes[0], len(placement.nodes) - 1
-        text = f"{first} can take it" + (f", and {more} more" if more else "")
+        text = f"Fits on {first}" + (f" and {format_count(more, 'other node')}" if more else "")
         text += f"; {placement.caveat}" if placement.caveat else ""
         return Gate(name, GateStatus.OK, text, at)
-    pinned_note = f" (its volume is tied to {node})" if placement.pinned else ""
+    pinned_note = f" (its volume is bound to {node})" if placement.pinned else ""
     if planned is not None and planned.placement.needs_uncordon and not stays_cordoned:
-        text = f"nowhere to land{pinned_note}: it waits until {node} is uncordoned, as planned"
+        text = f"No other node fits{pinned_note}. Pending until {node} is uncordoned, as planned"
         return Gate(name, GateStatus.OK, text, at)
     if planned is not None and planned.placement.needs_uncordon:
-        text = f"nowhere to land{pinned_note}: it stays Pending until someone uncordons, as planned"
+        text = f"No other node fits{pinned_note}. Pending until you uncordon a node, as planned"
         return Gate(name, GateStatus.OK, text, at)
     cordoned = [other for other in find_uncordon_candidates(pod, snapshot) if other != node]
     if not stays_cordoned and (spare := next((other for other in cordoned if other in left_cordoned), "")):
         return Gate(
-            name, GateStatus.OK, f"{spare} was left cordoned, so {pod.name} stays Pending until {node} is back", at
+            name,
+            GateStatus.OK,
+            f"{spare} was left cordoned, so {pod.name} stays Pending until {node} is uncordoned",
+            at,
         )
     if options.until is Until.REPLACED:
-        reason = f"no node has room for {pod.name} yet; waiting for a replacement node to join"
-        action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to let it stay Pending until one does")
-        return Gate(name, GateStatus.WAITING, reason, at, remedy="a new Ready node", action=action)
+        reason = f"No node has room for {pod.name} yet"
+        action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and leave it Pending until a node joins")
+        return Gate(
+            name, GateStatus.WAITING, reason, at, remedy="Waiting for a replacement node to become Ready", action=action
+        )
     if cordoned:
-        action = Action(ActionKind.UNCORDON, cordoned[0], f"uncordon {cordoned[0]} so that {pod.name} can land there")
-        reason = "nowhere to land now, though the review found room"
+        action = Action(ActionKind.UNCORDON, cordoned[0], f"uncordon {cordoned[0]} so that {pod.name} can be scheduled")
+        reason = f"No node has room for {pod.name} any more"
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action)
-    action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to let it wait for the uncordon")
+    action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and leave it Pending until the uncordon")
     reasons = "; ".join(f"{node_name}: {reason}" for node_name, reason in placement.rejections[:3] if node_name != node)
-    reason = f"nowhere to land now{pinned_note}: {reasons}" if reasons else f"nowhere to land now{pinned_note}"
+    reason = (
+        f"No other node fits {pod.name}{pinned_note}. {reasons}"
+        if reasons
+        else f"No other node fits {pod.name}{pinned_note}"
+    )
     return Gate(
         name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action, remedy_kind=RemedyKind.CONFIRMATION
     )
@@ -226,7 +237,7 @@ def _list_storage_observations(snapshot: ClusterSnapshot, pod: Pod) -> tuple[tup
     if not pod.spec.claims:
         return ()
     claims: Observation[object] = snapshot.claims.get(pod.namespace) or Observation(snapshot.at)
-    return ((claims, "claims"), (snapshot.volumes, "volumes"))
+    return ((claims, "PVC"), (snapshot.volumes, "Volume"))
 
 
 def check_volatile_data(
@@ -250,22 +261,22 @@ def check_volatile_data(
     if loss_reason := data_loss.data_loss_reason(snapshot, ensemble, pod, leaves_node=leaves_node):
         if data_loss.is_loss_accepted(snapshot, ensemble, pod, options, planned):
             return Gate(name, GateStatus.OK, f"{loss_reason} (accepted)", at)
-        remedy = f"abort, and start again with --acknowledge {data_loss.format_data_loss_code(pod)}"
+        remedy = f"Abort, then start again with --acknowledge {data_loss.format_data_loss_code(pod)}"
         return Gate(name, GateStatus.BLOCKED, loss_reason, at, remedy=remedy, remedy_kind=RemedyKind.OPTION, final=True)
     if not volatile:
         return None
-    reason = f"{data_loss.describe_dirs(volatile)}: its data is lost with the pod, and comes back from the leader"
+    reason = f"{pod.name} loses its data and resyncs from the leader: {data_loss.describe_dirs(volatile)}"
     members = snapshot.list_members(ensemble)
     down = [member.pod.name for member in members if member.pod.uid != pod.uid and not member.report.is_serving(now)]
     down += [server.host for server in find_voters_without_pod(members, snapshot.get_config(ensemble))]
     if down:
-        serve_remedy = f"{', '.join(down)} serve: only while all others do"
+        serve_remedy = f"Restore {summarize_names(down)} first. All other members must be up"
         return Gate(name, GateStatus.BLOCKED, reason, at, remedy=serve_remedy, final=True)
     if accepted:
-        return Gate(name, GateStatus.OK, f"{reason}: accepted by --delete-emptydir-data, and all others serve", at)
+        return Gate(name, GateStatus.OK, f"{reason}. Accepted by --delete-emptydir-data", at)
     if not data_loss.is_on_scratch_volume(volatile):
-        return Gate(name, GateStatus.OK, f"{reason}: all others serve", at)
-    action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to discard its data")
+        return Gate(name, GateStatus.OK, f"{reason}. All other members are up", at)
+    action = Action(ActionKind.OVERRIDE, pod.name, f"evict {pod.name} and discard its data")
     return Gate(
         name, GateStatus.BLOCKED, reason, at, remedy=action.text, action=action, remedy_kind=RemedyKind.CONFIRMATION
     )

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import is_caught_up
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE, Ensemble, Member, MemberReport, ServerMode
+from zktui.maintenance.gates.phrases import describe_mode
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.state.run_state import StablePeriod
@@ -71,17 +72,22 @@ def has_rejoined(
     )
 
 
+def _describe_unready(pod: Pod) -> str:
+    state = "Pending" if pod.phase == "Pending" else "not Ready"
+    return state if pod.status in ("Pending", "Running") else f"{state} ({pod.status})"
+
+
 def not_rejoined_reason(snapshot: ClusterSnapshot, ensemble: Ensemble, pod: Pod, now: float) -> str:
-    """Return why the member has not rejoined yet."""
+    """Return why the member has not rejoined yet, as a state that can follow "NAME is"."""
     report = next(
         (m.report for m in snapshot.list_members(ensemble) if m.pod.uid == pod.uid and pod.uid in snapshot.reports),
         None,
     )
     if report is not None and report.separate:
-        return "runs in standalone mode, outside the ensemble"
+        return "in standalone mode, outside the ensemble"
     if not pod.ready:
-        return f"not Ready ({pod.status})"
+        return _describe_unready(pod)
     if report is None or not report.is_serving(now):
-        return f"does not serve ({report.mode if report else 'not asked'})"
+        return describe_mode(report, now) if report is not None else "not queried yet"
     leader = snapshot.find_leader(ensemble)
-    return f"not caught up (zxid {report.zxid}, leader {leader.zxid if leader else 'unknown'})"
+    return f"syncing (zxid {report.zxid}, leader {leader.zxid if leader else 'unknown'})"

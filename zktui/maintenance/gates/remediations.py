@@ -23,6 +23,7 @@ from zktui.maintenance.state.out_of_service import (
     build_untaint,
     is_out_of_service,
 )
+from zktui.util.text import summarize_names
 
 SCALABLE_KINDS = ("Deployment", "ReplicaSet")
 """The controller kinds from which a PDB can get the expected pod count. For other kinds, only their operator has it."""
@@ -45,7 +46,7 @@ def plan_remediation(
     The caller must ensure that no other operation is active. `holder` is the caller's holder string for the Lease.
     """
     if confirmation != action.confirmation:
-        raise RemediationRejectedError(f"type “{action.confirmation}”")
+        raise RemediationRejectedError(f'type "{action.confirmation}" to confirm')
     match action.kind:
         case ActionKind.OUT_OF_SERVICE:
             return _plan_out_of_service(action.target, snapshot, holder)
@@ -56,46 +57,41 @@ def plan_remediation(
         case ActionKind.CREATE_BUDGET:
             return _plan_budget(action.target, snapshot, ensembles)
         case _:
-            raise RemediationRejectedError(f"{action.kind} is for a run's own command")
+            raise RemediationRejectedError(f"{action.kind} is only available during a run")
 
 
 def _plan_out_of_service(name: str, snapshot: ClusterSnapshot, holder: str) -> tuple[Remediation, ...]:
     """Plan the taint that force-deletes the pods of a node that is not Ready and detaches their volumes."""
     node = _require_node(name, snapshot)
     if node.ready is True:
-        raise RemediationRejectedError(f"{name} is Ready: it is in service")
+        raise RemediationRejectedError(f"{name} is Ready, so it cannot be taken out of service")
     if is_out_of_service(node):
-        raise RemediationRejectedError(
-            f"{name} is out of service already: it carries the taint {OUT_OF_SERVICE_TAINT.key}"
-        )
+        raise RemediationRejectedError(f"{name} is already out of service (taint {OUT_OF_SERVICE_TAINT.key})")
     return (build_taint(node, holder),)
 
 
 def _plan_in_service(name: str, snapshot: ClusterSnapshot) -> tuple[Remediation, ...]:
     node = _require_node(name, snapshot)
     if not is_out_of_service(node):
-        raise RemediationRejectedError(f"{name} is in service already")
+        raise RemediationRejectedError(f"{name} is already in service")
     if OUT_OF_SERVICE_ANNOTATION not in node.annotations:
-        raise RemediationRejectedError(f"{name} was taken out of service by someone else: it is theirs to put back")
+        raise RemediationRejectedError(f"{name} was taken out of service by someone else. Ask them to remove the taint")
     if node.ready is not True:
-        raise RemediationRejectedError(f"{name} is not Ready: it stays out of service until it is back")
+        raise RemediationRejectedError(f"{name} is NotReady. It stays out of service until it is Ready")
     return (build_untaint(node),)
 
 
 def _require_node(name: str, snapshot: ClusterSnapshot) -> Node:
     if not snapshot.nodes.value:
-        raise RemediationRejectedError(snapshot.nodes.reason or "there are no nodes")
+        raise RemediationRejectedError(snapshot.nodes.reason or "no nodes found")
     node = next((n for n in snapshot.nodes.value if n.name == name), None)
     if node is None:
-        raise RemediationRejectedError(f"{name} does not exist any more")
+        raise RemediationRejectedError(f"{name} no longer exists")
     return node
 
 
 def build_out_of_service_action(name: str) -> Action:
-    text = (
-        f"once {name} is powered off: type “{POWERED_OFF_CONFIRMATION}” to take it out of service, "
-        "so that its pods are released"
-    )
+    text = f"mark {name} out of service to release its pods (only if it is powered off)"
     return Action(ActionKind.OUT_OF_SERVICE, name, text, POWERED_OFF_CONFIRMATION)
 
 
@@ -121,7 +117,7 @@ def find_discard_action(pod: Pod, snapshot: ClusterSnapshot) -> Action | None:
     if not claims:
         return None
     names = ", ".join(claim.name for claim in claims)
-    text = f"type {pod.name} to delete {names} and the pod: it comes back empty, and copies its data from the leader"
+    text = f"delete {pod.name} and PVC {names}; the new pod starts empty and resyncs from the leader"
     return Action(ActionKind.DISCARD_MEMBER, f"{pod.namespace}/{pod.name}", text, pod.name)
 
 
@@ -131,7 +127,7 @@ def find_member(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ense
         for pod in snapshot.get_member_pods(ensemble):
             if f"{pod.namespace}/{pod.name}" == target:
                 return ensemble, pod
-    raise RemediationRejectedError(f"{target} is not a member of any ensemble here")
+    raise RemediationRejectedError(f"{target} is not a member of a known ensemble")
 
 
 def _plan_discard(
@@ -141,7 +137,7 @@ def _plan_discard(
     ensemble, pod = find_member(target, snapshot, ensembles)
     claims = find_stranded_claims(pod, snapshot)
     if not claims:
-        raise RemediationRejectedError(f"no volume of {pod.name} is tied to a node that is gone")
+        raise RemediationRejectedError(f"{pod.name} has no volume that is bound to a deleted node")
     _require_others_serving(pod, snapshot, ensemble, now)
     return (*(DeleteClaim(claim) for claim in claims), DeletePod(pod.key))
 
@@ -156,25 +152,25 @@ def _require_others_serving(pod: Pod, snapshot: ClusterSnapshot, ensemble: Ensem
     ]
     if down:
         raise RemediationRejectedError(
-            f"{', '.join(down)}: not serving, and {pod.name}'s data is deleted only while all others serve"
+            f"the data of {pod.name} can only be deleted while all other members are up (down: {summarize_names(down)})"
         )
     if not others:
-        raise RemediationRejectedError(f"no other member holds a copy of {pod.name}'s data")
+        raise RemediationRejectedError(f"no other member has a copy of the data of {pod.name}")
 
 
 def _plan_budget(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> tuple[Remediation, ...]:
     ensemble = next((e for e in ensembles if f"{e.namespace}/{e.name}" == target), None)
     if ensemble is None:
-        raise RemediationRejectedError(f"{target} is not an ensemble here")
+        raise RemediationRejectedError(f"{target} is not a known ensemble")
     budgets = snapshot.get_budgets(ensemble.namespace)
     if budgets.value is None:
         raise RemediationRejectedError(budgets.reason)
     covering = {b.name for pod in snapshot.get_member_pods(ensemble) for b in find_pod_budgets(pod, budgets.value)}
     if covering:
-        raise RemediationRejectedError(f"{', '.join(sorted(covering))} covers it already")
+        raise RemediationRejectedError(f"PDB {', '.join(sorted(covering))} already covers {target}")
     selector = ensemble.statefulset.selector
     if selector is None or not selector.requirements:
-        raise RemediationRejectedError(f"{target} has no selector that a budget could use")
+        raise RemediationRejectedError(f"{target} has no label selector for a PDB")
     matching = [
         pod
         for pod in snapshot.list_bound_pods()
@@ -182,9 +178,7 @@ def _plan_budget(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ens
     ]
     non_members = [pod.name for pod in matching if not ensemble.owns(pod)]
     if not ensemble.is_statefulset and non_members:
-        raise RemediationRejectedError(
-            f"{non_members[0]} has all labels that its members have in common, and is none of them"
-        )
+        raise RemediationRejectedError(f"a PDB for {target} would also select {non_members[0]}, which is not a member")
     min_available = _compute_min_available(ensemble)
     max_unavailable = "" if min_available else "1"
     budget = DisruptionBudget(
@@ -216,13 +210,13 @@ def describe_remediation(change: Remediation) -> str:
         case TaintNode(node, taint, present=True):
             return f"taint {node.name} with {taint.key}={taint.value}:{taint.effect}"
         case TaintNode(node, taint):
-            return f"take the taint {taint.key}:{taint.effect} off {node.name}"
+            return f"remove the taint {taint.key}:{taint.effect} from {node.name}"
         case CreateBudget(budget):
-            return f"create the budget {budget.namespace}/{budget.name} with {_describe_limit(budget)}"
+            return f"create PDB {budget.namespace}/{budget.name} with {_describe_limit(budget)}"
         case DeleteClaim(claim):
-            return f"delete claim {claim.namespace}/{claim.name} (uid {claim.uid[:8]}), whose node is gone"
+            return f"delete PVC {claim.namespace}/{claim.name} (uid {claim.uid[:8]})"
         case DeletePod(pod):
-            return f"delete pod {pod.namespace}/{pod.name} (uid {pod.uid[:8]}), so that it comes back with a new claim"
+            return f"delete pod {pod.namespace}/{pod.name} (uid {pod.uid[:8]})"
 
 
 def _describe_limit(budget: DisruptionBudget) -> str:

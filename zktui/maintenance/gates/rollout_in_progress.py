@@ -15,6 +15,7 @@ from zktui.maintenance.model.run import Finding, FindingLevel
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.recreation import describe_update_in_progress, format_rollout_status_command
 from zktui.maintenance.state.lease import OperationKind, describe_holder, parse_operation_kind
+from zktui.util.text import summarize_names
 
 
 def describe_active_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str:
@@ -29,7 +30,7 @@ def describe_active_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str
     )
     if not has_pending_pods and not statefulset.is_updating:
         return ""
-    return f"a rolling update is in progress ({statefulset.updated_replicas} of {statefulset.replicas} updated)"
+    return f"Rolling update in progress ({statefulset.updated_replicas}/{statefulset.replicas} updated)"
 
 
 def describe_paused_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str:
@@ -37,8 +38,8 @@ def describe_paused_update(statefulset: StatefulSet, pods: Sequence[Pod]) -> str
     outdated = _list_outdated_pods(statefulset, pods)
     if statefulset.update_strategy != "RollingUpdate" or not outdated or describe_active_update(statefulset, pods):
         return ""
-    names = ", ".join(p.name for p in outdated)
-    return f"its update is held at partition {statefulset.partition}, with {names} on another revision"
+    names = summarize_names(p.name for p in outdated)
+    return f"Rolling update paused at partition {statefulset.partition} ({names} not updated)"
 
 
 def _list_outdated_pods(statefulset: StatefulSet, pods: Sequence[Pod]) -> tuple[Pod, ...]:
@@ -71,19 +72,19 @@ def check_update(snapshot: ClusterSnapshot, ensemble: Ensemble, group: Ensemble)
     holder = describe_rollout_holder(snapshot, ensemble)
     if holder and (active or paused):
         command = command_hints.format_zktui("rollout", "status", statefulset.name, namespace=statefulset.namespace)
-        text = f"{name}: {holder}: a run waits until it ends"
+        text = f"{name} is being updated: {holder}. The run will wait for the rollout to finish"
         return Finding(FindingLevel.WARN, text, command, "updating", command=command)
     if active:
-        text = f"{name}: a rolling update is in progress, which deletes pods without asking any budget"
+        text = f"{name} has a rolling update in progress, which deletes pods regardless of PDBs"
         command = command_hints.format_kubectl(
             "rollout", "status", f"sts/{statefulset.name}", namespace=statefulset.namespace
         )
         return Finding(FindingLevel.STOP, text, command, "updating", command=command)
     if paused:
-        text = f"{name}: {paused}, and not in progress: members keep their revision when they move"
+        text = f"{name}: {paused}. Evicted members keep their revision"
         resume_command = command_hints.format_zktui(
             "rollout", "resume", statefulset.name, namespace=statefulset.namespace
         )
-        undo = "" if statefulset.update_revision == statefulset.current_revision else ", or undo"
+        undo = "" if statefulset.update_revision == statefulset.current_revision else " (or undo the update)"
         return Finding(FindingLevel.WARN, text, f"{resume_command}{undo}", "update-held", command=resume_command)
     return None

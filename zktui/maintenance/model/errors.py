@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-READ_ONLY_REASON = "zktui is read-only here."
+READ_ONLY_REASON = "zktui is in read-only mode."
 """The reason that a read-only service gives if its creator supplied none."""
 
 

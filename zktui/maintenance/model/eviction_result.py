@@ -60,6 +60,18 @@ class EvictionResult(Struct, frozen=True):
     retry_delay: float = 0.0
     """Seconds before the next attempt, unless the PDB changes first."""
 
+    def describe(self, pod: str) -> str:
+        """Describe the result of evicting this pod in one line."""
+        match self.outcome:
+            case EvictionOutcome.GRANTED:
+                return f"Eviction of {pod} accepted"
+            case EvictionOutcome.UNKNOWN:
+                return f"Eviction of {pod} has an unknown outcome: {self.message}"
+            case EvictionOutcome.NOT_SENT:
+                return f"Eviction of {pod} not sent: {self.message}"
+            case _:
+                return f"Eviction of {pod} rejected: {self.message}"
+
 
 def classify_reply(reply: Reply[EvictionReceipt], attempts: int) -> EvictionResult:
     """Classify the reply to an eviction.
@@ -69,18 +81,19 @@ def classify_reply(reply: Reply[EvictionReceipt], attempts: int) -> EvictionResu
     """
     backoff = min(SERVER_RETRY_DELAY, 2.0 ** min(attempts - 1, 5))
     match reply:
-        case Success(value=value, code=code):
-            return EvictionResult(EvictionOutcome.GRANTED, f"{code}{': ' + value.message if value.message else ''}")
+        case Success(value=value):
+            return EvictionResult(EvictionOutcome.GRANTED, value.message or "accepted")
         case Rejection():
             return _classify_rejection(reply, backoff)
         case _:
             outcome = EvictionOutcome.UNKNOWN if reply.sent else EvictionOutcome.NOT_SENT
-            return EvictionResult(outcome, f"no answer: {reply.error}", 2.0 if reply.sent else backoff)
+            return EvictionResult(outcome, f"no response ({reply.error})", 2.0 if reply.sent else backoff)
 
 
 def _classify_rejection(reply: Rejection, backoff: float) -> EvictionResult:
     causes = "; ".join(f"{cause.message or cause.reason}" for cause in reply.causes)
-    message = f"{reply.code}, {reply.message}{' ' + causes if causes and causes not in reply.message else ''}"
+    details = f" {causes}" if causes and causes not in reply.message else ""
+    message = f"{reply.message}{details} (HTTP {reply.code})"
     denial = _ADMISSION_DENIAL_PATTERN.search(reply.message)
     if denial is not None:
         retry_after = reply.retry_after if reply.code == 429 else None
@@ -93,9 +106,11 @@ def _classify_rejection(reply: Rejection, backoff: float) -> EvictionResult:
         case 401:
             # The transport has tried to renew the credentials, so the next attempt may succeed.
             cause = "" if reply.message in ("", "Unauthorized", "HTTP 401") else f": {reply.message.rstrip('.')}"
-            action = "The pod was not evicted. Retrying; if this repeats, log in again"
+            action = "The pod was not evicted. Retrying. If this repeats, log in again"
             return EvictionResult(
-                EvictionOutcome.REJECTED, f"401, the API server rejected the credentials{cause}. {action}", backoff
+                EvictionOutcome.REJECTED,
+                f"the API server rejected the credentials (HTTP 401){cause}. {action}",
+                backoff,
             )
         case 404:
             return EvictionResult(EvictionOutcome.GONE, message, 2.0)
@@ -110,7 +125,7 @@ def _classify_rejection(reply: Rejection, backoff: float) -> EvictionResult:
         case 403 if reply.causes:
             return EvictionResult(EvictionOutcome.REJECTED, message, SERVER_RETRY_DELAY)
         case 403:
-            return EvictionResult(EvictionOutcome.FORBIDDEN, f"not permitted to create pods/eviction: {message}")
+            return EvictionResult(EvictionOutcome.FORBIDDEN, f"no permission to create pods/eviction: {message}")
         case 500 if "more than one PodDisruptionBudget" in reply.message or "more than one" in causes:
             return EvictionResult(EvictionOutcome.MULTIPLE_PDBS, message, 3 * SERVER_RETRY_DELAY)
         case code if code >= 500:

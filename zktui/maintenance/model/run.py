@@ -1,7 +1,7 @@
 """The immutable state of a run, its commands and its journal events. Re-exports the option and plan types.
 
 Times named `at` and `since` are monotonic seconds. `timestamp` is seconds since the epoch. The values of `NodeStep`,
-`PodStep` and `RunStatus` are the step names that the user sees.
+`PodStep` and `RunStatus` are stored in Leases and appear in JSON.
 """
 
 from __future__ import annotations
@@ -201,7 +201,7 @@ class PodRun(Struct, frozen=True):
     """The server's latest reply to this pod's eviction."""
     retry_at: float | None = None
     note: str = ""
-    """A short description of the condition that the pod is waiting for."""
+    """What the pod is waiting for. Once it is deleted, this is the replacement's state, and can follow "NAME is"."""
     unknown_server: ReplacementTracker | None = None
     """Set only for a ZooKeeper server that belongs to no known ensemble."""
     tracker: ReplacementTracker | None = None
@@ -232,6 +232,8 @@ class NodeRun(Struct, frozen=True):
     """Set once the node is drained."""
     work: NodeWork | None = None
     """Set once the node is held, if the run has --exec or --until."""
+    uncordoned: bool = False
+    """Whether this process uncordoned the node or found it schedulable after the hold. The Lease does not store it."""
 
     @property
     def active_work(self) -> NodeWork | None:
@@ -260,6 +262,8 @@ class Run(Struct, frozen=True):
     """One sentence on what the run is doing or why it stopped."""
     reason: str = ""
     """One clause on why the run paused itself or ended. Empty if the user paused it."""
+    reason_code: str = ""
+    """Identifies `reason` for programs, such as "timeout", if the run paused itself or failed."""
     in_flight: str = ""
     """A description of the change that was sent and has no reply yet, or "" if there is none."""
     pausing: bool = False
@@ -398,11 +402,17 @@ class JournalEvent(Struct, frozen=True):
     proof and note. `renew` only extends the Lease, so readers may omit it.
     """
     text: str
-    """A human-readable line."""
+    """A line for people. Its wording changes between releases, so programs use `kind`, `code` and `data`."""
     node: str = ""
     pod: str = ""
     uid: str = ""
     data: Mapping[str, JsonValue] = {}
+
+    @property
+    def code(self) -> str:
+        """What a `note`, `pause` or `failed` event of the engine reports. Empty in journals of zktui 0.1."""
+        code = self.data.get("code")
+        return code if isinstance(code, str) else ""
 
 
 class BudgetSample(Struct, frozen=True):

@@ -24,7 +24,7 @@ from zktui.maintenance.model.run import JournalEvent, JsonValue
 from zktui.maintenance.state.journal_metadata import CONTEXT_KEY, context_to_json
 
 JOURNAL_ERROR_HINT = (
-    "zktui changes nothing without it: make room there, or set XDG_STATE_HOME to a folder that can be written."
+    "zktui makes no changes without a journal. Free disk space, or set XDG_STATE_HOME to a writable directory."
 )
 
 
@@ -84,15 +84,15 @@ class FileJournal(MemoryJournal):
         self._error = ""
         self._closed = False
         if path.is_relative_to(os.devnull):
-            raise JournalError("There is no home folder for the journal. Nothing was changed.")
+            raise JournalError("Cannot create the journal: no home directory. Nothing was changed.")
         try:
             path.parent.mkdir(parents=True, exist_ok=True, mode=0o700)
             self._fd = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT, 0o600)
         except OSError as error:
-            raise JournalError(f"The journal {path} can't be opened: {error.strerror}. Nothing was changed.") from error
+            raise JournalError(f"Cannot open the journal {path}: {error.strerror}. Nothing was changed.") from error
         if os.fstat(self._fd).st_size or _is_locked_elsewhere(self._fd):
             os.close(self._fd)
-            raise JournalError(f"The journal {path} holds another run already. Nothing was changed.")
+            raise JournalError(f"The journal {path} already belongs to another run. Nothing was changed.")
 
     def append(self, event: JournalEvent) -> JournalEvent:
         if self._error:
@@ -105,7 +105,7 @@ class FileJournal(MemoryJournal):
             _write_all(self._fd, line)
             os.fsync(self._fd)
         except OSError as error:
-            self._error = f"The journal {self.path} can't be written: {error.strerror}. No change is made without it."
+            self._error = f"Cannot write the journal {self.path}: {error.strerror}. No further changes are made."
             raise JournalError(self._error) from error
         self._events.append(numbered)
         return numbered
@@ -142,9 +142,9 @@ def from_json(fields: Mapping[str, JsonValue]) -> JournalEvent:
     """Decode the event of one line. Raise `ValueError` if the object is not an event."""
     seq, timestamp, kind, text = fields.get("seq"), fields.get("time"), fields.get("kind"), fields.get("text")
     if not isinstance(seq, int) or not isinstance(timestamp, int | float):
-        raise ValueError("a line without its number or its time")
+        raise ValueError("missing seq or time")
     if not isinstance(kind, str) or not isinstance(text, str):
-        raise ValueError("a line without kind or text")
+        raise ValueError("missing kind or text")
     data = fields.get("data")
     return JournalEvent(
         seq,
@@ -166,16 +166,16 @@ def read_journal(path: Path) -> tuple[JournalEvent, ...]:
     try:
         raw = path.read_bytes()
     except OSError as error:
-        raise JournalError(f"The journal {path} can't be read: {error.strerror}.") from error
+        raise JournalError(f"Cannot read the journal {path}: {error.strerror}.") from error
     lines = raw.split(b"\n")[:-1]  # anything after the last newline is a partial line
     events: list[JournalEvent] = []
     for number, line in enumerate(lines, 1):
         try:
             event = from_json(_parse_object(line))
         except ValueError as error:
-            raise JournalError(f"The journal {path} is corrupted in line {number}: {error}.") from error
+            raise JournalError(f"The journal {path} is corrupted at line {number}: {error}.") from error
         if event.seq != number:
-            raise JournalError(f"The journal {path} is corrupted: line {number} says that it is number {event.seq}.")
+            raise JournalError(f"The journal {path} is corrupted at line {number}: unexpected seq {event.seq}.")
         events.append(event)
     return tuple(events)
 
@@ -183,7 +183,7 @@ def read_journal(path: Path) -> tuple[JournalEvent, ...]:
 def _parse_object(line: bytes) -> Mapping[str, JsonValue]:
     parsed = cast(JsonValue, json.loads(line))
     if not isinstance(parsed, dict):
-        raise ValueError("not an object")
+        raise ValueError("not a JSON object")
     return parsed
 
 

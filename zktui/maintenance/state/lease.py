@@ -82,7 +82,7 @@ def parse_operation_kind(holder: str) -> OperationKind | None:
 
 
 def describe_lease(lease: Lease) -> str:
-    return f"the lease {lease.namespace}/{lease.name or LEASE_NAME}"
+    return f"Lease {lease.namespace}/{lease.name or LEASE_NAME}"
 
 
 def observe_lease(previous: LeaseObservation | None, lease: Lease, now: float) -> LeaseObservation:
@@ -119,17 +119,17 @@ def unfinished_run_reason(lease: Lease, run_id: str) -> str:
     if payload is None:
         primary_namespace = lease.annotations.get(PRIMARY_NAMESPACE_ANNOTATION, "")
         where_command = command_hints.format_zktui("where", namespace=primary_namespace)
-        reason = f"{describe_lease(lease)} is of the unfinished run {lease_run_id}: see {where_command}"
+        reason = f"{describe_lease(lease)} belongs to unfinished run {lease_run_id}. For details: {where_command}"
         return reason if primary_namespace and lease.holder else ""
     try:
         record = decode_record(payload)
     except LeaseRecordError as error:
         where_command = command_hints.format_zktui("where")
-        return f"{describe_lease(lease)} is of the run {lease_run_id}. {error} See {where_command}"
+        return f"{describe_lease(lease)} belongs to run {lease_run_id}. {error} For details: {where_command}"
     if record.status.has_ended:
         return ""
     resume_command, abort_command = command_hints.format_zktui("resume"), command_hints.format_zktui("abort")
     return (
-        f"{describe_lease(lease)} has the unfinished run {record.run_id} of {record.holder}: "
-        f"{resume_command} or {abort_command} comes first"
+        f"Run {record.run_id} by {parse_holder(record.holder).identity} is unfinished. First run {resume_command} or "
+        f"{abort_command}"
     )

@@ -24,6 +24,7 @@ from zktui.maintenance.state.lease import (
     observe_lease,
     unfinished_run_reason,
 )
+from zktui.util.text import format_duration
 
 POLL_INTERVAL = 2.0
 MAX_WRITE_ATTEMPTS = 3
@@ -56,18 +57,18 @@ async def wait_until_free(
         if own_holder and lease.holder == own_holder:
             return lease
         if unfinished := unfinished_run_reason(lease, ""):
-            raise LeaseHeldError(f"Not now: {unfinished}.", command_hints.format_zktui("where"))
+            raise LeaseHeldError(f"{unfinished}.", command_hints.format_zktui("where"))
         held_by = describe_holder(lease, own_holder)
         if not held_by:
             return lease
         if watched_version and lease.resource_version != watched_version:
-            raise LeaseHeldError(f"{held_by}: one at a time.", "Begin again once that has ended.")
+            raise LeaseHeldError(f"{held_by}.", "Try again when that operation has finished.")
         _, since = observations[namespace] = observe_lease(observations.get(namespace), lease, now)
         if is_lease_expired(lease, since, now):
             return lease
         if not watched_version:
             remaining = (lease.duration or LEASE_SECONDS) - (now - since)
-            on_progress(f"{held_by}: looking whether they are still at it, for up to {remaining:.0f} s")
+            on_progress(f"{held_by}. Waiting up to {format_duration(remaining)} for the Lease to expire")
         watched_version = lease.resource_version
         await clock.sleep(POLL_INTERVAL)
 
@@ -133,9 +134,7 @@ class LeaseLock:
             if isinstance(current_reply, Success) and current_reply.value.holder == self.holder:
                 self.lease, self._renewed_at = current_reply.value, sent_at
                 return
-        raise RunStartError(
-            f"The lease {self._namespace}/{LEASE_NAME} can't be held: {reason}.", "Nothing was changed."
-        )
+        raise RunStartError(f"Cannot acquire Lease {self._namespace}/{LEASE_NAME}: {reason}.", "Nothing was changed.")
 
     async def renew(self) -> bool:
         """Renew the Lease if a renewal is due. Return False while that fails, in which case no change may be made.
@@ -143,7 +142,7 @@ class LeaseLock:
         Raise `LeaseHeldError` if the Lease was lost, or `RunStartError` if it expired before a renewal succeeded.
         """
         if self.lease is None:
-            raise LeaseHeldError(f"The lease {self._namespace}/{LEASE_NAME} is not held.")
+            raise LeaseHeldError(f"Lease {self._namespace}/{LEASE_NAME} is not held.")
         if self._clock.now() - self._renewed_at < MAX_RENEWAL_AGE:
             return True
         reason = ""
@@ -161,13 +160,13 @@ class LeaseLock:
                 self.lease = None
                 held_by = describe_holder(current_reply.value) if isinstance(current_reply, Success) else ""
                 raise LeaseHeldError(
-                    f"The lease {self._namespace}/{LEASE_NAME} was lost: {held_by or 'it was taken away'}."
+                    f"Lost Lease {self._namespace}/{LEASE_NAME}: {held_by or 'it was released or deleted'}."
                 )
             else:
                 break
         if self._clock.now() - self._renewed_at >= LEASE_SECONDS:
             self.lease = None
-            raise RunStartError(f"The lease {self._namespace}/{LEASE_NAME} has expired: it can't be renewed: {reason}.")
+            raise RunStartError(f"Lease {self._namespace}/{LEASE_NAME} expired because its renewal failed: {reason}.")
         return False
 
     async def release(self) -> None:
@@ -209,12 +208,13 @@ def _build_read_error(reply: Rejection | NoResponse, namespace: str) -> RunStart
     if isinstance(reply, Rejection) and reply.is_forbidden:
         return _build_denied_error("get", namespace, reply)
     return RunStartError(
-        f"The lease {namespace}/{LEASE_NAME} can't be read: {failure_reason(reply)}.", "Nothing was changed."
+        f"Cannot read Lease {namespace}/{LEASE_NAME}: {failure_reason(reply)}.", "Nothing was changed."
     )
 
 
 def _build_denied_error(verb: str, namespace: str, reply: Rejection) -> LeaseDeniedError:
-    text = (
-        f"You may not {verb} leases.coordination.k8s.io in {namespace}, by which two people never stop members at once"
+    text = f"No permission to {verb} leases.coordination.k8s.io in {namespace}"
+    return LeaseDeniedError(
+        f"{text}: {reply.message}.",
+        "The Lease prevents two operations from stopping members at once. Ask for the zktui-maintain role.",
     )
-    return LeaseDeniedError(f"{text}: {reply.message}.", "Ask for the role zktui-maintain.")

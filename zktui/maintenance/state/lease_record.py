@@ -233,7 +233,8 @@ def find_record_size_error(text: str, node_count: int) -> str:
     if size <= MAX_RECORD_BYTES:
         return ""
     return (
-        f"{node_count} nodes make a state of {size // 1000} kB, and a Lease has room for {MAX_RECORD_BYTES // 1000} kB"
+        f"the state of {node_count} nodes needs {size // 1000} kB, and the limit of a Lease is "
+        f"{MAX_RECORD_BYTES // 1000} kB"
     )
 
 
@@ -247,16 +248,16 @@ def decode_record(text: str) -> LeaseRecord:
         version = document["v"]
         if isinstance(version, int) and version > WORK_RECORD_VERSION:
             raise NewerRecordError(
-                f"it was written by a newer zktui (state version {version}; this one knows {WORK_RECORD_VERSION})"
+                f"it was written by a newer zktui (state version {version}; supported up to {WORK_RECORD_VERSION})"
             )
         if version != RECORD_VERSION and (version != WORK_RECORD_VERSION or "work" not in document):
-            raise LeaseRecordError(f"its version is {version!r}")
+            raise LeaseRecordError(f"unsupported version {version!r}")
         return _decode_document(document)
     except LeaseRecordError as error:
-        raise type(error)(f"The state of the run can't be used: {error}.") from error
+        raise type(error)(f"Cannot load the run's state: {error}.") from error
     except (ValueError, ValidationError, KeyError, TypeError, IndexError, AttributeError, RecursionError) as error:
         reason = f"{type(error).__name__}: {error}"
-        raise LeaseRecordError(f"The state of the run is corrupted ({reason[:80]}).") from error
+        raise LeaseRecordError(f"The run's state is corrupted ({reason[:80]}).") from error
 
 
 def _decode_document(document: Mapping[str, Any]) -> LeaseRecord:
@@ -264,7 +265,7 @@ def _decode_document(document: Mapping[str, Any]) -> LeaseRecord:
     nodes = tuple(_decode_node(node, ensembles) for node in document["nodes"])
     current = _expect_int(document["at"])
     if not 0 <= current <= len(nodes):
-        raise LeaseRecordError(f"it is at node {current} of {len(nodes)}")
+        raise LeaseRecordError(f"node index {current} is out of range ({len(nodes)} nodes)")
     stopped = document["nodes"][current].get("stopped") if current < len(nodes) else None
     intent = _expect_strings(document["doing"], 2) if "doing" in document else None
     options = _decode_options(document["options"])
@@ -343,15 +344,15 @@ def _decode_options(fields: Mapping[str, Any]) -> Options:
     for name, value in fields.items():
         option_type = types.get(name)
         if option_type is None or name in work_record.WORK_OPTIONS:
-            raise LeaseRecordError(f"it has the option {name!r}, which this zktui does not know")
+            raise LeaseRecordError(f"unknown option {name!r}")
         if option_type is Hold:
             values[name] = Hold(HoldKind(value[0]), _expect_number(value[1]))
         elif isinstance(value, list):
             values[name] = frozenset(_expect_strings(value))
         elif option_type is not bool and isinstance(value, bool):
-            raise LeaseRecordError(f"the option {name} is {value}")
+            raise LeaseRecordError(f"invalid value {value} for option {name}")
         elif option_type in (bool, str, int, int | None) and not isinstance(value, option_type):
-            raise LeaseRecordError(f"the option {name} is {value!r}")
+            raise LeaseRecordError(f"invalid value {value!r} for option {name}")
         elif option_type in (float, float | None):
             values[name] = _expect_number(value) if value is not None else None
         else:
@@ -361,31 +362,31 @@ def _decode_options(fields: Mapping[str, Any]) -> Options:
 
 def _expect_str(value: Any) -> str:
     if not isinstance(value, str):
-        raise LeaseRecordError(f"{str(value)[:40]!r} stands where a text should be")
+        raise LeaseRecordError(f"expected a string, got {str(value)[:40]!r}")
     return value
 
 
 def _expect_strings(value: Any, length: int | None = None) -> list[str]:
     strings = [_expect_str(item) for item in value]
     if isinstance(value, str) or (length is not None and len(strings) != length):
-        raise LeaseRecordError(f"{str(value)[:40]!r} stands where a list should be")
+        raise LeaseRecordError(f"expected a list, got {str(value)[:40]!r}")
     return strings
 
 
 def _expect_number(value: Any) -> float:
     if isinstance(value, bool) or not isinstance(value, int | float):
-        raise LeaseRecordError(f"{str(value)[:40]!r} stands where a number should be")
+        raise LeaseRecordError(f"expected a number, got {str(value)[:40]!r}")
     return float(value)
 
 
 def _expect_int(value: Any) -> int:
     if isinstance(value, bool) or not isinstance(value, int):
-        raise LeaseRecordError(f"{str(value)[:40]!r} stands where a whole number should be")
+        raise LeaseRecordError(f"expected an integer, got {str(value)[:40]!r}")
     return value
 
 
 def _expect_index(value: Any, length: int) -> int:
     index = _expect_int(value)
     if not 0 <= index < length:
-        raise LeaseRecordError(f"it has no ensemble {index}")
+        raise LeaseRecordError(f"ensemble index {index} is out of range")
     return index

@@ -76,7 +76,7 @@ def _get_author(holder: str) -> str:
 
 def build_in_service_action(name: str) -> Action:
     return Action(
-        ActionKind.IN_SERVICE, name, f"put {name} back in service: take the taint {OUT_OF_SERVICE_TAINT.key} off"
+        ActionKind.IN_SERVICE, name, f"return {name} to service (remove the taint {OUT_OF_SERVICE_TAINT.key})"
     )
 
 
@@ -92,7 +92,7 @@ def check_out_of_service(nodes: Iterable[Node]) -> Iterator[Finding]:
     for tainted in list_out_of_service(nodes):
         if tainted.ready:
             author = tainted.tainted_by or "zktui"
-            text = f"{tainted.node} is Ready again, and still out of service (by {author}): no pod may run there"
+            text = f"{tainted.node} is Ready but still tainted out-of-service (by {author}). No pods can run on it"
             action = build_in_service_action(tainted.node)
             command = tainted.manual_command
             yield Finding(FindingLevel.WARN, text, command, "out-of-service", action=action, command=command)

@@ -274,6 +274,15 @@ class StepContext:
         """The current time in epoch seconds, derived from the latest snapshot."""
         return self.state.to_timestamp(self.now)
 
+    @property
+    def user(self) -> str:
+        """The name of the user who drives the run, from a holder such as `ann@laptop/7 (RUN)`."""
+        return self.state.holder.partition(" (")[0].rsplit("@", 1)[0]
+
+    def label_ensemble(self, ensemble: Ensemble, text: str) -> str:
+        """Prefix a message about an ensemble with its name, if the run affects more than one."""
+        return f"{ensemble.namespace}/{ensemble.name}: {text}" if len(self.state.ensembles) > 1 else text
+
     def update(self, **fields: Any) -> None:  # Any: the fields are checked by the struct that receives them
         # Most snapshots change nothing, and copying the state is the main cost of a step.
         if any(getattr(self.state, name) != value for name, value in fields.items()):
@@ -338,6 +347,10 @@ class StepContext:
         node_name = node.name if node is not None else ""
         pod_name, uid = (pod.name, pod.uid) if pod is not None else ("", "")
         self.effects.append(AppendEvent(JournalEvent(0, 0.0, kind, text, node_name, pod_name, uid, data or {})))
+
+    def note(self, code: str, text: str, pod: PodKey | None = None) -> None:
+        """Append a `note` event. `code` identifies it for programs, and is part of the interface."""
+        self.record("note", text, pod, {"code": code})
 
     def send(
         self,
@@ -409,7 +422,7 @@ def is_node_gone(ctx: StepContext) -> bool:
 def describe_gone_node(ctx: StepContext) -> str:
     node = ctx.node
     replaced = find_node(ctx.snapshot, node.name) is not None
-    return f"{node.name} is another node of the same name now" if replaced else f"{node.name} was deleted"
+    return f"{node.name} was replaced by a new node with the same name" if replaced else f"{node.name} was deleted"
 
 
 def find_node(snapshot: ClusterSnapshot, name: str) -> Node | None:

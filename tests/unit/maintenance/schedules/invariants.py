@@ -43,6 +43,7 @@ from zktui.maintenance.state.effects import (
 from zktui.maintenance.state.lease import MAX_RENEWAL_AGE
 from zktui.maintenance.state.lease_record import LeaseRecord, decode_record
 from zktui.maintenance.state.run_state import MachineState
+from zktui.util.text import summarize_names
 
 if TYPE_CHECKING:
     from tests.unit.maintenance.schedules.sim_engine import SimEngine
@@ -50,7 +51,7 @@ if TYPE_CHECKING:
 EVIDENCE_WINDOW = EVIDENCE_MAX_AGE + 2 * TICK
 """The seconds before a decision in which a state may have been observed, with a margin for the world's ticks."""
 LEASE_CHANGES = (CreateLease, UpdateLease)
-NOT_REJOINED_MARKER = "Not back yet"
+NOT_REJOINED_MARKER = "Not rejoined"
 
 
 @dataclass
@@ -394,9 +395,9 @@ class InvariantChecker:
         run = engine.state.run
         assert run.status.has_ended and not run.in_flight
         still_cordoned = self.get_cordoned_nodes(engine.run_id)
-        reported = still_cordoned if "where this run continues" in run.message else set(run.cordoned)
+        reported = still_cordoned if run.reason_code == "taken-over" else set(run.cordoned)
         assert still_cordoned <= reported, f"still cordoned: {still_cordoned}, reported: {run.cordoned}"
-        assert all(name in run.message for name in run.cordoned), run.message
+        assert not run.cordoned or summarize_names(run.cordoned) in run.message, run.message
         for name in set(run.cordoned) - still_cordoned:
             key = (engine.run_id, name)
             requested_at, cordoned = self.node_observations.get(key, (-1.0, True))
