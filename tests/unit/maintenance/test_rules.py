@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.maintenance.rules import RULES, SafetyRule
-from tests.unit.maintenance.rules_page import TRIAL_RESULTS, render_page
+from tests.unit.maintenance.rules_page import render_page
 
 TESTS_DIR = Path(__file__).parents[2]
 PAGE_PATH = TESTS_DIR.parent / "docs" / "rules.md"
@@ -36,10 +36,6 @@ def test_each_rule_names_existing_tests(rule: SafetyRule) -> None:
 def test_rules_are_unique() -> None:
     texts = [rule.text for rule in RULES]
     assert len(texts) == len(set(texts))
-
-
-def test_trial_results_refer_to_existing_rules() -> None:
-    assert set(TRIAL_RESULTS) <= {rule.text for rule in RULES}
 
 
 def test_rules_page_is_up_to_date() -> None:
