@@ -17,7 +17,10 @@ def resolve_unconfirmed_cordon(ctx: StepContext, observed: Node) -> None:
     ctx.update(unconfirmed_cordons=ctx.state.unconfirmed_cordons - {observed.name})
     is_own = get_cordon_run_id(observed) == ctx.run.id
     ctx.update_named_node(observed.name, cordoned_by_us=is_own)
-    ctx.note("cordon-resolved", f"{observed.name} was cordoned by {'this run' if is_own else 'someone else'}")
+    if is_own:
+        ctx.note("own-cordon-confirmed", f"{observed.name} was cordoned by this run (the reply was lost)")
+    else:
+        ctx.note("foreign-cordon-confirmed", f"{observed.name} was cordoned by someone else")
 
 
 def cordon_ahead(ctx: StepContext) -> bool:

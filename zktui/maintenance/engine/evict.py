@@ -357,6 +357,7 @@ def _track_termination(ctx: StepContext, pod: PodRun) -> None:
     node = find_node(ctx.snapshot, ctx.node.name)
     not_ready = node is not None and node.ready is not True
     node_hint = f": {ctx.node.name} is NotReady" if not_ready else ""
+    ctx.update_pod(pod.pod.uid, note=f"terminating{node_hint}")
     ctx.set_message(f"{pod.pod.name} is terminating{node_hint}")
     overdue_finding = (
         check_delete_timeout(observed, ctx.run.plan.options, ctx.timestamp)

@@ -8,7 +8,7 @@ from typing import TypeVar
 from zktui.core import command_hints
 from zktui.core.interfaces import Clock, KubeClient, Rejection, Reply, Success
 from zktui.core.kube.objects import Node
-from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.errors import LeaseHeldError, RunStartError
 from zktui.maintenance.model.run import LEASE_NAME, JournalEvent
 from zktui.maintenance.state.journal import Journal
 from zktui.maintenance.state.lease import describe_holder
@@ -66,7 +66,7 @@ async def _require_leases_free(cluster: KubeClient, namespaces: Iterable[str]) -
             continue
         lease = _unwrap(reply, f"Cannot check for another maintenance in {namespace}")
         if held_by := describe_holder(lease):
-            raise RunStartError(
+            raise LeaseHeldError(
                 f"{held_by}. Nothing was changed.",
                 f"Wait for that operation to finish. For details: {command_hints.format_zktui('where')}",
             )

@@ -417,7 +417,8 @@ def _remove_annotations(ctx: StepContext, observed: Node) -> None:
     if not patch:
         ctx.update_node(cordoned_by_us=False)
         result = "stays cordoned: this run did not cordon it" if observed.unschedulable else "is already schedulable"
-        ctx.record("uncordon", f"{observed.name} {result}")
+        code = "cordon-kept" if observed.unschedulable else "already-schedulable"
+        ctx.record("uncordon", f"{observed.name} {result}", data={"code": code})
         _enter_rejoin(ctx)
     elif ctx.now >= ctx.state.cordon_retry_at and lease_renewal.announce_intent(ctx, "uncordon", observed.name):
         text = f"{observed.name} was uncordoned by someone else. Removing the run's annotations"

@@ -111,7 +111,7 @@ def advance_remediation(ctx: StepContext, *, has_leases: bool) -> bool:
             if needs_quorum(action):
                 _require_open_gates(ctx, action)
         except RemediationRejectedError as error:
-            ctx.record("act", f"Nothing was changed: {error}", data={"code": "rejected"})
+            ctx.record("act", f"Nothing was changed: {error}", data={"code": error.code})
             ctx.set_message(f"Nothing was changed: {error}")
             return False
         ctx.update(pending_remediations=changes)
@@ -144,7 +144,7 @@ def _require_open_gates(ctx: StepContext, action: Action) -> None:
     for gate in evaluate_shared_gates(ctx.snapshot, request, pod, ctx.now):
         if not gate.is_open:
             raise RemediationRejectedError(
-                f'check "{gate.name.label}" is failing ({gate.evidence}). Try again when it passes'
+                "check-failing", f'check "{gate.name.label}" is failing ({gate.evidence}). Try again when it passes'
             )
 
 

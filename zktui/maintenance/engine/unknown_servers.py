@@ -173,7 +173,8 @@ def _track_successor(ctx: StepContext, node: NodeRun, pod: PodRun, tracker: Repl
     reports = [ctx.snapshot.reports[p.uid] for p in successors if p.uid in ctx.snapshot.reports]
     confirmed = any(report.mode.is_serving for report in reports)
     evidence = "up and Ready" if confirmed else f"Ready for {format_duration(MIN_READY_SECONDS)}; srvr is unavailable"
-    ctx.note("server-replaced", f"{pod.pod.name} replaced by {successor} ({evidence})", pod.pod)
+    code = "server-replaced" if confirmed else "server-replaced-unverified"
+    ctx.note(code, f"{pod.pod.name} replaced by {successor} ({evidence})", pod.pod)
     key = successors[0].key if successors else None
     successor_node = successors[0].node if successors else ""
     _update_pod(ctx, node, pod, step=PodStep.REJOINED, successor=key, successor_node=successor_node, note="")

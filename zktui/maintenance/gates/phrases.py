@@ -22,7 +22,7 @@ def describe_mode(report: MemberReport, now: float) -> str:
 
 def describe_stabilization(elapsed: float, period: float) -> str:
     """Describe a member that is in its stabilization period, as a state that can follow "NAME is"."""
-    return f"stabilizing ({format_duration(int(elapsed))} of {format_duration(period)})"
+    return f"stabilizing: {format_duration(int(elapsed))} of {format_duration(period)}"
 
 
 def describe_stale(subject: str) -> str:

@@ -30,7 +30,11 @@ SCALABLE_KINDS = ("Deployment", "ReplicaSet")
 
 
 class RemediationRejectedError(Exception):
-    """The remediation cannot be carried out. The message is one clause for the user."""
+    """The remediation cannot be carried out. The message is one clause for the user, and `code` identifies it."""
+
+    def __init__(self, code: str, message: str) -> None:
+        super().__init__(message)
+        self.code = code
 
 
 def plan_remediation(
@@ -46,7 +50,7 @@ def plan_remediation(
     The caller must ensure that no other operation is active. `holder` is the caller's holder string for the Lease.
     """
     if confirmation != action.confirmation:
-        raise RemediationRejectedError(f'type "{action.confirmation}" to confirm')
+        raise RemediationRejectedError("confirmation", f'type "{action.confirmation}" to confirm')
     match action.kind:
         case ActionKind.OUT_OF_SERVICE:
             return _plan_out_of_service(action.target, snapshot, holder)
@@ -57,36 +61,42 @@ def plan_remediation(
         case ActionKind.CREATE_BUDGET:
             return _plan_budget(action.target, snapshot, ensembles)
         case _:
-            raise RemediationRejectedError(f"{action.kind} is only available during a run")
+            raise RemediationRejectedError("run-only", f"{action.kind} is only available during a run")
 
 
 def _plan_out_of_service(name: str, snapshot: ClusterSnapshot, holder: str) -> tuple[Remediation, ...]:
     """Plan the taint that force-deletes the pods of a node that is not Ready and detaches their volumes."""
     node = _require_node(name, snapshot)
     if node.ready is True:
-        raise RemediationRejectedError(f"{name} is Ready, so it cannot be taken out of service")
+        raise RemediationRejectedError("node-ready", f"{name} is Ready, so it cannot be taken out of service")
     if is_out_of_service(node):
-        raise RemediationRejectedError(f"{name} is already out of service (taint {OUT_OF_SERVICE_TAINT.key})")
+        raise RemediationRejectedError(
+            "already-out-of-service", f"{name} is already out of service (taint {OUT_OF_SERVICE_TAINT.key})"
+        )
     return (build_taint(node, holder),)
 
 
 def _plan_in_service(name: str, snapshot: ClusterSnapshot) -> tuple[Remediation, ...]:
     node = _require_node(name, snapshot)
     if not is_out_of_service(node):
-        raise RemediationRejectedError(f"{name} is already in service")
+        raise RemediationRejectedError("already-in-service", f"{name} is already in service")
     if OUT_OF_SERVICE_ANNOTATION not in node.annotations:
-        raise RemediationRejectedError(f"{name} was taken out of service by someone else. Ask them to remove the taint")
+        raise RemediationRejectedError(
+            "foreign-taint", f"{name} was taken out of service by someone else. Ask them to remove the taint"
+        )
     if node.ready is not True:
-        raise RemediationRejectedError(f"{name} is NotReady. It stays out of service until it is Ready")
+        raise RemediationRejectedError(
+            "node-not-ready", f"{name} is NotReady. It stays out of service until it is Ready"
+        )
     return (build_untaint(node),)
 
 
 def _require_node(name: str, snapshot: ClusterSnapshot) -> Node:
     if not snapshot.nodes.value:
-        raise RemediationRejectedError(snapshot.nodes.reason or "no nodes found")
+        raise RemediationRejectedError("nodes-unknown", snapshot.nodes.reason or "no nodes found")
     node = next((n for n in snapshot.nodes.value if n.name == name), None)
     if node is None:
-        raise RemediationRejectedError(f"{name} no longer exists")
+        raise RemediationRejectedError("node-not-found", f"{name} no longer exists")
     return node
 
 
@@ -127,7 +137,7 @@ def find_member(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ense
         for pod in snapshot.get_member_pods(ensemble):
             if f"{pod.namespace}/{pod.name}" == target:
                 return ensemble, pod
-    raise RemediationRejectedError(f"{target} is not a member of a known ensemble")
+    raise RemediationRejectedError("not-a-member", f"{target} is not a member of a known ensemble")
 
 
 def _plan_discard(
@@ -137,7 +147,9 @@ def _plan_discard(
     ensemble, pod = find_member(target, snapshot, ensembles)
     claims = find_stranded_claims(pod, snapshot)
     if not claims:
-        raise RemediationRejectedError(f"{pod.name} has no volume that is bound to a deleted node")
+        raise RemediationRejectedError(
+            "no-stranded-volume", f"{pod.name} has no volume that is bound to a deleted node"
+        )
     _require_others_serving(pod, snapshot, ensemble, now)
     return (*(DeleteClaim(claim) for claim in claims), DeletePod(pod.key))
 
@@ -152,25 +164,27 @@ def _require_others_serving(pod: Pod, snapshot: ClusterSnapshot, ensemble: Ensem
     ]
     if down:
         raise RemediationRejectedError(
-            f"the data of {pod.name} can only be deleted while all other members are up (down: {summarize_names(down)})"
+            "members-down",
+            f"the data of {pod.name} can only be deleted while all other members are up (down: "
+            f"{summarize_names(down)})",
         )
     if not others:
-        raise RemediationRejectedError(f"no other member has a copy of the data of {pod.name}")
+        raise RemediationRejectedError("only-copy", f"no other member has a copy of the data of {pod.name}")
 
 
 def _plan_budget(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ensemble]) -> tuple[Remediation, ...]:
     ensemble = next((e for e in ensembles if f"{e.namespace}/{e.name}" == target), None)
     if ensemble is None:
-        raise RemediationRejectedError(f"{target} is not a known ensemble")
+        raise RemediationRejectedError("not-an-ensemble", f"{target} is not a known ensemble")
     budgets = snapshot.get_budgets(ensemble.namespace)
     if budgets.value is None:
-        raise RemediationRejectedError(budgets.reason)
+        raise RemediationRejectedError("budgets-unknown", budgets.reason)
     covering = {b.name for pod in snapshot.get_member_pods(ensemble) for b in find_pod_budgets(pod, budgets.value)}
     if covering:
-        raise RemediationRejectedError(f"PDB {', '.join(sorted(covering))} already covers {target}")
+        raise RemediationRejectedError("budget-exists", f"PDB {', '.join(sorted(covering))} already covers {target}")
     selector = ensemble.statefulset.selector
     if selector is None or not selector.requirements:
-        raise RemediationRejectedError(f"{target} has no label selector for a PDB")
+        raise RemediationRejectedError("no-selector", f"{target} has no label selector for a PDB")
     matching = [
         pod
         for pod in snapshot.list_bound_pods()
@@ -178,7 +192,9 @@ def _plan_budget(target: str, snapshot: ClusterSnapshot, ensembles: Sequence[Ens
     ]
     non_members = [pod.name for pod in matching if not ensemble.owns(pod)]
     if not ensemble.is_statefulset and non_members:
-        raise RemediationRejectedError(f"a PDB for {target} would also select {non_members[0]}, which is not a member")
+        raise RemediationRejectedError(
+            "selector-too-wide", f"a PDB for {target} would also select {non_members[0]}, which is not a member"
+        )
     min_available = _compute_min_available(ensemble)
     max_unavailable = "" if min_available else "1"
     budget = DisruptionBudget(

@@ -410,7 +410,7 @@ class JournalEvent(Struct, frozen=True):
 
     @property
     def code(self) -> str:
-        """What a `note`, `pause` or `failed` event of the engine reports. Empty in journals of zktui 0.1."""
+        """What the event reports, where `kind` is too general. Empty otherwise, and in journals of zktui 0.1."""
         code = self.data.get("code")
         return code if isinstance(code, str) else ""
 

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
+from types import SimpleNamespace
+
 import pytest
 from msgspec.structs import replace
 
+from tests.real_names import GKE
 from tests.ui.maintenance import run_states
 from zktui.cli.handlers import maintain
+from zktui.core import command_hints
 from zktui.core.kube.objects import PodKey
-from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, PodDrainVerdict
+from zktui.maintenance.engine.finish import describe_leftovers
+from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, NodeRun, PodDrainVerdict, Run
 
 
 @pytest.mark.parametrize(("user_input", "confirmed"), [("yes", True), ("y", False), (None, False)])
@@ -26,4 +31,25 @@ async def test_prompt_names_unrecognized_servers_and_requires_yes(
     plan = replace(run_states.make_review_plan(), nodes=(first, *rest))
     assert await maintain._confirm_plan(plan) is confirmed  # pyright: ignore[reportPrivateUsage]  # the prompt only
     prompt = capsys.readouterr().out
-    assert f"a/zoo {text}." in prompt and prompt.index("a/zoo") < prompt.index("Type yes to begin")
+    assert f"a/zoo {text}." in prompt and prompt.index("a/zoo") < prompt.index("yes")
+
+
+async def test_prompt_names_context_and_bounds_its_list_of_nodes(monkeypatch, capsys):
+    async def read_line():
+        return "no"
+
+    monkeypatch.setattr(maintain, "read_line", read_line)
+    monkeypatch.setattr(command_hints, "get_cluster_context", lambda: SimpleNamespace(context=GKE.context))
+    plan = run_states.make_review_plan()
+    await maintain._confirm_plan(replace(plan, nodes=tuple(replace(plan.nodes[0], name=name) for name in GKE.nodes)))
+    prompt = capsys.readouterr().out
+    assert [name for name in GKE.nodes if name in prompt] == [*GKE.nodes[:3]]
+    assert " 27 " in prompt and GKE.context in prompt
+
+
+@pytest.mark.parametrize("describe", [maintain._describe_cordoned, describe_leftovers])
+def test_list_of_cordoned_nodes_is_bounded_but_its_command_is_complete(describe):
+    nodes = tuple(NodeRun(name, "uid", cordoned_by_us=True) for name in GKE.nodes)
+    summary, _, command = describe(Run("run", run_states.make_review_plan(), nodes=nodes)).partition("kubectl ")
+    assert [name for name in GKE.nodes if name in summary] == [*GKE.nodes[:3]]
+    assert command.split()[-30:] == [*GKE.nodes]

@@ -17,7 +17,7 @@ async def paused_run(tmp_path):
     engine = await start_run(harness, ("node-2",))
     harness.world.nodes["node-3"].taints = (AUTOSCALER_TAINT,)
     await harness.clock.advance_until(lambda: engine.run.status is RunStatus.PAUSED)
-    assert engine.run.message.endswith("Resume when that disruption is over")
+    assert engine.run.reason_code == "disruption"
     harness.world.nodes["node-3"].taints = ()
     prompt_task = asyncio.create_task(run_prompts.prompt_user(engine))
     yield harness, engine
@@ -39,7 +39,7 @@ async def test_paused_run_resumes_only_when_resume_is_typed(input_lines, capsys,
     input_lines.put_nowait("")
     await harness.run_until_complete(harness.clock.sleep(5))
     assert engine.run.status is RunStatus.PAUSED
-    assert "Type resume to continue" in capsys.readouterr().out
+    assert run_prompts.find_prompt(engine.run).text in capsys.readouterr().out
     input_lines.put_nowait("resume")
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 
@@ -47,4 +47,4 @@ async def test_paused_run_resumes_only_when_resume_is_typed(input_lines, capsys,
 async def test_paused_run_without_terminal_prints_instructions_once(capsys, paused_run):
     harness, _ = paused_run
     await harness.run_until_complete(harness.clock.sleep(5))
-    assert capsys.readouterr().err.count("Stop it (SIGTERM), then run the same command again") == 1
+    assert capsys.readouterr().err.count("SIGTERM") == 1

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+import pytest
+
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, Schedule
 from tests.unit.maintenance.sim.fakes import Harness
 from zktui.maintenance.engine.runner import Engine
+from zktui.maintenance.gates.remediations import RemediationRejectedError
 from zktui.maintenance.model.run import NodeStep, Options, Run
 
 
@@ -26,6 +29,10 @@ async def wait_for_run_end(harness: Harness, timeout: float = 600) -> Run:
 def engine_at_step(engine: Engine, step: NodeStep) -> Callable[[], bool]:
     """Return a condition that holds while the run's current node is at the step."""
     return lambda: engine.run.node is not None and engine.run.node.step is step
+
+
+def raises_rejection(code: str, match: str | None = None):
+    return pytest.raises(RemediationRejectedError, match=match, check=lambda error: error.code == code)
 
 
 def delete_first_member(schedule: Schedule) -> None:

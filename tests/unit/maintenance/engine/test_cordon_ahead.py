@@ -15,6 +15,7 @@ from tests.unit.maintenance.engine.test_state_machine import (
     at_step,
     auto_resume,
     combine_hooks,
+    has_event,
     make_scenario,
     trigger_once,
 )
@@ -84,8 +85,8 @@ def test_node_is_cordoned_ahead_first_and_uncordoned_after_its_own_hold() -> Non
 
     scenario = make_cordon_ahead_scenario(hook).run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    cordon_messages = [e.text.partition(",")[0] for e in scenario.first_engine.journal if e.kind == "cordon"]
-    assert cordon_messages == ["cordon ahead node-2", "cordon node-4"]
+    cordons = scenario.find_events("cordon")
+    assert [(e.node, e.data["node"]) for e in cordons] == [("node-4", "node-2"), ("node-4", "node-4")]
     assert set(cordoned_in_hold[0]) == {"node-2", "node-4"}
     assert cordoned_in_hold[-1] == ("node-2",)
     assert not any(node.unschedulable for node in scenario.world.nodes.values())
@@ -111,7 +112,8 @@ def test_abort_reports_remaining_autoscaler_annotations() -> None:
 
 def test_no_cordon_ahead_when_option_is_off() -> None:
     scenario = make_cordon_ahead_scenario(options=replace(FAST_OPTIONS, cordon_ahead=False)).run()
-    assert scenario.state.run.status is RunStatus.DONE and not scenario.has_logged("cordon ahead")
+    assert scenario.state.run.status is RunStatus.DONE
+    assert all(event.data["node"] == event.node for event in scenario.find_events("cordon"))
 
 
 @pytest.mark.parametrize("name", ["node-2", "node-4"])
@@ -120,7 +122,7 @@ def test_lost_cordon_reply_is_resolved_by_run_id_annotation(name: str) -> None:
     lose_cordon_reply(scenario, lambda c: c.unschedulable and c.node.name == name, lambda apply: apply())
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    assert scenario.has_logged(f"{name} is cordoned, by this run")
+    assert scenario.find_events("note", "own-cordon-confirmed", names=name)
     assert count_cordons(scenario, name) == 1, "the cordon was sent again"
     assert not scenario.world.nodes[name].unschedulable
     assert RUN_KEY not in scenario.world.nodes[name].annotations
@@ -131,8 +133,8 @@ def test_lost_uncordon_reply_is_not_reported_as_external_uncordon() -> None:
     lose_cordon_reply(scenario, lambda c: not c.unschedulable and c.node.name == "node-4", lambda apply: apply())
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    assert scenario.has_logged("node-4 was uncordoned as this run has asked: the answer was lost")
-    assert not scenario.has_logged("by someone else")
+    assert scenario.find_events("note", "uncordon-confirmed", node="node-4")
+    assert not scenario.find_events("note", "foreign-uncordon")
     assert RUN_KEY not in scenario.world.nodes["node-4"].annotations
 
 
@@ -145,22 +147,22 @@ def test_external_cordon_is_not_claimed_after_lost_reply(name: str) -> None:
     )
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    assert scenario.has_logged(f"{name} is cordoned, by someone else")
+    assert scenario.find_events("note", "foreign-cordon-confirmed", names=name)
     assert scenario.world.nodes[name].unschedulable, "an external cordon was undone"
     assert scenario.state.run.cordoned == ()
 
 
 def test_cordon_ahead_undone_externally_is_not_repeated_until_node_is_drained() -> None:
     scenario = make_cordon_ahead_scenario(
-        trigger_once(lambda s: s.has_logged("cordon node-4: done"), lambda s: uncordon_externally(s, "node-2"))
+        trigger_once(at_step(NodeStep.DRAIN), lambda s: uncordon_externally(s, "node-2"))
     ).run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    assert scenario.has_logged("node-2, cordoned ahead, was uncordoned by someone else")
+    assert scenario.find_events("note", "early-cordon-removed", names="node-2")
     assert count_cordons(scenario, "node-2") == 2 and not scenario.world.nodes["node-2"].unschedulable
 
 
 def test_deleted_node_cordoned_ahead_needs_no_uncordon() -> None:
-    hook = trigger_once(lambda s: s.has_logged("cordon node-4: done"), lambda s: s.delete_node("node-2", replaced=True))
+    hook = trigger_once(at_step(NodeStep.DRAIN), lambda s: s.delete_node("node-2", replaced=True))
     scenario = make_cordon_ahead_scenario(combine_hooks(hook, auto_resume())).run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
     assert scenario.state.run.cordoned == ()
@@ -169,12 +171,12 @@ def test_deleted_node_cordoned_ahead_needs_no_uncordon() -> None:
 
 def test_user_can_uncordon_node_cordoned_ahead() -> None:
     def hook(s: Scenario) -> None:
-        if s.has_logged("cordon node-4: done") and not s.has_logged("the operator wants"):
+        if s.step is NodeStep.DRAIN and not s.find_events("uncordon"):
             s.send_uncordon("node-2")
 
     scenario = make_cordon_ahead_scenario(hook).run()
     assert scenario.state.run.status is RunStatus.DONE
-    assert scenario.has_logged("uncordon node-2: done")
+    assert scenario.find_events("uncordon", unschedulable=False)[0].data["node"] == "node-2"
 
 
 @pytest.mark.parametrize("name", ["node-4", "node-2"])
@@ -249,7 +251,7 @@ def test_annotations_are_removed_after_external_uncordon(recordon: bool) -> None
 
     first = trigger_once(at_step(NodeStep.HOLD), lambda s: uncordon_externally(s, "node-4"))
     second = trigger_once(
-        lambda s: recordon and s.has_logged("node-4 was uncordoned by someone else"),
+        lambda s: recordon and bool(s.find_events("note", "foreign-uncordon", node="node-4")),
         lambda s: cordon_externally(s, "node-4"),
     )
     options = replace(FAST_OPTIONS, keep_node=True, hold=Hold(HoldKind.SECONDS, 5.0))
@@ -268,14 +270,14 @@ def test_external_cordon_is_noted_and_pauses_once_on_member_node() -> None:
         combine_hooks(trigger_once(at_step(NodeStep.DRAIN), lambda s: cordon_externally(s, "node-4")), auto_resume()),
     )
     scenario.run()
-    assert scenario.has_logged("note      node-4 was cordoned by someone else"), "node-4 hosts no member"
-    assert not scenario.has_logged("pause     node-4")
+    assert scenario.find_events("note", "foreign-cordon", names="node-4"), "node-4 hosts no member"
+    assert not scenario.find_events("pause", names="node-4")
     scenario = make_scenario(
         ("node-1",),
         combine_hooks(trigger_once(at_step(NodeStep.DRAIN), lambda s: cordon_externally(s, "node-3")), auto_resume()),
     )
     scenario.run()
-    assert sum("pause     node-3 was cordoned by someone else" in line for line in scenario.log) == 1
+    assert len(scenario.find_events("pause", "disruption", names="node-3")) == 1
     assert scenario.state.run.status is RunStatus.DONE
     assert scenario.world.nodes["node-3"].unschedulable
 
@@ -284,7 +286,7 @@ def test_preexisting_cordon_does_not_pause_run() -> None:
     scenario = make_scenario(("node-1",))
     cordon_externally(scenario, "node-3")
     scenario.run()
-    assert scenario.state.run.status is RunStatus.DONE and not scenario.has_logged("pause ")
+    assert scenario.state.run.status is RunStatus.DONE and not scenario.find_events("pause")
 
 
 def test_disruption_taint_on_member_node_pauses_once() -> None:
@@ -296,12 +298,11 @@ def test_disruption_taint_on_member_node_pauses_once() -> None:
 
     first = trigger_once(at_step(NodeStep.DRAIN), taint)
     scenario = make_scenario(
-        ("node-1",), combine_hooks(first, trigger_once(lambda s: s.has_logged("pause "), clear_taints), auto_resume())
+        ("node-1",), combine_hooks(first, trigger_once(has_event("pause"), clear_taints), auto_resume())
     )
     scenario.run()
-    assert (
-        sum("pause     node-3 carries the taint ToBeDeletedByClusterAutoscaler" in line for line in scenario.log) == 1
-    )
+    (pause,) = scenario.find_events("pause", "disruption", names="node-3")
+    assert "ToBeDeletedByClusterAutoscaler" in pause.text
     assert scenario.state.run.status is RunStatus.DONE
 
 
@@ -313,6 +314,6 @@ def test_deletion_candidate_taint_is_noted_without_pausing() -> None:
 
     scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.DRAIN), taint))
     scenario.run()
-    expected = "note      node-3 carries the taint DeletionCandidateOfClusterAutoscaler: an autoscaler may remove it"
-    assert sum(expected in line for line in scenario.log) == 1
-    assert scenario.state.run.status is RunStatus.DONE and not scenario.has_logged("pause ")
+    (notice,) = scenario.find_events("note", "disruption-notice", names="node-3")
+    assert "DeletionCandidateOfClusterAutoscaler" in notice.text
+    assert scenario.state.run.status is RunStatus.DONE and not scenario.find_events("pause")

@@ -52,9 +52,9 @@ def test_new_leader_node_is_not_cordoned_until_election_is_accepted() -> None:
     assert scenario.plan.elections == 0
     scenario.horizon = 40
     scenario.run()
-    assert scenario.has_logged("the plan had no elections, and now it takes 1, since zk-0 on node-1 leads now")
+    assert scenario.find_events("pause", "elections", node="node-1", names="zk-0")
     assert not scenario.world.evicted
-    assert not scenario.world.nodes["node-1"].unschedulable and not scenario.has_logged("cordon node-1")
+    assert not scenario.world.nodes["node-1"].unschedulable and not scenario.find_events("cordon", node="node-1")
 
 
 def test_resume_accepts_extra_election_without_second_pause() -> None:
@@ -68,14 +68,14 @@ def test_resume_accepts_extra_election_without_second_pause() -> None:
     scenario = make_scenario_with_leader("zk-2", ("node-1",), hook)
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE
-    assert sum("the plan had" in event.text for event in scenario.first_engine.journal if event.kind == "pause") == 1
+    assert len(scenario.find_events("pause", "elections")) == 1
 
 
 def test_acknowledged_extra_election_is_noted_without_pause() -> None:
     scenario = make_scenario_with_leader("zk-2", ("node-1",), make_leader_change_hook("zk-0"), frozenset({"elections"}))
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE
-    assert scenario.has_logged("since zk-0 on node-1 leads now: accepted beforehand")
+    assert scenario.find_events("note", "elections-accepted", node="node-1", names="zk-0")
 
 
 @pytest.mark.parametrize("name", ["zk-0", "zk-1"])
@@ -85,4 +85,4 @@ def test_no_pause_when_election_count_matches_plan(name: str) -> None:
     assert scenario.plan.elections == 1
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    assert not scenario.has_logged("the plan had")
+    assert not scenario.find_events("pause") and not scenario.find_events("note", "elections-accepted")

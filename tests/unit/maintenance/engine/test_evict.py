@@ -13,6 +13,7 @@ from tests.unit.maintenance.engine.test_state_machine import (
     FAST_OPTIONS,
     Scenario,
     at_step,
+    has_event,
     make_scenario,
     trigger_once,
 )
@@ -72,7 +73,7 @@ def test_webhook_denial_is_reported_and_externally_moved_pod_counts_as_done() ->
     """Strimzi's drain cleaner denies the eviction, and its operator recreates the pod elsewhere."""
 
     scenario = make_scenario(
-        ("node-1",), trigger_once(lambda s: s.has_logged("denied by keeper.example"), delete_first_member)
+        ("node-1",), trigger_once(has_event("reply", outcome="held", names="keeper.example"), delete_first_member)
     )
     attempts = reject_evictions(scenario, "zk-0", lambda: Rejection(403, "Forbidden", WEBHOOK_MESSAGE, 0.0), 99)
     scenario.run()
@@ -84,7 +85,7 @@ def test_webhook_denial_is_reported_and_externally_moved_pod_counts_as_done() ->
 def test_terminating_namespace_is_reported_and_pod_deletion_is_awaited() -> None:
     cause = StatusCause("NamespaceTerminating", "namespace default is being terminated")
     scenario = make_scenario(
-        ("node-1",), trigger_once(lambda s: s.has_logged("is being terminated"), delete_first_member)
+        ("node-1",), trigger_once(has_event("reply", outcome="held", names=cause.message), delete_first_member)
     )
     attempts = reject_evictions(scenario, "zk-0", lambda: Rejection(403, "Forbidden", "forbidden", 0.0, (cause,)), 99)
     scenario.run()
@@ -98,7 +99,7 @@ def test_forbidden_eviction_fails_run_with_verb_and_resource() -> None:
     )
     scenario.run()
     assert scenario.state.run.status is RunStatus.FAILED
-    assert "not permitted to create pods/eviction" in scenario.state.run.message
+    assert scenario.state.run.reason_code == "forbidden" and "create pods/eviction" in scenario.state.run.message
     assert "kubectl uncordon node-1" in describe_leftovers(scenario.state.run)
 
 
@@ -122,8 +123,8 @@ def test_blocked_member_does_not_delay_member_of_other_ensemble() -> None:
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
 
 
-@pytest.mark.parametrize(("keep_node", "expected"), [(False, "candidate for removal"), (True, "asked to spare it")])
-def test_hold_message_describes_autoscaler_risk(keep_node: bool, expected: str) -> None:
+@pytest.mark.parametrize("keep_node", [False, True])
+def test_hold_message_describes_autoscaler_risk(keep_node: bool) -> None:
     messages: list[str] = []
 
     def hook(s: Scenario) -> None:
@@ -132,7 +133,7 @@ def test_hold_message_describes_autoscaler_risk(keep_node: bool, expected: str) 
 
     options = replace(FAST_OPTIONS, keep_node=keep_node, hold=Hold(HoldKind.SECONDS, 3.0))
     make_scenario(("node-4",), hook, options).run()
-    assert any(expected in text for text in messages)
+    assert "autoscaler" in messages[-1] and ("--keep-node" in messages[-1]) is not keep_node
 
 
 def test_lost_eviction_is_not_retried_after_node_is_skipped() -> None:
@@ -148,7 +149,7 @@ def test_lost_eviction_is_not_retried_after_node_is_skipped() -> None:
 
     scenario.first_engine.apply_change = drop_member_eviction
     scenario.hook = trigger_once(
-        lambda s: bool(lost) and s.has_logged("evict zk-0: no answer"), lambda s: s.send_command(CommandKind.SKIP)
+        has_event("reply", pod="zk-0", outcome="unknown"), lambda s: s.send_command(CommandKind.SKIP)
     )
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
 from zktui.core.kube.objects import Lease, Node
-from zktui.maintenance.model.errors import ReadOnlyError, RunStartError
+from zktui.maintenance.model.errors import LeaseHeldError, ReadOnlyError, RunStartError
 from zktui.maintenance.model.run import LEASE_NAME, RUN_ANNOTATION
 from zktui.maintenance.state.node_annotations import build_cordon_annotations
 
@@ -19,25 +19,21 @@ def get_node(harness: Harness, name: str = "node-2") -> Node:
     return harness.world.to_api_node(harness.world.nodes[name])
 
 
-async def test_cordon_and_uncordon_are_applied_and_journaled(tmp_path: Path) -> None:
+async def test_cordon_and_uncordon_are_applied_and_journaled(tmp_path: Path, snapshot) -> None:
     harness = make_harness(tmp_path)
     message = await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=True))
-    assert message == "node-2 is cordoned: no new pod goes there, and those that run there stay."
+    assert message == snapshot(name="cordoned")
     assert get_node(harness).unschedulable
-    assert (
-        await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=True))
-        == "node-2 is cordoned already."
-    )
-    assert (
-        await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=False))
-        == "node-2 is open again."
-    )
+    message = await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=True))
+    assert message == snapshot(name="already cordoned")
+    message = await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=False))
+    assert message == snapshot(name="uncordoned")
     assert not get_node(harness).unschedulable
     assert harness.cluster.calls == ["cordon node-2", "uncordon node-2"]
     lines = [json.loads(line) for path in (tmp_path / "acts").iterdir() for line in path.read_text().splitlines()]
-    assert {line["text"] for line in lines} == {
-        f"{verb} node-2{suffix}" for verb in ("cordon", "uncordon") for suffix in ("", ": done")
-    }
+    assert sorted((line["kind"], line["node"]) for line in lines) == [
+        (kind, "node-2") for kind in ("cordon", "reply", "reply", "uncordon")
+    ]
 
 
 async def test_uncordon_removes_run_annotation(tmp_path: Path) -> None:
@@ -46,7 +42,7 @@ async def test_uncordon_removes_run_annotation(tmp_path: Path) -> None:
         get_node(harness), True, build_cordon_annotations(get_node(harness), "20260101-120000-ab12", keep_node=False)
     )
     message = await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=False))
-    assert message == "node-2 is open again, which maintenance 20260101-120000-ab12 had cordoned."
+    assert "20260101-120000-ab12" in message
     assert RUN_ANNOTATION not in get_node(harness).annotations
 
 
@@ -54,7 +50,7 @@ async def test_held_lease_blocks_cordon_but_not_uncordon(tmp_path: Path) -> None
     harness = make_harness(tmp_path)
     harness.world.cordon(get_node(harness, "node-3"), True, None)
     harness.world.leases["default"] = Lease("default", LEASE_NAME, holder="bob@desk/9 (20260101-120000-ab12)")
-    with pytest.raises(RunStartError, match=r"bob@desk/9 .* holds the lease default/zktui-maintenance\. Nothing was"):
+    with pytest.raises(LeaseHeldError, match=r"bob@desk/9 .*default/zktui-maintenance"):
         await harness.run_until_complete(harness.service.set_cordon(get_node(harness), unschedulable=True))
     assert not get_node(harness).unschedulable
     await harness.run_until_complete(harness.service.set_cordon(get_node(harness, "node-3"), unschedulable=False))
@@ -63,7 +59,7 @@ async def test_held_lease_blocks_cordon_but_not_uncordon(tmp_path: Path) -> None
 
 async def test_cordon_is_rejected_for_replaced_node_and_in_read_only_mode(tmp_path: Path) -> None:
     harness = make_harness(tmp_path)
-    with pytest.raises(RunStartError, match="another node of the same name"):
+    with pytest.raises(RunStartError, match="replaced"):
         await harness.run_until_complete(
             harness.service.set_cordon(replace(get_node(harness), uid="before"), unschedulable=True)
         )

@@ -9,6 +9,7 @@ from tests.unit.maintenance.engine.helpers import engine_at_step, start_run, wai
 from tests.unit.maintenance.engine.test_uncordon import break_quorum, start_held_run
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import make_harness
+from tests.unit.maintenance.sim.journals import find_events
 from zktui.cli.handlers.maintain import get_exit_code
 from zktui.cli.handlers.run_prompts import find_prompt
 from zktui.core.interfaces import NoResponse, Rejection
@@ -41,11 +42,11 @@ async def test_powered_off_node_stays_cordoned_until_heartbeat_and_ready(tmp_pat
     node = harness.world.nodes["node-4"]
     await advance_time(harness)
     assert is_waiting(harness)
-    assert "Waiting for a heartbeat from node-4" in engine.run.message
+    assert "heartbeat" in engine.run.awaiting_node and engine.run.message == engine.run.awaiting_node
     node.ready, node.powered_off_at = False, math.inf
     await advance_time(harness)
     assert is_waiting(harness)
-    assert engine.run.message == "Waiting for node-4 to become Ready"
+    assert "Ready" in engine.run.awaiting_node and engine.run.message == engine.run.awaiting_node
     node.ready = True
     run = await wait_for_run_end(harness)
     assert (run.status, run.awaiting_node) == (RunStatus.DONE, "")
@@ -55,7 +56,7 @@ async def test_timeout_ends_wait_with_node_cordoned(tmp_path):
     harness, _ = await power_off_during_hold(tmp_path, replace(OPTIONS, timeout=30.0))
     run = await wait_for_run_end(harness)
     assert (get_exit_code(run), run.cordoned) == (3, ("node-4",))
-    assert "node-4 did not come back within --timeout 30 s" in run.message
+    assert run.reason_code == "timeout" and "node-4" in run.reason and "30s" in run.reason
 
 
 async def test_heartbeat_override_requires_node_name(tmp_path):
@@ -100,7 +101,7 @@ async def test_unavailable_node_lease_falls_back_to_ready_with_warning(tmp_path,
     harness.world.get_node_lease = lambda name: reply
     engine = await start_run(harness, ("node-4",), OPTIONS)
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
-    assert sum("Only the Ready condition" in event.text for event in engine.journal.events) == 1
+    assert len(find_events(engine.journal.events, "note", "heartbeat-unavailable")) == 1
 
 
 async def test_node_lease_deleted_during_hold_is_awaited(tmp_path):

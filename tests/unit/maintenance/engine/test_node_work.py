@@ -21,12 +21,15 @@ from tests.unit.maintenance.engine.work_helpers import (
     wait_for_command,
 )
 from tests.unit.maintenance.sim.cluster import SimNode, SimPod
+from tests.unit.maintenance.sim.journals import find_events
 from zktui.cli.handlers.maintain import get_exit_code
 from zktui.core.interfaces import Rejection
+from zktui.maintenance.engine.finish import describe_command
 from zktui.maintenance.model.node_work import WorkChoice, WorkOutcome
 from zktui.maintenance.model.run import (
     RUN_ANNOTATION,
     CommandKind,
+    GateName,
     Hold,
     HoldKind,
     NodeStep,
@@ -93,7 +96,7 @@ async def test_reboot_without_readable_node_lease_warns_once(tmp_path):
     harness.world.get_node_lease = lambda name: Rejection(403, "Forbidden", "forbidden", 0.0)
     engine = await start_run(harness, ("node-4",), REBOOT)
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
-    assert sum("Only the Ready condition" in event.text for event in engine.journal.events) == 1
+    assert len(find_events(engine.journal.events, "note", "heartbeat-unavailable")) == 1
 
 
 async def test_reboot_before_the_command_does_not_count(tmp_path):
@@ -311,7 +314,7 @@ async def test_hold_timeout_bounds_command_and_until_together(tmp_path, seconds,
     assert 30 <= run.ended_at - started < 32
     assert (get_exit_code(run), run.cordoned) == (3, ("node-4",))
     assert harness.launcher.processes["node-4", 1].stopped is stopped
-    assert ("remote work may continue" in run.message) is stopped
+    assert ("interrupted" in run.message) is stopped
 
 
 async def test_zero_hold_timeout_is_no_limit(tmp_path):
@@ -328,7 +331,7 @@ async def test_abort_stops_the_command_and_records_its_outcome_as_unknown(tmp_pa
     engine.send_command(RunCommand(CommandKind.ABORT))
     assert harness.launcher.processes["node-4", 1].stopped
     run = await wait_for_run_end(harness)
-    assert run.status is RunStatus.ABORTED and "remote work may continue" in run.message
+    assert run.status is RunStatus.ABORTED and "interrupted" in run.message
     assert read_record(harness)["nodes"][0]["work"]["status"] == "unknown"
 
 
@@ -340,7 +343,7 @@ async def test_lost_lease_leaves_the_command_running(tmp_path):
     harness.world.put_lease(replace(lease, holder="bob@desk"), create=False)
     run = await wait_for_run_end(harness)
     assert (get_exit_code(run), harness.launcher.processes["node-4", 1].stopped) == (1, False)
-    assert "keeps running" in run.message
+    assert run.has_running_command and describe_command(run) and describe_command(run) in run.message
 
 
 # --- deleted and replaced nodes
@@ -371,7 +374,7 @@ async def test_replaced_waits_for_the_deletion_and_for_the_member(tmp_path):
     engine = await start_run(harness, ("node-2",), REPLACE)
     await wait_for_command(harness)
     await advance_time(harness, 20)
-    assert "still exists" in engine.run.message
+    assert "Node object" in engine.run.node.active_work.waiting_for
     harness.world.delete_node("node-2", replaced=False)
     await advance_time(harness, 20)
     assert "zk-1" in engine.run.node.active_work.waiting_for
@@ -387,7 +390,8 @@ async def test_next_node_waits_for_the_replacement_to_join(tmp_path):
     await wait_for_command(harness)
     harness.world.delete_node("node-4", replaced=False)
     await advance_time(harness, 20)
-    assert not engine.run.blocked_gates and "replacement" in engine.run.message
+    assert not engine.run.blocked_gates
+    assert [gate.name for gate in engine.run.gates if not gate.is_open] == [GateName.PLACEMENT]
     assert not is_cordoned(harness, "node-2")
     harness.world.nodes["node-9"] = SimNode("node-9", "node-999")
     await harness.clock.advance_until(lambda: ("node-2", 1) in harness.launcher.processes)
@@ -402,7 +406,7 @@ async def test_replaced_needs_the_members_new_node_to_be_ready(tmp_path):
     harness.world.to_api_node = lambda node: replace(to_api_node(node), ready=node.name != "node-4")
     harness.world.delete_node("node-2", replaced=False)
     await advance_time(harness, 20)
-    assert "node-4 is not known to be Ready" in engine.run.message
+    assert "node-4" in engine.run.node.active_work.waiting_for and "NotReady" in engine.run.message
     del harness.world.to_api_node
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
 

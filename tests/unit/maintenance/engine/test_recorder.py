@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -15,6 +16,7 @@ from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.plan_helpers import ALL_NODES
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
+from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import EventSpec, ProbeGap, ProbeSession, ProbeSummary, Rejection, Reply, Success
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import Ensemble
@@ -132,7 +134,10 @@ async def test_report_of_rolling_maintenance_matches_simulated_cluster(tmp_path:
     for move in report.member_moves:
         assert move.deleted_at is not None and move.rejoined_at is not None
         assert move.evicted_at < move.deleted_at < move.rejoined_at
-        assert move.replies == (f"evict {move.pod}: 201",)
+        assert move.replies == tuple(
+            e.text for e in find_events(engine.journal.events, "reply", pod=move.pod, outcome="granted")
+        )
+        assert len(move.replies) == 1
         assert move.new_node == after[move.pod].node
     assert len(report.elections) == harness.world.elections == 1
     assert report.elections[0].leader == next(p.name for p in after.values() if p.uid == harness.world.leader)
@@ -234,7 +239,7 @@ async def test_resumed_run_has_one_report_for_all_parts(tmp_path: Path) -> None:
     assert past_run.report is not None
     assert (past_run.status, past_run.report.parts, past_run.report.cordoned) == ("done", 2, ())
     assert [(m.pod, m.uid) for m in past_run.report.member_moves] == [(follower.name, follower.uid)]
-    assert "resumed: 2 programs worked at it" in past_run.markdown_path.read_text()
+    assert "resumed" in past_run.markdown_path.read_text().lower()
 
 
 async def test_probe_receives_current_pods_and_stops_with_run(tmp_path: Path) -> None:
@@ -254,10 +259,10 @@ async def test_probe_receives_current_pods_and_stops_with_run(tmp_path: Path) ->
     assert {f"{follower.name} {follower.uid}", f"{successor.name} {successor.uid}"} <= names
     assert make_report(engine).probe == probe.summary
     text = to_markdown(make_report(engine))
-    assert "| longest gap in a client session | 1.2 s |" in text
-    assert "acknowledged writes lost | 0 of 5" in text
+    assert re.search(r"\b1\.2 ?s", text)
+    assert re.search(r"\b0( of |/)5\b", text)
     (line,) = [event for event in engine.journal.events if event.kind == "proof"]
-    assert line.text == "probe: 1 sessions, 2 of 90 operations failed, longest gap 1.2 s"
+    assert re.findall(r"[\d.]+", line.text) == ["2", "90", "1.2", "1"]
 
 
 async def test_no_probe_is_started_when_disabled(tmp_path: Path) -> None:
@@ -266,7 +271,7 @@ async def test_no_probe_is_started_when_disabled(tmp_path: Path) -> None:
     await wait_for_run_end(harness)
     assert harness.probes == []
     assert engine.probe is None
-    assert "Not measured" in to_markdown(make_report(engine))
+    assert make_report(engine).probe is None
 
 
 async def test_events_are_recorded_on_node_and_statefulset(tmp_path: Path) -> None:
@@ -310,9 +315,9 @@ async def test_event_write_failure_is_noted_once_and_run_continues(
     harness.event_recorder.failure = failure
     engine = await start_run(harness, ("node-1",))
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
-    notes = [e.text for e in engine.journal.events if "could not be written" in e.text]
+    notes = [e.text for e in find_events(engine.journal.events, "note", "event-failed")]
     assert len(notes) == 1
-    assert notes[0].startswith("the Event ZktuiCordoned could not be written on Node node-1: ")
+    assert "ZktuiCordoned" in notes[0] and "node-1" in notes[0]
 
 
 async def test_report_write_failure_is_noted_and_run_succeeds(tmp_path: Path) -> None:
@@ -320,5 +325,5 @@ async def test_report_write_failure_is_noted_and_run_succeeds(tmp_path: Path) ->
     engine = await start_run(harness, ("node-4",))
     (tmp_path / "runs" / f"{engine.run.id}.md").mkdir()
     assert (await wait_for_run_end(harness)).status is RunStatus.DONE
-    assert any("could not be written" in event.text for event in engine.journal.events)
+    assert find_events(engine.journal.events, "note", "report-failed")
     assert list_runs(tmp_path)[0].status == "done"

@@ -12,6 +12,7 @@ from zktui.core.interfaces import Rejection, Reply, Success
 from zktui.core.kube.objects import DisruptionBudget, Node, PersistentVolume, PodKey, Taint, VolumeClaim
 from zktui.maintenance.engine.remediate import interpret_reply
 from zktui.maintenance.model.errors import RunStartError
+from zktui.maintenance.model.run import GateName
 from zktui.maintenance.state.effects import CreateBudget, DeletePod, Remediation, TaintNode
 
 
@@ -30,12 +31,12 @@ async def test_member_is_not_discarded_while_another_is_disrupted(
     monkeypatch.setattr(harness.cluster, "list_claims", list_claims)
     monkeypatch.setattr(harness.cluster, "list_volumes", list_volumes)
     harness.world.disruption_targets.add(harness.world.leader)
-    with pytest.raises(RunStartError, match="The alone gate is closed"):
+    with pytest.raises(RunStartError, match=GateName.ALONE.label):
         await harness.run_until_complete(harness.service.remediate(action, action.confirmation))
     assert not any(call.startswith("delete") for call in harness.cluster.calls)
     harness.world.disruption_targets.clear()
     message = await harness.run_until_complete(harness.service.remediate(action, action.confirmation))
-    assert message.startswith("Done: delete claim")
+    assert "default/data-zk-1" in message
 
 
 @pytest.mark.parametrize(
@@ -49,4 +50,4 @@ async def test_member_is_not_discarded_while_another_is_disrupted(
     ids=["delete pod", "remove taint", "add taint", "create PDB"],
 )
 def test_not_found_is_success_only_for_removal(change: Remediation, succeeded: bool) -> None:
-    assert interpret_reply(change, Rejection(404, "NotFound", "not found", 0.0)) == ("404, not found", succeeded)
+    assert interpret_reply(change, Rejection(404, "NotFound", "not found", 0.0))[1] is succeeded

@@ -13,14 +13,17 @@ from msgspec.structs import replace
 
 from tests.unit.maintenance.engine.helpers import start_run, wait_for_run_end
 from tests.unit.maintenance.plan_helpers import ALL_NODES
+from tests.unit.maintenance.schedules.invariants import NOT_REJOINED_MARKER
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import make_harness
+from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import EvictionReceipt, NoResponse, Rejection, Reply, StatusCause
 from zktui.core.kube.objects import Lease, Pod, PodKey
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig, MemberReport, ServerMode
 from zktui.maintenance.model.errors import PlanBlockedError, ReadOnlyError, RunInProgressError
 from zktui.maintenance.model.run import (
+    ActionKind,
     CommandKind,
     GateName,
     GateStatus,
@@ -79,9 +82,7 @@ async def test_each_eviction_is_journaled_on_disk_before_it_is_sent(tmp_path: Pa
 async def test_full_disk_stops_run_before_next_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     harness = make_harness(tmp_path)
     engine = await start_run(harness, ("node-1",))
-    await harness.clock.advance_until(
-        lambda: any(e.kind == "reply" and "cordon" in e.text for e in engine.journal.events)
-    )
+    await harness.clock.advance_until(lambda: any(e.kind == "reply" for e in engine.journal.events))
 
     def fail_write(fd: int, data: bytes) -> int:
         raise OSError(errno.ENOSPC, "No space left on device")
@@ -90,7 +91,8 @@ async def test_full_disk_stops_run_before_next_change(tmp_path: Path, monkeypatc
     calls = list(harness.cluster.calls)
     run = await wait_for_run_end(harness)
     assert run.status is RunStatus.FAILED
-    assert "No space left" in run.message and "Still cordoned: node-1." in run.message
+    assert run.reason_code == "journal-error" and "No space left" in run.message
+    assert run.cordoned == ("node-1",) and "node-1" in run.message
     assert harness.cluster.calls == calls
 
 
@@ -98,11 +100,11 @@ async def test_pause_is_acknowledged_at_once_and_reports_change_in_flight(tmp_pa
     harness = make_harness(tmp_path)
     harness.cluster.evict_delay = 3.0
     engine = await start_run(harness, ("node-1",))
-    await harness.clock.advance_until(lambda: engine.run.in_flight.startswith("evict zk-0"))
+    await harness.clock.advance_until(lambda: "zk-0" in engine.run.in_flight)
     engine.send_command(RunCommand(CommandKind.PAUSE))
-    assert engine.run.pausing and "evict zk-0" in engine.run.message
+    assert engine.run.pausing and engine.run.in_flight in engine.run.message
     await harness.clock.advance_until(lambda: engine.run.status is RunStatus.PAUSED)
-    assert any(e.kind == "reply" and "evict zk-0: 201" in e.text for e in engine.journal.events)
+    assert find_events(engine.journal.events, "reply", pod="zk-0", outcome="granted")
     calls = list(harness.cluster.calls)
     await harness.clock.advance_until(lambda: harness.clock.now() > 60)
     assert harness.cluster.calls == calls, "a change was sent while paused"
@@ -115,13 +117,13 @@ async def test_abort_awaits_change_in_flight_and_reports_cordoned_nodes(tmp_path
     harness = make_harness(tmp_path)
     harness.cluster.evict_delay = 3.0
     engine = await start_run(harness, ("node-1",))
-    await harness.clock.advance_until(lambda: engine.run.in_flight.startswith("evict zk-0"))
+    await harness.clock.advance_until(lambda: "zk-0" in engine.run.in_flight)
     engine.send_command(RunCommand(CommandKind.ABORT))
     assert engine.run.aborting
     run = await wait_for_run_end(harness)
     assert run.status is RunStatus.ABORTED
     assert run.cordoned == ("node-1",)
-    assert run.message.endswith("Not back yet: zk-0."), run.message
+    assert "zk-0" in run.message.partition(NOT_REJOINED_MARKER)[2], run.message
     assert harness.world.nodes["node-1"].unschedulable, "the abort undid the cordon"
     assert harness.world.leases[NAMESPACE].holder == ""
 
@@ -144,7 +146,7 @@ async def test_leave_hold_ends_with_node_cordoned_and_reports_it(tmp_path: Path)
     await start_run(harness, ("node-1",), replace(FAST_OPTIONS, hold=Hold(HoldKind.LEAVE)))
     run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE and run.nodes[0].step is NodeStep.LEFT_CORDONED
-    assert "Still cordoned: node-1" in run.message
+    assert run.cordoned == ("node-1",) and "node-1" in run.message
 
 
 async def test_unschedulable_member_rejoins_after_uncordon(tmp_path: Path) -> None:
@@ -173,14 +175,15 @@ async def test_blocked_quorum_gate_offers_uncordon_that_opens_it(tmp_path: Path)
     await harness.clock.advance_until(lambda: bool(engine.run.blocked_gates))
     gate = next(g for g in engine.run.blocked_gates if g.name is GateName.QUORUM)
     assert gate.action is not None and gate.action.target == "node-2"
-    assert "so that zk-1 can schedule" in gate.action.text
+    assert gate.action.kind is ActionKind.UNCORDON and "zk-1" in gate.action.text
     assert not any(c.startswith("cordon") for c in harness.cluster.calls), "cordoned before the gates opened"
     engine.send_command(RunCommand(CommandKind.UNCORDON, node="node-2"))
-    assert "type its name" in engine.run.message, "undoing an external cordon requires a confirmation"
+    assert not find_events(engine.journal.events, "uncordon"), "undoing an external cordon requires a confirmation"
+    assert "node-2" in engine.run.message
     engine.send_command(RunCommand(CommandKind.UNCORDON, node="node-2", confirmation="node-2"))
     run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE
-    assert any(e.kind == "uncordon" and "operator typed node-2" in e.text for e in engine.journal.events)
+    assert find_events(engine.journal.events, "uncordon", node="node-2", unschedulable=False)
 
 
 async def test_lease_of_another_run_blocks_and_names_holder(tmp_path: Path) -> None:
@@ -347,7 +350,8 @@ async def test_review_detects_missing_permission(tmp_path: Path) -> None:
     harness = make_harness(tmp_path)
     harness.cluster.denied = frozenset({"create pods"})
     plan = await harness.run_until_complete(harness.service.review(("node-1",), FAST_OPTIONS))
-    assert [f.text for f in plan.stops] == ["not permitted: create pods/eviction in default"]
+    (stop,) = plan.stops
+    assert stop.code == "permission" and "create pods/eviction in default" in stop.text
 
 
 async def test_subscribers_are_notified_and_can_unsubscribe(tmp_path: Path) -> None:
@@ -362,13 +366,14 @@ async def test_cancelled_run_task_awaits_change_in_flight(tmp_path: Path) -> Non
     harness = make_harness(tmp_path)
     harness.cluster.evict_delay = 3.0
     engine = await start_run(harness, ("node-1",))
-    await harness.clock.advance_until(lambda: engine.run.in_flight.startswith("evict zk-0"))
+    await harness.clock.advance_until(lambda: "zk-0" in engine.run.in_flight)
     assert harness.service.task is not None
     harness.service.task.cancel()
     with pytest.raises(asyncio.CancelledError):
         await wait_for_run_end(harness)
-    messages = [e.text for e in engine.journal.events]
-    assert "evict zk-0: 201" in messages and "unattended" in messages[-1] and "node-1" in messages[-1]
+    assert find_events(engine.journal.events, "reply", pod="zk-0", outcome="granted")
+    last = engine.journal.events[-1]
+    assert (last.kind, last.data["cordoned"]) == ("note", ["node-1"]) and "node-1" in last.text
 
 
 async def test_frozen_leader_blocks_cordons_and_evictions(tmp_path: Path) -> None:

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
+from tests.unit.maintenance.sim.journals import find_events
 from tests.unit.maintenance.sim.killed_runs import FAST_OPTIONS, KillSchedule, run_schedule
 from zktui.maintenance.model.run import CommandKind, NodeStep, PodStep, RunStatus
 from zktui.maintenance.state.effects import CordonNode, EvictPod, Input
@@ -63,8 +64,8 @@ def assert_first_node_skipped(schedule: SkipSchedule) -> None:
     assert run.status is RunStatus.DONE, run.message
     assert not [n.name for n in schedule.world.nodes.values() if n.unschedulable]
     assert [n.step for n in run.nodes] == [NodeStep.SKIPPED, NodeStep.VERIFIED]
-    expected = f"Done: every node of the plan but {run.nodes[0].name}, skipped. Nothing is left cordoned"
-    assert run.message.startswith(expected), run.message
+    assert f"{len(run.nodes) - 1}/{len(run.nodes)}" in run.reason and run.nodes[0].name in run.reason
+    assert not run.cordoned
     assert schedule.world.has_quorum() and len(schedule.world.list_members()) == 3
 
 
@@ -73,14 +74,14 @@ def test_skip_before_cordon_leaves_node_untouched(step: NodeStep) -> None:
     schedule = run_with_skip(at_step(step))
     assert_first_node_skipped(schedule)
     assert "zk-0" not in schedule.list_evicted_names() and "web-1" not in schedule.list_evicted_names()
-    assert not any("cordon node-1" in line for line in schedule.log)
+    assert not find_events(schedule.first_engine.journal, "cordon", node="node-1")
 
 
 def test_skip_during_cordon_uncordons_at_once() -> None:
     schedule = run_with_skip(lambda s: isinstance(s.state.pending_effect, CordonNode))
     assert_first_node_skipped(schedule)
     assert "web-1" not in schedule.list_evicted_names()
-    assert any("uncordon node-1" in line for line in schedule.log)
+    assert find_events(schedule.first_engine.journal, "uncordon", node="node-1", unschedulable=False)
 
 
 def test_skip_during_drain_evicts_no_more_pods_from_node() -> None:
@@ -96,9 +97,10 @@ def test_skip_during_eviction_awaits_its_outcome_and_rejoin() -> None:
     schedule = run_with_skip(while_evicting("zk-0"))
     assert_first_node_skipped(schedule)
     assert schedule.list_evicted_names().count("zk-0") == 1
-    uncordoned = next(i for i, line in enumerate(schedule.log) if "uncordon node-1" in line)
-    rejoined = next(i for i, line in enumerate(schedule.log) if "zk-0 is Ready" in line)
-    next_node = next(i for i, line in enumerate(schedule.log) if "node-2 is next" in line)
+    journal = schedule.first_engine.journal
+    uncordoned = journal.index(find_events(journal, "uncordon", node="node-1")[0])
+    rejoined = journal.index(find_events(journal, "rejoined", pod="zk-0")[0])
+    next_node = journal.index(find_events(journal, "claim", node="node-2")[0])
     assert uncordoned < rejoined < next_node
 
 
@@ -111,13 +113,13 @@ def test_skip_during_hold_uncordons_node() -> None:
 @pytest.mark.parametrize("step", [NodeStep.UNCORDON, NodeStep.REJOIN])
 def test_skip_is_rejected_once_uncordon_has_started(step: NodeStep) -> None:
     schedule = run_with_skip(at_step(step), spare_nodes=0)
-    assert schedule.messages[1] == "node-1 is being uncordoned already"
+    assert "node-1" in schedule.messages[1] and not find_events(schedule.first_engine.journal, "skip")
     assert [n.step for n in schedule.state.run.nodes] == [NodeStep.VERIFIED, NodeStep.VERIFIED]
 
 
-def test_skip_is_acknowledged_at_once() -> None:
+def test_skip_is_acknowledged_at_once(snapshot) -> None:
     schedule = run_with_skip(at_step(NodeStep.DRAIN))
-    assert schedule.messages[1] == "Skipping node-1: nothing more is evicted, and it is uncordoned"
+    assert schedule.messages[1] == snapshot
 
 
 def test_skipping_last_node_ends_run() -> None:
@@ -126,7 +128,7 @@ def test_skipping_last_node_ends_run() -> None:
     assert [n.step for n in schedule.state.run.nodes] == [NodeStep.VERIFIED, NodeStep.SKIPPED]
 
 
-def test_skip_in_paused_run_takes_effect_on_resume() -> None:
+def test_skip_in_paused_run_takes_effect_on_resume(snapshot) -> None:
     schedule = SkipSchedule(11, options=FAST_OPTIONS, horizon=500)
     messages: list[str] = []
 
@@ -142,9 +144,9 @@ def test_skip_in_paused_run_takes_effect_on_resume() -> None:
     schedule.condition = send_commands
     run_schedule(schedule)
     assert_first_node_skipped(schedule)
-    assert messages[1].startswith("Skipping node-1 once the run is resumed")
-    paused_at = next(float(line.split()[0]) for line in schedule.log if "pauses the run" in line)
-    uncordoned_at = next(float(line.split()[0]) for line in schedule.log if " uncordon  uncordon node-1" in line)
+    assert messages[1] == snapshot
+    paused_at = next(float(line.split()[0]) for line in schedule.log if line.split()[2:3] == ["pause"])
+    uncordoned_at = next(float(line.split()[0]) for line in schedule.log if line.split()[2:3] == ["uncordon"])
     assert uncordoned_at - paused_at >= 5, "the node was uncordoned while paused"
 
 

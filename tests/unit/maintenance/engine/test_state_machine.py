@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import pytest
@@ -12,6 +14,7 @@ from tests.unit.maintenance.engine.helpers import delete_first_member, uncordon_
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS, HOLDER, FaultProfile, Schedule, read_snapshot
 from tests.unit.maintenance.schedules.sim_engine import SimEngine
 from tests.unit.maintenance.sim.cluster import NAMESPACE, SimPod
+from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import Rejection, Reply
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import MemberReport, ServerMode, Zxid
@@ -22,6 +25,7 @@ from zktui.maintenance.model.run import (
     GateName,
     Hold,
     HoldKind,
+    JournalEvent,
     NodeStep,
     Options,
     PodStep,
@@ -61,8 +65,8 @@ class Scenario(Schedule):
         node = self.state.run.node
         return node.step if node is not None else NodeStep.PENDING
 
-    def has_logged(self, text: str) -> bool:
-        return any(text in line for line in self.log)
+    def find_events(self, kind: str, code: str = "", **fields: object) -> list[JournalEvent]:
+        return find_events(self.first_engine.journal, kind, code, **fields)
 
     def send_command(self, kind: CommandKind, gate: GateName | None = None, confirmation: str = "") -> None:
         super().deliver(self.first_engine, CommandInput(RunCommand(kind, gate, confirmation)))
@@ -88,7 +92,7 @@ def make_scenario(
     node_names: tuple[str, ...],
     hook: Callable[[Scenario], None] = lambda _: None,
     options: Options = FAST_OPTIONS,
-    scenario_class: type[Scenario] = Scenario,
+    scenario_class: Callable[..., Scenario] = Scenario,
 ) -> Scenario:
     scenario = scenario_class(5, FaultProfile(), node_count=len(node_names), options=options, horizon=200)
     scope = SnapshotScope(
@@ -104,6 +108,10 @@ def make_scenario(
 
 def at_step(step: NodeStep) -> Callable[[Scenario], bool]:
     return lambda s: s.step is step
+
+
+def has_event(kind: str, code: str = "", **fields: object) -> Callable[[Scenario], bool]:
+    return lambda s: bool(s.find_events(kind, code, **fields))
 
 
 def combine_hooks(*hooks: Callable[[Scenario], None]) -> Callable[[Scenario], None]:
@@ -143,7 +151,7 @@ def test_replaced_node_with_same_name_is_not_modified() -> None:
         ("node-1",), trigger_once(at_step(NodeStep.HOLD), lambda s: s.delete_node("node-1", replaced=True))
     ).run()
     assert scenario.state.run.status is RunStatus.DONE
-    assert not scenario.has_logged("uncordon node-1")
+    assert not scenario.find_events("uncordon", node="node-1", unschedulable=False)
     assert scenario.world.nodes["node-1"].version == 99
 
 
@@ -152,25 +160,26 @@ def test_node_deleted_during_hold_needs_no_uncordon_and_run_succeeds() -> None:
         ("node-1",), trigger_once(at_step(NodeStep.HOLD), lambda s: s.delete_node("node-1", replaced=False))
     ).run()
     assert scenario.state.run.status is RunStatus.DONE
-    assert scenario.has_logged("node-1 was deleted: nothing to uncordon")
+    assert scenario.find_events("note", "node-gone", node="node-1")
+    assert not scenario.find_events("uncordon", unschedulable=False)
 
 
 def test_node_deleted_before_drain_is_not_reported_as_skipped_by_user() -> None:
     delete_node = trigger_once(at_step(NodeStep.HOLD), lambda s: s.delete_node("node-2", replaced=False))
     scenario = make_scenario(("node-4", "node-2"), delete_node).run()
     assert scenario.state.run.status is RunStatus.DONE
-    assert scenario.has_logged("node-2 was deleted: nothing to drain")
-    assert "every node of the plan but node-2, skipped." in scenario.state.run.message
-    assert "operator" not in scenario.state.run.message
+    assert scenario.find_events("note", "node-gone", node="node-2")
+    assert scenario.state.run.nodes[-1].step is NodeStep.SKIPPED and "node-2" in scenario.state.run.reason
+    assert not scenario.find_events("skip") and not scenario.find_events("note", "node-skipped")
 
 
-def test_node_deleted_during_drain_is_not_reported_as_held() -> None:
+def test_node_deleted_during_drain_is_not_reported_as_held(snapshot) -> None:
     """A deleted node must not be described as cordoned, empty and a candidate for removal."""
     delete_node = trigger_once(lambda s: is_evicting(s, "web-1"), lambda s: s.delete_node("node-1", replaced=False))
     scenario = make_scenario(("node-1",), delete_node).run()
     assert scenario.state.run.status is RunStatus.DONE
-    assert scenario.has_logged("hold      node-1 was deleted: nothing is there to hold")
-    assert not scenario.has_logged("is yours") and not scenario.has_logged("candidate for removal")
+    (hold,) = scenario.find_events("hold")
+    assert hold.text == snapshot
 
 
 def test_run_fails_when_next_node_is_not_ready() -> None:
@@ -179,7 +188,7 @@ def test_run_fails_when_next_node_is_not_ready() -> None:
 
     scenario = make_scenario(("node-4", "node-2"), trigger_once(at_step(NodeStep.HOLD), mark_not_ready)).run()
     assert scenario.state.run.status is RunStatus.FAILED
-    assert "node-2 is not Ready" in scenario.state.run.message
+    assert scenario.state.run.reason_code == "node-not-ready" and "node-2" in scenario.state.run.message
 
 
 def test_external_cordon_is_never_undone() -> None:
@@ -189,10 +198,11 @@ def test_external_cordon_is_never_undone() -> None:
 
     cordon_hook, resume_hook = trigger_once(is_creating_lease, cordon), auto_resume()
     scenario = make_scenario(("node-4",), combine_hooks(cordon_hook, resume_hook)).run()
-    assert scenario.has_logged("pause     node-4 was cordoned by someone else")
+    assert scenario.find_events("pause", "disruption", names="node-4")
     assert scenario.state.run.status is RunStatus.DONE
     assert scenario.world.nodes["node-4"].unschedulable
-    assert not scenario.has_logged("uncordon node-4")
+    assert not scenario.find_events("uncordon", node="node-4", unschedulable=False)
+    assert "all uncordoned" not in scenario.state.run.message
 
 
 def test_rejected_cordon_fails_run() -> None:
@@ -207,10 +217,30 @@ def test_rejected_cordon_fails_run() -> None:
     scenario.first_engine.apply_change = reject_cordon
     scenario.run()
     assert scenario.state.run.status is RunStatus.FAILED
-    assert (
-        "could not be cordoned" in scenario.state.run.message
-        and "Nothing is left cordoned" in scenario.state.run.message
-    )
+    assert (scenario.state.run.reason_code, scenario.state.run.cordoned) == ("cordon-rejected", ())
+
+
+@pytest.mark.parametrize("step", [PodStep.TERMINATING, PodStep.UNSCHEDULABLE, PodStep.SCHEDULED])
+def test_wait_for_member_names_its_dead_node_at_once(step: PodStep) -> None:
+    """Only node-1 fits zk-0. The node fails before the pod is deleted, before it is scheduled, or before it starts."""
+    waits: list[tuple[str, str]] = []
+
+    def hook(s: Scenario) -> None:
+        node, run = s.world.nodes["node-1"], s.state.run
+        member = next((p for p in run.nodes[0].pods if p.member), None)
+        if member is None or member.step is not step or waits:
+            return
+        if node.ready and (step is PodStep.TERMINATING or s.step is NodeStep.REJOIN):
+            node.ready, failed_at[0] = False, s.now
+        elif not node.ready and s.state.snapshot is not None and s.state.snapshot.at > failed_at[0]:
+            waits.append((run.message, member.note))
+            s.send_command(CommandKind.ABORT)
+
+    failed_at = [0.0]
+    scenario = make_scenario(("node-1",), hook, scenario_class=partial(Scenario, spare_nodes=0))
+    scenario.run()
+    ((message, note),) = waits
+    assert message == f"zk-0 is {note}" and "node-1" in note and "NotReady" in note
 
 
 def test_timeout_fails_run_and_reports_cordoned_nodes() -> None:
@@ -221,7 +251,7 @@ def test_timeout_fails_run_and_reports_cordoned_nodes() -> None:
         ("node-1",), trigger_once(at_step(NodeStep.DRAIN), break_next_start), replace(FAST_OPTIONS, timeout=20)
     ).run()
     run = scenario.state.run
-    assert run.status is RunStatus.FAILED and "did not come back" in run.message
+    assert (run.status, run.reason_code) == (RunStatus.FAILED, "timeout") and "zk-0" in run.reason
     assert "kubectl uncordon node-1" in describe_leftovers(run) and "kubectl" not in run.message
     assert scenario.world.nodes["node-1"].unschedulable, "the failed run undid its cordon"
 
@@ -243,7 +273,7 @@ def test_wait_for_unreadable_node_is_limited_by_timeout(step: NodeStep) -> None:
         ("node-1",), options=replace(FAST_OPTIONS, timeout=20), scenario_class=UnreadableNodeScenario
     ).run()
     assert scenario.state.run.status is RunStatus.FAILED
-    assert "longer than --timeout 20 s" in scenario.state.run.message
+    assert scenario.state.run.reason_code == "timeout" and "20s" in scenario.state.run.reason
     assert "did not answer in time" in scenario.state.run.message
 
 
@@ -251,8 +281,8 @@ def test_terminating_pod_is_not_evicted() -> None:
     scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.CORDON), delete_first_member)).run()
     assert scenario.state.run.status is RunStatus.DONE
     assert all(k.name != "zk-0" for k in scenario.world.evicted)
-    assert scenario.has_logged("zk-0 is terminating: no eviction is needed") or scenario.has_logged(
-        "zk-0 is gone, though not by"
+    assert scenario.find_events("note", "already-terminating", pod="zk-0") or scenario.find_events(
+        "gone", pod="zk-0", evicted=False
     )
 
 
@@ -273,7 +303,7 @@ def test_overdue_pod_is_reported_and_never_force_deleted() -> None:
 
     delay_once = trigger_once(lambda s: True, delay_termination)
     scenario = make_scenario(("node-1",), hook).run()
-    assert overdue and "zk-0 terminates for 4" in overdue[0] and "had 10 s" in overdue[0]
+    assert overdue and re.fullmatch(r"zk-0 \D+4\ds\D+10s\D*", overdue[0]), "the wait and the grace period are named"
     assert scenario.state.run.status is RunStatus.DONE
 
 
@@ -289,7 +319,7 @@ def test_skip_wait_for_delete_timeout_does_not_apply_to_members(name: str, waite
     hook = trigger_once(lambda s: any(k.name == name for k in s.world.evicted), delay_termination)
     scenario = make_scenario(("node-1",), hook, replace(FAST_OPTIONS, skip_wait_for_delete_timeout=5)).run()
     assert scenario.state.run.status is RunStatus.DONE
-    assert scenario.has_logged("not waited for") is not waited
+    assert bool(scenario.find_events("note", "delete-timeout")) is not waited
     assert (scenario.now > 60) is waited
 
 
@@ -310,10 +340,8 @@ def test_uid_conflict_replans_without_evicting_successor() -> None:
     scenario.first_engine.apply_change = recreate_then_apply
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE
-    assert (
-        scenario.has_logged("evict zk-0: 409")
-        or scenario.has_logged("evict zk-0: 201, ")
-        or scenario.has_logged("evict zk-0: 404")
+    assert scenario.find_events("reply", pod="zk-0", outcome="replan") or scenario.find_events(
+        "reply", pod="zk-0", outcome="gone"
     )
     assert all(key.name != "zk-0" for key in scenario.world.evicted), "the successor was evicted"
 
@@ -374,11 +402,11 @@ def test_external_disruption_pauses_run_once() -> None:
     scenario.horizon = 40
     scenario.run()
     assert scenario.state.run.status is RunStatus.ABORTED
-    assert scenario.has_logged("pause     zk-2 is being disrupted by someone else")
+    assert len(scenario.find_events("pause", "disruption", names="zk-2")) == 1
     assert all(not k.name.startswith("zk-") for k in scenario.world.evicted)
 
 
-def test_override_requires_pod_name_and_opens_one_gate_for_one_pod() -> None:
+def test_override_requires_pod_name_and_opens_one_gate_for_one_pod(snapshot) -> None:
     messages: list[str] = []
 
     def hook(s: Scenario) -> None:
@@ -393,15 +421,16 @@ def test_override_requires_pod_name_and_opens_one_gate_for_one_pod() -> None:
     scenario = make_scenario(("node-1",), hook)
     scenario.world.nodes["node-4"].unschedulable = True
     scenario.run()
-    assert messages == ["Not overridden: type zk-0, the pod's own name", "There is no such closed gate to override"]
-    assert scenario.has_logged("override  landing overridden for zk-0: nowhere to land now")
+    assert messages == snapshot
+    (override,) = scenario.find_events("override")
+    assert (override.pod, override.data["gate"]) == ("zk-0", GateName.PLACEMENT)
     assert scenario.state.run.status is RunStatus.DONE
 
 
 def test_lease_loss_fails_run() -> None:
     scenario = make_scenario(("node-1",), trigger_once(at_step(NodeStep.DRAIN), lambda s: s.steal_lease())).run()
     assert scenario.state.run.status is RunStatus.FAILED
-    assert "was lost to bob" in scenario.state.run.message
+    assert scenario.state.run.reason_code == "taken-over" and "bob" in scenario.state.run.message
     assert scenario.world.leases[NAMESPACE].holder == "bob", "the run released another holder's Lease"
 
 
@@ -413,7 +442,7 @@ def test_external_uncordon_during_drain_pauses_run() -> None:
     scenario = make_scenario(("node-1",), trigger_once(lambda s: is_evicting(s, "web"), uncordon))
     scenario.horizon = 30
     scenario.run()
-    assert scenario.has_logged("someone uncordoned node-1")
+    assert scenario.find_events("pause", "foreign-uncordon", node="node-1")
     assert all(not k.name.startswith("zk-") for k in scenario.world.evicted)
 
 
@@ -452,7 +481,7 @@ def test_abort_while_closing_is_acknowledged_and_has_no_effect() -> None:
     scenario.run()
     assert acknowledged and all(acknowledged)
     assert scenario.state.run.status is RunStatus.DONE
-    assert not scenario.has_logged("the operator aborts")
+    assert not scenario.find_events("abort")
 
 
 def test_cordoned_replacement_node_is_not_uncordoned() -> None:
@@ -472,7 +501,7 @@ def test_external_cordon_after_external_uncordon_is_left_in_place() -> None:
 
     hook = combine_hooks(
         trigger_once(at_step(NodeStep.HOLD), lambda s: uncordon_externally(s, "node-1")),
-        trigger_once(lambda s: s.has_logged("uncordoned by someone else"), cordon_externally),
+        trigger_once(has_event("note", "foreign-uncordon"), cordon_externally),
     )
     scenario = make_scenario(("node-1",), hook, replace(FAST_OPTIONS, hold=Hold(HoldKind.SECONDS, 10))).run()
     assert scenario.state.run.status is RunStatus.DONE
@@ -511,8 +540,8 @@ def test_member_rejoins_only_once_caught_up() -> None:
     scenario.horizon = 40
     scenario.run()
     assert scenario.state.run.status is RunStatus.ABORTED
-    assert not scenario.has_logged("rejoined ")
-    assert any("not caught up" in p.note for n in scenario.state.run.nodes for p in n.pods)
+    assert not scenario.find_events("rejoined")
+    assert any("zxid" in p.note for n in scenario.state.run.nodes for p in n.pods)
 
 
 def _patch_readiness(scenario: Scenario, is_ready: Callable[[float], bool]) -> None:
@@ -589,7 +618,7 @@ def test_one_snapshot_between_rejoin_and_next_cordon() -> None:
     snapshot_counts: dict[str, int] = {}
 
     def hook(s: Scenario) -> None:
-        if s.has_logged("zk-0 is Ready"):
+        if s.find_events("rejoined", pod="zk-0"):
             snapshot_counts.setdefault("rejoin", s.snapshot_count)
         if isinstance(s.state.pending_effect, CordonNode) and s.state.pending_effect.node.name == "node-2":
             snapshot_counts.setdefault("next", s.snapshot_count)

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from tests.unit.maintenance.engine.helpers import engine_at_step
 from tests.unit.maintenance.sim.cluster import NAMESPACE
 from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness, make_harness
+from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.interfaces import NoResponse, Reply
 from zktui.core.kube.objects import Lease, Pod
 from zktui.core.zookeeper.types import Ensemble, EnsembleConfig
@@ -178,7 +179,7 @@ async def test_node_is_not_uncordoned_after_lease_is_lost(tmp_path: Path) -> Non
     harness.world.leases[NAMESPACE] = replace(lease, holder="bob", resource_version="taken", annotations={})
     assert harness.service.task is not None
     run = await harness.run_until_complete(harness.service.task, 3 * HOLD_SECONDS)
-    assert run.status is RunStatus.FAILED and "was lost to bob" in run.message
+    assert (run.status, run.reason_code) == (RunStatus.FAILED, "lease-lost") and "bob" in run.message
     assert harness.world.nodes["node-2"].unschedulable
 
 
@@ -187,9 +188,7 @@ async def test_newer_cordon_by_another_run_is_left_in_place(tmp_path: Path) -> N
     harness, engine = await start_held_run(tmp_path, replace(OPTIONS, hold=Hold(HoldKind.SECONDS, 3.0)))
     node = harness.world.nodes["node-2"]
     node.annotations[RUN_ANNOTATION], node.version = "run-of-bob", node.version + 1
-    await harness.clock.advance_until(
-        lambda: any("nothing to undo, its cordon is someone else's" in e.text for e in engine.journal.events), 9
-    )
+    await harness.clock.advance_until(lambda: bool(find_events(engine.journal.events, "uncordon", "cordon-kept")), 9)
     assert node.unschedulable and node.annotations[RUN_ANNOTATION] == "run-of-bob"
     assert engine.run.cordoned == ()
 
@@ -202,4 +201,4 @@ async def test_external_disruption_does_not_delay_uncordon(tmp_path: Path) -> No
     harness.world.disruption_targets.add(other.uid)
     await wait_for_uncordon(harness, timeout=HOLD_SECONDS + UNCORDON_TIMEOUT)
     await harness.clock.advance_until(lambda: engine.run.status is RunStatus.PAUSED, timeout=UNCORDON_TIMEOUT)
-    assert "disrupted by someone else" in engine.run.message
+    assert engine.run.reason_code == "disruption"

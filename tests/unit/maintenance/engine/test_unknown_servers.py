@@ -17,6 +17,7 @@ from tests.unit.maintenance.sim.custom_workloads import (
     make_workload_harness,
 )
 from tests.unit.maintenance.sim.fakes import Harness
+from tests.unit.maintenance.sim.journals import find_events
 from zktui.core.kube.objects import OwnerReference
 from zktui.core.kube.overrides import parse_override_annotations
 from zktui.maintenance.model.run import (
@@ -51,9 +52,8 @@ def add_bare_pods(workload: CustomWorkload) -> None:
     workload.add_pod("two", "node-4", None)
 
 
-def get_journal_text(harness: Harness) -> str:
-    assert harness.service.engine is not None
-    return "\n".join(event.text for event in harness.service.engine.journal.events)
+def relied_on_readiness(harness: Harness) -> bool:
+    return bool(find_events(harness.service.engine.journal.events, "note", "server-replaced-unverified"))
 
 
 async def test_each_unknown_server_blocks_plan_until_acknowledged_despite_force(tmp_path: Path) -> None:
@@ -65,7 +65,7 @@ async def test_each_unknown_server_blocks_plan_until_acknowledged_despite_force(
     plan = await harness.run_until_complete(harness.service.review(("node-4",), options))
     assert not plan.can_start
     assert {stop.code for stop in plan.stops} == {f"unknown-zookeeper:podset/my-zk-{n}" for n in (0, 1)}
-    assert all("start-zookeeper" in stop.text and stop.remedy == f"--acknowledge {stop.code}" for stop in plan.stops)
+    assert all("start-zookeeper" in stop.text and f"--acknowledge {stop.code}" in stop.remedy for stop in plan.stops)
 
     partly_acknowledged = replace(options, acknowledged=frozenset({"unknown-zookeeper:podset/my-zk-0"}))
     plan = await harness.run_until_complete(harness.service.review(("node-4",), partly_acknowledged))
@@ -80,7 +80,7 @@ async def test_pod_annotated_as_not_zookeeper_only_warns(tmp_path: Path) -> None
     plan = await harness.run_until_complete(harness.service.review(("node-4",), FORCE_OPTIONS))
     assert not [stop for stop in plan.stops if stop.code.startswith("unknown-zookeeper")]
     warnings = [finding.text for finding in plan.list_findings() if finding.code == "said-none"]
-    assert len(warnings) == 2 and all("annotation zktui/zookeeper=false" in text for text in warnings)
+    assert len(warnings) == 2 and all("zktui/zookeeper=false" in text for text in warnings)
 
 
 @pytest.mark.parametrize("add_pods", [add_podset, add_deployments])
@@ -98,9 +98,7 @@ async def test_unknown_servers_are_evicted_one_at_a_time_across_nodes(
     assert run.status is RunStatus.DONE, run.message
     assert len(workload.evicted) >= 3
     assert len(workload.list_serving()) == 3, "the run ended before the last successor was serving"
-    assert ("can't be asked" in get_journal_text(harness)) is not reachable, (
-        "the journal must say when readiness is the only evidence"
-    )
+    assert relied_on_readiness(harness) is not reachable, "the journal must say when readiness is the only evidence"
 
 
 @pytest.mark.slow
@@ -112,7 +110,7 @@ async def test_unreachable_successor_of_reachable_server_is_not_rejoined(tmp_pat
     await start_run(harness, ALL_NODES, replace(FAST_OPTIONS, acknowledged=get_acknowledgement_codes(workload)))
     run = await wait_for_run_end(harness)
     assert run.status is RunStatus.DONE, run.message
-    assert len(workload.evicted) >= 3 and "can't be asked" not in get_journal_text(harness)
+    assert len(workload.evicted) >= 3 and not relied_on_readiness(harness)
 
 
 async def test_down_server_blocks_eviction_of_sibling(tmp_path: Path) -> None:
@@ -184,18 +182,18 @@ def _list_rejoined_uids(run: Run) -> list[str]:
     return [p.successor.uid for p in pods if p.successor is not None]
 
 
-async def test_eviction_after_bare_pod_requires_override_with_pod_name(tmp_path: Path) -> None:
+async def test_eviction_after_bare_pod_requires_override_with_pod_name(tmp_path: Path, snapshot) -> None:
     harness, workload = make_workload_harness(tmp_path)
     add_bare_pods(workload)
     plan = await harness.run_until_complete(harness.service.review(("node-4",), FORCE_OPTIONS))
-    assert all("never comes back" in stop.text for stop in plan.stops if stop.code.startswith("unknown-zookeeper"))
+    assert {stop.text for stop in plan.stops if stop.code.startswith("unknown-zookeeper")} == snapshot
     engine = await start_run(
         harness, ("node-4",), replace(FORCE_OPTIONS, acknowledged=get_acknowledgement_codes(workload))
     )
     await harness.clock.advance_until(lambda: bool(engine.run.blocked_gates))
     (gate,) = engine.run.blocked_gates
     assert (gate.name, gate.status) == (GateName.SETTLED, GateStatus.BLOCKED)
-    assert "one had no controller" in gate.evidence
+    assert gate.evidence.startswith("one ") and "controller" in gate.evidence
     engine.send_command(RunCommand(CommandKind.OVERRIDE, GateName.SETTLED, "one"))
     started_at = harness.clock.now()
     await harness.clock.advance_until(lambda: harness.clock.now() > started_at + 30)
@@ -243,7 +241,11 @@ async def test_unknown_server_created_after_review_pauses_run(tmp_path: Path) ->
     engine = await start_run(harness, ("node-4",))
     workload.add_pod("late", "node-4", PODSET_OWNER)
     await harness.clock.advance_until(lambda: engine.run.status is RunStatus.PAUSED)
-    assert "late" in engine.run.message and "ZooKeeper server" in engine.run.message
+    assert (
+        engine.run.reason_code == "pod-not-evictable"
+        and "late" in engine.run.message
+        and "ZooKeeper" in engine.run.message
+    )
     assert not workload.evicted
 
 

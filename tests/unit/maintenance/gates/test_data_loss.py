@@ -10,6 +10,7 @@ from tests.unit.maintenance.plan_helpers import PLAN_OPTIONS, edit_members, make
 from tests.unit.maintenance.schedules.runner import FAST_OPTIONS
 from tests.unit.maintenance.sim.cluster import POD_SPEC, SimWorld
 from tests.unit.maintenance.sim.fakes import FakeMemberClient, Harness
+from tests.unit.maintenance.sim.journals import find_events
 from tests.unit.maintenance.sim.snapshots import read_snapshot
 from zktui.cli.handlers.maintain import get_exit_code
 from zktui.core.kube.objects import OwnerReference
@@ -41,11 +42,7 @@ def get_placement_gate(plan):
 
 
 @pytest.mark.parametrize(
-    ("spec", "dirs", "reason"),
-    [
-        (PVC_SPEC, LOG_OFF_VOLUME, "/txn is on no volume"),
-        (HOST_PATH_SPEC, ALL_ON_VOLUME, "/data is on the hostPath data"),
-    ],
+    ("spec", "dirs", "reason"), [(PVC_SPEC, LOG_OFF_VOLUME, "/txn"), (HOST_PATH_SPEC, ALL_ON_VOLUME, "hostPath")]
 )
 @pytest.mark.parametrize("observers", [0, 1])
 def test_data_loss_on_only_voter_blocks_plan_until_acknowledged(spec, dirs, reason, observers):
@@ -94,7 +91,7 @@ def test_standalone_member_of_ensemble_blocks_plan():
 
     (stop,) = make_plan_with_storage(world, PVC_SPEC, ALL_ON_VOLUME, edit=make_standalone).stops
     assert stop.code == DATA_LOSS_CODE
-    assert "separate data" in stop.text
+    assert "standalone" in stop.text
 
 
 def test_delete_emptydir_data_accepts_loss_only_outside_statefulsets():
@@ -148,24 +145,28 @@ def make_single_server_harness(state_dir, zxid, znodes):
 
 
 @pytest.mark.parametrize(
-    ("zxid", "znodes", "acknowledged", "exit_code", "text"),
+    ("zxid", "znodes", "acknowledged", "exit_code", "expected"),
     [
-        (1 << 32, 5, (), 1, "Data loss on zk-0: its zxid went back"),
-        (2 << 32, 5, (), 1, "it has 5 non-ephemeral znodes, and had 55"),
-        (2 << 32, 5, (DATA_LOSS_CODE,), 0, "lost data, as acknowledged"),
-        (2 << 32, None, (), 0, "could not be checked for data loss"),
-        (2 << 32, 55, (), 0, "has caught up"),
+        (1 << 32, 5, (), 1, [("data-loss", "zxid")]),
+        (2 << 32, 5, (), 1, [("data-loss", "55")]),
+        (2 << 32, 5, (DATA_LOSS_CODE,), 0, [("data-loss-accepted", "55")]),
+        (2 << 32, None, (), 0, [("data-unchecked", "zk-0")]),
+        (2 << 32, 55, (), 0, []),
     ],
 )
-async def test_successor_data_is_compared_with_evicted_member(tmp_path, zxid, znodes, acknowledged, exit_code, text):
+async def test_successor_data_is_compared_with_evicted_member(
+    tmp_path, zxid, znodes, acknowledged, exit_code, expected
+):
     harness = make_single_server_harness(tmp_path, zxid, znodes)
     engine = await start_run(
         harness, ("node-1",), replace(FAST_OPTIONS, accept_outage=True, acknowledged=frozenset(acknowledged))
     )
     assert get_exit_code(await wait_for_run_end(harness)) == exit_code
-    journal = "\n".join(event.text for event in engine.journal.events)
-    assert text in journal
-    assert ("has caught up" in journal) == (exit_code == 0)
+    events = [event for event in engine.journal.events if event.code.startswith("data-")]
+    assert all(
+        event.code == code and detail in event.text for event, (code, detail) in zip(events, expected, strict=True)
+    )
+    assert bool(find_events(engine.journal.events, "rejoined")) == (exit_code == 0)
 
 
 async def test_resumed_run_still_detects_data_loss(tmp_path):
@@ -178,4 +179,4 @@ async def test_resumed_run_still_detects_data_loss(tmp_path):
     await harness.run_until_complete(harness.clock.sleep(30))
     (unfinished,) = await harness.run_until_complete(harness.service.list_unfinished())
     await harness.run_until_complete(harness.service.resume(unfinished))
-    assert "Data loss on zk-0" in (await wait_for_run_end(harness)).message
+    assert (await wait_for_run_end(harness)).reason_code == "data-loss"

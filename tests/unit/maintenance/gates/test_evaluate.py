@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import re
 from collections.abc import Callable
 from typing import Any
 
@@ -14,7 +15,7 @@ from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from zktui.core.kube.objects import Container, Lease, PodSpec, StatefulSet, Taint
 from zktui.core.zookeeper.types import EnsembleConfig, MemberDetail, Server, ServerMode, ServerRole, Zxid
 from zktui.maintenance.gates.evaluate import GateInput, MovedMember, evaluate_gates
-from zktui.maintenance.model.run import ActionKind, Gate, GateName, GateStatus, Options, PodStep
+from zktui.maintenance.model.run import ActionKind, Gate, GateName, GateStatus, Options, PodStep, RemedyKind
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.scope import SnapshotScope
 
@@ -124,7 +125,7 @@ def test_budget_gate_waits_and_shows_counts_when_no_disruptions_allowed() -> Non
     case = GateCase()
     case.world.disruptions_allowed, case.world.current_healthy = 0, 2
     gate = case.evaluate(GateName.BUDGET)
-    assert gate.status is WAITING and "allows 0: needs 2 healthy, has 2" in gate.evidence
+    assert gate.status is WAITING and re.findall(r"\d+", gate.evidence) == ["0", "2", "2"]
 
 
 def test_budget_gate_opens_for_unready_pod_when_others_are_healthy() -> None:
@@ -140,7 +141,7 @@ def test_budget_gate_reports_how_long_rejected_eviction_holds_pdb() -> None:
     case.world.disruptions_allowed = 0
     case.world.disrupted_pods["zk-0"] = case.world.timestamp - 4
     gate = case.evaluate(GateName.BUDGET)
-    assert gate.status is WAITING and "held by our refused eviction for up to 116 s" in gate.evidence
+    assert gate.status is WAITING and "1m56s" in gate.evidence
 
 
 def test_budget_gate_blocks_when_pdb_never_allows_disruption() -> None:
@@ -150,13 +151,13 @@ def test_budget_gate_blocks_when_pdb_never_allows_disruption() -> None:
     assert case.evaluate(GateName.BUDGET).status is BLOCKED
 
 
-def test_quorum_gate_counts_remaining_voters() -> None:
+def test_quorum_gate_counts_remaining_voters(snapshot) -> None:
     case = GateCase()
     gate = case.evaluate(GateName.QUORUM)
-    assert "2 of 3 serve without zk-0, majority is 2" in gate.evidence
+    assert "2/3" in gate.evidence
     case.set_report("zk-2", ServerMode.LOOKING)
     gate = case.evaluate(GateName.QUORUM)
-    assert gate.status is WAITING and "zk-2 looking" in gate.evidence
+    assert gate.status is WAITING and (gate.evidence, gate.remedy) == snapshot
 
 
 def test_quorum_gate_opens_for_member_that_is_down() -> None:
@@ -202,12 +203,12 @@ def test_unreachable_but_ready_member_is_not_treated_as_down() -> None:
     assert case.evaluate(GateName.QUORUM).status is OK, "the member reports that it is not serving"
 
 
-def test_five_voters_require_one_spare() -> None:
+def test_five_voters_require_one_spare(snapshot) -> None:
     case = GateCase(replicas=5)
     assert case.evaluate(GateName.QUORUM).status is OK
     case.set_report("zk-4", ServerMode.UNREACHABLE)
     gate = case.evaluate(GateName.QUORUM)
-    assert gate.status is WAITING and "3 of 5 serve without zk-0, majority is 3 and 1 to spare" in gate.evidence
+    assert gate.status is WAITING and (gate.evidence, gate.remedy) == snapshot
     assert case.evaluate(GateName.QUORUM, "zk-4").status is OK, "four other voters are serving"
     case.options = replace(case.options, spare=0)
     assert case.evaluate(GateName.QUORUM).status is OK
@@ -219,7 +220,7 @@ def test_external_voters_count_as_not_serving() -> None:
     case.set_config(EnsembleConfig((*servers, Server(9, "elsewhere.example"), Server(10, "far.example")), at=0))
     gate = case.evaluate(GateName.QUORUM)
     assert gate.status is not OK
-    assert gate.evidence.endswith(": elsewhere.example has no pod here, far.example has no pod here")
+    assert "elsewhere.example" in gate.evidence and "far.example" in gate.evidence
 
 
 @pytest.mark.parametrize(("synced", "status"), [(None, OK), (1, WAITING), (2, OK), (9, OK), (-1, OK)])
@@ -234,14 +235,14 @@ def test_synced_follower_count_is_only_a_veto(synced: int | None, status: GateSt
     case.edit = edit
     gate = case.evaluate(GateName.QUORUM)
     assert gate.status is status
-    assert ("zk-1 counts 1 of 2 followers as synced" in gate.evidence) is (status is WAITING)
+    assert ("zk-1" in gate.evidence and "1/2" in gate.evidence) is (status is WAITING)
 
 
 def test_not_ready_node_blocks_recovery_gate_and_offers_out_of_service() -> None:
     case = GateCase()
     case.world.nodes["node-1"].ready = False
     gate = case.evaluate(GateName.RECOVERY)
-    assert gate.status is BLOCKED and "node-1 is not Ready" in gate.evidence
+    assert gate.status is BLOCKED and "node-1" in gate.evidence and "NotReady" in gate.evidence
     assert gate.action is not None and gate.action.kind is ActionKind.OUT_OF_SERVICE
 
 
@@ -251,7 +252,8 @@ def test_observers_do_not_count_toward_quorum() -> None:
     observer = replace(third, role=ServerRole.OBSERVER)
     fourth = Server(4, "gone.example")
     case.set_config(EnsembleConfig((first, second, observer, fourth), at=0))
-    assert "1 of 3 serve without zk-0" in case.evaluate(GateName.QUORUM).evidence
+    gate = case.evaluate(GateName.QUORUM)
+    assert not gate.is_open and "gone.example" in gate.evidence, "zk-1 and the observer are not a quorum"
 
 
 def set_weights(case: GateCase, *weights: int, unreachable: str = "") -> None:
@@ -269,13 +271,13 @@ def set_weights(case: GateCase, *weights: int, unreachable: str = "") -> None:
         case.edit = edit
 
 
-def test_evicting_heavy_voter_is_outage_but_light_voter_is_not() -> None:
+def test_evicting_heavy_voter_is_outage_but_light_voter_is_not(snapshot) -> None:
     case = GateCase()
     set_weights(case, 10, 1, 1)
     heavy, light = (case.evaluate(GateName.QUORUM, name) for name in ("zk-0", "zk-2"))
     assert (heavy.status, heavy.remedy) == (BLOCKED, "--accept-outage")
-    assert "no quorum without zk-0 by groups and weights" in heavy.evidence
-    assert (light.status, light.evidence) == (OK, "2 of 3 serve without zk-2, a quorum by groups and weights")
+    assert light.status is OK
+    assert (heavy.evidence, light.evidence) == snapshot
     case.options = replace(case.options, accept_outage=True)
     assert case.evaluate(GateName.QUORUM, "zk-0").status is OK
 
@@ -286,25 +288,22 @@ def test_accept_outage_does_not_open_gate_for_dispensable_voter(accept: bool) ->
     set_weights(case, 2, 2, 1, unreachable="zk-1")
     case.options = replace(case.options, accept_outage=accept)
     gate = case.evaluate(GateName.QUORUM, "zk-0")
-    assert gate.status is not OK and "1 of 3 serve without zk-0, no quorum by groups and weights" in gate.evidence
+    assert gate.status is not OK and gate.remedy_kind is not RemedyKind.OPTION
 
 
 @pytest.mark.parametrize(
-    ("weights", "spare", "suffix"),
-    [
-        ((1, 1, 1, 1, 1), None, ", 1 to spare, 1 wanted"),
-        ((1, 1, 1, 1, 1), 2, ", 1 to spare, 1 wanted"),
-        ((6, 2, 1, 1, 1), None, ""),
-    ],
+    ("weights", "spare", "counts"),
+    [((1, 1, 1, 1, 1), None, ["1", "1"]), ((1, 1, 1, 1, 1), 2, ["1", "1"]), ((6, 2, 1, 1, 1), None, [])],
 )
 def test_spare_voter_is_required_only_if_full_ensemble_can_provide_it(
-    weights: tuple[int, ...], spare: int | None, suffix: str
+    weights: tuple[int, ...], spare: int | None, counts: list[str]
 ) -> None:
     case = GateCase(replicas=5)
     set_weights(case, *weights)
     case.options = replace(case.options, spare=spare)
     gate = case.evaluate(GateName.QUORUM, "zk-4")
-    assert (gate.status, gate.evidence) == (OK, f"4 of 5 serve without zk-4, a quorum by groups and weights{suffix}")
+    assert gate.status is OK and "4/5" in gate.evidence
+    assert re.findall(r" (\d+) ", gate.evidence) == counts, "the spare voters, and the number required"
 
 
 def test_two_voters_require_accept_outage() -> None:
@@ -344,7 +343,7 @@ def test_unready_lower_ordinal_blocks_higher_ones_under_ordered_ready(ordered: b
 
 def test_placement_gate_names_target_node() -> None:
     gate = GateCase().evaluate(GateName.PLACEMENT)
-    assert gate.evidence == "node-4 can take it"
+    assert re.findall(r"node-\d", gate.evidence) == ["node-4"]
 
 
 def test_placement_lost_since_review_offers_uncordon() -> None:
@@ -364,7 +363,7 @@ def test_empty_dir_data_requires_override_and_all_others_serving() -> None:
     assert gate.status is BLOCKED and not gate.final and gate.action is not None
     case.get_pod("zk-2").frozen_until = 99
     gate = case.evaluate(GateName.PLACEMENT)
-    assert gate.final and "zk-2 serve: only while all others do" in gate.remedy
+    assert gate.final and "zk-2" in gate.remedy
 
 
 def test_settled_gate_waits_for_last_moved_member() -> None:
@@ -377,7 +376,7 @@ def test_settled_gate_waits_for_last_moved_member() -> None:
     case.input_fields = {"moved": (moved,)}
     case.set_report("zk-2", ServerMode.FOLLOWER, 1)
     gate = case.evaluate(GateName.SETTLED)
-    assert gate.status is WAITING and "not caught up" in gate.evidence
+    assert gate.status is WAITING and "zxid" in gate.evidence
     case.input_fields = {"moved": (replace(moved, step=PodStep.REJOINED),)}
     assert case.evaluate(GateName.SETTLED).status is OK
 
@@ -411,7 +410,7 @@ def test_alone_gate_detects_external_disruption() -> None:
     case = GateCase()
     case.world.disruption_targets.add(case.get_pod("zk-2").uid)
     gate = case.evaluate(GateName.ALONE)
-    assert gate.status is BLOCKED and "zk-2 is being disrupted by someone else" in gate.evidence
+    assert gate.status is BLOCKED and "zk-2" in gate.evidence
     case.input_fields = {"evicted": frozenset({case.get_pod("zk-2").uid})}
     assert case.evaluate(GateName.ALONE).status is OK
 

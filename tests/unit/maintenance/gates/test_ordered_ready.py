@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 
 from tests.unit.core.builders import make_pod, make_statefulset
@@ -25,5 +27,5 @@ def test_unready_ordinals_reason_lists_missing_lower_ordinals(
     reason = unready_ordinals_reason(
         owner, tuple(make_pod(f"zk-{n}") for n in present), make_pod(f"zk-{first_ordinal + 2}")
     )
-    assert reason.partition(" not Ready")[0] == unready
+    assert ", ".join(re.findall(r"zk-\d", reason)[1:]) == unready, "the first name is the pod's own"
     assert unready_ordinals_reason(make_statefulset(pod_management="Parallel"), (), make_pod("zk-2")) == ""

@@ -8,12 +8,14 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.engine.helpers import raises_rejection
 from tests.unit.maintenance.engine.test_state_machine import (
     FAST_OPTIONS,
     Scenario,
     at_step,
     auto_resume,
     combine_hooks,
+    has_event,
     make_scenario,
     trigger_once,
 )
@@ -25,13 +27,12 @@ from zktui.core.kube.objects import Lease, Taint
 from zktui.core.zookeeper.types import ServerMode
 from zktui.maintenance.engine.state_machine import create_state
 from zktui.maintenance.gates.remediations import (
-    RemediationRejectedError,
     build_out_of_service_action,
     find_discard_action,
     find_stranded_claims,
     plan_remediation,
 )
-from zktui.maintenance.model.errors import ReadOnlyError, RunStartError
+from zktui.maintenance.model.errors import LeaseHeldError, ReadOnlyError, RunStartError
 from zktui.maintenance.model.run import Action, ActionKind, CommandKind, FindingLevel, GateName, NodeStep, RunStatus
 from zktui.maintenance.planner.build_plan import build_plan
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
@@ -89,9 +90,9 @@ def test_not_ready_node_blocks_plan_and_offers_out_of_service() -> None:
 @pytest.mark.parametrize(
     ("confirmation", "ready", "name", "reason"),
     [
-        ("yes", False, "node-2", "type “powered off”"),
-        (POWERED_OFF, True, "node-2", "node-2 is Ready"),
-        (POWERED_OFF, False, "node-9", "node-9 does not exist"),
+        ("yes", False, "node-2", "confirmation"),
+        (POWERED_OFF, True, "node-2", "node-ready"),
+        (POWERED_OFF, False, "node-9", "node-not-found"),
     ],
 )
 def test_out_of_service_requires_confirmation_and_dead_node(
@@ -99,7 +100,7 @@ def test_out_of_service_requires_confirmation_and_dead_node(
 ) -> None:
     world = make_world()
     world.nodes["node-2"].ready = ready
-    with pytest.raises(RemediationRejectedError, match=reason):
+    with raises_rejection(reason):
         plan_remediation(
             build_out_of_service_action(name),
             confirmation,
@@ -127,19 +128,17 @@ def test_node_dying_during_drain_blocks_until_taken_out_of_service() -> None:
         ]
         if blocked and blocked[0].action is not None:
             s.first_engine.send_command(CommandKind.REMEDIATE, action=blocked[0].action, confirmation="yes")
-            assert s.state.run.message == "Not done: type “powered off”"
+            assert s.state.requested_action is None and POWERED_OFF in s.state.run.message
             s.first_engine.send_command(CommandKind.REMEDIATE, action=blocked[0].action, confirmation=POWERED_OFF)
 
-    kill_hook = trigger_once(lambda s: s.has_logged("evict zk-0: 201"), kill_node)
-    remediate_hook = trigger_once(
-        lambda s: any("is not Ready" in g.evidence for g in s.state.run.blocked_gates), remediate
-    )
-    revive_hook = trigger_once(lambda s: s.has_logged("Waiting for node-1 to become Ready"), revive_node)
+    kill_hook = trigger_once(has_event("reply", pod="zk-0", outcome="granted"), kill_node)
+    remediate_hook = trigger_once(lambda s: any("NotReady" in g.evidence for g in s.state.run.blocked_gates), remediate)
+    revive_hook = trigger_once(has_event("note", "awaiting-node", names="Ready"), revive_node)
     scenario = make_scenario(("node-1",), combine_hooks(kill_hook, remediate_hook, revive_hook, auto_resume())).run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
     assert not scenario.world.nodes["node-1"].taints, "the taint must be removed even after the hold has ended"
-    assert scenario.has_logged("act       taint node-1 with node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
-    assert not scenario.has_logged("pause     node-1 carries the taint"), "the run paused for its own taint"
+    assert scenario.find_events("act", names="node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
+    assert not scenario.find_events("pause", names="out-of-service"), "the run paused for its own taint"
 
 
 def test_nothing_is_evicted_after_node_becomes_not_ready() -> None:
@@ -157,7 +156,7 @@ def test_nothing_is_evicted_after_node_becomes_not_ready() -> None:
     scenario.horizon = 20
     scenario.run()
     assert scenario.world.evicted == []
-    assert any("node-1 is not Ready: its kubelet can't end pods" in text for text in evidence)
+    assert any("node-1" in text and "NotReady" in text for text in evidence)
 
 
 # -- members whose node was deleted --
@@ -183,9 +182,9 @@ def test_discard_is_rejected_while_another_member_is_not_serving() -> None:
     snapshot = replace(
         snapshot, reports={**snapshot.reports, uid: replace(snapshot.reports[uid], mode=ServerMode.LOOKING)}
     )
-    with pytest.raises(RemediationRejectedError, match="zk-2: not serving, and zk-1's data is deleted only while"):
+    with raises_rejection("members-down", match="zk-2"):
         plan_remediation(get_discard_action(world), "zk-1", snapshot, (world.get_ensemble(),), world.now)
-    with pytest.raises(RemediationRejectedError, match="only while all others serve"):
+    with raises_rejection("members-down"):
         plan_remediation(
             get_discard_action(world), "zk-1", read_full_snapshot(world), (world.get_ensemble(),), world.now + 5
         )
@@ -193,13 +192,13 @@ def test_discard_is_rejected_while_another_member_is_not_serving() -> None:
 
 def test_discard_requires_pod_name_and_deleted_node() -> None:
     world = make_stranded_member_world()
-    with pytest.raises(RemediationRejectedError, match="type “zk-1”"):
+    with raises_rejection("confirmation", match="zk-1"):
         plan_remediation(
             get_discard_action(world), "zk-2", read_full_snapshot(world), (world.get_ensemble(),), world.now
         )
     action = get_discard_action(world)
     healthy = make_world(local_volumes=True)
-    with pytest.raises(RemediationRejectedError, match="no volume of zk-1 is tied to a node that is gone"):
+    with raises_rejection("no-stranded-volume"):
         plan_remediation(action, "zk-1", read_full_snapshot(healthy), (healthy.get_ensemble(),), healthy.now)
 
 
@@ -233,9 +232,7 @@ def test_run_offers_discard_when_node_is_deleted_during_hold() -> None:
     )
     scenario.run()
     assert scenario.state.run.status is RunStatus.DONE, scenario.state.run.message
-    assert scenario.has_logged("act       delete claim default/data-zk-0") and scenario.has_logged(
-        "act       delete pod default/zk-0"
-    )
+    assert scenario.find_events("act", names="default/data-zk-0") and scenario.find_events("act", names="default/zk-0")
 
 
 # -- PDBs --
@@ -249,7 +246,7 @@ def test_create_budget_is_allowed_only_if_no_pdb_covers_ensemble() -> None:
     change = changes[0]
     assert isinstance(change, CreateBudget)
     assert (change.budget.name, change.budget.max_unavailable, str(change.budget.selector)) == ("zk-pdb", "1", "app=zk")
-    with pytest.raises(RemediationRejectedError, match="zk-pdb covers it already"):
+    with raises_rejection("budget-exists", match="zk-pdb"):
         plan_remediation(CREATE_BUDGET_ACTION, "", read_full_snapshot(world), (world.get_ensemble(),), world.now)
 
 
@@ -269,7 +266,7 @@ async def test_service_applies_and_journals_remediation(tmp_path: Path) -> None:
     message = await harness.run_until_complete(
         harness.service.remediate(build_out_of_service_action("node-2"), POWERED_OFF)
     )
-    assert message == "Done: taint node-2 with node.kubernetes.io/out-of-service=nodeshutdown:NoExecute."
+    assert "node-2" in message and "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute" in message
     assert harness.cluster.calls == ["taint node-2 node.kubernetes.io/out-of-service"]
     events = read_journal(next((tmp_path / "acts").glob("*.jsonl")))
     assert [event.kind for event in events] == ["act", "reply"]
@@ -277,9 +274,9 @@ async def test_service_applies_and_journals_remediation(tmp_path: Path) -> None:
 
 async def test_service_rejects_remediation_with_reason_and_changes_nothing(tmp_path: Path) -> None:
     harness = make_harness(tmp_path)
-    with pytest.raises(RunStartError, match="node-2 is Ready"):
+    with pytest.raises(RunStartError, check=lambda error: error.__cause__.code == "node-ready"):
         await harness.run_until_complete(harness.service.remediate(build_out_of_service_action("node-2"), POWERED_OFF))
-    with pytest.raises(RunStartError, match="type “powered off”"):
+    with pytest.raises(RunStartError, check=lambda error: error.__cause__.code == "confirmation"):
         await harness.run_until_complete(harness.service.remediate(build_out_of_service_action("node-2"), ""))
     assert harness.cluster.calls == []
     with pytest.raises(ReadOnlyError):
@@ -302,7 +299,7 @@ async def test_remediation_is_rejected_while_another_run_renews_lease(tmp_path: 
             await harness.clock.sleep(10)
 
     renewal_task = asyncio.create_task(renew())
-    with pytest.raises(RunStartError, match=r"bob@desk/7 \(run-9\) holds the lease"):
+    with pytest.raises(LeaseHeldError, match=r"bob@desk/7 \(run-9\)"):
         await harness.run_until_complete(harness.service.remediate(build_out_of_service_action("node-2"), POWERED_OFF))
     assert harness.cluster.calls == []
     await harness.run_until_complete(renewal_task)
@@ -313,8 +310,8 @@ async def test_remediation_is_rejected_while_another_run_renews_lease(tmp_path: 
 def test_run_rejects_action_that_it_did_not_offer() -> None:
     def remediate(s: Scenario) -> None:
         s.first_engine.send_command(CommandKind.REMEDIATE, action=Action(ActionKind.ABORT, "", "abort"))
-        messages.append(s.state.run.message)
+        requests.append(s.state.requested_action)
 
-    messages: list[str] = []
-    make_scenario(("node-4",), trigger_once(at_step(NodeStep.HOLD), remediate)).run()
-    assert messages == ["There is no such thing that zktui could do"]
+    requests: list[object] = []
+    scenario = make_scenario(("node-4",), trigger_once(at_step(NodeStep.HOLD), remediate)).run()
+    assert requests == [None] and not scenario.find_events("act")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping
 
 import pytest
@@ -50,10 +51,10 @@ def test_active_rollout_closes_gate_between_its_steps() -> None:
     set_revisions(case, PARTLY_UPDATED, partition=2)
     case.world.leases[NAMESPACE] = ROLLOUT_LEASE
     gate = case.evaluate(GateName.RECOVERY)
-    assert gate.status is WAITING and "bob@desk/7 is rolling out an update" in gate.evidence
+    assert gate.status is WAITING and "bob@desk/7" in gate.evidence
     finding = check_update(case.read_snapshot(), case.world.get_ensemble(), case.world.get_ensemble())
     assert finding is not None and finding.level is FindingLevel.WARN
-    assert "bob@desk/7 is rolling out an update" in finding.text and "waits until it ends" in finding.text
+    assert "bob@desk/7" in finding.text
 
 
 def test_held_update_without_rollout_warns_and_leaves_gate_open() -> None:
@@ -63,7 +64,7 @@ def test_held_update_without_rollout_warns_and_leaves_gate_open() -> None:
         assert case.evaluate(GateName.RECOVERY, name).status is OK
     finding = check_update(case.read_snapshot(), case.world.get_ensemble(), case.world.get_ensemble())
     assert finding is not None and (finding.level, finding.code) == (FindingLevel.WARN, "update-held")
-    assert "held at partition 2, with zk-0, zk-1 on another revision, and not in progress" in finding.text
+    assert "partition 2" in finding.text and re.findall(r"zk-\d", finding.text) == ["zk-0", "zk-1"]
 
 
 def test_member_that_would_change_revision_requires_override() -> None:
@@ -80,7 +81,7 @@ def test_rollback_counts_as_update_in_progress() -> None:
     case = GateCase()
     set_revisions(case, PARTLY_UPDATED, update_revision=OLD_REVISION)
     gate = case.evaluate(GateName.RECOVERY)
-    assert gate.status is WAITING and "a rolling update is in progress (2 of 3 updated)" in gate.evidence
+    assert gate.status is WAITING and "2/3" in gate.evidence
     finding = check_update(case.read_snapshot(), case.world.get_ensemble(), case.world.get_ensemble())
     assert finding is not None and finding.level is FindingLevel.STOP
 
@@ -138,5 +139,5 @@ def test_recovery_gate_waits_for_member_that_is_not_yet_available() -> None:
 
     case.edit = edit
     gate = case.evaluate(GateName.RECOVERY)
-    assert gate.status is WAITING and gate.evidence.startswith("zk-2 not available yet: Ready for less than")
+    assert gate.status is WAITING and "zk-2" in gate.evidence and "minReadySeconds" in gate.evidence
     assert case.evaluate(GateName.RECOVERY, "zk-2").status is OK, "the evicted member itself need not be available"

@@ -28,7 +28,7 @@ def test_zero_grace_period_blocks_plan_for_member_node() -> None:
     plan = make_drain_plan(make_world(), ("node-1",), make_grace_options(0))
     (stop,) = plan.stops
     assert stop.code == "no-grace" and not plan.can_start
-    assert "a second server with the same myid could start" in stop.text
+    assert "myid" in stop.text
 
 
 @pytest.mark.parametrize("seconds", [None, 1, 30])

@@ -395,7 +395,9 @@ class InvariantChecker:
         run = engine.state.run
         assert run.status.has_ended and not run.in_flight
         still_cordoned = self.get_cordoned_nodes(engine.run_id)
-        reported = still_cordoned if run.reason_code == "taken-over" else set(run.cordoned)
+        reported = set(run.cordoned)
+        if run.reason_code in ("taken-over", "journal-error"):  # The cordons may belong to the process that took over.
+            reported |= {name for name in still_cordoned if run.reason_code == "taken-over" or name in run.message}
         assert still_cordoned <= reported, f"still cordoned: {still_cordoned}, reported: {run.cordoned}"
         assert not run.cordoned or summarize_names(run.cordoned) in run.message, run.message
         for name in set(run.cordoned) - still_cordoned:

@@ -90,9 +90,8 @@ class WorkSchedule:
         for _ in range(30):
             await advance_time(self.harness, self.rng.choice((0.1, 1.0, 5.0)))
             await self._act()
-            self._expect(
-                "defect" not in self.harness.service.engine.run.message, self.harness.service.engine.run.message
-            )
+            run = self.harness.service.engine.run
+            self._expect(run.reason_code != "internal-error", run.message)
         await self.harness.run_until_complete(self.harness.service.detach())
         for task in self.launcher.tasks:
             task.cancel()

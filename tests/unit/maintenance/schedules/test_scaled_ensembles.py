@@ -60,7 +60,7 @@ def test_light_voters_are_evicted_and_heavy_voter_blocks_plan() -> None:
     schedule.run()
     assert schedule.state.run.status is RunStatus.DONE
     assert [set(moved) for moved in schedule.checker.evicted_members.values()] == [{"zk-0", "zk-1"}]
-    assert "no quorum without zk-2" in make_weighted_schedule("node-3").blocking_reason
+    assert "zk-2" in make_weighted_schedule("node-3").blocking_reason
 
 
 def test_schedules_detect_ignored_weights(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import re
 from pathlib import Path
 
 import pytest
@@ -58,7 +59,7 @@ def test_journal_rejects_appends_after_failed_write(tmp_path: Path, monkeypatch:
     with pytest.raises(JournalError, match="No space left"):
         journal.append(JournalEvent(0, 1, "evict", "x"))
     monkeypatch.undo()
-    with pytest.raises(JournalError, match="No change is made"):
+    with pytest.raises(JournalError, match="No space left"):
         journal.append(JournalEvent(0, 1, "evict", "x"))
     assert journal.events == ()
     assert has_live_writer(journal.path)
@@ -68,5 +69,5 @@ def test_journal_rejects_appends_after_failed_write(tmp_path: Path, monkeypatch:
 
 def test_failure_to_create_directory_raises_journal_error(tmp_path: Path) -> None:
     (tmp_path / "runs").write_text("a file")
-    with pytest.raises(JournalError, match="Nothing was changed"):
+    with pytest.raises(JournalError, match=re.escape(str(tmp_path))):
         FileJournal(tmp_path / "runs" / "a.jsonl")

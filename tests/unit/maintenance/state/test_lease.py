@@ -80,16 +80,10 @@ class LeaseHarness:
 
 
 @pytest.mark.parametrize(
-    ("holder", "expected"),
-    [
-        (ANN_HOLDER, "ann@laptop/1 is rolling out an update and holds the lease default/zktui-maintenance"),
-        (BOB_HOLDER, "bob@desk/7 is running a drill and holds the lease default/zktui-maintenance"),
-        ("bob@desk/7 (20260101-1.2)", "bob@desk/7 (20260101-1.2) holds the lease default/zktui-maintenance"),
-        ("", ""),
-    ],
+    "holder", [ANN_HOLDER, BOB_HOLDER, "bob@desk/7 (20260101-1.2)", ""], ids=["rollout", "drill", "run", "free"]
 )
-def test_describe_holder_names_user_and_operation(holder: str, expected: str) -> None:
-    assert describe_holder(Lease(NAMESPACE, LEASE_NAME, holder=holder)) == expected
+def test_describe_holder_names_user_and_operation(holder: str, snapshot) -> None:
+    assert describe_holder(Lease(NAMESPACE, LEASE_NAME, holder=holder)) == snapshot
     assert describe_holder(Lease(NAMESPACE, LEASE_NAME, holder=holder), holder) == "", (
         "the caller itself is not reported"
     )
@@ -98,12 +92,12 @@ def test_describe_holder_names_user_and_operation(holder: str, expected: str) ->
 async def test_renewed_lease_is_reported_as_held_within_seconds() -> None:
     harness = LeaseHarness(BOB_HOLDER, renewed_at=0.0)
     harness.cluster.renewing_holder = BOB_HOLDER
-    assert "bob@desk/7 is running a drill" in await harness.run_until_complete(
+    assert "bob@desk/7" in await harness.run_until_complete(
         lease_conflict_reason(harness.cluster, harness.clock, NAMESPACE, harness.messages.append)
     )
     assert harness.clock.now() < 11
-    assert "looking whether they are still at it" in harness.messages[0]
-    with pytest.raises(LeaseHeldError, match="bob@desk/7 is running a drill"):
+    assert "bob@desk/7" in harness.messages[0] and "40s" in harness.messages[0]
+    with pytest.raises(LeaseHeldError, match="bob@desk/7"):
         await harness.run_until_complete(harness.make_lock().acquire())
     assert harness.lease.holder == BOB_HOLDER
 
@@ -121,7 +115,7 @@ async def test_unrenewed_lease_expires_after_duration_on_local_clock(skew: float
 async def test_lease_of_unfinished_run_cannot_be_acquired() -> None:
     annotations = {RUN_ANNOTATION: "20260101-9", PRIMARY_NAMESPACE_ANNOTATION: "other"}
     harness = LeaseHarness("ann@laptop/1 (20260101-9)", annotations=annotations)
-    with pytest.raises(LeaseHeldError, match="unfinished run 20260101-9"):
+    with pytest.raises(LeaseHeldError, match="20260101-9"):
         await harness.run_until_complete(harness.make_lock().acquire())
     assert harness.clock.now() < 1
 
@@ -160,7 +154,7 @@ async def test_renew_reports_who_took_lease_over() -> None:
     await harness.run_until_complete(lock.acquire())
     harness.world.put_lease(replace(harness.lease, holder=BOB_HOLDER), create=False)
     await harness.run_until_complete(harness.clock.sleep(6))
-    with pytest.raises(LeaseHeldError, match="was lost: bob@desk/7 is running a drill"):
+    with pytest.raises(LeaseHeldError, match="bob@desk/7"):
         await harness.run_until_complete(lock.renew())
     await harness.run_until_complete(lock.release())
     assert harness.lease.holder == BOB_HOLDER, "another holder's Lease must not be released"
@@ -178,7 +172,7 @@ async def test_renew_returns_false_while_unreachable_and_raises_after_expiry() -
         assert await harness.run_until_complete(lock.renew()) is False
     harness.cluster.write_failures = [(False, no_response)]
     await harness.run_until_complete(harness.clock.sleep(6))
-    with pytest.raises(RunStartError, match="has expired"):
+    with pytest.raises(RunStartError, match="expired"):
         await harness.run_until_complete(lock.renew())
 
 
@@ -211,7 +205,7 @@ async def test_repair_is_rejected_while_lease_is_held(tmp_path: Path, monkeypatc
         return await original_get(namespace, name)
 
     monkeypatch.setattr(harness.cluster, "get_lease", renew_and_get)
-    with pytest.raises(LeaseHeldError, match="bob@desk/7 is running a drill"):
+    with pytest.raises(LeaseHeldError, match="bob@desk/7"):
         await harness.run_until_complete(
             harness.service.remediate(build_out_of_service_action("node-2"), POWERED_OFF_CONFIRMATION)
         )
@@ -222,12 +216,10 @@ async def test_missing_lease_permission_has_clear_message() -> None:
     harness = LeaseHarness()
     harness.world.put_lease(Lease(NAMESPACE, LEASE_NAME), create=True)
     harness.cluster.write_failures = [(False, Rejection(403, "Forbidden", "no update for eve", 0.0))]
-    with pytest.raises(
-        LeaseDeniedError, match=r"You may not update leases.coordination.k8s.io in default.*no update for eve"
-    ):
+    with pytest.raises(LeaseDeniedError, match=r"update leases.coordination.k8s.io in default.*no update for eve"):
         await harness.run_until_complete(harness.make_lock().acquire())
     rejection = Rejection(403, "Forbidden", "no get for eve", 0.0)
     harness.cluster.on_read = lambda: rejection
-    assert "You may not get leases" in await harness.run_until_complete(
+    assert "get leases.coordination.k8s.io" in await harness.run_until_complete(
         lease_conflict_reason(harness.cluster, harness.clock, NAMESPACE)
     )

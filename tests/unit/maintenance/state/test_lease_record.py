@@ -33,6 +33,7 @@ from zktui.maintenance.model.run import (
 from zktui.maintenance.state.lease_record import (
     MAX_RECORD_BYTES,
     LeaseRecordError,
+    NewerRecordError,
     decode_record,
     encode_record,
     find_plan_size_error,
@@ -124,7 +125,7 @@ def test_every_option_round_trips() -> None:
 
 def test_record_of_newer_version_is_rejected() -> None:
     document = json.loads(encode_record(make_state()))
-    with pytest.raises(LeaseRecordError, match="written by a newer zktui"):
+    with pytest.raises(NewerRecordError):
         decode_record(json.dumps({**document, "v": 3, "nodes": "another shape"}))
 
 
@@ -147,7 +148,7 @@ def test_record_never_supplies_a_command(change) -> None:
 def test_record_with_unknown_option_is_rejected() -> None:
     document = json.loads(encode_record(make_state()))
     document["options"]["faster"] = True
-    with pytest.raises(LeaseRecordError, match="'faster', which this zktui does not know"):
+    with pytest.raises(LeaseRecordError, match="'faster'"):
         decode_record(json.dumps(document))
 
 
@@ -170,7 +171,7 @@ def test_corrupted_record_raises_or_decodes_consistently() -> None:
             record = decode_record(candidate)
         except LeaseRecordError as error:
             rejected += 1
-            assert str(error).startswith("The state of the run "), error
+            assert "run's state" in str(error), error
             assert "\n" not in str(error) and len(str(error)) < 250
         else:
             assert 0 <= record.current <= len(record.nodes)
@@ -221,7 +222,7 @@ def test_plan_too_large_for_lease_is_rejected_before_start() -> None:
 
     assert find_plan_size_error(make_planned_state(4, 110)) == ""
     assert find_plan_size_error(make_planned_state(300, 250)) == ""
-    assert "has room for 200 kB" in find_plan_size_error(make_planned_state(2000, 10))
+    assert "200 kB" in find_plan_size_error(make_planned_state(2000, 10))
 
 
 def test_record_stays_small_throughout_run() -> None:

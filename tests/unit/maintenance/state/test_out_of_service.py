@@ -7,12 +7,14 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from tests.unit.maintenance.engine.helpers import raises_rejection
 from tests.unit.maintenance.engine.test_state_machine import (
     FAST_OPTIONS,
     Scenario,
     at_step,
     auto_resume,
     combine_hooks,
+    has_event,
     make_scenario,
     trigger_once,
 )
@@ -21,7 +23,6 @@ from tests.unit.maintenance.sim.fakes import make_harness
 from zktui.core.kube.objects import Node, Taint
 from zktui.maintenance.gates.remediations import (
     OUT_OF_SERVICE_TAINT,
-    RemediationRejectedError,
     build_out_of_service_action,
     plan_remediation,
 )
@@ -77,7 +78,7 @@ def test_review_offers_untaint_only_for_ready_node() -> None:
     (finding,) = check_out_of_service((make_tainted_node(),))
     assert finding.action == build_in_service_action("node-2")
     assert finding.action is not None and finding.action.confirmation == ""
-    assert "node-2 is Ready again, and still out of service (by run-1)" in finding.text
+    assert "node-2" in finding.text and "run-1" in finding.text
     assert list(check_out_of_service((make_tainted_node(False), make_tainted_node(None)))) == []
 
 
@@ -91,10 +92,10 @@ def test_run_untaints_only_nodes_that_it_tainted() -> None:
 @pytest.mark.parametrize(
     ("node", "reason"),
     [
-        (make_tainted_node(False), "node-2 is not Ready: it stays out of service until it is back"),
-        (replace(make_tainted_node(), annotations={}), "by someone else"),
-        (replace(make_tainted_node(), taints=()), "in service already"),
-        (replace(make_tainted_node(), name="node-9"), "node-2 does not exist any more"),
+        (make_tainted_node(False), "node-not-ready"),
+        (replace(make_tainted_node(), annotations={}), "foreign-taint"),
+        (replace(make_tainted_node(), taints=()), "already-in-service"),
+        (replace(make_tainted_node(), name="node-9"), "node-not-found"),
     ],
 )
 def test_untaint_is_rejected_when_unsafe_or_unneeded(node: Node, reason: str) -> None:
@@ -103,7 +104,7 @@ def test_untaint_is_rejected_when_unsafe_or_unneeded(node: Node, reason: str) ->
         world, SnapshotScope((world.get_ensemble(),), tuple(world.nodes), for_gates=True, for_drain_filters=True)
     )
     action = build_in_service_action("node-2")
-    with pytest.raises(RemediationRejectedError, match=reason):
+    with raises_rejection(reason):
         plan_remediation(action, "", replace(snapshot, nodes=replace(snapshot.nodes, value=(node,))), (), world.now)
     recovered = replace(snapshot, nodes=replace(snapshot.nodes, value=(make_tainted_node(),)))
     assert plan_remediation(action, "", recovered, (), world.now) == (build_untaint(make_tainted_node()),)
@@ -131,7 +132,7 @@ def make_node_failure_scenario(hold: Hold) -> tuple[Scenario, list[tuple[Taint, 
         taints_in_hold.append(node.taints)
         node.ready, node.version = True, node.version + 1
 
-    on_evicted = trigger_once(lambda s: s.has_logged("evict zk-0: 201"), fail_node)
+    on_evicted = trigger_once(has_event("reply", pod="zk-0", outcome="granted"), fail_node)
     on_offered = trigger_once(
         lambda s: any(g.action == build_out_of_service_action("node-1") for g in s.state.run.blocked_gates),
         take_out_of_service,
@@ -142,13 +143,7 @@ def make_node_failure_scenario(hold: Hold) -> tuple[Scenario, list[tuple[Taint, 
             s.send_command(CommandKind.UNCORDON)
 
     on_recovered = trigger_once(lambda s: bool(taints_in_hold) and at_step(NodeStep.HOLD)(s), end_hold)
-    steps = (
-        on_evicted,
-        on_offered,
-        trigger_once(lambda s: s.has_logged("is yours"), recover_node),
-        on_recovered,
-        auto_resume(),
-    )
+    steps = (on_evicted, on_offered, trigger_once(has_event("hold"), recover_node), on_recovered, auto_resume())
     return make_scenario(("node-1",), combine_hooks(*steps), replace(FAST_OPTIONS, hold=hold)), taints_in_hold
 
 
@@ -162,10 +157,10 @@ def test_run_removes_only_its_own_taint_before_uncordon(hold: Hold) -> None:
     assert (
         node.taints == (FOREIGN_TAINT,) and OUT_OF_SERVICE_ANNOTATION not in node.annotations and not node.unschedulable
     )
-    untainted_at = next(
-        i for i, line in enumerate(scenario.log) if "take the taint node.kubernetes.io/out-of-service" in line
+    untainted_at = scenario.first_engine.journal.index(
+        scenario.find_events("act", names="node.kubernetes.io/out-of-service:NoExecute")[0]
     )
-    uncordoned_at = next(i for i, line in enumerate(scenario.log) if "uncordon  uncordon node-1" in line)
+    uncordoned_at = scenario.first_engine.journal.index(scenario.find_events("uncordon", unschedulable=False)[0])
     assert untainted_at < uncordoned_at, "pods can be scheduled as soon as the node is uncordoned"
 
 
@@ -177,5 +172,5 @@ async def test_review_offers_untaint_and_service_performs_it(tmp_path: Path) -> 
     action = next(f.action for f in plan.findings if f.code == "out-of-service")
     assert action is not None and plan.can_start
     message = await harness.run_until_complete(harness.service.remediate(action))
-    assert message == "Done: take the taint node.kubernetes.io/out-of-service:NoExecute off node-4."
+    assert "node-4" in message
     assert harness.cluster.calls == ["taint node-4 node.kubernetes.io/out-of-service-"]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 
 from tests.unit.maintenance.sim.fakes import Harness, make_harness
@@ -49,7 +50,7 @@ async def test_summary_counts_evictions_from_before_resume(tmp_path: Path) -> No
     for pod in get_evicted_pods(run).values():
         assert pod.evicted_at is not None and pod.deleted_at is not None and pod.evicted_at <= pod.deleted_at
         assert pod.rejoined_at is None or pod.rejoined_at > pod.deleted_at
-    assert "2 members and 2 other pods evicted" in render_run(run)
+    assert re.search(r"\b2 members\b.*\b2 other pods\b", render_run(run))
 
 
 async def test_remote_resume_counts_members_without_eviction_times(tmp_path: Path) -> None:
