@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import random
-from collections.abc import Callable
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from msgspec.structs import replace
 
+from tests.real_names import ENSEMBLE
 from tests.unit.maintenance.schedules.runner import read_snapshot
 from tests.unit.maintenance.sim.cluster import EPOCH, NAMESPACE, SimWorld
 from zktui.core.kube.objects import DisruptionBudget
@@ -29,6 +30,33 @@ def make_world(**fields: Any) -> SimWorld:
     world = SimWorld(random.Random(1), **fields)
     world.leader = next(p.uid for p in world.list_members() if p.name == "zk-0")
     return world
+
+
+def make_named_world(node_names: Sequence[str], **fields: Any) -> SimWorld:
+    """Return a world with these nodes, in which Strimzi's member names are on the first three. The second leads."""
+    world = SimWorld(random.Random(1), name=ENSEMBLE, spare_nodes=len(node_names) - 3, **fields)
+    renamed = dict(zip(world.nodes, node_names, strict=True))
+    for node in world.nodes.values():
+        node.name = renamed[node.name]
+    for pod in world.pods.values():
+        pod.node = renamed[pod.node]
+    world.nodes = {node.name: node for node in world.nodes.values()}
+    world.volume_nodes = {pod: renamed[node] for pod, node in world.volume_nodes.items()}
+    world.leader = next(p.uid for p in world.list_members() if p.name == f"{ENSEMBLE}-1")
+    return world
+
+
+def edit_node_labels(key: str, values: Mapping[str, str]) -> SnapshotEdit:
+    """Return an edit that gives the named nodes a label."""
+
+    def edit(snapshot: ClusterSnapshot) -> ClusterSnapshot:
+        nodes = tuple(
+            replace(node, labels={**node.labels, key: values[node.name]}) if node.name in values else node
+            for node in snapshot.nodes.value or ()
+        )
+        return replace(snapshot, nodes=replace(snapshot.nodes, value=nodes))
+
+    return edit
 
 
 def make_drain_plan(

@@ -16,15 +16,15 @@ LINGERING_WORST_GAP = 3.5
 NOT_LINGERING_WORST_GAP = 23.6
 
 _LINGERING_FIGURES = (
-    f"In tests, clients were then disconnected for a median of 0.7 to 1.4 s (worst {LINGERING_WORST_GAP} s). "
-    "kazoo with default settings and pod addresses can still wait for its whole session timeout and lose its session."
+    f"In tests, the median disconnection was 0.7s to 1.4s (worst {LINGERING_WORST_GAP}s). "
+    "A kazoo client with default settings that connects to pod addresses can still lose its session."
 )
 _NOT_LINGERING_FIGURES = (
-    "In tests without lingering, kazoo clients were disconnected for a median of 10.4 s "
-    f"(worst {NOT_LINGERING_WORST_GAP} s) and some sessions expired; Java clients for 3.3 s (worst 8.1 s)."
+    f"In tests, the median disconnection was 10.4s for kazoo (worst {NOT_LINGERING_WORST_GAP}s; some sessions expired) "
+    "and 3.3s for Java clients (worst 8.1s)."
 )
 PROBE_LIMITS = (
-    "zktui's probe can report shorter gaps than your clients see: it connects through the API server, never to a "
+    "Your clients may see longer gaps than zktui's probe. The probe connects through the API server, never to a "
     "deleted pod's address, and has its own back-off. The path through a ClusterIP Service is not measured."
 )
 
@@ -58,11 +58,11 @@ class ClientImpact(Struct, frozen=True):
     def describe(self) -> str:
         """State which pods linger, and what clients can expect as a result."""
         if not self.not_lingering:
-            return f"Evicted pods linger, so their addresses refuse connections at once. {_LINGERING_FIGURES}"
+            return f"Evicted pods linger, so clients fail over without a connection timeout. {_LINGERING_FIGURES}"
         names = join_names([name for name, _ in self.not_lingering])
         reasons = "; ".join(dict.fromkeys(reason for _, reason in self.not_lingering))
         others = f"; {join_names(self.lingering)} will" if self.lingering else ""
         return (
             f"{names} will not linger after eviction ({reasons}){others}. "
-            f"Clients that try a deleted pod's address wait for a timeout. {_NOT_LINGERING_FIGURES}"
+            f"Clients that connect to a deleted pod wait for a timeout. {_NOT_LINGERING_FIGURES}"
         )

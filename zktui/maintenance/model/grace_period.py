@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, PodDrainVerdict, RemedyKind
 
 ZERO_GRACE_MESSAGE = (
-    "--grace-period 0 deletes the Pod at once, while its server may run on for its full grace: "
-    "a second server with the same myid could start"
+    "--grace-period 0 is unsafe for ZooKeeper. The pod is deleted while its server still runs, "
+    "so a second server with the same myid could start"
 )
 
 
@@ -41,7 +41,7 @@ def refuse_zero_grace(member: PodDrainVerdict, options: Options) -> PodDrainVerd
     stop = Finding(
         FindingLevel.STOP,
         ZERO_GRACE_MESSAGE,
-        "--grace-period of 1 or more, or none",
+        "omit --grace-period, or set it to 1 or more",
         "no-grace",
         remedy_kind=RemedyKind.OPTION,
     )

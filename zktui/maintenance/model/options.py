@@ -177,8 +177,8 @@ OPTION_SPECS = (
     OptionSpec(
         "hold",
         OptionKind.HOLD,
-        "what happens once a node is drained",
-        "default: ask before uncordoning it, or 0 with --yes, --exec or --until; leave: it stays cordoned",
+        "how long a drained node stays cordoned",
+        "ask: until you confirm; leave: do not uncordon; default: ask, or 0 with --yes, --exec or --until",
         "ask|leave|SECONDS",
     ),
     OptionSpec(
@@ -201,52 +201,64 @@ OPTION_SPECS = (
     OptionSpec(
         "grace_period",
         OptionKind.SECONDS,
-        "time for a pod to end; members need 1 or more",
-        "-1: the pod's own",
+        "seconds for each pod to terminate; at least 1 for members",
+        "-1: pod default",
         "SECONDS",
         from_kubectl=True,
     ),
     OptionSpec(
-        "timeout", OptionKind.DURATION, "time to wait for each pod", "0: no limit", "DURATION", from_kubectl=True
+        "timeout",
+        OptionKind.DURATION,
+        "fail if one eviction or pre-eviction check takes longer",
+        "0: no limit",
+        "DURATION",
+        from_kubectl=True,
     ),
     OptionSpec(
         "delete_emptydir_data",
         OptionKind.SWITCH,
-        "also evict pods that lose the data of an emptyDir",
+        "also evict pods with emptyDir volumes, whose data is lost",
         from_kubectl=True,
     ),
+    OptionSpec("ignore_daemonsets", OptionKind.SWITCH, "skip pods that a DaemonSet manages", from_kubectl=True),
+    OptionSpec("force", OptionKind.SWITCH, "also evict pods that have no controller", from_kubectl=True),
     OptionSpec(
-        "ignore_daemonsets", OptionKind.SWITCH, "leave the pods of DaemonSets where they are", from_kubectl=True
-    ),
-    OptionSpec("force", OptionKind.SWITCH, "also evict pods that no controller replaces", from_kubectl=True),
-    OptionSpec(
-        "pod_selector", OptionKind.LABELS, "evict only pods with these labels", "", "SELECTOR", from_kubectl=True
+        "pod_selector",
+        OptionKind.LABELS,
+        "evict only pods that match this label selector",
+        "",
+        "SELECTOR",
+        from_kubectl=True,
     ),
     OptionSpec(
         "skip_wait_for_delete_timeout",
         OptionKind.SECONDS,
-        "do not wait for pods that have been terminating for longer",
+        "stop waiting for a pod this long after its deletionTimestamp",
         "0: wait for all",
         "SECONDS",
         from_kubectl=True,
     ),
     OptionSpec("probe", OptionKind.SWITCH, "measure client interruptions"),
-    OptionSpec("probe_writes", OptionKind.SWITCH, "measure writes too, on znodes made for it"),
-    OptionSpec("accept_outage", OptionKind.SWITCH, "begin although quorum will be lost"),
+    OptionSpec("probe_writes", OptionKind.SWITCH, "also measure writes, using temporary ephemeral znodes"),
+    OptionSpec("accept_outage", OptionKind.SWITCH, "allow evictions that lose quorum, as with 1 or 2 voters"),
     OptionSpec(
-        "spare", OptionKind.VOTERS, "voters to keep beyond a quorum", "default: 1 of five or more, else 0", "VOTERS"
+        "spare",
+        OptionKind.VOTERS,
+        "voters that must stay up in addition to the quorum",
+        "default: 1 with 5 or more voters, otherwise 0",
+        "VOTERS",
     ),
     OptionSpec(
         "dwell",
         OptionKind.DURATION,
-        "how long a member must be back before the next may go",
-        "default: syncLimit",
+        "stabilization period between a rejoin and the next eviction",
+        "default: syncLimit x tickTime",
         "DURATION",
     ),
-    OptionSpec("cordon_ahead", OptionKind.SWITCH, "cordon the nodes that are drained later"),
-    OptionSpec("keep_node", OptionKind.SWITCH, "ask autoscalers to spare a node while this run has it cordoned"),
+    OptionSpec("cordon_ahead", OptionKind.SWITCH, "cordon later nodes early, so that members move only once"),
+    OptionSpec("keep_node", OptionKind.SWITCH, "stop autoscalers from deleting a node that this run has cordoned"),
     OptionSpec(
-        "acknowledged", OptionKind.CODES, "accept the finding with this code, where it asks for that", "", "CODE"
+        "acknowledged", OptionKind.CODES, "accept the risk that the plan reports with this code", "repeatable", "CODE"
     ),
 )
 """All options, in the order of `zktui maintain --help`."""

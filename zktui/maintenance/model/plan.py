@@ -13,6 +13,7 @@ from zktui.core.kube.objects import PodKey
 from zktui.core.zookeeper.types import EnsembleKey, ServerMode
 from zktui.maintenance.model.client_impact import ClientImpact
 from zktui.maintenance.model.options import Options
+from zktui.util.text import format_count
 
 GATE_CLOSED_CODE = "gate-closed"
 """The code of the finding that a run would have to wait before evicting its first member."""
@@ -204,6 +205,8 @@ class PlanStep(Struct, frozen=True):
     """Whether the PDB currently allows no disruption, so that the run would wait at this step."""
     weighted: bool = False
     """Whether groups and weights define the quorum, so that `majority` differs between steps."""
+    voters: int = 0
+    """The number of configured voters, or 0 if that is unknown or no member moves."""
 
     @property
     def spare(self) -> int | None:
@@ -215,11 +218,12 @@ class PlanStep(Struct, frozen=True):
         """A description of the serving voters after the step and how they compare with a quorum."""
         if self.serving is None:
             return ""
+        up = f"{self.serving}/{self.voters} up" if self.voters else f"{self.serving} up"
         if self.spare is None:
-            return str(self.serving)
+            return up
         if not self.weighted:
-            return f"{self.serving}, majority {self.majority}"
-        return f"{self.serving}, {f'quorum, {self.spare} to spare' if self.spare >= 0 else 'no quorum'}"
+            return f"{up} (quorum needs {self.majority})"
+        return f"{up} (tolerates {format_count(self.spare, 'failure')})" if self.spare >= 0 else f"{up} (no quorum)"
 
 
 class Plan(Struct, frozen=True):

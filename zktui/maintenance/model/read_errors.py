@@ -36,7 +36,7 @@ def find_list_failure(view: ClusterView, kind: SourceKind) -> ReadFailure | None
     """Return a failure if the view has never listed this kind of object, else None."""
     freshness = view.sources.get(kind)
     if freshness is None or freshness.state is SourceState.STARTING:
-        return ReadFailure(kind.value, "no answer in time")
+        return ReadFailure(kind.value, "timed out")
     if freshness.last_seen_at == float("-inf"):
-        return ReadFailure(kind.value, freshness.error or "no answer", denied=freshness.state is SourceState.DENIED)
+        return ReadFailure(kind.value, freshness.error or "no response", denied=freshness.state is SourceState.DENIED)
     return None

@@ -6,6 +6,7 @@ already done. Later nodes are cordoned ahead if there is capacity elsewhere. Nod
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
@@ -41,10 +42,13 @@ from zktui.maintenance.planner.preflight import (
     check_permissions,
 )
 from zktui.maintenance.planner.simulation import NodeVisit, SimulatedMove, Simulation
+from zktui.maintenance.planner.zones import check_zones
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection, classify_pods
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
-from zktui.util.text import format_count
+from zktui.util.text import format_count, join_names, summarize_names
+
+_ADD_NODE_REMEDY = "add a node, or uncordon one that is not in this plan"
 
 
 def build_plan(
@@ -60,7 +64,7 @@ def build_plan(
     try:
         selections = {name: classify_pods(snapshot, name, ensembles, options) for name in requested}
     except ValueError as error:
-        stop = Finding(FindingLevel.STOP, f"--pod-selector: {error}", code="selector")
+        stop = Finding(FindingLevel.STOP, f"Invalid --pod-selector: {error}", code="selector")
         return Plan((), (), options, (stop,), timestamp, 0, 0)
     affected_keys = {e.key for selection in selections.values() for e, _, _ in selection.members}
     plan_ensembles = tuple(e for e in ensembles if e.key in affected_keys) or tuple(ensembles)
@@ -74,11 +78,10 @@ def build_plan(
     simulation = _find_best_simulation(snapshot, plan_ensembles, options, selections, order)
     builder = _NodePlanBuilder(snapshot, options, selections, order.names, simulation, plan_ensembles)
     nodes = tuple(builder.build(name) for name in order.names)
-    repeat_evictions = len(simulation.evicted) - len(set(simulation.evicted))
-    if repeat_evictions:
-        subject = f"{repeat_evictions} member{'s are' if repeat_evictions > 1 else ' is'}"
-        text = f"{subject} evicted twice: no other room while the nodes are drained"
-        findings.append(Finding(FindingLevel.WARN, text, "one more node that is not drained", "moves-twice"))
+    if repeated := [uid for uid, count in Counter(simulation.evicted).items() if count > 1]:
+        text = f"{format_count(len(repeated), 'member')} will be evicted more than once: no other node has capacity"
+        findings.append(Finding(FindingLevel.WARN, text, _ADD_NODE_REMEDY, "moves-twice"))
+    findings += check_zones(simulation)
     moved_uids = {member.pod.uid for node in nodes for member in node.members}
     moved = [
         (ensemble, pods)
@@ -107,13 +110,13 @@ def build_plan(
 
 def _check_request(names: Sequence[str], ensembles: Sequence[Ensemble], options: Options) -> Iterable[Finding]:
     if not names:
-        yield Finding(FindingLevel.STOP, "no node was named", "name a node", "no-node")
+        yield Finding(FindingLevel.STOP, "No node is selected", "name at least one node", "no-node")
     if not ensembles:
-        text = "no ZooKeeper ensemble is known here: there is no quorum to keep"
+        text = "No ZooKeeper ensemble was found, so there is no quorum to protect"
         drain = command_hints.format_kubectl("drain", *names)
         yield Finding(FindingLevel.STOP, text, drain, "no-ensemble", command=drain)
     if options.hold.kind is HoldKind.LEAVE and len(names) > 1:
-        text = "only the last node is left cordoned; before, each is held until you uncordon it"
+        text = "Only the last node is left cordoned. Each earlier node is held until you uncordon it"
         yield Finding(FindingLevel.INFO, text, code="hold-leave")
 
 
@@ -156,7 +159,7 @@ def _describe_savings(
     saved = [
         format_count(number, noun) for number, noun in ((moves, "eviction"), (elections, "election")) if number > 0
     ]
-    return f"up to {' and '.join(saved)} fewer than in the order given ({', '.join(requested)})" if saved else ""
+    return f"This order saves up to {' and '.join(saved)} compared with the order given" if saved else ""
 
 
 @dataclass(slots=True)
@@ -202,32 +205,33 @@ class _NodePlanBuilder:
         if node is None:
             absent = observation is not None and observation.absent
             reason = (
-                f"node {name} does not exist"
+                f"Node {name} does not exist"
                 if absent
-                else (observation.reason if observation else f"node {name} was not read")
+                else (observation.reason if observation else f"Node {name} was not read")
             )
             code = "node-not-found" if absent else "node-unknown"
             command = command_hints.format_kubectl("get", "nodes") if absent else ""
             yield Finding(FindingLevel.STOP, reason, command, code, command=command)
             return
         if node.ready is not True:
-            text = f"{name} is not Ready: its kubelet can't end pods, so an eviction would never complete"
+            text = f"Node {name} is NotReady. Its kubelet cannot stop pods, so evictions would never complete"
             action = build_out_of_service_action(name)
-            yield Finding(FindingLevel.STOP, text, f"bring it back; or {action.text}", "not-ready", action=action)
+            remedy = "repair the node, or power it off and mark it out of service"
+            yield Finding(FindingLevel.STOP, text, remedy, "not-ready", action=action)
         if node.unschedulable:
             run = get_cordon_run_id(node)
             by_run = f" by run {run}" if run else ""
-            text = f"{name} was cordoned before{by_run}: this run does not uncordon it"
+            text = f"Node {name} is already cordoned{by_run}. This run will not uncordon it"
             uncordon = command_hints.format_kubectl("uncordon", name)
             yield Finding(FindingLevel.WARN, text, uncordon, "was-cordoned", command=uncordon)
         node_pods = self.snapshot.pods_by_node.get(name)
         if node_pods is None or node_pods.value is None:
-            reason = node_pods.reason if node_pods else f"pods on {name} were not read"
+            reason = node_pods.reason if node_pods else f"The pods on {name} were not read"
             yield Finding(FindingLevel.STOP, reason, code="pods-unknown")
         refused = sum(1 for other in others if other.action is DrainAction.REFUSE)
         if refused:
-            text = f"{refused} other pod{'s' if refused > 1 else ''} on {name} can't be evicted with these options"
-            yield Finding(FindingLevel.INFO, text, "the options named beside each", "refused")
+            text = f"{format_count(refused, 'pod')} on {name} cannot be evicted"
+            yield Finding(FindingLevel.INFO, text, "see the finding for each pod", "refused")
 
     def _plan_member(self, name: str, move: SimulatedMove) -> PlannedMember:
         member, ensemble = move.member, move.ensemble
@@ -271,23 +275,24 @@ class _NodePlanBuilder:
         placement: Placement = move.placement
         if self.snapshot.nodes.value is None:
             return  # The placement is unknown, which the plan reports only once.
+        pod, later_nodes = move.member.pod.name, summarize_names(move.risky_nodes, 2)
         if placement.needs_uncordon:
-            tied = f": its volume is tied to {name}" if placement.pinned else ""
-            until = (
-                "until someone uncordons a node for it" if self._stays_cordoned(name) else f"until {name} is uncordoned"
-            )
-            text = f"nowhere to land{tied}: it stays Pending {until}, and one member fewer may be lost meanwhile"
-            yield Finding(FindingLevel.WARN, text, "add or uncordon a node for it", "no-landing")
+            cause = f"Its volume is bound to {name}" if placement.pinned else "No other node fits it"
+            until = "a node" if self._stays_cordoned(name) else name
+            text = f"{pod} will be down (Pending) until {until} is uncordoned. {cause}"
+            remedy = "keep the hold short" if placement.pinned else "add or uncordon a node that fits the pod"
+            yield Finding(FindingLevel.WARN, text, remedy, "no-landing")
             return
         if placement.caveat:
-            text = f"may have to wait for the uncordon: {placement.caveat}"
-            yield Finding(FindingLevel.WARN, text, "CSINodes that can be read", "landing-unsure")
+            text = f"{pod} may stay Pending until {name} is uncordoned: {placement.caveat}"
+            yield Finding(FindingLevel.WARN, text, "check that you can list CSINodes", "landing-unsure")
         if move.risky_nodes and len(move.risky_nodes) == len(placement.nodes):
-            text = f"can land only on {', '.join(move.risky_nodes)}, still to be drained: it will be evicted again"
-            yield Finding(FindingLevel.WARN, text, "one more node that is not drained", "moves-twice")
+            text = f"{pod} will be evicted again. It fits only on nodes that are drained later: {later_nodes}"
+            yield Finding(FindingLevel.WARN, text, _ADD_NODE_REMEDY, "moves-twice")
         elif move.risky_nodes:
-            text = f"may land on {', '.join(move.risky_nodes)}, still to be drained: it would be evicted again there"
-            yield Finding(FindingLevel.WARN, text, "leave out --no-cordon-ahead", "may-move-twice")
+            text = f"{pod} may be evicted again. It can be scheduled on a node that is drained later: {later_nodes}"
+            remedy = _ADD_NODE_REMEDY if self.options.cordon_ahead else "omit --no-cordon-ahead"
+            yield Finding(FindingLevel.WARN, text, remedy, "may-move-twice")
 
     def _check_multiple_pending(self, name: str, members: tuple[PlannedMember, ...]) -> tuple[Finding, ...]:
         """Report ensembles with several members that must wait for this node's uncordon.
@@ -299,15 +304,14 @@ class _NodePlanBuilder:
             ensemble_members = (m for m in members if m.ensemble == ensemble.key)
             pending = [m.pod.name for m in ensemble_members if m.placement.is_known and m.placement.needs_uncordon]
             if len(pending) > 1:
-                subject = f"{' and '.join(pending)} are {'both' if len(pending) == 2 else 'all'} on {name}"
-                text = f"{subject} and have nowhere to go: it cannot be drained"
-                findings.append(Finding(FindingLevel.STOP, text, "a node that can take one of them", "two-waiting"))
+                text = f"Draining {name} would leave {join_names(pending)} down together. No other node fits them"
+                findings.append(Finding(FindingLevel.STOP, text, "add or uncordon a node that fits", "two-waiting"))
         return tuple(findings)
 
 
 def _explain_cordon_ahead(visit: NodeVisit) -> Iterable[Finding]:
     if visit.cordoned_ahead:
-        pod_names = ", ".join(move.member.pod.name for move in visit.moves)
-        node_names = ", ".join(visit.cordoned_ahead)
-        text = f"{node_names}: cordoned ahead, so that {pod_names} can't land where it would be evicted again"
-        yield Finding(FindingLevel.INFO, text, "--no-cordon-ahead", "cordon-ahead", remedy_kind=RemedyKind.OPTION)
+        pods, nodes = join_names(move.member.pod.name for move in visit.moves), summarize_names(visit.cordoned_ahead, 2)
+        text = f"Cordoned ahead to avoid a second eviction of {pods}: {nodes}"
+        remedy = "use --no-cordon-ahead to prevent this"
+        yield Finding(FindingLevel.INFO, text, remedy, "cordon-ahead", remedy_kind=RemedyKind.OPTION)

@@ -13,6 +13,9 @@ from zktui.maintenance.model.client_impact import ClientImpact
 from zktui.maintenance.model.grace_period import resolve_grace_period
 from zktui.maintenance.model.run import Finding, FindingLevel, Options
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.util.text import format_duration
+
+SESSION_TIMEOUT_CODE = "session-timeout"
 
 
 def assess_client_impact(pods: Sequence[Pod], options: Options) -> ClientImpact:
@@ -49,13 +52,14 @@ def check_sessions(snapshot: ClusterSnapshot, ensemble: Ensemble, impact: Client
     timeout, is_observed = find_shortest_session_timeout(snapshot, ensemble)
     if timeout >= math.ceil(impact.worst_gap):
         return
-    sessions = "open sessions have a timeout of" if is_observed else "session timeouts can be as short as"
+    sessions = "has sessions with a timeout of" if is_observed else "allows session timeouts as short as"
     text = (
-        f"{ensemble.namespace}/{ensemble.name}: {sessions} {timeout:g} s, and clients may be disconnected for "
-        f"{impact.worst_gap:g} s. An expired session loses its ephemeral znodes"
+        f"Clients may be disconnected for up to {format_duration(impact.worst_gap)}. "
+        "Sessions with a shorter timeout may expire and lose their ephemeral znodes. "
+        f"{ensemble.namespace}/{ensemble.name} {sessions} {format_duration(timeout)}"
     )
     remedy = "use longer session timeouts"
     if impact.not_lingering:
         command = command_hints.format_zktui("check", "process-failure", namespace=ensemble.namespace)
-        remedy = f"make the pods linger; see {command}"
-    yield Finding(FindingLevel.WARN, text, remedy, "session-timeout")
+        remedy = f"make the pods linger after they stop; see {command}"
+    yield Finding(FindingLevel.WARN, text, remedy, SESSION_TIMEOUT_CODE)

@@ -82,7 +82,7 @@ def _find_disruption(snapshot: ClusterSnapshot, node: NodePlan, ensembles: Seque
     reasons = (reason for ensemble in ensembles for reason in find_foreign_disruptions(snapshot, ensemble, frozenset()))
     if (reason := next(reasons, None)) is None:
         return None
-    return _Obstacle(f"The run would pause at {node.name}: {reason.text}", "wait until that disruption is over")
+    return _Obstacle(f"The run would pause at {node.name}: {reason.text}", "wait for the other disruption to end")
 
 
 def _find_blocked_pod(snapshot: ClusterSnapshot, node: NodePlan, recovering: set[str]) -> _Obstacle | None:
@@ -101,7 +101,7 @@ def _find_blocked_pod(snapshot: ClusterSnapshot, node: NodePlan, recovering: set
             recovering.update(budgets)
     for pod, finding, budgets in blocked:
         if not budgets & recovering:
-            text = f"The run would wait at {node.name}: the PDB of {pod.namespace}/{pod.name} allows no disruption"
+            text = f"The run would wait at {node.name}: the PDB of {pod.namespace}/{pod.name} allows 0 disruptions"
             return _Obstacle(text, finding.remedy)
     return None
 

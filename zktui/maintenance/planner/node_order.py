@@ -12,6 +12,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.quorum import is_indispensable
 from zktui.core.zookeeper.types import Ensemble, EnsembleKey, Member, ServerMode
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
+from zktui.util.text import summarize_names
 
 MAX_PERMUTED_NODES = 7
 """Every order is tried for up to this many nodes with members (5,040 orders). Above it, a heuristic decides."""
@@ -64,19 +65,21 @@ def order_nodes(snapshot: ClusterSnapshot, names: Sequence[str], ensembles: Sequ
         best = min(permutations(occupied), key=cost_key)
     reasons: list[str] = []
     if empty and occupied:
-        reasons.append(f"{', '.join(empty)} first: no member is there, so the next ones can move to it for good")
+        subject = f"{empty[0]} first: it is empty" if len(empty) == 1 else f"{len(empty)} nodes without members first"
+        reasons.append(f"{subject}, so each member moves only once")
     order = (*empty, *best)
     if degraded_nodes and len(degraded_nodes) < len(occupied):
-        degraded_names = ", ".join(name for name in order if name in degraded_nodes)
-        reasons.append(f"{degraded_names} first: a member there is already down")
+        degraded_names = summarize_names((name for name in order if name in degraded_nodes), 2)
+        reasons.append(f"{degraded_names} before other members' nodes: a member there is already down")
     for name in (name for name in order if name in blocking_nodes):
         pod_names = ", ".join(p.name for p in members[name] if p.uid in blocking_leaders)
-        reason = "its count of the voters keeps the others from going, and its own move ends that"
-        reasons.append(f"{name} ({pod_names}) first, though it leads: {reason}, at the price of one more election")
-    leader_nodes = [name for name in order if leader_counts[name] and name not in blocking_nodes]
-    leader_labels = [f"{n} ({', '.join(p.name for p in members[n] if p.uid in leaders)})" for n in leader_nodes]
-    if leader_labels and len(order) > 1:
-        reasons.append(f"{', '.join(leader_labels)} last: one election per ensemble's leader")
+        reason = "its voter list blocks other evictions until it restarts. This costs an extra election"
+        reasons.append(f"Leader {pod_names} ({name}) first: {reason}")
+    if len(order) > 1 and any(leader_counts[name] and name not in blocking_nodes for name in order):
+        if sum(leader_counts.values()) == 1:
+            reasons.append("Leader last, so there is only one election")
+        else:
+            reasons.append("Leaders as late as possible, to minimize elections")
     return NodeOrder(order, tuple(reasons))
 
 

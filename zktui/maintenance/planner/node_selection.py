@@ -43,9 +43,7 @@ async def select_nodes(
         snapshot = await read_snapshot(cluster, members, clock, scope)
         if snapshot.nodes.value is None:
             # Otherwise an empty node that must take a member would be silently left out.
-            raise NoNodesError(
-                f"Which nodes have to take a member is not known: {snapshot.nodes.reason}.", "Name the nodes."
-            )
+            raise NoNodesError(f"Cannot find the spare nodes. {snapshot.nodes.reason}.", "Select the nodes by name.")
         names |= member_nodes | _find_forced_destinations(snapshot, known_ensembles, member_nodes)
     return tuple(sorted(names, key=natural_sort_key))
 
@@ -77,14 +75,14 @@ async def _list_matching_nodes(cluster: KubeClient, selector: str) -> set[str]:
         parsed = parse_selector(selector)
     except ValueError as error:
         command = command_hints.format_kubectl("get", "nodes", "--show-labels")
-        raise NoNodesError(f"--selector: {error}.", f"See {command}") from error
+        raise NoNodesError(f"Invalid --selector: {error}.", f"To list the labels: {command}") from error
     reply = await cluster.list_nodes()
     if not isinstance(reply, Success):
-        raise NoNodesError(f"The nodes can't be read: {failure_reason(reply)}.")
+        raise NoNodesError(f"Cannot list nodes: {failure_reason(reply)}.")
     names = {node.name for node in reply.value if parsed.matches(node.labels)}
     if not names:
         command = command_hints.format_kubectl("get", "nodes", "--show-labels")
-        raise NoNodesError(f"No node has the labels {selector}.", f"See {command}")
+        raise NoNodesError(f"No node matches {selector}.", f"To list the labels: {command}")
     return names
 
 
@@ -93,8 +91,9 @@ async def _list_member_nodes(cluster: KubeClient, ensembles: tuple[Ensemble, ...
     names: set[str] = set()
     for ensemble, observation in zip(ensembles, observations, strict=True):
         if observation.value is None:
-            raise NoNodesError(f"The pods of {ensemble.namespace}/{ensemble.name} are not known: {observation.reason}.")
+            raise NoNodesError(f"Cannot find the nodes of {ensemble.namespace}/{ensemble.name}. {observation.reason}.")
         names |= {pod.node for pod in observation.value if ensemble.owns(pod) and pod.node and not pod.is_finished}
     if not names:
-        raise NoNodesError("No node carries a member of the ensemble.", f"See {command_hints.format_zktui('status')}")
+        hint = f"To see the members: {command_hints.format_zktui('status')}"
+        raise NoNodesError("No member is scheduled on a node.", hint)
     return names

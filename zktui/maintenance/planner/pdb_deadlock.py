@@ -13,7 +13,7 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.drain_filters import DrainSelection
 from zktui.maintenance.snapshot.placement import find_placement
 from zktui.maintenance.snapshot.scheduling_state import SchedulingState, build_scheduling_state
-from zktui.util.text import format_count, join_names
+from zktui.util.text import format_count, summarize_names
 
 DEADLOCK_CODE = "pdb-deadlock"
 
@@ -65,14 +65,14 @@ def _is_fully_read(pods: Sequence[Pod], state: SchedulingState) -> bool:
 def _build_finding(
     budget: DisruptionBudget, node: str, stuck: Sequence[Pod], limit: int, options: Options, *, is_certain: bool
 ) -> Finding:
-    names, allows = join_names(pod.name for pod in stuck), format_count(limit, "disruption")
+    names, allows = summarize_names(pod.name for pod in stuck), format_count(limit, "disruption")
     name = f"{budget.namespace}/{budget.name}"
     code = f"{DEADLOCK_CODE}:{name}"
     if not is_certain:
-        text = f"Draining {node} may deadlock: no other node is known to fit {names}, and PDB {name} allows {allows}"
-        return Finding(FindingLevel.WARN, text, "check that they can run elsewhere", code)
-    text = f"Draining {node} would deadlock: {names} cannot run on another node, and PDB {name} allows only {allows}"
+        text = f"Draining {node} may deadlock. {names} may not fit on another node, and PDB {name} allows {allows}"
+        return Finding(FindingLevel.WARN, text, "check that these pods fit on another node", code)
+    text = f"Draining {node} would deadlock. {names} cannot run on another node, and PDB {name} allows only {allows}"
     if code in options.acknowledged:
         return Finding(FindingLevel.WARN, text, code=code, needs_acknowledgment=True)
-    remedy = f"make room on another node, or relax the PDB; to start anyway, --acknowledge {code}"
+    remedy = f"free capacity on another node, or relax the PDB; or --acknowledge {code}"
     return Finding(FindingLevel.STOP, text, remedy, code, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION)

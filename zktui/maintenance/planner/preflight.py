@@ -19,9 +19,11 @@ from zktui.maintenance.model.run import Action, ActionKind, Finding, FindingLeve
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot
 from zktui.maintenance.snapshot.member_queries import POLL_TIMEOUT
 from zktui.maintenance.snapshot.recreation import list_recreation_findings
+from zktui.util.text import format_count, format_duration
 
 SNAPSHOT_BYTES_PER_SECOND = 20_000_000
 """The assumed rate at which a member receives a snapshot from the leader, for a slow network and disk."""
+_CONFIRM_REMEDY = "type the pod's name when the run asks for confirmation"
 
 
 def check_ensemble(
@@ -37,18 +39,18 @@ def check_ensemble(
     pods = snapshot.get_member_pods(ensemble)
     for term in (pods[0].spec if pods else ensemble.statefulset.template).anti_affinity:
         if pods and not any(term.selector is not None and term.selector.matches(p.labels) for p in pods):
-            text = f"{name}: its anti-affinity ({term.selector}) does not match its own pods, so it separates nothing"
+            text = f"The anti-affinity of {name} has no effect: its selector ({term.selector}) matches no member"
             yield Finding(FindingLevel.WARN, text, "make the selector match the pods' labels", "anti-affinity")
     for pod in pods:
         action = find_discard_action(pod, snapshot)
         if action is not None:
-            text = f"{pod.name} waits for a volume that is tied to a node that does not exist any more"
+            text = f"{pod.name} is Pending: its volume is bound to a deleted node"
             yield Finding(FindingLevel.WARN, text, action.text, "lost-volume", action=action)
     for reason in find_foreign_disruptions(snapshot, ensemble, frozenset()):
-        yield Finding(FindingLevel.WARN, f"{name}: {reason.text}", "wait until it is over", "stranger")
+        yield Finding(FindingLevel.WARN, f"{name}: {reason.text}", "wait for the other disruption to end", "stranger")
     for reason in find_disruption_notices(snapshot, (pod.node for pod in pods)):
         if reason.code == "candidate":
-            remedy = "--keep-node while it is held"
+            remedy = "use --keep-node to protect drained nodes from the autoscaler"
             yield Finding(
                 FindingLevel.INFO, f"{name}: {reason.text}", remedy, reason.code, remedy_kind=RemedyKind.OPTION
             )
@@ -56,13 +58,13 @@ def check_ensemble(
             yield Finding(FindingLevel.INFO, f"{name}: {reason.text}", code=reason.code)
     lease = snapshot.leases.get(ensemble.namespace)
     if lease is not None and lease.value is not None and lease.value.holder:
-        text = f"{lease.value.holder} holds the lease {ensemble.namespace}/{lease.value.name}"
-        yield Finding(FindingLevel.WARN, f"{text}: a run waits until it ends", code="lease")
+        text = f"{lease.value.holder} holds Lease {ensemble.namespace}/{lease.value.name}"
+        yield Finding(FindingLevel.WARN, f"This run would wait for another operation: {text}", code="lease")
     elif lease is not None and lease.denied:
         yield Finding(
             FindingLevel.STOP,
             lease.reason,
-            "permission to get leases.coordination.k8s.io",
+            "ask for permission to get leases.coordination.k8s.io",
             "permission",
             remedy_kind=RemedyKind.PERMISSION,
         )
@@ -103,24 +105,26 @@ def _check_quorum(snapshot: ClusterSnapshot, ensemble: Ensemble, options: Option
     if quorum.health is QuorumHealth.UNKNOWN:
         reason = config.reason if config is not None and config.value is None else quorum.reason
         reason = describe_separate_servers(members) or reason
-        yield Finding(FindingLevel.STOP, f"{name}: quorum is not known: {reason}", code="quorum-unknown")
+        yield Finding(FindingLevel.STOP, f"Quorum of {name} is unknown: {reason}", code="quorum-unknown")
         return
     if quorum.health is QuorumHealth.NO_QUORUM:
-        text = f"{name} has no quorum now: {quorum.reason}"
-        yield Finding(FindingLevel.STOP, text, "restore it first, before evicting any member", "no-quorum")
+        text = f"{name} has no quorum: {quorum.reason}"
+        yield Finding(FindingLevel.STOP, text, "restore quorum before you evict a member", "no-quorum")
     differing = describe_voter_conflicts(snapshot.list_members(ensemble), snapshot.get_config(ensemble))
     if differing:
-        text = f"{name}: its members count different voters: {'; '.join(differing)}"
-        remedy = "each reads its configuration again when it is moved or restarted"
+        text = f"The members of {name} have different voter lists: {'; '.join(differing)}"
+        remedy = "check the configuration; each member reloads it when it restarts"
         yield Finding(FindingLevel.WARN, text, remedy, "counts-differ")
     if quorum.voters in (1, 2) and quorum.weighted is None:
-        text = f"{name} has {quorum.voters} voter{'s'[: quorum.voters - 1]}: any eviction is an outage, 5 to 40 s each"
+        text = f"{name} has only {format_count(quorum.voters, 'voter')}. Each eviction causes an outage of 5s to 40s"
         level = FindingLevel.WARN if options.accept_outage else FindingLevel.STOP
-        remedy = "" if options.accept_outage else "--accept-outage"
+        remedy = "" if options.accept_outage else "use --accept-outage"
         yield Finding(level, text, remedy, "outage", remedy_kind=RemedyKind.OPTION)
     elif quorum.health is QuorumHealth.QUORUM and quorum.serving < quorum.voters:
-        text = f"{name}: {quorum.serving} of {quorum.voters} voters serve ({quorum.describe()})"
-        yield Finding(FindingLevel.WARN, text, "the others serve", "degraded")
+        tolerance = format_count(quorum.failure_tolerance, "more failure")
+        outlook = f"Tolerates {tolerance}" if quorum.failure_tolerance else "One more failure can lose quorum"
+        text = f"{name} is degraded: {quorum.serving}/{quorum.voters} up. {outlook}"
+        yield Finding(FindingLevel.WARN, text, "bring all members up first", "degraded")
 
 
 def _check_budgets(
@@ -134,13 +138,13 @@ def _check_budgets(
     pods = [pod for pod in snapshot.get_member_pods(ensemble) if pod.namespace == namespace]
     covering = {b.name: b for p in pods for b in find_pod_budgets(p, budgets.value)}
     if pods and not covering:
-        text = f"{name}: no budget covers it, so the server grants every eviction to everyone"
-        description = f"a PodDisruptionBudget with {describe_proposed_limit(ensemble)} for {name}"
-        action = Action(ActionKind.CREATE_BUDGET, name, f"make {description}")
+        text = f"{name} has no PDB. Other tools can evict several members at once"
+        description = f"create a PodDisruptionBudget with {describe_proposed_limit(ensemble)} for {name}"
+        action = Action(ActionKind.CREATE_BUDGET, name, description)
         yield Finding(
             FindingLevel.WARN,
             text,
-            f"--acknowledge no-budget; or {description}",
+            f"{description}; or --acknowledge no-budget",
             "no-budget",
             True,
             action,
@@ -148,17 +152,17 @@ def _check_budgets(
         )
     for budget in covering.values():
         if budget.error:
-            text = f"{budget.name} allows no disruption: {budget.error}"
-            remedy = f"give {budget.name} minAvailable as a number: that counts pods, whatever their controller"
+            text = f"PDB {budget.name} allows 0 disruptions: {budget.error}"
+            remedy = f"set an integer minAvailable on {budget.name}, which works with any controller"
             yield Finding(FindingLevel.STOP if has_moves else FindingLevel.WARN, text, remedy, "budget-closed")
             continue
         if budget.unhealthy_policy == "AlwaysAllow":
-            text = f"{budget.name} allows the eviction of every pod that is not Ready (AlwaysAllow)"
-            yield Finding(FindingLevel.WARN, text, "unhealthyPodEvictionPolicy: IfHealthyBudget", "always-allow")
+            text = f"PDB {budget.name} does not protect members that are not Ready (AlwaysAllow)"
+            yield Finding(FindingLevel.WARN, text, "set unhealthyPodEvictionPolicy: IfHealthyBudget", "always-allow")
         if budget.is_current and budget.expected_pods and budget.desired_healthy >= budget.expected_pods:
-            requirement = f"needs {budget.desired_healthy} of {budget.expected_pods}"
-            text = f"{name}: its budget {budget.name} never allows a disruption ({requirement})"
-            remedy = f"give {budget.name} {describe_proposed_limit(ensemble)}"
+            requirement = f"{budget.expected_pods} pods, minimum {budget.desired_healthy}"
+            text = f"PDB {budget.name} of {name} never allows a disruption ({requirement})"
+            remedy = f"set {describe_proposed_limit(ensemble)} on {budget.name}"
             yield Finding(FindingLevel.STOP if has_moves else FindingLevel.WARN, text, remedy, "budget-closed")
 
 
@@ -166,20 +170,20 @@ def check_member(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member, 
     """Yield what the member's gates will require before it is evicted."""
     pod, config = member.pod, snapshot.get_config(ensemble)
     if config is not None and config.is_hierarchical and is_indispensable(config, member.myid):
-        text = f"by groups and weights there is no quorum without {pod.name}: its eviction is an outage, 5 to 40 s"
+        text = f"Evicting {pod.name} causes an outage of 5s to 40s. The groups and weights allow no quorum without it"
         level = FindingLevel.WARN if options.accept_outage else FindingLevel.STOP
-        remedy = "" if options.accept_outage else "--accept-outage"
+        remedy = "" if options.accept_outage else "use --accept-outage"
         yield Finding(level, text, remedy, "outage", remedy_kind=RemedyKind.OPTION)
     group = ensemble.get_owner_group(pod)
     owner = snapshot.get_statefulset(group).value
     if owner is not None:
         missing = unready_ordinals_reason(owner, [p for p in snapshot.get_member_pods(ensemble) if group.owns(p)], pod)
         if missing:
-            yield Finding(FindingLevel.WARN, missing, "the lower ordinals become Ready", "ordered")
+            yield Finding(FindingLevel.WARN, missing, "wait for the lower ordinals to become Ready", "ordered")
         revision = get_next_revision(owner, pod)
         if pod.revision and revision and pod.revision != revision:
-            text = f"this drain will also upgrade it: revision {pod.revision}, it comes back as {revision}"
-            yield Finding(FindingLevel.WARN, text, f"type {pod.name} when its gate asks", "upgrade")
+            text = f"Evicting {pod.name} also updates it, from revision {pod.revision} to {revision}"
+            yield Finding(FindingLevel.WARN, text, _CONFIRM_REMEDY, "upgrade")
     yield from _check_data_size(ensemble, member, pod)
 
 
@@ -198,12 +202,10 @@ def check_member_data(
     elif loss is not None:
         yield loss
     elif volatile:
-        text = f"{data_loss.describe_dirs(volatile)}: its data is lost with the pod"
+        text = f"{pod.name} loses its local data when it is evicted: {data_loss.describe_dirs(volatile)}"
         in_statefulset = ensemble.get_owner_group(pod).controller is None
         needs_confirmation = in_statefulset and data_loss.is_on_scratch_volume(volatile)
-        remedy = (
-            f"type {pod.name} when its gate asks" if needs_confirmation else "it is evicted only while all others serve"
-        )
+        remedy = _CONFIRM_REMEDY if needs_confirmation else "the run evicts it only while all other members are up"
         yield Finding(FindingLevel.WARN, text, remedy, "emptydir-data")
     elif unknown := data_loss.check_data_dirs_known(snapshot, ensemble, pod):
         yield unknown
@@ -214,15 +216,15 @@ def _check_data_size(ensemble: Ensemble, member: Member, pod: Pod) -> Iterator[F
     size = member.report.detail.data_bytes if member.report.detail is not None else None
     limit = ensemble.init_limit * ensemble.tick_time / 1000
     if size is not None and size / SNAPSHOT_BYTES_PER_SECOND > limit:
-        text = f"{pod.name} holds {size / 1e6:.0f} MB: a full snapshot may take longer than initLimit's {limit:.0f} s"
-        yield Finding(FindingLevel.WARN, text, "a larger initLimit", "init-limit")
+        text = f"{pod.name} may not rejoin: syncing {size / 1e6:.0f} MB can exceed initLimit ({format_duration(limit)})"
+        yield Finding(FindingLevel.WARN, text, "increase initLimit", "init-limit")
 
 
 def check_permissions(snapshot: ClusterSnapshot) -> Iterator[Finding]:
     for permission, observation in snapshot.permissions.items():
         if observation.value is False:
-            text = f"not permitted: {permission}"
-            yield Finding(FindingLevel.STOP, text, "ask for a role that allows it", "permission")
+            text = f"Missing permission: {permission}"
+            yield Finding(FindingLevel.STOP, text, "ask your cluster administrator for this permission", "permission")
         elif observation.value is None:
-            text = f"whether you may {permission} is not known: {observation.reason}"
+            text = f"Cannot verify the permission to {permission}. {observation.reason}"
             yield Finding(FindingLevel.WARN, text, code="permission-unknown")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from msgspec import Struct
@@ -31,6 +31,8 @@ class SimulatedMove(Struct, frozen=True):
     """The feasible nodes that are still to be drained."""
     disruptions_allowed: int | None
     """The PDB's disruptionsAllowed just before the eviction, or None unless exactly one PDB covers the pod."""
+    target: str
+    """The node on which the simulation schedules the replacement pod."""
 
 
 class NodeVisit(Struct, frozen=True):
@@ -57,6 +59,8 @@ class Simulation:
     order: Sequence[str]
     cordon_ahead: frozenset[str] = frozenset()
     worst_case: bool = False
+    is_preferred: Callable[[Pod, str], bool] = lambda _pod, _node: True  # a field, not a method
+    """Whether the scheduler favors a node for a pod. This takes precedence over `worst_case`."""
     steps: list[PlanStep] = field(default_factory=list[PlanStep])
     visits: dict[str, NodeVisit] = field(default_factory=dict[str, NodeVisit])
     evicted: list[str] = field(default_factory=list[str])
@@ -174,12 +178,12 @@ class Simulation:
         before = self._evict(name, pod, ensemble)
         self.evicted.append(pod.uid)
         safe_nodes = [node for node in placement.nodes if node not in later]
-        preferences = (list(risky), safe_nodes) if self.worst_case else (safe_nodes, list(risky))
-        target = (preferences[0] or preferences[1] or [name])[0]
+        candidates = [*risky, *safe_nodes] if self.worst_case else [*safe_nodes, *risky]
+        target = next((node for node in candidates if self.is_preferred(pod, node)), (candidates or [name])[0])
         self._current_nodes[pod.uid] = target
         if not placement.needs_uncordon:
             self._rejoin(ensemble, member, target)
-        return SimulatedMove(ensemble, member, placement, risky, before)
+        return SimulatedMove(ensemble, member, placement, risky, before, target)
 
     # -- the effect of each step on the PDB and the quorum --
 
@@ -233,10 +237,11 @@ class Simulation:
         waits: bool = False,
     ) -> None:
         serving = required = None
-        weighted = False
+        weighted, voters = False, 0
         if ensemble is not None:
             config = self.snapshot.get_config(ensemble)
             weighted = config is not None and config.is_hierarchical
+            voters = len(config.voters) if config is not None else 0
             is_known = self.snapshot.evaluate_quorum(ensemble, self.snapshot.at).health is not QuorumHealth.UNKNOWN
             serving = len(self._serving[ensemble.key]) if is_known else None
             required = self._count_required_voters(ensemble)
@@ -254,6 +259,7 @@ class Simulation:
                 required,
                 waits,
                 weighted,
+                voters,
             )
         )
 

@@ -35,10 +35,14 @@ def _check_options(options: Options, *, can_exec: bool) -> Iterator[Finding]:
         yield Finding(FindingLevel.STOP, EXEC_UNAVAILABLE_REASON, "run zktui in a terminal", "exec-unavailable")
     if options.exec is not None and options.until is None:
         text = "Without --until, zktui will not wait for a reboot. It may uncordon a node that is about to shut down"
-        yield Finding(FindingLevel.WARN, text, "--until rebooted", "exec-without-until", remedy_kind=RemedyKind.OPTION)
+        yield Finding(
+            FindingLevel.WARN, text, "use --until rebooted", "exec-without-until", remedy_kind=RemedyKind.OPTION
+        )
     if not options.has_work and options.hold_timeout != Options().hold_timeout:
         text = "--hold-timeout has no effect without --exec or --until"
-        yield Finding(FindingLevel.WARN, text, "--hold DURATION", "hold-timeout-unused", remedy_kind=RemedyKind.OPTION)
+        yield Finding(
+            FindingLevel.WARN, text, "use --hold DURATION instead", "hold-timeout-unused", remedy_kind=RemedyKind.OPTION
+        )
 
 
 def _check_node(

@@ -74,7 +74,7 @@ class _MemberTls:
         self.container = container
         self.uses_tls: bool | None = None
         self.expiry: CertificateExpiry | None = None
-        self.read_error = "the container did not answer in time"
+        self.read_error = "the container did not respond in time"
 
     async def read(self) -> None:
         if self.pod.phase != "Running":
@@ -186,7 +186,7 @@ def _evaluate(
     if reasons:
         uses = "uses" if any(member.uses_tls for member in members) else "appears to use"
         text = f"{name} {uses} quorum TLS, and the certificate's expiry date is unknown: {_format_by_pod(reasons)}"
-        remedy = "check that it has not expired, or a restarted member cannot rejoin"
+        remedy = "check the expiry date; a member with an expired certificate cannot rejoin"
         yield Finding(FindingLevel.WARN, text, remedy, UNKNOWN_CODE)
 
 

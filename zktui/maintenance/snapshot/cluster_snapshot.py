@@ -68,13 +68,11 @@ def to_observation(reply: Reply[T], subject: str) -> Observation[T]:
         case Rejection(at=at, code=404):
             return Observation(at, None, f"{subject} does not exist", absent=True)
         case Rejection(at=at, code=401, message="Unauthorized"):
-            return Observation(
-                at, None, f"{subject} can't be read: the login is not accepted, log in again", denied=True
-            )
+            return Observation(at, None, f"Cannot read {subject}: credentials rejected; log in again", denied=True)
         case Rejection(at=at, code=code, message=message):
-            return Observation(at, None, f"{subject} can't be read: {message}", denied=code in (401, 403))
+            return Observation(at, None, f"Cannot read {subject}: {message}", denied=code in (401, 403))
         case _:
-            return Observation(reply.at, None, f"{subject} can't be read: {reply.error}", pending=reply.pending)
+            return Observation(reply.at, None, f"Cannot read {subject}: {reply.error}", pending=reply.pending)
 
 
 async def observe(reply: Awaitable[Reply[T]], subject: str) -> Observation[T]:
@@ -153,7 +151,7 @@ class ClusterSnapshot(Struct, frozen=True):
         if observation.value is None:
             return Observation(observation.at, None, observation.reason, denied=observation.denied)
         statefulset = next((s for s in observation.value if s.uid == ensemble.key.uid), None)
-        reason = "" if statefulset else f"StatefulSet {ensemble.name} does not exist any more"
+        reason = "" if statefulset else f"StatefulSet {ensemble.name} no longer exists"
         return Observation(observation.at, statefulset, reason, absent=statefulset is None)
 
     def get_config(self, ensemble: Ensemble) -> EnsembleConfig | None:

@@ -271,9 +271,7 @@ async def _read_objects(
 async def _read_budgets(
     cluster: KubeClient, namespaces: Iterable[str], *, allow_cached: bool = False
 ) -> dict[str, Observation[tuple[DisruptionBudget, ...]]]:
-    reads = {
-        n: observe(cluster.list_budgets(n, allow_cached=allow_cached), f"budgets of {n}") for n in sorted(namespaces)
-    }
+    reads = {n: observe(cluster.list_budgets(n, allow_cached=allow_cached), f"PDBs in {n}") for n in sorted(namespaces)}
     return await gather_by_key(reads)
 
 
@@ -281,7 +279,7 @@ async def _read_statefulsets(
     cluster: KubeClient, namespaces: Iterable[str], *, allow_cached: bool = False
 ) -> dict[str, Observation[tuple[StatefulSet, ...]]]:
     reads = {
-        n: observe(cluster.list_statefulsets(n, allow_cached=allow_cached), f"StatefulSets of {n}")
+        n: observe(cluster.list_statefulsets(n, allow_cached=allow_cached), f"StatefulSets in {n}")
         for n in sorted(namespaces)
     }
     return await gather_by_key(reads)
@@ -293,12 +291,12 @@ async def _read_gate_objects(
     async with asyncio.TaskGroup() as group:
         statefulsets = group.create_task(_read_statefulsets(cluster, namespaces, allow_cached=allow_cached))
         nodes = group.create_task(observe(cluster.list_nodes(), "nodes"))
-        volumes = group.create_task(observe(cluster.list_volumes(), "volumes"))
+        volumes = group.create_task(observe(cluster.list_volumes(), "PersistentVolumes"))
         claims = group.create_task(
-            gather_by_key({n: observe(cluster.list_claims(n), f"claims of {n}") for n in namespaces})
+            gather_by_key({n: observe(cluster.list_claims(n), f"PVCs in {n}") for n in namespaces})
         )
         leases = group.create_task(
-            gather_by_key({n: observe(cluster.get_lease(n, LEASE_NAME), f"lease {n}/{LEASE_NAME}") for n in namespaces})
+            gather_by_key({n: observe(cluster.get_lease(n, LEASE_NAME), f"Lease {n}/{LEASE_NAME}") for n in namespaces})
         )
     return replace(
         snapshot,
@@ -341,7 +339,7 @@ async def _read_other_capacity(cluster: KubeClient, scope: SnapshotScope, snapsh
         return snapshot
     claim_namespaces = {pod.namespace for pods in leaving.values() for pod in pods if pod.spec.claims}
     unread = claim_namespaces - snapshot.claims.keys()
-    claims = await gather_by_key({n: observe(cluster.list_claims(n), f"claims of {n}") for n in sorted(unread)})
+    claims = await gather_by_key({n: observe(cluster.list_claims(n), f"PVCs in {n}") for n in sorted(unread)})
     snapshot = replace(snapshot, claims={**snapshot.claims, **claims})
     return await read_capacity(CapacitySearch(cluster, leaving, {}, exhaustive=True), snapshot)
 

@@ -19,6 +19,7 @@ from zktui.maintenance.model.grace_period import refuse_zero_grace
 from zktui.maintenance.model.run import DrainAction, Finding, FindingLevel, Options, PodDrainVerdict, RemedyKind
 from zktui.maintenance.model.unknown_servers import find_server_evidence, format_unknown_server_code
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, OwnerKey
+from zktui.util.text import format_duration
 
 _DAEMONSET_API_VERSION = "apps/v1"
 _FINISHED_PHASES = ("Succeeded", "Failed")
@@ -74,18 +75,36 @@ def evaluate_pod(pod: Pod, snapshot: ClusterSnapshot, selector: Selector, option
     )
     findings = [finding for finding in results if finding]
     if pod.is_finished:
-        findings.append(Finding(FindingLevel.INFO, f"finished ({pod.phase}): it is removed", code="finished"))
+        findings.append(
+            Finding(
+                FindingLevel.INFO, f"{_format_pod(pod)} has finished ({pod.phase}) and will be deleted", code="finished"
+            )
+        )
     if pod.is_terminating:
-        findings.append(Finding(FindingLevel.INFO, "is terminating already: it is waited for", code="terminating"))
+        findings.append(
+            Finding(
+                FindingLevel.INFO,
+                f"{_format_pod(pod)} is already terminating. The run waits for it",
+                code="terminating",
+            )
+        )
     refused = any(finding.level is FindingLevel.STOP for finding in findings)
     return PodDrainVerdict(pod.key, DrainAction.REFUSE if refused else DrainAction.EVICT, tuple(findings))
 
 
+def _format_pod(pod: Pod) -> str:
+    return f"Pod {pod.namespace}/{pod.name}"
+
+
 def _check_skipped(pod: Pod, selector: Selector, options: Options, timestamp: float) -> Finding | None:
     if not selector.matches(pod.labels):
-        return Finding(FindingLevel.INFO, f"not selected by --pod-selector {options.pod_selector}", code="not-selected")
+        return Finding(
+            FindingLevel.INFO,
+            f"{_format_pod(pod)} does not match --pod-selector {options.pod_selector}",
+            code="not-selected",
+        )
     if pod.mirror:
-        return Finding(FindingLevel.INFO, "a mirror pod: the kubelet runs it from a file on the node", code="mirror")
+        return Finding(FindingLevel.INFO, f"{_format_pod(pod)} is a static pod, which cannot be evicted", code="mirror")
     return check_delete_timeout(pod, options, timestamp)
 
 
@@ -100,7 +119,7 @@ def check_delete_timeout(pod: Pod, options: Options, timestamp: float) -> Findin
     overdue_seconds = int(timestamp - (pod.deleting_since + pod.deletion_grace))
     if overdue_seconds <= limit:
         return None
-    text = f"terminating, {overdue_seconds} s past its deletionTimestamp: not waited for"
+    text = f"still terminating {format_duration(overdue_seconds)} after its deletionTimestamp; no longer waiting"
     return Finding(FindingLevel.WARN, text, code="terminating")
 
 
@@ -120,38 +139,36 @@ def _check_daemonset(pod: Pod, snapshot: ClusterSnapshot, options: Options) -> F
     name = pod.owner.name
     exists = snapshot.owners.get(OwnerKey(pod.namespace, "DaemonSet", name))
     if exists is not None and (exists.absent or exists.value is False):
+        text = f"{_format_pod(pod)} belongs to DaemonSet {name}, which no longer exists"
         if options.force:
-            return Finding(FindingLevel.WARN, f"its DaemonSet {name} does not exist: evicted by --force", code="orphan")
-        text = f"its DaemonSet {name} does not exist"
-        return Finding(FindingLevel.STOP, text, "--force", "orphan", remedy_kind=RemedyKind.OPTION)
+            return Finding(FindingLevel.WARN, f"{text}. It will not be recreated (--force)", code="orphan")
+        return Finding(FindingLevel.STOP, text, "use --force", "orphan", remedy_kind=RemedyKind.OPTION)
+    text = f"{_format_pod(pod)} is managed by DaemonSet {name}"
     if exists is None or exists.value is None:
-        reason = exists.reason if exists is not None else "not asked"
-        return Finding(
-            FindingLevel.STOP, f"whether its DaemonSet {name} exists is not known: {reason}", code="daemonset-unknown"
-        )
+        reason = exists.reason if exists is not None else "The DaemonSet was not read"
+        return Finding(FindingLevel.STOP, f"{text}, which may no longer exist. {reason}", code="daemonset-unknown")
     if options.ignore_daemonsets:
-        return Finding(FindingLevel.INFO, f"managed by DaemonSet {name}: ignored", code="daemonset")
-    text = f"managed by DaemonSet {name}, which would recreate it here"
-    return Finding(FindingLevel.STOP, text, "--ignore-daemonsets", "daemonset", remedy_kind=RemedyKind.OPTION)
+        return Finding(FindingLevel.INFO, f"{text} and stays on the node", code="daemonset")
+    return Finding(FindingLevel.STOP, text, "use --ignore-daemonsets", "daemonset", remedy_kind=RemedyKind.OPTION)
 
 
 def _check_empty_dir(pod: Pod, options: Options) -> Finding | None:
     if not pod.spec.empty_dirs or _has_finished_phase(pod):
         return None
     names = ", ".join(pod.spec.empty_dirs)
+    text = f"{_format_pod(pod)} loses its emptyDir data ({names}) when it is evicted"
     if options.delete_emptydir_data:
-        return Finding(FindingLevel.WARN, f"the data in its emptyDir {names} is deleted", code="emptydir")
-    text = f"its emptyDir {names} would be deleted"
-    return Finding(FindingLevel.STOP, text, "--delete-emptydir-data", "emptydir", remedy_kind=RemedyKind.OPTION)
+        return Finding(FindingLevel.WARN, text, code="emptydir")
+    return Finding(FindingLevel.STOP, text, "use --delete-emptydir-data", "emptydir", remedy_kind=RemedyKind.OPTION)
 
 
 def _check_unmanaged(pod: Pod, options: Options) -> Finding | None:
     if pod.owner is not None or _has_finished_phase(pod):
         return None
+    text = f"{_format_pod(pod)} has no controller and will not be recreated"
     if options.force:
-        return Finding(FindingLevel.WARN, "no controller: it will not be recreated (--force)", code="unmanaged")
-    text = "no controller: it would not be recreated"
-    return Finding(FindingLevel.STOP, text, "--force", "unmanaged", remedy_kind=RemedyKind.OPTION)
+        return Finding(FindingLevel.WARN, f"{text} (--force)", code="unmanaged")
+    return Finding(FindingLevel.STOP, text, "use --force", "unmanaged", remedy_kind=RemedyKind.OPTION)
 
 
 def _check_multiple_budgets(pod: Pod, snapshot: ClusterSnapshot) -> Finding | None:
@@ -161,8 +178,8 @@ def _check_multiple_budgets(pod: Pod, snapshot: ClusterSnapshot) -> Finding | No
     names = sorted(b.name for b in find_pod_budgets(pod, snapshot.get_budgets(pod.namespace).value or ()))
     if len(names) < 2:
         return None
-    text = f"covered by more than one budget ({', '.join(names)}): the server refuses to evict it"
-    return Finding(FindingLevel.STOP, text, "let one budget cover it", "two-budgets")
+    text = f"{_format_pod(pod)} matches more than one PDB ({', '.join(names)}). The API server refuses to evict it"
+    return Finding(FindingLevel.STOP, text, "change the selectors so that only one PDB matches", "two-budgets")
 
 
 def _guard_unknown_server(pod: Pod, verdict: PodDrainVerdict, options: Options) -> PodDrainVerdict:
@@ -177,17 +194,17 @@ def _guard_unknown_server(pod: Pod, verdict: PodDrainVerdict, options: Options) 
         return _warn_about_override(pod, verdict)
     code = format_unknown_server_code(pod)
     text = f"looks like a ZooKeeper server of an unknown ensemble ({signs[0]})"
-    consequence = "it is evicted alone, and the next one once its successor serves"
+    consequence = waits = "The run waits for its replacement pod before it evicts another such server"
     if pod.owner is None:
-        consequence = "once evicted it never comes back, and no other one is evicted after it"
+        consequence = "It will not be recreated, and the run evicts no other such server after it"
     if pod.is_terminating:
-        finding = Finding(FindingLevel.INFO, f"{text}: no other one is evicted before its successor serves", code=code)
+        finding = Finding(FindingLevel.INFO, f"{text}. {waits}", code=code)
     elif code in options.acknowledged:
-        finding = Finding(FindingLevel.WARN, f"{text}: {consequence}", code=code, needs_acknowledgment=True)
+        finding = Finding(FindingLevel.WARN, f"{text}. {consequence}", code=code, needs_acknowledgment=True)
     else:
         finding = Finding(
             FindingLevel.STOP,
-            f"{text}: {consequence}",
+            f"{text}. {consequence}",
             f"--acknowledge {code}",
             code,
             needs_acknowledgment=True,
@@ -205,7 +222,7 @@ def _warn_about_override(pod: Pod, verdict: PodDrainVerdict) -> PodDrainVerdict:
     override = pod.override.zookeeper
     if override is None or not find_server_evidence(replace(pod, override=NO_OVERRIDE)):
         return verdict
-    text = f"looks like a ZooKeeper server, and is evicted like any other pod: {override.source}"
+    text = f"{_format_pod(pod)} looks like a ZooKeeper server, but is evicted without quorum checks: {override.source}"
     return replace(verdict, findings=(Finding(FindingLevel.WARN, text, code="said-none"), *verdict.findings))
 
 
@@ -221,14 +238,14 @@ def _add_budget_finding(
     is_blocked = budget_verdict.allowance in (EvictionAllowance.NO, EvictionAllowance.STALE)
     if verdict.action is not DrainAction.EVICT or not is_blocked:
         return verdict
-    text = f"{budget_verdict.reason}: the members of its node wait until it can be evicted"
-    finding = Finding(FindingLevel.WARN, text, "its budget allows a disruption", BUDGET_WAITS_CODE)
+    text = f"{_format_pod(pod)} cannot be evicted now: {budget_verdict.reason}. The run waits for it"
+    finding = Finding(FindingLevel.WARN, text, "wait until its PDB allows a disruption", BUDGET_WAITS_CODE)
     budget = budget_verdict.budget
     never_allows = budget is not None and budget.is_current and 0 < budget.expected_pods <= budget.desired_healthy
     if budget is not None and never_allows and options.timeout <= 0:
-        requirement = f"needs {budget.desired_healthy} of {budget.expected_pods}"
-        text = f"{budget.name} never allows a disruption ({requirement}): {pod.name} stays, and the run waits for it"
-        remedy = f"--acknowledge {BUDGET_NEVER_CODE}; or change {budget.name}; or --timeout"
+        requirement = f"{budget.expected_pods} pods, minimum {budget.desired_healthy}"
+        text = f"{_format_pod(pod)} would block the run: PDB {budget.name} never allows a disruption ({requirement})"
+        remedy = f"relax PDB {budget.name}, or set --timeout; or --acknowledge {BUDGET_NEVER_CODE}"
         finding = Finding(
             FindingLevel.WARN, text, remedy, BUDGET_NEVER_CODE, needs_acknowledgment=True, remedy_kind=RemedyKind.OPTION
         )

@@ -75,7 +75,7 @@ async def _poll_listed(
         async with asyncio.timeout(NOT_READY_TIMEOUT if is_suspect else None):
             return await poll_member(members, scope, ensemble, pod)
     except TimeoutError:
-        error = f"not Ready, and no answer in {NOT_READY_TIMEOUT:g} s"
+        error = f"not Ready, and no response in {NOT_READY_TIMEOUT:g}s"
         return MemberReport(pod.key, snapshot.at, ServerMode.UNKNOWN, error=error, duration=NOT_READY_TIMEOUT)
 
 
@@ -139,11 +139,11 @@ async def read_configs(
 async def read_config(
     members: MemberClient, scope: SnapshotScope, snapshot: ClusterSnapshot, ensemble: Ensemble, unresponsive: Reports
 ) -> Observation[EnsembleConfig]:
-    subject = f"configuration of {ensemble.name}"
+    subject = f"the configuration of {ensemble.name}"
     running = [p for p in snapshot.get_member_pods(ensemble) if p.phase == "Running" and not p.is_terminating]
     responsive = [pod for pod in running if pod.uid not in unresponsive]
     if running and not responsive:
-        return Observation(snapshot.at, None, f"{subject} can't be read: {unresponsive[running[0].uid].error}")
+        return Observation(snapshot.at, None, f"Cannot read {subject}: {unresponsive[running[0].uid].error}")
     # Try the last known leader first, then the Ready pods. The first reply is used.
     responsive.sort(key=lambda pod: (pod.uid not in scope.leaders, not pod.ready))
     return await observe(members.read_config(ensemble, responsive), subject)

@@ -22,9 +22,9 @@ LEGACY_TOPOLOGY_LABELS = {
 
 def node_state_reason(pod: Pod, node: Node, state: SchedulingState) -> str:
     if node.name == state.drained_node:
-        return "it is the node that is drained"
+        return "being drained"
     if node.ready is not True:
-        return "not Ready"
+        return "NotReady"
     return "cordoned" if _is_blocked_by_cordon(pod, node, state) else ""
 
 
@@ -39,7 +39,7 @@ def taint_reason(pod: Pod, node: Node) -> str:
         if taint.key == UNSCHEDULABLE.key:
             continue  # `node_state_reason` checks the cordon, which this taint only briefly outlasts.
         if not any(toleration.tolerates(taint) for toleration in pod.spec.tolerations):
-            return f"taint {taint.key} is not tolerated"
+            return f"untolerated taint {taint.key}"
     return ""
 
 
@@ -57,8 +57,8 @@ def _matches_requirement(requirement: Requirement, node: Node) -> bool:
 
 def node_affinity_reason(pod: Pod, node: Node) -> str:
     if any(node.labels.get(key) != value for key, value in pod.spec.node_selector.items()):
-        return "its labels do not match the pod's node selector"
-    return "" if matches_node_terms(pod.spec.node_affinity, node) else "it does not match the pod's node affinity"
+        return "node selector does not match"
+    return "" if matches_node_terms(pod.spec.node_affinity, node) else "node affinity does not match"
 
 
 def is_in_spread_domain(
@@ -73,10 +73,10 @@ def is_in_spread_domain(
 def volume_binding_reason(pod: Pod, node: Node, state: SchedulingState) -> str:
     for claim in pod.spec.claims:
         if (pod.namespace, claim) not in state.volumes:
-            return f"where claim {claim} is stored is not known"
+            return f"the volume of PVC {claim} is unknown"
         volume = state.volumes[pod.namespace, claim]
         if volume is not None and not can_mount_volume(volume, node):
-            return f"volume {volume.name} can't be mounted there"
+            return f"volume node affinity conflict ({volume.name})"
     return ""
 
 
@@ -117,17 +117,19 @@ def capacity_reason(pod: Pod, node: Node, node_pods: Iterable[Pod], state: Sched
 def _resources_reason(pod: Pod, node: Node, node_pods: Sequence[Pod]) -> str:
     """Return which resource is short, or "". An allocatable CPU, memory or pod count of 0 means unreported."""
     if node.pod_limit and len(node_pods) + 1 > node.pod_limit:
-        return f"it has its {node.pod_limit} pods"
+        return f"too many pods (limit {node.pod_limit})"
     cpu = sum(p.spec.cpu for p in node_pods)
     if node.cpu and pod.spec.cpu and cpu + pod.spec.cpu > node.cpu:
-        return f"CPU: {pod.spec.cpu}m asked, {max(0, node.cpu - cpu)}m free"
+        return f"insufficient CPU: {pod.spec.cpu}m requested, {max(0, node.cpu - cpu)}m free"
     memory = sum(p.spec.memory for p in node_pods)
     if node.memory and pod.spec.memory and memory + pod.spec.memory > node.memory:
-        return f"memory: {pod.spec.memory // MIB} Mi asked, {max(0, node.memory - memory) // MIB} Mi free"
+        return (
+            f"insufficient memory: {pod.spec.memory // MIB}Mi requested, {max(0, node.memory - memory) // MIB}Mi free"
+        )
     for name, requested in pod.spec.other_requests:
         free = node.other_allocatable.get(name, 0) - sum(dict(p.spec.other_requests).get(name, 0) for p in node_pods)
         if requested > free:
-            return f"{name}: {_format_amount(name, requested)} asked, {_format_free(name, free)}"
+            return f"insufficient {name}: {_format_amount(name, requested)} requested, {_format_free(name, free)}"
     return ""
 
 
@@ -136,14 +138,14 @@ def _format_free(name: str, amount: int) -> str:
 
 
 def _format_amount(name: str, amount: int) -> str:
-    return f"{amount // MIB} Mi" if name.startswith(BYTE_RESOURCE_PREFIXES) else str(amount)
+    return f"{amount // MIB}Mi" if name.startswith(BYTE_RESOURCE_PREFIXES) else str(amount)
 
 
 def _host_port_reason(pod: Pod, node_pods: Iterable[Pod]) -> str:
     for host_port in pod.spec.host_ports:
         for other in node_pods:
             if any(host_port.conflicts_with(taken) for taken in other.spec.host_ports):
-                return f"{other.name} has its port {host_port.port}"
+                return f"host port {host_port.port} is used by {other.name}"
     return ""
 
 
@@ -168,5 +170,5 @@ def _attach_limit_reason(pod: Pod, node: Node, node_pods: Iterable[Pod], state: 
             volume_driver == driver for volume, volume_driver in pod_volumes.items() if volume not in attached
         )
         if used + requested > limits[driver]:
-            return f"volumes: {used} of {limits[driver]} are attached by {driver}"
+            return f"volume attach limit of {driver}: {used}/{limits[driver]} in use"
     return ""

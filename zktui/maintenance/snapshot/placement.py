@@ -47,7 +47,7 @@ def find_placement(pod: Pod, state: SchedulingState) -> Placement:
 def _uncertainty_reason(pod: Pod, state: SchedulingState) -> str:
     if state.attach_limits is not None or not get_csi_volumes(pod, state):
         return ""
-    return f"how many volumes a node can still attach is not known ({state.attach_limits_error})"
+    return f"volume attach limits are unknown ({state.attach_limits_error})"
 
 
 def iter_candidate_nodes(pods: Iterable[Pod], state: SchedulingState) -> Iterator[str]:

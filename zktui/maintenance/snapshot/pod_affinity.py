@@ -60,9 +60,9 @@ class AffinityState(Struct, frozen=True):
         if conflicts:
             other = self.avoided_pods[conflicts[0]]
             where = "" if other.node == node.name else f" on {other.node}"
-            return f"{other.name} is there{where}, and anti-affinity keeps them apart"
+            return f"anti-affinity with {other.name}{where}"
         repelling = (self.repelling_pods[domain] for domain in node.labels.items() if domain in self.repelling_pods)
-        return next((f"{other.name}'s anti-affinity keeps the pod away" for other in repelling), "")
+        return next((f"anti-affinity of {other.name}" for other in repelling), "")
 
     def _affinity_reason(self, node: Node) -> str:
         for term in self.pod.spec.affinity:
@@ -70,16 +70,16 @@ class AffinityState(Struct, frozen=True):
             if value is None or (
                 not self.is_first_in_group and (term.topology_key, value) not in self.affinity_domains
             ):
-                return self.unread_reason or "a pod that it must run beside is not there"
+                return self.unread_reason or "pod affinity does not match"
         return ""
 
     def _spread_reason(self, node: Node) -> str:
         for spread in self.spreads:
             key = spread.constraint.topology_key
             if key not in node.labels:
-                return f"it has no label {key} to spread over"
+                return f"missing topology spread label {key}"
             if spread.exceeds_max_skew(node.labels[key]):
-                return f"topology spread over {key}: more than {spread.constraint.max_skew} apart"
+                return f"topology spread over {key} would exceed maxSkew {spread.constraint.max_skew}"
         return ""
 
     def unknown_reason(self, node: Node) -> str:
@@ -176,9 +176,7 @@ def _describe_unread(pod: Pod, state: SchedulingState) -> tuple[dict[Domain, str
     missing = _list_missing_queries(pod, state)
     if not missing:
         return {}, ""
-    reasons = {
-        key: state.query_errors.get(query) or f"pods with {query[1]} were not looked at" for query, key in missing
-    }
+    reasons = {key: state.query_errors.get(query) or f"pods with {query[1]} were not read" for query, key in missing}
     unread_node_labels = [
         state.nodes[name].labels for name in state.nodes.keys() - state.read_nodes - {state.drained_node}
     ]

@@ -36,7 +36,7 @@ def describe_update_in_progress(group: Ensemble, pods: Sequence[Pod]) -> str:
     replicaset_uids = {pod.owner.uid for pod in pods if pod.owner is not None and group.owns(pod)}
     if group.controller is None or len(replicaset_uids) < 2:
         return ""
-    return f"{group.owner_names[0]} is being updated: its pods are of {len(replicaset_uids)} revisions"
+    return f"{group.owner_names[0]} has a rollout in progress ({len(replicaset_uids)} revisions)"
 
 
 def format_rollout_status_command(group: Ensemble) -> str:
@@ -47,8 +47,8 @@ def format_rollout_status_command(group: Ensemble) -> str:
 def check_recreation(group: Ensemble, pod: Pod, at: float) -> Gate:
     """Evaluate the "return" gate for a pod that does not belong to a StatefulSet."""
     if group.controller is not None and group.controller.kind == BARE_POD_KIND:
-        action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to evict it for good")
-        reason = f"{pod.name} has no controller: it will not be recreated"
+        action = Action(ActionKind.OVERRIDE, pod.name, f"type {pod.name} to evict it permanently")
+        reason = f"{pod.name} has no controller and will not be recreated"
         return Gate(
             GateName.RECOVERY,
             GateStatus.BLOCKED,
@@ -58,7 +58,7 @@ def check_recreation(group: Ensemble, pod: Pod, at: float) -> Gate:
             action=action,
             remedy_kind=RemedyKind.CONFIRMATION,
         )
-    return Gate(GateName.RECOVERY, GateStatus.OK, f"no update in progress, {group.owner_names[0]} recreates it", at)
+    return Gate(GateName.RECOVERY, GateStatus.OK, f"{group.owner_names[0]} will recreate the pod", at)
 
 
 def list_recreation_findings(ensemble: Ensemble) -> list[Finding]:
@@ -67,8 +67,8 @@ def list_recreation_findings(ensemble: Ensemble) -> list[Finding]:
     for group in ensemble.owner_groups or (ensemble,):
         if group.controller is not None and group.controller.kind == STRIMZI_KIND:
             text = (
-                f"{group.owner_names[0]}: its pods are evicted, and Strimzi's operator makes them again; "
-                f"it would also replace one that has {STRIMZI_ROLL_ANNOTATION}"
+                f"The Strimzi operator recreates the evicted pods of {group.owner_names[0]}. "
+                f"It also restarts any pod annotated with {STRIMZI_ROLL_ANNOTATION}"
             )
             findings.append(Finding(FindingLevel.INFO, text, code="strimzi"))
     return findings

@@ -11,7 +11,7 @@ from zktui.core.kube.objects import Node, PersistentVolume, Pod, Taint
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, PodQuery
 
 UNSCHEDULABLE = Taint("node.kubernetes.io/unschedulable", "NoSchedule")
-NOT_READ_REASON = "its pods were not looked at"
+NOT_READ_REASON = "its pods were not read"
 
 
 class SchedulingState(Struct, frozen=True):

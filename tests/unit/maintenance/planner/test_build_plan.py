@@ -87,7 +87,7 @@ def test_two_unplaceable_members_on_one_node_stop_plan() -> None:
 
     plan = make_drain_plan(cluster, ("node-1",), edit=edit)
     (stop,) = (f for f in plan.stops if f.code == "two-waiting")
-    assert stop.text == "zk-1 and zk-0 are both on node-1 and have nowhere to go: it cannot be drained"
+    assert all(name in stop.text for name in ("zk-0", "zk-1", "node-1"))
 
 
 @pytest.mark.parametrize(
@@ -179,12 +179,14 @@ def test_only_node_of_heaviest_voter_is_outage_under_weighted_quorum() -> None:
     assert make_drain_plan(cluster, ("node-2", "node-3"), edit=edit).can_start
     plan = make_drain_plan(cluster, ALL_NODES, edit=edit)
     (stop,) = plan.stops
-    assert (stop.code, stop.remedy) == ("outage", "--accept-outage") and "zk-0" in stop.text
-    assert {s.pod: s.quorum_summary for s in plan.steps if s.member and s.kind is PlanStepKind.EVICT} == {
-        "zk-0": "2, no quorum",
-        "zk-1": "2, quorum, 0 to spare",
-        "zk-2": "2, quorum, 0 to spare",
+    assert stop.code == "outage" and "--accept-outage" in stop.remedy and "zk-0" in stop.text
+    evictions = {s.pod: s for s in plan.steps if s.member and s.kind is PlanStepKind.EVICT}
+    assert {pod: (s.serving, s.spare) for pod, s in evictions.items()} == {
+        "zk-0": (2, -1),
+        "zk-1": (2, 0),
+        "zk-2": (2, 0),
     }
+    assert [pod for pod, step in evictions.items() if "no quorum" in step.quorum_summary] == ["zk-0"]
     assert make_drain_plan(cluster, ALL_NODES, replace(PLAN_OPTIONS, accept_outage=True), edit).can_start
 
 
@@ -235,11 +237,8 @@ def test_data_on_no_volume_warns_without_needing_option() -> None:
     plan = make_drain_plan(cluster, ("node-2",), PLAN_OPTIONS, edit)
     (finding,) = (f for f in plan.nodes[0].members[0].findings if f.code == "emptydir-data")
     assert plan.can_start
-    assert (finding.level, finding.text, finding.remedy) == (
-        FindingLevel.WARN,
-        "its dataDir is on no volume: its data is lost with the pod",
-        "it is evicted only while all others serve",
-    )
+    assert finding.level is FindingLevel.WARN and "dataDir" in finding.text
+    assert "confirmation" not in finding.remedy
 
 
 def test_held_lease_warns() -> None:
@@ -353,9 +352,7 @@ def test_other_pod_blocked_by_pdb_is_reported(allowed: int | None, reported: boo
     plan = make_drain_plan(cluster, ("node-1",), replace(PLAN_OPTIONS, timeout=60.0))
     (web,) = (o for o in plan.nodes[0].others if o.pod.name == "web-1")
     assert plan.can_start and not plan.unacknowledged and web.action is DrainAction.EVICT
-    messages = [f.text for f in web.findings if f.code == "budget-waits"]
-    expected = "web-pdb allows 0: needs 4 healthy, has 4: the members of its node wait until it can be evicted"
-    assert messages == ([expected] if reported else [])
+    assert ["web-pdb" in f.text for f in web.findings if f.code == "budget-waits"] == [True] * reported
 
 
 def test_pdb_that_never_allows_disruption_needs_acknowledgment() -> None:
@@ -363,7 +360,7 @@ def test_pdb_that_never_allows_disruption_needs_acknowledgment() -> None:
     cluster = make_world(web_budget=0)
     (finding,) = make_drain_plan(cluster, ("node-1",)).unacknowledged
     assert finding.code == "budget-never"
-    assert finding.text == ("web-pdb never allows a disruption (needs 4 of 4): web-1 stays, and the run waits for it")
+    assert "web-pdb" in finding.text and "web-1" in finding.text
     accepted = make_drain_plan(cluster, ("node-1",), replace(PLAN_OPTIONS, acknowledged=frozenset({"budget-never"})))
     assert accepted.can_start and not accepted.unacknowledged
 

@@ -56,7 +56,7 @@ async def test_selector_and_ensemble_nodes_are_combined(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("selector", "reason"), [("a=b=c", "not a label selector"), ("zone=moon", "No node has the labels zone=moon")]
+    ("selector", "reason"), [("a=b=c", "not a label selector"), ("zone=moon", "matches zone=moon")]
 )
 async def test_empty_selection_raises_with_reason(tmp_path: Path, selector: str, reason: str) -> None:
     with pytest.raises(NoNodesError, match=reason):
@@ -70,7 +70,7 @@ async def test_unreadable_node_list_raises(tmp_path: Path, monkeypatch: pytest.M
         return Rejection(403, "Forbidden", "nodes is forbidden", harness.clock.now())
 
     monkeypatch.setattr(harness.cluster, "list_nodes", deny_list_nodes)
-    with pytest.raises(NoNodesError, match=r"Which nodes have to take a member is not known: .*nodes is forbidden"):
+    with pytest.raises(NoNodesError, match=r"spare .*nodes is forbidden"):
         await select_nodes(harness, ensemble_nodes=True)
 
 
@@ -78,7 +78,7 @@ async def test_ensemble_without_pods_selects_no_nodes(tmp_path: Path) -> None:
     harness = make_harness(tmp_path)
     for pod in list(harness.world.list_members()):
         harness.world.remove_pod(pod)
-    with pytest.raises(NoNodesError, match="No node carries a member"):
+    with pytest.raises(NoNodesError, match="scheduled"):
         await select_nodes(harness, ensemble_nodes=True)
 
 
@@ -88,7 +88,7 @@ async def test_ensemble_nodes_can_be_limited_to_named_ensemble(tmp_path: Path) -
         harness.service.select_nodes(ensemble_nodes=True, ensemble=harness.world.get_ensemble().key)
     )
     assert names == ("node-1", "node-2", "node-3", "node-4")
-    with pytest.raises(NoNodesError, match="No node carries a member"):
+    with pytest.raises(NoNodesError, match="scheduled"):
         await harness.run_until_complete(
             harness.service.select_nodes(ensemble_nodes=True, ensemble=EnsembleKey("other", "zk", ""))
         )

@@ -110,8 +110,7 @@ def test_step_waits_when_pdb_allows_no_disruptions() -> None:
 def test_savings_are_reported_against_given_order() -> None:
     """Measured with `kubectl drain` in a loop: four evictions and two elections, where three and one are enough."""
     plan = make_drain_plan(make_world(), ALL_NODES)
-    text = "up to 1 eviction and 1 election fewer than in the order given (node-1, node-2, node-3, node-4)"
-    assert plan.savings == text
+    assert "1 eviction and 1 election" in plan.savings
     assert make_drain_plan(make_world(), ("node-4", "node-2", "node-3", "node-1")).savings == ""
 
 

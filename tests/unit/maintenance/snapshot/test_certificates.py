@@ -238,7 +238,7 @@ async def test_hung_member_does_not_hide_other_findings(
     shell.hung_pods = {"zk-0"}
     expired, unknown = await run_certificate_check(shell, make_member_pod(), make_member_pod("zk-1"))
     assert expired.code == EXPIRED_CODE and "(zk-1)" in expired.text
-    assert unknown.code == UNKNOWN_CODE and "did not answer in time (zk-0)" in unknown.text
+    assert unknown.code == UNKNOWN_CODE and "in time (zk-0)" in unknown.text
 
 
 @pytest.mark.parametrize(

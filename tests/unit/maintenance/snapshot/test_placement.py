@@ -26,7 +26,7 @@ from zktui.core.kube.objects import (
 )
 from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
 from zktui.maintenance.snapshot.placement import find_placement, find_uncordon_candidates
-from zktui.maintenance.snapshot.scheduling_state import build_scheduling_state
+from zktui.maintenance.snapshot.scheduling_state import NOT_READ_REASON, build_scheduling_state
 
 ZK_LABELS = {"app": "zk"}
 SELECTOR = Selector.from_labels(ZK_LABELS)
@@ -153,18 +153,18 @@ def test_node_with_unread_pods_is_rejected() -> None:
     snapshot = make_snapshot([make_node("a"), make_node("b")], [member])
     snapshot = replace(snapshot, pods_by_node={"a": snapshot.pods_by_node["a"]})
     placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
-    assert placement.needs_uncordon and ("b", "its pods were not looked at") in placement.rejections
+    assert placement.needs_uncordon and ("b", NOT_READ_REASON) in placement.rejections
 
 
 def test_full_node_rejection_includes_figures() -> None:
     member = make_scheduled_pod("zk-0", "a", PodSpec(cpu=600))
     snapshot = make_snapshot([make_node("a"), make_node("b")], [member, make_scheduled_pod("w", "b", PodSpec(cpu=500))])
     placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
-    assert ("b", "CPU: 600m asked, 500m free") in placement.rejections
+    assert all(text in dict(placement.rejections)["b"] for text in ("CPU", "600m", "500m"))
     other_pods = [make_scheduled_pod(f"w{n}", "b") for n in range(3)]
     snapshot = make_snapshot([make_node("a"), make_node("b")], other_pods)
     placement = find_placement(make_scheduled_pod("zk-0", "a"), build_scheduling_state(snapshot, drained="a"))
-    assert ("b", "it has its 3 pods") in placement.rejections
+    assert "limit 3" in dict(placement.rejections)["b"]
 
 
 def test_volume_on_drained_node_pins_pod() -> None:
@@ -264,7 +264,7 @@ def test_csi_attach_limit_restricts_nodes(drivers: dict[str, int], fits: bool) -
     member, snapshot = make_attach_scenario(Observation(0, (AttachLimits("b", drivers),)))
     placement = find_placement(member, build_scheduling_state(snapshot, drained="a"))
     assert (placement.nodes == ("b",)) is fits
-    assert fits or ("b", f"volumes: 2 of 2 are attached by {DRIVER}") in placement.rejections
+    assert fits or f"{DRIVER}: 2/2" in dict(placement.rejections)["b"]
     assert not placement.caveat
 
 

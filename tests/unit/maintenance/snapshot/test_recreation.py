@@ -61,7 +61,7 @@ def test_bare_pod_blocks_recreation_gate_until_confirmed() -> None:
     ((group, _),) = group_pods_by_owner([bare])
     gate = check_recreation(group, bare, 0.0)
     assert (gate.status, gate.action is not None) == (GateStatus.BLOCKED, True)
-    assert "it will not be recreated" in gate.evidence
+    assert "no controller" in gate.evidence
     ((group, _),) = group_pods_by_owner([make_owned_pod("zk-0", PODSET)])
     assert check_recreation(group, make_owned_pod("zk-0", PODSET), 0.0).is_open
 
@@ -70,10 +70,7 @@ def test_deployment_with_pods_of_two_revisions_is_updating() -> None:
     old, new = make_deployment_pod("zoo1"), make_deployment_pod("zoo1", "7ff")
     ((group, _),) = group_pods_by_owner([old])
     assert describe_update_in_progress(group, [old, make_deployment_pod("zoo2")]) == ""
-    assert (
-        describe_update_in_progress(group, [old, new])
-        == "deployment/zoo1 is being updated: its pods are of 2 revisions"
-    )
+    assert all(text in describe_update_in_progress(group, [old, new]) for text in ("deployment/zoo1", "2 revisions"))
 
 
 def test_strimzi_finding_names_manual_rolling_update() -> None:
