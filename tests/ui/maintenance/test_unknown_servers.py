@@ -44,10 +44,8 @@ async def test_each_unknown_server_requires_its_typed_name(tmp_path: Path) -> No
         await wizard.press("enter")
         await wizard.wait_for_screen(ReviewScreen)
         for pod in UNKNOWN_SERVERS:
-            await wizard.wait_until(
-                lambda pod=pod: f"press k and type {pod.name} to evict it" in wizard.read_page("plan")
-            )
-            assert wizard.banner_label == "STOP"
+            await wizard.wait_until(lambda pod=pod: f"Press k to evict {pod.name}" in wizard.read_page("plan"))
+            assert wizard.banner_label == "BLOCKED"
             assert "Start" not in wizard.enabled_hints
             await wizard.press("k")
             await wizard.wait_for_screen(ConfirmScreen)
@@ -57,6 +55,6 @@ async def test_each_unknown_server_requires_its_typed_name(tmp_path: Path) -> No
             await wizard.press("backspace", *("minus" if key == "-" else key for key in pod.name), "enter")
             await wizard.wait_for_screen(ReviewScreen)
         await wizard.wait_until(lambda: wizard.banner_label == "READY")
-        assert "acknowledged by you" in wizard.read_page("plan")
+        assert wizard.read_page("plan").count("✓") == len(UNKNOWN_SERVERS)
         assert "Acknowledge" not in wizard.enabled_hints
         assert len(wizard.service.reviews) == 3, "each acknowledgment triggers a new review"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from contextlib import asynccontextmanager
 
 import pytest
@@ -13,9 +14,10 @@ from tests.ui.maintenance import run_states, work_states
 from tests.ui.maintenance.test_unfinished import start_app
 from tests.ui.maintenance.test_wizard import FakeMaintenanceService, start_wizard
 from tests.ui.maintenance.work_states import OPTIONS
+from zktui.cli.handlers.plan_format import format_plan
 from zktui.maintenance.model.options import NO_HOLD, ExecCommand, Hold, HoldKind, OptionChanges, Options, Until
 from zktui.maintenance.model.run import RunStatus
-from zktui.tui.maintenance import plan_view, unfinished, work_review
+from zktui.tui.maintenance import unfinished, work_review
 from zktui.tui.maintenance.options import OptionsDraft, OptionsScreen
 from zktui.tui.maintenance.review import ReviewScreen
 from zktui.tui.maintenance.run_screen import RunScreen
@@ -51,7 +53,7 @@ async def edit_work(wizard, *keys):
 
 async def test_default_hold_follows_exec_and_until(tmp_path):
     async with open_review(tmp_path) as wizard:
-        assert "press x to run a command on each node" in read_screen(wizard.pilot)
+        assert "Press x to run a command on each node" in read_screen(wizard.pilot)
         expected = Options(exec=ExecCommand("up"), hold=NO_HOLD)
         assert await edit_work(wizard, "space", *"up", "enter") == expected
         expected = replace(expected, until=Until.REBOOTED, hold_timeout=90.0)
@@ -80,12 +82,12 @@ def test_chosen_hold_stays_when_work_is_set_and_cleared(hold):
 
 async def test_review_and_confirmation_show_each_command_redacted(tmp_path):
     async with open_review(tmp_path, replace(OPTIONS, exec=SECRET_COMMAND)) as wizard:
-        review = read_screen(wizard.pilot)
+        review = wizard.read_page("plan")
         await wizard.press("s")
         await wizard.wait_for_screen(ConfirmScreen)
         assert "y start" in read_screen(wizard.pilot)
         for text in (review, read_screen(wizard.pilot)):
-            assert all(f"node-{n}  curl [b]https://[hidden]@bmc/node-{n}" in text for n in range(1, 5))
+            assert all(f"$ curl [b]https://[hidden]@bmc/node-{n}" in text for n in range(1, 5))
             assert "Wait until rebooted" in text
             assert "Time limit: 30m per node" in text
 
@@ -111,10 +113,9 @@ def test_confirmation_counts_the_nodes_that_it_cannot_list(length, listed):
 
 
 def test_plan_has_no_bare_exec_flag_and_hands_no_node_to_the_user():
-    text = join_rows(plan_view.build_rows(run_states.make_plan(OPTIONS), narrow=False))
-    assert "hold none" in text
-    assert "work on node-3" in text
-    assert not any(word in text for word in ("--exec", "yours"))
+    text = format_plan(run_states.make_plan(OPTIONS), explain=True)
+    assert re.search("run command +node-3", text)
+    assert not re.search("--exec|hold +node-", text)
 
 
 async def test_served_session_has_no_exec_field(tmp_path):

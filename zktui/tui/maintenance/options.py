@@ -15,6 +15,7 @@ from textual.widgets import Static
 
 from zktui.core.kube.labels import parse_selector
 from zktui.maintenance.model.options import NO_HOLD, OPTION_SPECS_BY_FIELD, ExecCommand, Hold, HoldKind, Options, Until
+from zktui.maintenance.planner.document.overview import format_hold
 from zktui.tui.maintenance.work_dialogs import COMMAND_EXAMPLE
 from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
@@ -79,16 +80,6 @@ def _build_flag_editor(field: str, *, danger: bool = True) -> OptionEditor:
     return OptionEditor(field, format_value, list_presets, danger=danger)
 
 
-def _format_hold(options: Options) -> str:
-    match options.hold.kind:
-        case HoldKind.ASK:
-            return "until u"
-        case HoldKind.SECONDS:
-            return format_duration(options.hold.seconds) if options.hold.seconds else "none"
-        case HoldKind.LEAVE:
-            return "left cordoned"
-
-
 def _list_hold_presets(options: Options) -> Sequence[Options]:
     timed_holds = [Hold(HoldKind.SECONDS, seconds) for seconds in (60.0, 300.0, 900.0, 3600.0)]
     first_holds = (NO_HOLD, Hold()) if options.has_work else (Hold(),)
@@ -113,8 +104,8 @@ def _list_dwell_presets(options: Options) -> Sequence[Options]:
 
 def _format_grace_period(options: Options) -> str:
     if options.grace_period is None:
-        return "the pod's own"
-    return format_duration(options.grace_period) if options.grace_period else "0 s: not for members"
+        return "pod default"
+    return format_duration(options.grace_period) if options.grace_period else "0s (not allowed for members)"
 
 
 def _list_grace_period_presets(options: Options) -> Sequence[Options]:
@@ -141,7 +132,7 @@ OPTION_EDITORS = (
     _build_flag_editor("accept_outage"),
     OptionEditor(
         "hold",
-        _format_hold,
+        lambda options: format_hold(options.hold),
         _list_hold_presets,
         lambda options, seconds: replace(options, hold=Hold(HoldKind.SECONDS, float(seconds))),
         lambda options: options.hold.seconds,
@@ -163,7 +154,7 @@ OPTION_EDITORS = (
     OptionEditor(
         "skip_wait_for_delete_timeout",
         lambda options: (
-            format_duration(options.skip_wait_for_delete_timeout) if options.skip_wait_for_delete_timeout else "wait"
+            format_duration(options.skip_wait_for_delete_timeout) if options.skip_wait_for_delete_timeout else "none"
         ),
         _list_skip_wait_presets,
         lambda options, seconds: replace(options, skip_wait_for_delete_timeout=seconds),
@@ -172,11 +163,11 @@ OPTION_EDITORS = (
     ),
     OptionEditor(
         "pod_selector",
-        lambda options: options.pod_selector or "every pod",
+        lambda options: options.pod_selector or "all pods",
         lambda options: [options],
         get_text=lambda options: options.pod_selector,
         with_text=_with_pod_selector,
-        placeholder="as kubectl's: app=web,tier in (a,b)",
+        placeholder="for example: app=web,tier in (a,b)",
     ),
     OptionEditor(
         "spare",
@@ -234,11 +225,11 @@ class OptionGrid(Grid):
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("enter", "screen.done", "review with these", show=False),
-        Binding("space,right", "screen.cycle_value(1)", "next value", show=False),
-        Binding("left", "screen.cycle_value(-1)", "value before", show=False),
-        Binding("backspace", "screen.erase", "erase a digit", show=False),
-        *(Binding(digit, f"screen.digit('{digit}')", "type seconds", show=False) for digit in "0123456789"),
+        Binding("enter", "screen.done", "Apply", show=False),
+        Binding("space,right", "screen.cycle_value(1)", "Next value", show=False),
+        Binding("left", "screen.cycle_value(-1)", "Previous value", show=False),
+        Binding("backspace", "screen.erase", "Delete a digit", show=False),
+        *(Binding(digit, f"screen.digit('{digit}')", "Type seconds", show=False) for digit in "0123456789"),
     ]
 
 
@@ -257,10 +248,10 @@ class OptionPrompt(Prompt):
 class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
     """Edits the options and returns them, or None if the user presses Escape."""
 
-    ERROR_SUBJECT = "The list of options"
-    ERROR_HINT = "esc leaves it."
+    ERROR_SUBJECT = "The options dialog"
+    ERROR_HINT = "Press esc to close it."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("escape", "cancel", "leave as it was", show=False),
+        Binding("escape", "cancel", "Cancel", show=False),
     ]
     DEFAULT_CSS = """
     OptionsScreen { align: center middle; background: $background 60%; }
@@ -289,7 +280,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
             yield OptionGrid(OPTIONS_TABLE.columns, id="options")
             yield Static(id="summary")
             yield self._prompt
-            keys = (("space", "change"), ("0-9", "type seconds"), ("enter", "review with these"), ("esc", "back"))
+            keys = (("space", "change"), ("0-9", "type seconds"), ("enter", "apply"), ("esc", "cancel"))
             hints = [
                 span for key, description in keys for span in (Span(f"{key} ", Tone.KEY), Span(f"{description}   "))
             ]
@@ -363,7 +354,7 @@ class OptionsScreen(ErrorBoundaryMixin, ModalScreen[OptionsDraft | None]):
     def _parse_text(self, text: str) -> Options | None:
         """Return the options with this text applied. If it is invalid, show the error and return None."""
         editor = next(editor for editor in self._editors if editor.name == self._prompt.purpose)
-        assert editor.with_text is not None, "only what takes words is asked for"
+        assert editor.with_text is not None, "only text options open the prompt"
         help_line = self.query_one("#summary", Static)
         try:
             options = editor.with_text(self.options, text)

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+import math
 from collections.abc import Sequence
 from functools import partial
 from typing import ClassVar
@@ -15,21 +17,32 @@ from textual.containers import Vertical
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.run import Action, FindingLevel, Options, Plan
-from zktui.maintenance.model.unknown_servers import get_confirmation
+from zktui.maintenance.planner.document.details import build_details
+from zktui.maintenance.planner.document.findings import (
+    ACKNOWLEDGE_KEY,
+    FIX_KEY,
+    find_finding_to_acknowledge,
+    find_remediation,
+)
+from zktui.maintenance.planner.document.overview import CORDON_AHEAD_KEY, DETAILS_KEY, OPTIONS_KEY, build_overview
 from zktui.session import Session
-from zktui.tui.maintenance import dialogs, plan_view, work_review
+from zktui.tui.maintenance import dialogs, plan_view
 from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.dialogs import NoteScreen
 from zktui.tui.maintenance.options import OptionsDraft, OptionsScreen, list_editors
-from zktui.tui.maintenance.panels.gates import build_note_rows
 from zktui.tui.maintenance.panels.safety import Headline, Severity
 from zktui.tui.maintenance.panels.status_banner import StatusBanner
-from zktui.tui.support.app_access import get_app
+from zktui.tui.support.app_access import get_app, get_short_names
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets.confirm import ConfirmScreen
-from zktui.tui.widgets.page import Page, PageRow, build_row
-from zktui.util.text import format_count, format_duration, join_names
+from zktui.tui.widgets.document import build_document_rows
+from zktui.tui.widgets.page import Page, PageRow, build_row, wrap_row
+from zktui.util.document import Block, Hint, Paragraph, Section, Styled, TextStyle, build_section
+from zktui.util.text import format_count
+
+WORK_KEY = "x"
+ENTER_DELAY = 0.7
+"""The seconds without Enter before that key acts here. It also closes the previous screen, and may be held down."""
 
 
 class ReviewDraft(Struct, frozen=True):
@@ -47,15 +60,17 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
 
     STAGE = 1
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("s", "start", "Start"),
-        Binding("k", "acknowledge", "Acknowledge"),
-        Binding("f", "remediate", "Do it"),
-        Binding("c", "cordon_ahead", "Cordon ahead"),
-        Binding("o", "options", "Options"),
-        Binding("n", "note", "Note"),
-        Binding("r", "reload", "Review again"),
+        Binding("enter", "start_after_pause", "Start"),
+        Binding("s", "start", "Start", show=False),
+        Binding(ACKNOWLEDGE_KEY, "acknowledge", "Acknowledge"),
+        Binding(FIX_KEY, "remediate", "Fix"),
+        Binding(DETAILS_KEY, "toggle_details", "Details"),
+        Binding(OPTIONS_KEY, "options", "Options"),
         Binding("escape", "back", "Back"),
-        Binding(work_review.WORK_KEY, "work", "Exec and until"),
+        Binding("r", "reload", "Refresh"),
+        Binding("n", "note", "Note"),
+        Binding(WORK_KEY, "work", "Exec/until"),
+        Binding(CORDON_AHEAD_KEY, "cordon_ahead", "Cordon ahead"),
     ]
 
     def __init__(self, session: Session, nodes: Sequence[str], draft: ReviewDraft) -> None:
@@ -66,8 +81,11 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
         self._note = draft.note
         self.plan: Plan | None = None
         """The displayed plan, or None while it is being built."""
-        self._remediation_result: Span | None = None
+        self._remediation_result: Styled | None = None
         """The result of the last action that the user asked zktui to take."""
+        self._shows_details = False
+        self._enter_ready_at = math.inf
+        """The event loop's time from which Enter opens the confirmation."""
 
     def compose_body(self) -> ComposeResult:
         with Vertical(id="body"):
@@ -78,13 +96,20 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
 
     def on_mount(self) -> None:
         super().on_mount()
-        self.set_title(Span(f"  {join_names(self._node_names)}", Tone.STRONG))
         self.query_one(Page).focus()
         self.action_reload()
 
     def fit_to_size(self) -> None:
         super().fit_to_size()
-        self._paint()
+        first, *more = self._node_names
+        name = get_short_names(self).shorten(first, self.size.width // 3)
+        self.set_title(Span(f"  {format_count(len(self._node_names), 'node') if more else name}", Tone.STRONG))
+
+    def on_screen_suspend(self) -> None:
+        self._enter_ready_at = math.inf
+
+    def on_screen_resume(self) -> None:
+        self._enter_ready_at = asyncio.get_running_loop().time() + ENTER_DELAY
 
     def action_reload(self) -> None:
         """Build the plan again, from fresh reads and with the current options."""
@@ -95,6 +120,7 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
         self._paint()
         self.refresh_bindings()
         self.plan = await self.session.maintenance.review(self._node_names, self._options)
+        self._delay_enter()  # An Enter that is held down while the plan loads must not skip it.
         self._paint()
         self.refresh_bindings()
         self.query_one(Page).scroll_home(animate=False)
@@ -102,71 +128,77 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
     def _paint(self) -> None:
         banner, page = self.query_one(StatusBanner), self.query_one(Page)
         if self.plan is None:
-            message = "Reading nodes, pods, budgets, volumes and every member. Nothing is changed."
+            message = "Reading nodes, pods, PDBs, volumes and members. Review is a dry run."
             banner.show(Headline(Severity.IDLE, "…", "READING", message))
             page.show([])
             return
         banner.show(plan_view.build_plan_headline(self.plan))
-        result_rows = (
-            [build_row(" ", [self._remediation_result]), build_row()] if self._remediation_result is not None else []
-        )
-        work_rows = work_review.build_review_rows(self.plan, can_exec=self.session.maintenance.can_exec)
-        plan_rows = plan_view.build_rows(self.plan, self.is_narrow)
-        page.show([*result_rows, *build_note_rows(self._note), *work_rows, *plan_rows])
+        details = build_document_rows(build_details(self.plan)) if self._shows_details else []
+        page.show([*self._build_overview_rows(self.plan), build_row(), *details])
+
+    def _build_overview_rows(self, plan: Plan) -> list[PageRow]:
+        """Build the plan's sections, below the result of the last fix and the user's note."""
+        note = Paragraph(Styled(self._note, TextStyle.STRONG), Styled("Note:", TextStyle.MUTED)) if self._note else None
+        result = Paragraph(self._remediation_result) if self._remediation_result is not None else None
+        can_exec = self.session.maintenance.can_exec
+        offer = "run a command on each node, or wait for its reboot" if can_exec else "wait for each node's reboot"
+        hint = None if plan.options.has_work else Hint(offer, WORK_KEY)
+        document = (build_section("", result, note), *build_overview(plan, explain=self._shows_details, offer=hint))
+        return build_document_rows(tuple(Section(s.title, tuple(filter(self._is_offered, s.blocks))) for s in document))
+
+    def _is_offered(self, block: Block) -> bool:
+        return not (isinstance(block, Hint) and block.key == FIX_KEY and self.session.maintenance.read_only)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        if action == "start":
-            plan = self.plan
-            ready = (
-                plan is not None
-                and plan.can_start
-                and not plan.unacknowledged
-                and not self.session.maintenance.read_only
-            )
-            return True if ready else None
+        plan, can_change = self.plan, not self.session.maintenance.read_only
+        if action in ("start", "start_after_pause"):
+            return True if self._can_start else None
         if action == "acknowledge":
-            return self.plan is not None and plan_view.find_finding_to_acknowledge(self.plan) is not None
+            return plan is not None and find_finding_to_acknowledge(plan) is not None
         if action == "remediate":
-            return (
-                self.plan is not None
-                and plan_view.find_remediation(self.plan) is not None
-                and not self.session.maintenance.read_only
-            )
+            return plan is not None and find_remediation(plan) is not None and can_change
         if action == "cordon_ahead":
             return bool(self._node_names[1:])
         return super().check_action(action, parameters)
 
+    @property
+    def _can_start(self) -> bool:
+        plan = self.plan
+        return (
+            plan is not None and plan.can_start and not plan.unacknowledged and not self.session.maintenance.read_only
+        )
+
+    def action_toggle_details(self) -> None:
+        """Unfold the simulation and scroll to it, or fold it and return to the top."""
+        self._shows_details = not self._shows_details
+        self._paint()
+        page, top = self.query_one(Page), 0
+        if self._shows_details and self.plan is not None:
+            width, names = page.scrollable_content_region.width, get_short_names(self)
+            top = 1 + sum(len(wrap_row(row, width, names)) for row in self._build_overview_rows(self.plan))
+        page.scroll_to(y=top, animate=False, force=True)
+
     def action_acknowledge(self) -> None:
-        """Acknowledge one finding. A blocking finding needs a typed confirmation, and the plan is then built again."""
-        finding = plan_view.find_finding_to_acknowledge(self.plan) if self.plan is not None else None
-        if finding is None:
+        """Acknowledge one finding. If it was a blocker, the plan is then built again."""
+        item = find_finding_to_acknowledge(self.plan) if self.plan is not None else None
+        if item is None:
             return
-        confirmation, blocking = get_confirmation(finding.code), finding.level is FindingLevel.STOP
-        lines = [build_row("", [Span(f"{plan_view.format_finding(confirmation, finding)}.", Tone.STRONG)])]
-        if finding.remedy and not confirmation:
-            lines.append(build_row("", [Span(f"Instead: {finding.remedy}", Tone.DIM)]))
 
         def on_answered(confirmed: bool | None) -> None:
             if confirmed and self.plan is not None:
-                acknowledged = self._options.acknowledged | {finding.code}
-                self._options = replace(self._options, acknowledged=acknowledged)
-                if blocking:
+                self._options = replace(self._options, acknowledged=self._options.acknowledged | {item.finding.code})
+                if item.finding.level is FindingLevel.STOP:
                     self.action_reload()
                     return
                 self.plan = replace(self.plan, options=self._options)
                 self._paint()
                 self.refresh_bindings()
 
-        title, yes_label = (
-            (f"Evict {confirmation}?", "evict it") if confirmation else ("Continue anyway?", "continue anyway")
-        )
-        get_app(self).push_screen(
-            ConfirmScreen(title, lines, yes_label, confirmation=confirmation, danger=True), on_answered
-        )
+        get_app(self).push_screen(plan_view.build_acknowledge_dialog(item), on_answered)
 
     def action_remediate(self) -> None:
         """Confirm and take the action that a finding offers, and then build the plan again."""
-        action = plan_view.find_remediation(self.plan) if self.plan is not None else None
+        action = find_remediation(self.plan) if self.plan is not None else None
         if action is None:
             return
 
@@ -179,9 +211,9 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
     async def _run_remediation(self, action: Action) -> None:
         try:
             message = await self.session.maintenance.remediate(action, action.confirmation)
-            self._remediation_result = Span(message, Tone.SAFE)
+            self._remediation_result = Styled(message, TextStyle.GOOD)
         except RunStartError as error:
-            self._remediation_result = Span(f"{error.message} {error.hint}".strip(), Tone.BLOCKED)
+            self._remediation_result = Styled(f"{error.message} {error.hint}".strip(), TextStyle.BAD)
         self.action_reload()
 
     def action_cordon_ahead(self) -> None:
@@ -215,10 +247,20 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
 
         get_app(self).push_screen(NoteScreen(self._note), on_note)
 
+    def action_start_after_pause(self) -> None:
+        """Open the confirmation, unless this Enter repeats the one that closed the previous screen."""
+        if asyncio.get_running_loop().time() >= self._enter_ready_at:
+            self.action_start()
+        else:
+            self._delay_enter()
+
+    def _delay_enter(self) -> None:
+        self._enter_ready_at = max(self._enter_ready_at, asyncio.get_running_loop().time() + ENTER_DELAY)
+
     def action_start(self) -> None:
         if self.plan is None:
             return
-        get_app(self).push_screen(_build_start_dialog(self.plan, self._note), self._start_if_confirmed)
+        get_app(self).push_screen(plan_view.build_start_dialog(self.plan, self._note), self._start_if_confirmed)
 
     def _start_if_confirmed(self, confirmed: bool | None) -> None:
         if not confirmed or self.plan is None:
@@ -227,39 +269,9 @@ class ReviewScreen(WizardScreen[Engine | ReviewDraft | None]):
             engine = self.session.maintenance.start(self.plan, self._note)
         except RunStartError as error:
             banner = self.query_one(StatusBanner)
-            banner.show(Headline(Severity.BLOCKED, "✖", "NOT BEGUN", f"{error.message} {error.hint}".strip()))
+            banner.show(Headline(Severity.BLOCKED, "✖", "NOT STARTED", f"{error.message} {error.hint}".strip()))
             return
         self.dismiss(engine)
 
     def action_back(self) -> None:
         self.dismiss(ReviewDraft(self._options, self._note, self._is_hold_chosen))
-
-
-def _build_start_dialog(plan: Plan, note: str) -> ConfirmScreen:
-    """Confirm the start of the run. If an option causes an irreversible loss, a name must be typed."""
-    names = join_names(node.name for node in plan.nodes)
-    suffix = ", one at a time" if plan.nodes[1:] else ""
-    cost = f"{format_count(plan.evictions, 'member eviction')}, {format_count(plan.elections, 'election')}."
-    lines: list[PageRow] = [
-        build_row("", [Span(f"zktui will cordon and drain {names}{suffix}.", Tone.STRONG)]),
-        build_row("", [Span(cost.capitalize())]),
-        *work_review.build_dialog_rows(plan.options, [node.name for node in plan.nodes]),
-        build_row("", [Span("You can pause or stop it at any time; a request already sent will finish.", Tone.DIM)]),
-    ]
-    lines += [build_row([Span("Note: ", Tone.DIM)], [Span(note)])] if note else []
-    options = plan.options
-    losses = [
-        warning
-        for enabled, warning in (
-            (options.accept_outage, "The ensemble has no quorum while a member is away."),
-            (options.delete_emptydir_data, "Data in emptyDir volumes is lost."),
-            (options.force, "Pods without a controller do not come back."),
-        )
-        if enabled
-    ]
-    lines += [build_row("", [Span(f"! {warning}", Tone.WAITING)]) for warning in losses]
-    if options.timeout:
-        timeout_note = f"It fails when one pod or one gate takes longer than {format_duration(options.timeout)}."
-        lines.append(build_row("", [Span(timeout_note, Tone.DIM)]))
-    confirmation = (plan.ensembles[0].name if plan.ensembles else plan.nodes[0].name) if losses else ""
-    return ConfirmScreen(f"Drain {names}?", lines, "start", confirmation=confirmation, danger=bool(losses))

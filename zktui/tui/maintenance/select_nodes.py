@@ -3,40 +3,37 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
 from typing import ClassVar
 
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
-from textual.containers import Horizontal
+from textual.containers import Vertical
+from textual.widgets import Static
 from textual.worker import Worker
 
 from zktui.core.cache.view import ClusterView
 from zktui.core.kube.labels import parse_selector
 from zktui.core.kube.objects import Node
-from zktui.core.zookeeper.types import EnsembleKey, Member, ServerMode
+from zktui.core.zookeeper.types import EnsembleKey
 from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.options import Options
 from zktui.session import Session
 from zktui.tui.maintenance.base_screen import WizardScreen
+from zktui.tui.maintenance.node_rows import NODE_SELECTION_TABLE, build_summary_rows
 from zktui.tui.maintenance.review import ReviewDraft, ReviewScreen
 from zktui.tui.maintenance.run_screen import RunScreen
 from zktui.tui.support.app_access import get_app
-from zktui.tui.support.format import LEADER_MARK, PENDING_MARK, WAIT_MARK, format_key_hint
+from zktui.tui.support.format import WAIT_MARK
 from zktui.tui.support.repaint import PAINT_INTERVAL
-from zktui.tui.support.text import Span
+from zktui.tui.support.text import Span, to_content
 from zktui.tui.support.theme import Tone
-from zktui.tui.widgets import table
-from zktui.tui.widgets.columns import Column
-from zktui.tui.widgets.page import Page, PageRow, build_row
+from zktui.tui.widgets.page import Page, build_row
 from zktui.tui.widgets.prompt import Prompt
-from zktui.tui.widgets.table import Grid, TableCell, TableLayout
-from zktui.util.text import format_count, join_names
+from zktui.tui.widgets.table import Grid
+from zktui.util.text import sanitize
 
-NO_NODES_MESSAGE = (
-    "No node is known yet. If this stays, look at the banner of the main screen: nodes may not be readable for you."
-)
+NO_NODES_MESSAGE = "No nodes yet. If none appear, check that you may list nodes."
 
 
 class NodeGrid(Grid):
@@ -46,9 +43,9 @@ class NodeGrid(Grid):
     """
 
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("space", "mark", "Mark"),
+        Binding("space", "mark", "Select"),
         Binding("enter", "choose", "Review"),
-        Binding("s", "sort(1)", "Sort"),
+        Binding("s", "sort(1)", "Sort", show=False),
     ]
 
 
@@ -61,24 +58,28 @@ class SelectNodesScreen(WizardScreen[None]):
 
     STAGE = 0
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("e", "mark_ensemble", "Ensemble's nodes"),
-        Binding("l", "label", "By label"),
-        Binding("x", "clear", "Clear marks"),
+        Binding("e", "mark_ensemble", "ZooKeeper nodes"),
         Binding("escape", "back", "Back"),
+        Binding("y", "copy", "Copy name"),
+        Binding("l", "label", "By label"),
+        Binding("x", "clear", "Clear"),
     ]
     DEFAULT_CSS = """
-    SelectNodesScreen #nodes { width: 2fr; }
-    SelectNodesScreen #selection { width: 1fr; min-width: 36; margin-left: 1; }
-    SelectNodesScreen.-narrow #body { layout: vertical; }
-    SelectNodesScreen.-narrow #nodes { width: 1fr; height: 2fr; }
-    SelectNodesScreen.-narrow #selection { width: 1fr; height: 1fr; min-height: 6; margin-left: 0; }
+    SelectNodesScreen #nodes { height: 5fr; }
+    SelectNodesScreen #full-name { height: auto; padding: 0 2; background: $panel; }
+    SelectNodesScreen #selection { height: 1fr; min-height: 6; }
     """
 
-    def __init__(self, session: Session, ensemble_key: EnsembleKey | None, options: Options | None = None) -> None:
+    def __init__(
+        self, session: Session, ensemble_key: EnsembleKey | None, options: Options | None = None, cursor_node: str = ""
+    ) -> None:
+        """The cursor starts on the node named `cursor_node`, or else on the first. Nothing is marked."""
         super().__init__(session)
+        self._initial_node = cursor_node
         self._ensemble_key = ensemble_key
         self._draft = ReviewDraft(options or Options())
         self._prompt = Prompt()
+        self._shown_name = ""
         self._marks_before_selector: frozenset[str] = frozenset()
         self._selection_error = ""
         """The reason why the last selection matched nothing, or ""."""
@@ -93,18 +94,19 @@ class SelectNodesScreen(WizardScreen[None]):
         """The revision of the view that is displayed."""
 
     def compose_body(self) -> ComposeResult:
-        with Horizontal(id="body"):
+        with Vertical(id="body"):
             grid = NodeGrid(NODE_SELECTION_TABLE.columns, empty_message=NO_NODES_MESSAGE, markable=True, id="nodes")
             grid.border_title = "Nodes"
             yield grid
+            yield Static(id="full-name")
             summary = Page(id="selection")
-            summary.set_title("Chosen")
+            summary.set_title("Selection")
             yield summary
         yield self._prompt
 
     def on_mount(self) -> None:
         super().on_mount()
-        self.set_title(Span("  Which nodes?", Tone.STRONG))
+        self.set_title(Span("  Select the nodes to drain", Tone.STRONG))
         self.query_one(Grid).focus()
         self.run_worker(self._paint_on_changes, name="wizard: choose", exclusive=True)
 
@@ -123,27 +125,49 @@ class SelectNodesScreen(WizardScreen[None]):
 
     def _paint(self) -> None:
         view = self.session.store.rebuild_view()
-        self.query_one(Grid).set_rows(
-            [NODE_SELECTION_TABLE.build_row(node.uid, node, view, self._ensemble_key) for node in view.nodes]
-        )
+        grid = self.query_one(Grid)
+        grid.set_rows([NODE_SELECTION_TABLE.build_row(node.uid, node, view, self._ensemble_key) for node in view.nodes])
+        grid.styles.max_height = max(2, len(view.nodes)) + 3
+        self._place_cursor()
+        self._update_full_name()
         self._update_summary(view)
         self.painted_revision = view.revision
+
+    def _place_cursor(self) -> None:
+        """Move the cursor to the initial node, as soon as the nodes are known."""
+        nodes, grid = self.session.store.get_view().nodes, self.query_one(Grid)
+        if self._initial_node and nodes:
+            grid.move_to(next((node.uid for node in nodes if node.name == self._initial_node), ""))
+            self._initial_node = ""
+            self.call_after_refresh(grid.action_move, 0)  # Only now does the grid know how far to scroll.
+
+    def _find_cursor_node(self) -> Node | None:
+        uid = self.query_one(Grid).cursor_uid
+        return next((node for node in self.session.store.get_view().nodes if node.uid == uid), None)
+
+    def _update_full_name(self) -> None:
+        node, line = self._find_cursor_node(), self.query_one("#full-name", Static)
+        if (name := node.name if node is not None else "") != self._shown_name:
+            self._shown_name = name
+            line.update(to_content(Span(name, Tone.STRONG), Span("   y", Tone.KEY), " copy") if name else "")
+
+    def on_grid_cursor_moved(self) -> None:
+        self._update_full_name()
+
+    def action_copy(self) -> None:
+        if (node := self._find_cursor_node()) is not None:
+            get_app(self).copy_to_clipboard(node.name)
+            self.notify(f"Copied {sanitize(node.name)}", markup=False)
 
     def _update_summary(self, view: ClusterView) -> None:
         marks = self.query_one(Grid).marks
         selected = [node for node in view.nodes if node.uid in marks]
-        notice = (
-            [build_row([Span(" ! ", Tone.WAITING)], [Span(self._selection_error)]), build_row()]
-            if self._selection_error
-            else []
-        )
+        notice = [build_row(Span(" ! ", Tone.WAITING), self._selection_error)] if self._selection_error else []
         if self._lookup_running:
-            message = (
-                "Reading whether an empty node has to take a member." + " Then the review." * self._review_requested
-            )
-            notice = [build_row([Span(f" {WAIT_MARK} ", Tone.WAITING)], [Span(message)]), build_row()]
+            message = "Checking whether a spare node is needed." + " The review opens next." * self._review_requested
+            notice = [build_row(Span(f" {WAIT_MARK} ", Tone.WAITING), message)]
         self.query_one("#selection", Page).show(
-            [*notice, *_build_summary_rows(selected, view, self._ensemble_key, self._destination_nodes)]
+            [*notice, *build_summary_rows(selected, view, self._ensemble_key, self._destination_nodes)]
         )
 
     def on_grid_marks_changed(self) -> None:
@@ -162,7 +186,7 @@ class SelectNodesScreen(WizardScreen[None]):
     # -- selecting several nodes
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
-        if action in ("mark_ensemble", "label", "clear") and self._prompt.is_open:
+        if action in ("mark_ensemble", "label", "clear", "copy") and self._prompt.is_open:
             return False  # the letters belong to the prompt
         return super().check_action(action, parameters)
 
@@ -173,7 +197,9 @@ class SelectNodesScreen(WizardScreen[None]):
         pods = [member.pod for ensemble in ensembles for member in ensemble.members]
         member_nodes = frozenset(pod.node for pod in pods if pod.node and not pod.is_finished)
         self._lookup_running = bool(member_nodes)
-        self._add_marks({node.uid for node in view.nodes if node.name in member_nodes}, "No node carries a member now.")
+        self._add_marks(
+            {node.uid for node in view.nodes if node.name in member_nodes}, "No member is scheduled on a node."
+        )
         if member_nodes:
             self._lookup_worker = self.run_worker(
                 self._mark_destination_nodes(member_nodes), name="wizard: needed nodes", group="needed", exclusive=True
@@ -181,7 +207,7 @@ class SelectNodesScreen(WizardScreen[None]):
 
     async def _mark_destination_nodes(self, member_nodes: frozenset[str]) -> None:
         """Mark the other nodes that `--ensemble-nodes` selects: those that must receive a member, as no other can."""
-        error, names = "Whether an empty node has to take a member is not known.", frozenset[str]()
+        error, names = "A spare node may be missing from the selection.", frozenset[str]()
         with self.catch_errors("read which nodes are needed"):
             try:
                 node_names = await self.session.maintenance.select_nodes(
@@ -201,7 +227,7 @@ class SelectNodesScreen(WizardScreen[None]):
 
     def action_label(self) -> None:
         self._marks_before_selector = self.query_one(Grid).marks
-        self._prompt.ask("label", "labels", "as kubectl's -l: pool=zk,zone in (a,b)")
+        self._prompt.ask("label", "labels", "for example: pool=zk,zone in (a,b)")
         self.refresh_bindings()
 
     def on_prompt_changed(self, event: Prompt.Changed) -> None:
@@ -228,12 +254,10 @@ class SelectNodesScreen(WizardScreen[None]):
         try:
             selector = parse_selector(text)
         except ValueError as error:
-            self._add_marks(set(), f"{str(error).capitalize()}.")
+            self._add_marks(set(), f"{str(error)[:1].upper()}{str(error)[1:]}.")
             return
         nodes = self.session.store.get_view().nodes
-        self._add_marks(
-            {node.uid for node in nodes if selector.matches(node.labels)}, f"No node has the labels {text}."
-        )
+        self._add_marks({node.uid for node in nodes if selector.matches(node.labels)}, f"No node matches {text}.")
 
     def _add_marks(self, uids: set[str], empty_error: str) -> None:
         """Add these nodes to the marks, or show `empty_error` if there are none."""
@@ -263,93 +287,3 @@ class SelectNodesScreen(WizardScreen[None]):
             self._draft = outcome
         elif outcome is not None:
             self.replace_with(RunScreen(self.session, outcome))
-
-
-def _build_status_cell(node: Node) -> TableCell:
-    if node.ready:
-        return table.build_cell("Ready", Tone.SAFE)
-    return table.build_cell("NotReady" if node.ready is False else "Unknown", Tone.BLOCKED)
-
-
-def _list_members_on(node: Node, view: ClusterView) -> list[tuple[EnsembleKey, Member]]:
-    return [(ensemble.key, member) for ensemble in view.ensembles for member in ensemble.list_members_on(node.name)]
-
-
-def _format_members(node: Node, view: ClusterView, selected_key: EnsembleKey | None) -> list[Span]:
-    spans: list[Span] = []
-    for key, member in _list_members_on(node, view):
-        if spans:
-            spans.append(Span(", "))
-        prefix = "" if selected_key is None or key == selected_key else f"{key.namespace}/"
-        spans.append(Span(f"{prefix}{member.pod.name} "))
-        fresh = member.report.is_fresh(view.at)
-        if fresh and member.role is ServerMode.LEADER:
-            spans.append(Span(f"{LEADER_MARK} leader", Tone.LEADER))
-        else:
-            role = member.role.value if fresh else "not known"
-            serving = fresh and member.role.is_serving
-            spans.append(Span(role, Tone.DIM if serving else Tone.BLOCKED))
-        if not member.pod.ready:
-            spans.append(Span(" not ready", Tone.WAITING))
-    return spans or [Span("–", Tone.DIM)]
-
-
-def _build_summary_rows(
-    selected: Sequence[Node], view: ClusterView, selected_key: EnsembleKey | None, destination_nodes: frozenset[str]
-) -> list[PageRow]:
-    """Summarize the selection before the review. `destination_nodes` are empty nodes that must receive a member."""
-    if not selected:
-        return [
-            build_row(format_key_hint("space", " "), "marks the node under the cursor."),
-            build_row(
-                format_key_hint("e", "     "), "marks all that carry the ensemble, and an empty one that it needs."
-            ),
-            build_row(format_key_hint("l", "     "), "marks by label."),
-            build_row(format_key_hint("⏎", "     "), "reviews the marked nodes, or that one."),
-            build_row(),
-            build_row(" ", [Span("A review reads and changes nothing.", Tone.DIM)]),
-        ]
-    members = [pair for node in selected for pair in _list_members_on(node, view)]
-    rows = [
-        build_row(" ", [Span(join_names(node.name for node in selected), Tone.STRONG)]),
-        build_row(
-            " ", [Span(f"{format_count(len(selected), 'node')}, {format_count(len(members), 'member')} to move.")]
-        ),
-    ]
-    for _, member in members:
-        if member.role is ServerMode.LEADER:
-            text = f"{member.pod.name} leads: at least one election, and it is evicted last."
-            rows.append(build_row([Span(f" {LEADER_MARK} ", Tone.LEADER)], [Span(text)]))
-    for node in selected:
-        if node.name in destination_nodes and not _list_members_on(node, view):
-            text = f"{node.name} is empty and has to take a member: no other node can."
-            rows.append(build_row([Span(f" {PENDING_MARK} ", Tone.DIM)], [Span(text)]))
-        if node.ready is not True:
-            text = f"{node.name} is not Ready: an eviction from it may never end."
-            rows.append(build_row([Span(" ! ", Tone.WAITING)], [Span(text)]))
-        if node.unschedulable:
-            text = f"{node.name} was cordoned by someone else and stays cordoned."
-            rows.append(build_row([Span(" ! ", Tone.WAITING)], [Span(text)]))
-    ensemble = view.get_ensemble(selected_key)
-    if ensemble is not None:
-        rows += [
-            build_row(),
-            build_row(" ", [Span(f"{ensemble.ensemble.name} {ensemble.quorum.describe()}.", Tone.DIM)]),
-        ]
-    return rows
-
-
-def _build_scheduling_cell(node: Node) -> TableCell:
-    return table.build_cell("cordoned", Tone.WAITING) if node.unschedulable else table.build_cell("open", Tone.DIM)
-
-
-NODE_SELECTION_TABLE = TableLayout[Node, ClusterView, EnsembleKey | None](
-    (Column("NODE", 10, 40), lambda node, _, __: table.build_cell(node.name, Tone.STRONG)),
-    (Column("STATUS", 8, 20), lambda node, _, __: _build_status_cell(node)),
-    (Column("SCHEDULING", 10, 24, drop_priority=1), lambda node, _, __: _build_scheduling_cell(node)),
-    (Column("MEMBERS", 20, 60), lambda node, view, selected: TableCell(tuple(_format_members(node, view, selected)))),
-    (
-        Column("NOTES", 5, 40, drop_priority=2),
-        lambda node, _, __: table.build_cell(", ".join(node.pressures), Tone.WAITING),
-    ),
-)

@@ -11,7 +11,8 @@ from zktui.cli.arguments import parse_duration
 from zktui.cli.commands.maintain import build_request
 from zktui.cli.handlers.maintain import format_event, get_exit_code, get_plan_exit_code
 from zktui.cli.handlers.output import TextColumn, format_table
-from zktui.cli.handlers.plan_format import build_plan_document, format_plan
+from zktui.cli.handlers.plan_format import format_plan
+from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.cli.main import main
 from zktui.cli.parser import build_parser, normalize_bool_flags
 from zktui.core.kube.objects import PodKey
@@ -32,6 +33,7 @@ from zktui.maintenance.model.run import (
     Run,
     RunStatus,
 )
+from zktui.maintenance.planner.document.verdict import VerdictKind, build_verdict
 from zktui.util.text import format_age, format_count, sanitize
 
 
@@ -180,21 +182,24 @@ GATE_CLOSED = Finding(FindingLevel.WARN, "The run would wait before evicting zk-
 
 
 @pytest.mark.parametrize(
-    ("findings", "code", "last_line"),
+    ("findings", "code", "kind"),
     [
-        ((), 0, "go: nothing in the review says stop"),
-        ((STOP,), 3, "no-go: 1 stop"),
-        ((STOP, DENIED), 3, "no-go: 2 stops"),
-        ((DENIED,), 4, "no-go: 1 stop"),
-        ((DEGRADED,), 0, "go: nothing in the review says stop"),
-        ((DEGRADED, GATE_CLOSED), 3, "no-go now: a run would wait before its first eviction"),
+        ((), 0, VerdictKind.READY),
+        ((STOP,), 3, VerdictKind.BLOCKED),
+        ((STOP, DENIED), 3, VerdictKind.BLOCKED),
+        ((DENIED,), 4, VerdictKind.BLOCKED),
+        ((DEGRADED,), 0, VerdictKind.READY_WITH_WARNINGS),
+        ((DEGRADED, GATE_CLOSED), 3, VerdictKind.WOULD_WAIT),
     ],
 )
-def test_plan_verdict_and_exit_code_follow_findings(findings: tuple[Finding, ...], code: int, last_line: str) -> None:
+def test_plan_verdict_and_exit_code_follow_findings(
+    findings: tuple[Finding, ...], code: int, kind: VerdictKind
+) -> None:
     plan = make_plan(*findings)
     assert get_plan_exit_code(plan) == code
-    assert format_plan(plan).splitlines()[-1] == last_line
-    assert build_plan_document(plan)["go"] is (code == 0)
+    assert build_verdict(plan).kind is kind
+    assert format_plan(plan).startswith("OK" if code == 0 else "Blocked")
+    assert plan_to_json(plan)["go"] is (code == 0)
 
 
 def test_journal_event_is_sanitized() -> None:

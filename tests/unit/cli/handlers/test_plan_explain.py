@@ -1,72 +1,164 @@
-"""The printed plan: the summary, the --explain output and the JSON document."""
+"""The printed plan: its verdict, its summaries, the --explain output and the JSON."""
 
-from __future__ import annotations
+import re
 
-from typing import Any, cast
-
+import pytest
 from msgspec.structs import replace
 
-from tests.unit.maintenance.plan_helpers import ALL_NODES, PLAN_OPTIONS, edit_budgets, make_drain_plan, make_world
-from zktui.cli.handlers import plan_explain
+from tests.real_names import GKE
+from tests.unit.maintenance.plan_helpers import (
+    ALL_NODES,
+    PLAN_OPTIONS,
+    edit_budgets,
+    make_drain_plan,
+    make_named_world,
+    make_world,
+)
 from zktui.cli.handlers.maintain import get_plan_exit_code
-from zktui.cli.handlers.plan_format import build_plan_document, format_plan, format_verdict
-from zktui.maintenance.model.run import Finding, FindingLevel
-from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observation
+from zktui.cli.handlers.plan_format import format_plan
+from zktui.cli.handlers.plan_json import plan_to_json
+from zktui.maintenance.model.run import Finding, FindingLevel, GateName, Options, Placement, PlanStep, PlanStepKind
+from zktui.maintenance.planner.document.details import MAX_REASONS
+from zktui.maintenance.planner.document.findings import get_remedy
+from zktui.maintenance.planner.document.verdict import VerdictKind, build_verdict
+from zktui.maintenance.snapshot.cluster_snapshot import Observation
 
 
-def test_explain_lists_placements_gates_and_steps() -> None:
-    text = plan_explain.format_explanation(make_drain_plan(make_world(), ALL_NODES))
-    assert "zk-1, follower" in text
-    assert "not on node-3: zk-2 is there, and anti-affinity keeps them apart" in text
-    assert "✓ quorum: 2 of 3 serve without zk-1, majority is 2" in text
-    assert "… alone: the lease in default is to be taken" in text
-    assert "default/daemon-2, stay: managed by DaemonSet" in text
-    rows = [" ".join(line.split()) for line in text.splitlines()]
-    assert "7 node-2 evict zk-1 1 → 0 2, majority 2" in rows
-    assert "8 node-4 serves again zk-1 0 → 1 3, majority 2" in rows
+def format_rows(plan, *, explain=False):
+    return [" ".join(line.split()) for line in format_plan(plan, explain=explain).splitlines()]
 
 
-def test_client_impact_pluralizes_and_omits_unknown_counts() -> None:
-    plan = make_drain_plan(make_world(), ("node-2",))
-    (member,) = plan.nodes[0].members
-    with_counts = replace(member, connections=1, watches=2, ephemerals=None)
-    nodes = (replace(plan.nodes[0], members=(with_counts,)),)
-    assert "client impact: 1 connection, 2 watches\n" in plan_explain.format_explanation(replace(plan, nodes=nodes))
-    nodes_without_counts = (replace(nodes[0], members=(replace(with_counts, connections=None, watches=None),)),)
-    assert "client impact" not in plan_explain.format_explanation(replace(plan, nodes=nodes_without_counts))
+def with_member(plan, **changes):
+    (node,) = plan.nodes
+    return replace(plan, nodes=(replace(node, members=(replace(node.members[0], **changes),)),))
 
 
-def test_plan_shows_order_savings_and_client_impact() -> None:
-    text = format_plan(make_drain_plan(make_world(), ALL_NODES))
-    assert "up to 1 eviction and 1 election fewer than in the order given" in text
-    assert "Shortest known session timeout: 1 s." in text
+def test_explain_adds_rejected_nodes_gates_and_steps():
+    plan = make_drain_plan(make_world(), ALL_NODES)
+    member = plan.nodes[1].members[0]
+    details = [
+        f"node-3: {dict(member.placement.rejections)['node-3']}",
+        *(f"{gate.name.label}: {gate.evidence}" for gate in member.gates),
+        "default/daemon-2",
+        "default/web-2",
+        "7 evict zk-1 node-2 1 → 0 2/3 up",
+        "8 rejoin zk-1 node-4 0 → 1 3/3 up",
+    ]
+    assert len(member.gates) == len(GateName)
+    for explain in (False, True):
+        text = "\n".join(format_rows(plan, explain=explain))
+        assert text.startswith(build_verdict(plan).summary)
+        assert [detail in text for detail in details] == [explain] * len(details)
 
 
-def test_plan_is_no_go_until_finding_is_acknowledged() -> None:
+def test_blockers_precede_warnings_and_the_table():
+    findings = (Finding(FindingLevel.INFO, "[i]"), Finding(FindingLevel.WARN, "[w]"), Finding(FindingLevel.STOP, "[s]"))
+    text = format_plan(replace(make_drain_plan(make_world(), ("node-2",)), findings=findings))
+    assert re.findall(r"\[.]|MEMBER", text) == ["[s]", "[w]", "MEMBER", "[i]"]
+
+
+def test_client_counts_are_pluralized_and_omitted_if_unknown():
+    plan = with_member(make_drain_plan(make_world(), ("node-2",)), connections=1, watches=2, ephemerals=None)
+    assert "Clients 1 connection, 2 watches" in format_rows(plan, explain=True)
+
+
+def test_other_pods_share_a_step_unless_they_wait_for_a_pdb():
+    steps = [PlanStep("n", PlanStepKind.EVICT, f"web-{n}", "shop", waits_for_pdb=n == 3) for n in range(5)]
+    rows = format_rows(replace(make_drain_plan(make_world(), ("node-4",)), steps=tuple(steps)), explain=True)
+    expected = ["1 evict 3 other pods n", "2 evict web-3 n waits", "3 evict web-4 n"]
+    assert [row for row in rows if re.match(r"\d evict", row)] == expected
+
+
+def test_plan_is_blocked_until_finding_is_acknowledged():
     sim = make_world()
     edit = edit_budgets()(sim)
     plan = make_drain_plan(sim, ("node-2",), edit=edit)
-    assert format_verdict(plan) == "no-go until this is accepted: --acknowledge no-budget"
-    assert get_plan_exit_code(plan) == 3 and build_plan_document(plan)["go"] is False
-    assert build_plan_document(plan)["unacknowledged"] == ["no-budget"]
-    options = replace(PLAN_OPTIONS, acknowledged=frozenset({"no-budget"}))
-    acknowledged_plan = make_drain_plan(sim, ("node-2",), options, edit)
-    assert get_plan_exit_code(acknowledged_plan) == 0 and build_plan_document(acknowledged_plan)["go"] is True
+    assert build_verdict(plan).kind is VerdictKind.UNACKNOWLEDGED
+    assert format_plan(plan).count("--acknowledge no-budget") == 1
+    assert get_plan_exit_code(plan) == 3 and plan_to_json(plan)["go"] is False
+    assert plan_to_json(plan)["unacknowledged"] == ["no-budget"]
+    acknowledged = make_drain_plan(sim, ("node-2",), replace(PLAN_OPTIONS, acknowledged=frozenset({"no-budget"})), edit)
+    assert get_plan_exit_code(acknowledged) == 0 and plan_to_json(acknowledged)["go"] is True
+    assert "--acknowledge" not in format_plan(acknowledged)
 
 
-def test_members_in_several_namespaces_get_qualified_names() -> None:
-    plan = make_drain_plan(make_world(), ("node-2",))
+@pytest.mark.parametrize(
+    ("remedy", "shown"),
+    [
+        ("--acknowledge a:b/c", ""),
+        ("fix it; or --acknowledge a:b/c", "fix it"),
+        ("fix it; to accept the loss, --acknowledge a:b/c", "fix it"),
+        ("fix it or --acknowledge a:b/c", "fix it or --acknowledge a:b/c"),
+    ],
+)
+def test_remedy_loses_only_its_acknowledge_clause(remedy, shown):
+    assert get_remedy(Finding(FindingLevel.STOP, "", remedy, "a:b/c", needs_acknowledgment=True)) == shown
+
+
+def test_findings_name_their_member_with_its_namespace_if_there_are_several():
+    plan = with_member(make_drain_plan(make_world(), ("node-2",)), findings=(Finding(FindingLevel.WARN, "see zk-10"),))
+    assert "! zk-1: see zk-10." in format_rows(plan)
     (node,) = plan.nodes
-    (member,) = node.members
-    warned = replace(member, findings=(Finding(FindingLevel.WARN, "its data is lost"),))
-    other = replace(warned, pod=member.pod._replace(namespace="other"), findings=())
-    assert f"! {member.pod.name}" not in format_plan(replace(plan, nodes=(replace(node, members=(warned,)),)))
-    text = format_plan(replace(plan, nodes=(replace(node, members=(warned, other)),)))
-    assert "! default/zk-1: its data is lost" in text and "other/zk-1 " in text
+    other = replace(node.members[0], pod=node.members[0].pod._replace(namespace="other"), findings=())
+    text = format_plan(replace(plan, nodes=(replace(node, members=(*node.members, other)),)))
+    assert "! default/zk-1: see zk-10." in text and "other/zk-1 " in text
 
 
-def test_plan_document_has_steps_and_client_impact() -> None:
-    document = build_plan_document(make_drain_plan(make_world(), ("node-2",)))
+def test_every_changed_option_is_shown():
+    options = Options(
+        force=True,
+        cordon_ahead=False,
+        keep_node=True,
+        probe=False,
+        probe_writes=True,
+        spare=2,
+        dwell=30.0,
+        skip_wait_for_delete_timeout=60,
+        pod_selector="tier=5",
+    )
+    plan = make_drain_plan(make_world(), ("node-4",))
+    assert set(re.findall(r"--\S+", format_rows(replace(plan, options=options))[-1])) == {
+        "--force",
+        "--no-cordon-ahead",
+        "--keep-node",
+        "--no-probe",
+        "--probe-writes",
+        "--spare=2",
+        "--dwell=30",
+        "--skip-wait-for-delete-timeout=60",
+        "--pod-selector=tier=5",
+    }
+    assert "--" not in format_rows(replace(plan, options=Options()))[-1]
+
+
+def test_text_summarizes_nodes_that_explain_and_json_list():
+    world = make_named_world(GKE.nodes)
+    plan = make_drain_plan(world, GKE.nodes, Options())
+    text, explanation, document = format_plan(plan), format_plan(plan, explain=True), plan_to_json(plan)
+    assert sum(name in text for name in GKE.nodes) == 5
+    assert all(name in explanation for name in GKE.nodes)
+    assert (text.count("✗"), explanation.count("✗ Pod")) == (1, 30)
+    assert [len(node["others"]) for node in document["nodes"]] == [2] * 30
+    member = document["nodes"][-1]["members"][0]
+    assert len(member["landing"]) + len(member["notOn"]) == 30
+
+
+def test_empty_node_with_a_warning_keeps_its_row():
+    world = make_named_world(GKE.nodes)
+    world.nodes[GKE.nodes[15]].unschedulable = True
+    assert any(f"{GKE.nodes[15]} Cordoned" in row for row in format_rows(make_drain_plan(world, GKE.nodes)))
+
+
+def test_nodes_cordoned_ahead_and_reasons_for_rejection_are_bounded():
+    plan = make_drain_plan(make_world(), ("node-2",))
+    plan = with_member(plan, placement=Placement((), tuple((name, f"{n}m free") for n, name in enumerate(GKE.nodes))))
+    assert format_plan(plan, explain=True).count("m free") == MAX_REASONS
+    text = format_plan(replace(plan, nodes=(replace(plan.nodes[0], cordon_ahead=GKE.nodes),)))
+    assert sum(name in text for name in GKE.nodes) == 3 and "27 more" in text
+
+
+def test_json_has_steps_and_client_impact() -> None:
+    document = plan_to_json(make_drain_plan(make_world(), ("node-2",)))
     steps = document["steps"]
     assert isinstance(steps, list)
     actions = [step["action"] for step in steps if isinstance(step, dict)]
@@ -93,28 +185,21 @@ def test_plan_document_has_steps_and_client_impact() -> None:
     assert {"clientGapSeconds", "shortestSessionTimeoutSeconds", "cordonedAhead", "saves"} <= document.keys()
 
 
-def test_failed_reads_are_shown_as_unknown_instead_of_empty() -> None:
-    """A denied read of PDBs, nodes or pods is not shown as "no budget", "nowhere" or "no member"."""
-
-    def deny_nodes_and_budgets(snapshot: ClusterSnapshot) -> ClusterSnapshot:
-        forbidden = Observation[Any](snapshot.at, None, "forbidden", denied=True)
+def test_failed_reads_are_shown_as_unknown_instead_of_empty():
+    def deny_nodes_and_budgets(snapshot):
+        forbidden = Observation(snapshot.at, None, "forbidden", denied=True)
         return replace(snapshot, nodes=forbidden, budgets=dict.fromkeys(snapshot.budgets, forbidden))
 
     plan = make_drain_plan(make_world(), ("node-2",), edit=deny_nodes_and_budgets)
-    text = format_plan(plan)
-    assert "no budget" not in text and "nowhere: it waits" not in text
-    assert text.count("not known") >= 2
-    (node,) = cast("list[dict[str, Any]]", build_plan_document(plan)["nodes"])
-    (member,) = node["members"]
+    assert any(row.startswith("1 node-2 zk-1 follower unknown unknown") for row in format_rows(plan))
+    (member,) = plan_to_json(plan)["nodes"][0]["members"]
     assert (member["landing"], member["waitsForUncordon"], member["disruptionsAllowed"]) == (None, None, None)
 
-    def deny_pods(snapshot: ClusterSnapshot) -> ClusterSnapshot:
-        forbidden = Observation[Any](snapshot.at, None, "forbidden", denied=True)
+    def deny_pods(snapshot):
+        forbidden = Observation(snapshot.at, None, "forbidden", denied=True)
         return replace(snapshot, pods_by_node={"node-2": forbidden}, pods=dict.fromkeys(snapshot.pods, forbidden))
 
     plan = make_drain_plan(make_world(), ("node-2",), edit=deny_pods)
-    assert "no member of the ensemble runs here" not in format_plan(plan)
-    assert "whether a member runs here is not known" in format_plan(plan)
-    (node,) = cast("list[dict[str, Any]]", build_plan_document(plan)["nodes"])
-    assert node["members"] is None
-    assert "nothing runs here" not in plan_explain.format_explanation(plan)
+    assert "1 node-2 unknown" in format_rows(plan)
+    assert format_rows(plan)[1] == "1 node", "the number of evictions is unknown"
+    assert plan_to_json(plan)["nodes"][0]["members"] is None

@@ -17,7 +17,8 @@ from tests.unit.maintenance.plan_helpers import (
     make_world,
 )
 from tests.unit.maintenance.report.test_report import make_event
-from zktui.cli.handlers.plan_format import build_plan_document, format_plan
+from zktui.cli.handlers.plan_format import format_plan
+from zktui.cli.handlers.plan_json import plan_to_json
 from zktui.core.kube.objects import Pod
 from zktui.core.zookeeper.types import MemberSessions
 from zktui.maintenance.model.client_impact import PROBE_LIMITS
@@ -54,7 +55,7 @@ def make_plan(
 @pytest.mark.parametrize(
     ("lingering", "coverage", "gap", "statement"),
     [
-        (MEMBERS, "all", 3.5, "can still wait for its whole session timeout and lose its session"),
+        (MEMBERS, "all", 3.5, "can still lose its session"),
         (("zk-0", "zk-2"), "mixed", 23.6, "(ZK_LINGER_SECONDS has no value in the pod spec); zk-0 and zk-2 will."),
         ((), "none", 23.6, "zk-0, zk-1 and zk-2 will not linger after eviction (ZK_LINGER_SECONDS has no value"),
     ],
@@ -63,18 +64,18 @@ def test_review_states_what_clients_can_expect(
     lingering: tuple[str, ...], coverage: str, gap: float, statement: str
 ) -> None:
     plan = make_plan(lingering)
-    document: Any = build_plan_document(plan)
+    document: Any = plan_to_json(plan)
     assert (document["clients"]["linger"], document["clientGapSeconds"]) == (coverage, gap)
     assert document["clients"]["lingering"] == [*lingering]
     assert statement in format_plan(plan) and statement in document["clients"]["message"]
-    assert PROBE_LIMITS in format_plan(plan)
+    assert PROBE_LIMITS in format_plan(plan, explain=True)
     assert document["go"]
 
 
 def test_only_evicted_members_count() -> None:
     assert make_plan(("zk-1",), ("node-2",)).expected_gap == 3.5
     plan = make_plan((), ("node-4",))
-    assert (plan.expected_gap, plan.session_timeout, build_plan_document(plan)["clients"]) == (0.0, None, None)
+    assert (plan.expected_gap, plan.session_timeout, plan_to_json(plan)["clients"]) == (0.0, None, None)
 
 
 def test_short_grace_period_cuts_linger_short() -> None:

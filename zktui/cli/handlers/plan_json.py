@@ -1,0 +1,111 @@
+"""Encodes a maintenance plan as JSON. Unlike the text, it lists every node and finding."""
+
+from __future__ import annotations
+
+from zktui.maintenance.model.client_impact import PROBE_LIMITS
+from zktui.maintenance.model.run import Finding, Gate, JsonValue, NodePlan, Options, Plan, PlanStep, PodDrainVerdict
+from zktui.maintenance.state.journal_metadata import client_impact_to_json
+from zktui.util.redact import redact_secrets
+
+JsonObject = dict[str, JsonValue]
+
+
+def plan_to_json(plan: Plan) -> JsonObject:
+    """Return the output of `zktui maintain --plan -o json`."""
+    return {
+        "apiVersion": "zktui/v1",
+        "kind": "Plan",
+        "go": plan.can_start and plan.closed_gate is None and not plan.unacknowledged,
+        "evictions": plan.evictions,
+        "elections": plan.elections,
+        "reasons": list(plan.order_reasons),
+        "saves": plan.savings or None,
+        "clientGapSeconds": plan.expected_gap,
+        "shortestSessionTimeoutSeconds": plan.session_timeout,
+        "clients": client_impact_to_json(plan.client_impact),
+        "probeLimits": PROBE_LIMITS,
+        "cordonedAhead": list(plan.cordon_ahead),
+        "unacknowledged": [finding.code for finding in plan.unacknowledged],
+        "steps": [_step_to_json(step) for step in plan.steps],
+        "findings": [_finding_to_json(f) for f in plan.findings],
+        "until": plan.options.until and plan.options.until.value,
+        "holdTimeoutSeconds": plan.options.hold_timeout if plan.options.has_work else None,
+        "nodes": [_node_to_json(node, plan.options) for node in plan.nodes],
+    }
+
+
+def _node_to_json(node: NodePlan, options: Options) -> JsonObject:
+    return {
+        "name": node.name,
+        "uid": node.uid,
+        "unschedulable": node.was_cordoned,
+        "cordonsAhead": list(node.cordon_ahead),
+        "exec": redact_secrets(options.exec.render(node.name)) if options.exec is not None else None,
+        "members": None
+        if not node.members and not node.has_known_pods
+        else [
+            {
+                "namespace": member.pod.namespace,
+                "pod": member.pod.name,
+                "uid": member.pod.uid,
+                "role": member.mode.value,
+                "voter": member.voter,
+                "disruptionsAllowed": member.allowed_before,
+                "landing": list(member.placement.nodes) if member.placement.is_known else None,
+                "waitsForUncordon": member.placement.needs_uncordon if member.placement.is_known else None,
+                "notOn": [{"node": name, "message": reason} for name, reason in member.placement.rejections],
+                "connections": member.connections,
+                "watches": member.watches,
+                "ephemerals": member.ephemerals,
+                "gates": [_gate_to_json(gate) for gate in member.gates],
+                "findings": [_finding_to_json(f) for f in member.findings],
+            }
+            for member in node.members
+        ],
+        "others": [_verdict_to_json(other) for other in node.others],
+        "findings": [_finding_to_json(f) for f in node.findings],
+    }
+
+
+def _step_to_json(step: PlanStep) -> JsonObject:
+    return {
+        "action": step.kind.value,
+        "node": step.node,
+        "namespace": step.namespace or None,
+        "pod": step.pod or None,
+        "member": step.member,
+        "allowedBefore": step.allowed_before,
+        "allowedAfter": step.allowed_after,
+        "servingVoters": step.serving,
+        "majority": step.majority,
+        "waits": step.waits_for_pdb,
+    }
+
+
+def _gate_to_json(gate: Gate) -> JsonObject:
+    return {
+        "name": gate.name.value,
+        "standing": gate.status.value,
+        "evidence": gate.evidence,
+        "unblock": gate.remedy or None,
+    }
+
+
+def _verdict_to_json(other: PodDrainVerdict) -> JsonObject:
+    return {
+        "namespace": other.pod.namespace,
+        "pod": other.pod.name,
+        "uid": other.pod.uid,
+        "verdict": other.action.value,
+        "findings": [_finding_to_json(f) for f in other.findings],
+    }
+
+
+def _finding_to_json(finding: Finding) -> JsonObject:
+    return {
+        "level": finding.level.value,
+        "code": finding.code or None,
+        "message": finding.text,
+        "unblock": finding.remedy or None,
+        "acknowledge": finding.needs_acknowledgment,
+    }

@@ -1,0 +1,166 @@
+"""The details that `--explain` adds to a plan: each simulated step, each member's move, and the other pods."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from zktui.maintenance.model.client_impact import PROBE_LIMITS
+from zktui.maintenance.model.run import (
+    DrainAction,
+    FindingLevel,
+    GateStatus,
+    NodePlan,
+    Plan,
+    PlannedMember,
+    PlanStep,
+    PlanStepKind,
+)
+from zktui.maintenance.planner.document.findings import PlanFinding, build_name_formatter
+from zktui.util.document import (
+    BULLET,
+    FAILED,
+    PASSED,
+    Block,
+    Document,
+    Fields,
+    Paragraph,
+    Styled,
+    Table,
+    TableColumn,
+    Text,
+    TextStyle,
+    build_section,
+)
+from zktui.util.text import format_count, summarize_names
+
+UNKNOWN_CELL = Styled("unknown", TextStyle.WARNING)
+MAX_REASONS = 6
+"""The most reasons for rejected nodes that are listed. Each full node can have its own, with its free capacity."""
+_GATE_MARKS = {GateStatus.OK: PASSED, GateStatus.WAITING: Styled("…", TextStyle.WARNING), GateStatus.BLOCKED: FAILED}
+_STEP_LABELS = {
+    PlanStepKind.CORDON_AHEAD: "cordon ahead",
+    PlanStepKind.CORDON: "cordon",
+    PlanStepKind.EVICT: "evict",
+    PlanStepKind.REJOIN: "rejoin",
+    PlanStepKind.HOLD: "hold",
+    PlanStepKind.UNCORDON: "uncordon",
+}
+_STEP_COLUMNS = (
+    TableColumn("#", align_right=True, drop_priority=1),
+    TableColumn("Step"),
+    TableColumn("Pod"),
+    TableColumn("Node"),
+    TableColumn("PDB"),
+    TableColumn("Quorum after this step"),
+)
+
+
+def build_details(plan: Plan) -> Document:
+    """Build the sections that the review folds away. Long lists of nodes are summarized: the JSON has them all."""
+    format_name = build_name_formatter(plan)
+    steps = tuple(_build_step_row(number, group, plan) for number, group in enumerate(_group_steps(plan.steps), 1))
+    return (
+        build_section("Simulation", Table(_STEP_COLUMNS, steps)),
+        *(
+            build_section(f"Eviction of {format_name(member.pod)}", _describe_member(node, member))
+            for node in plan.nodes
+            for member in node.members
+        ),
+        build_section("Other pods", *map(_describe_other_pods, plan.nodes)),
+        build_section("Probe", Paragraph(PROBE_LIMITS) if plan.client_impact is not None else None),
+    )
+
+
+def format_missing_budget(plan: Plan) -> Styled:
+    """Return the cell for a member without a PDB: either there is none, or the PDBs could not be read."""
+    return Styled("none", TextStyle.WARNING) if plan.has_known_budgets else UNKNOWN_CELL
+
+
+def _group_steps(steps: Sequence[PlanStep]) -> list[list[PlanStep]]:
+    """Group consecutive evictions of other pods from one node, except those that would wait for a PDB."""
+
+    def is_routine(step: PlanStep) -> bool:
+        return step.kind is PlanStepKind.EVICT and not step.member and not step.waits_for_pdb
+
+    groups: list[list[PlanStep]] = []
+    for step in steps:
+        if groups and is_routine(step) and is_routine(groups[-1][0]) and groups[-1][0].node == step.node:
+            groups[-1].append(step)
+        else:
+            groups.append([step])
+    return groups
+
+
+def _build_step_row(number: int, group: Sequence[PlanStep], plan: Plan) -> tuple[Text, ...]:
+    step = group[0]
+    label = _STEP_LABELS[step.kind]
+    if step.kind is PlanStepKind.HOLD and plan.options.has_work:
+        label = "run command" if plan.options.exec is not None else "wait for node"
+    style = TextStyle.STRONG if step.member else TextStyle.PLAIN
+    pod = format_count(len(group), "other pod") if len(group) > 1 else step.pod
+    spare = step.spare or 0
+    quorum = Styled(step.quorum_summary, TextStyle.BAD if spare < 0 else TextStyle.GOOD if spare else TextStyle.WARNING)
+    position = Styled(str(number), TextStyle.MUTED)
+    return position, Styled(label, style), Styled(pod, style), step.node, _format_step_budget(step, plan), quorum
+
+
+def _format_step_budget(step: PlanStep, plan: Plan) -> Text:
+    if step.waits_for_pdb:
+        return Styled("waits", TextStyle.WARNING)
+    if not step.member:
+        return ""
+    return (
+        format_missing_budget(plan) if step.allowed_before is None else f"{step.allowed_before} → {step.allowed_after}"
+    )
+
+
+def _describe_member(node: NodePlan, member: PlannedMember) -> Iterator[Block]:
+    placement = member.placement
+    fallback = "no other node" if placement.is_known else "unknown"
+    rows: list[tuple[str, Text]] = [
+        ("Role", f"{member.mode}{'' if member.voter else ', not a voter'}"),
+        ("Clients", _describe_clients(member)),
+        ("From", node.name),
+        ("Fits on", summarize_names(placement.nodes) if placement.nodes else fallback),
+    ]
+    names_by_reason: dict[str, list[str]] = {}
+    for name, reason in placement.rejections:
+        if name != node.name:
+            names_by_reason.setdefault(reason, []).append(name)
+    rejections = [f"{summarize_names(names, 2)}: {reason}" for reason, names in names_by_reason.items()]
+    if hidden := sum(map(len, list(names_by_reason.values())[MAX_REASONS:])):
+        rejections[MAX_REASONS:] = [f"{format_count(hidden, 'more node')}, for other reasons"]
+    rows += [("" if index else "Not on", text) for index, text in enumerate(rejections)]
+    yield Fields(tuple(rows))
+    if member.gates:
+        yield Paragraph(Styled("Pre-eviction checks, as of now:", TextStyle.MUTED))
+    for gate in member.gates:
+        yield Paragraph(f"{gate.name.label}: {gate.evidence}", _GATE_MARKS[gate.status], 1)
+        if gate.remedy and not gate.is_open:
+            yield Paragraph(gate.remedy, "→", 2)
+
+
+def _describe_clients(member: PlannedMember) -> str:
+    counts = (
+        (member.connections, "connection", "connections"),
+        (member.watches, "watch", "watches"),
+        (member.ephemerals, "ephemeral znode", "ephemeral znodes"),
+    )
+    known = (format_count(count, singular, plural) for count, singular, plural in counts if count is not None)
+    return ", ".join(known) or "not reported"
+
+
+def _describe_other_pods(node: NodePlan) -> Iterator[Block]:
+    """Name the pods that are evicted or refused, and say why each of the others stays."""
+    if not node.others:
+        return
+    yield Paragraph(Styled(node.name, TextStyle.STRONG))
+    for action, label in ((DrainAction.REFUSE, "Refused"), (DrainAction.EVICT, "Evicted")):
+        if names := [f"{other.pod.namespace}/{other.pod.name}" for other in node.others if other.action is action]:
+            yield Paragraph(f"{label}: {', '.join(names)}", BULLET)
+    for other in node.others:
+        name = f"{other.pod.namespace}/{other.pod.name}"
+        notes = [PlanFinding(f, name).sentence for f in other.findings if f.level is FindingLevel.INFO]
+        if other.action is DrainAction.SKIP and not notes:
+            notes = [f"Pod {name} stays on the node."]
+        yield from (Paragraph(note, BULLET) for note in notes)

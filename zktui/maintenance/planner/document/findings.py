@@ -1,0 +1,130 @@
+"""Lists a plan's findings with their remedies, and counts those that repeat for many nodes or pods."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Iterator
+
+from msgspec import Struct
+
+from zktui.core.kube.objects import PodKey
+from zktui.maintenance.model.run import Action, ActionKind, Finding, FindingLevel, Plan
+from zktui.maintenance.model.unknown_servers import get_confirmation
+from zktui.util.document import BULLET, FAILED, PASSED, WARNING, Block, Command, Hint, Paragraph, Styled, TextStyle
+from zktui.util.text import format_count, summarize_names
+
+ACKNOWLEDGE_KEY, FIX_KEY = "k", "f"
+MAX_REPEATS = 2
+"""The most findings of one code that are all shown. Of more, only the first is shown."""
+_MARKS = {FindingLevel.STOP: FAILED, FindingLevel.WARN: WARNING, FindingLevel.INFO: BULLET}
+_FIXES = {
+    ActionKind.CREATE_BUDGET: "create the PDB",
+    ActionKind.OUT_OF_SERVICE: "mark the node out of service",
+    ActionKind.IN_SERVICE: "remove the out-of-service taint",
+    ActionKind.DISCARD_MEMBER: "delete the pod and its PVCs",
+}
+
+
+class PlanFinding(Struct, frozen=True):
+    """A finding with the node or pod that it is about. A finding about the whole plan has no subject."""
+
+    finding: Finding
+    subject: str = ""
+    noun: str = ""
+    """The kind of subject: node, member or pod."""
+
+    @property
+    def sentence(self) -> str:
+        """The finding's text, after its subject unless it names that itself."""
+        text = to_sentence(self.finding.text)
+        is_named = re.search(rf"(?<![\w-]){re.escape(self.subject)}(?![\w-])", text)
+        return f"{self.subject}: {text}" if self.subject and not is_named else text
+
+
+def to_sentence(text: str) -> str:
+    """End the text with a period. Its first word may be a name, so that is left as it is."""
+    return f"{text.rstrip('.')}."
+
+
+def build_name_formatter(plan: Plan) -> Callable[[PodKey], str]:
+    """Return a formatter of member names. It adds the namespace if the plan spans several, where names often repeat."""
+    is_qualified = len({member.pod.namespace for node in plan.nodes for member in node.members}) > 1
+    return lambda pod: f"{pod.namespace}/{pod.name}" if is_qualified else pod.name
+
+
+def list_findings(plan: Plan, level: FindingLevel) -> list[PlanFinding]:
+    """Return the distinct findings of one level. Those that await an acknowledgment or delay the run come first."""
+    format_name = build_name_formatter(plan)
+    items = [PlanFinding(finding) for finding in plan.findings]
+    for node in plan.nodes:
+        items += [PlanFinding(finding, node.name, "node") for finding in node.findings]
+        items += [PlanFinding(f, format_name(m.pod), "member") for m in node.members for f in m.findings]
+        items += [PlanFinding(f, f"{o.pod.namespace}/{o.pod.name}", "pod") for o in node.others for f in o.findings]
+    urgent = {finding.code for finding in (*plan.unacknowledged, plan.closed_gate) if finding is not None}
+    distinct = dict.fromkeys(item for item in items if item.finding.level is level)
+    return sorted(distinct, key=lambda item: item.finding.code not in urgent)
+
+
+def group_findings(items: Iterable[PlanFinding]) -> list[list[PlanFinding]]:
+    """Group the findings that have the same code for different nodes or pods. Each group is one problem."""
+    groups: dict[object, list[PlanFinding]] = {}
+    for item in items:
+        groups.setdefault((item.noun, item.finding.code) if item.subject and item.finding.code else item, []).append(
+            item
+        )
+    return list(groups.values())
+
+
+def find_remediation(plan: Plan) -> Action | None:
+    """Return the action that `FIX_KEY` takes: the first that a finding offers, starting with the blockers."""
+    findings = plan.list_findings()
+    return next((f.action for f in (*plan.stops, *plan.unacknowledged, *findings) if f.action is not None), None)
+
+
+def find_finding_to_acknowledge(plan: Plan) -> PlanFinding | None:
+    """Return the finding that `ACKNOWLEDGE_KEY` accepts: a blocking one, or else any other if the plan can start."""
+    codes = {finding.code for finding in plan.unacknowledged}
+    levels = (FindingLevel.WARN, FindingLevel.INFO) if plan.can_start else (FindingLevel.STOP,)
+    items = (item for level in levels for item in list_findings(plan, level))
+    return next((item for item in items if item.finding.needs_acknowledgment and item.finding.code in codes), None)
+
+
+def build_finding_blocks(plan: Plan, items: Iterable[PlanFinding], *, complete: bool) -> Iterator[Block]:
+    """Yield each finding and its remedy. Unless `complete` is set, repeated findings are only counted."""
+    to_acknowledge, remediation = find_finding_to_acknowledge(plan), find_remediation(plan)
+    for group in group_findings(items):
+        shown = group if complete or len(group) <= MAX_REPEATS else group[:1]
+        for item, following in zip(shown, [*shown[1:], None], strict=True):
+            finding = item.finding
+            yield Paragraph(item.sentence, _MARKS[finding.level])
+            if hidden := list(dict.fromkeys(other.subject for other in group[len(shown) :])):
+                text = f"Similar for {format_count(len(hidden), f'more {item.noun}')}: {summarize_names(hidden, 2)}."
+                yield Paragraph(Styled(text, TextStyle.MUTED), indent=1)
+            if following is None or following.finding.remedy != finding.remedy:
+                yield from _build_remedy(finding)
+                if finding.needs_acknowledgment:
+                    yield _build_acknowledgment(plan, finding, is_next=to_acknowledge in group)
+            if finding.action is not None and finding.action is remediation:
+                yield Hint(_FIXES.get(finding.action.kind, "fix this"), FIX_KEY, indent=1)
+
+
+def get_remedy(finding: Finding) -> str:
+    """Return the remedy without a final `--acknowledge`, which each front end offers in its own way."""
+    flag = re.escape(f"--acknowledge {finding.code}")
+    return re.sub(rf"(?i)(^|[;.] )(or |to [\w ]+, )?(use )?{flag}\.?$", "", finding.remedy)
+
+
+def _build_remedy(finding: Finding) -> Iterator[Block]:
+    remedy = get_remedy(finding)
+    if remedy and remedy == finding.command:
+        yield Command(remedy, indent=1)
+    elif remedy:
+        yield Paragraph(Styled(remedy, TextStyle.STRONG) if finding.level is FindingLevel.STOP else remedy, "→", 1)
+
+
+def _build_acknowledgment(plan: Plan, finding: Finding, *, is_next: bool) -> Block:
+    if finding.code in plan.options.acknowledged:
+        return Paragraph(Styled("Acknowledged.", TextStyle.GOOD), PASSED, 1)
+    name = get_confirmation(finding.code)
+    action = f"evict {name} anyway" if name else "continue anyway"
+    return Hint(action, ACKNOWLEDGE_KEY if is_next else "", f"--acknowledge {finding.code}", indent=1)

@@ -1,0 +1,112 @@
+"""Builds the plan's document: the verdict, then blockers and warnings, then one table of the nodes in drain order."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from zktui.maintenance.model.options import Hold, HoldKind, Options
+from zktui.maintenance.model.run import FindingLevel, Plan, RemedyKind
+from zktui.maintenance.planner.clients import SESSION_TIMEOUT_CODE
+from zktui.maintenance.planner.document.details import build_details
+from zktui.maintenance.planner.document.findings import (
+    build_finding_blocks,
+    get_remedy,
+    list_findings,
+    to_sentence,
+)
+from zktui.maintenance.planner.document.order_table import build_order_table
+from zktui.maintenance.planner.document.verdict import build_verdict, describe_cost
+from zktui.maintenance.planner.document.work import build_work_blocks
+from zktui.maintenance.state.journal_metadata import format_option_flags, options_to_json
+from zktui.util.document import (
+    BULLET,
+    Block,
+    Document,
+    Hint,
+    Paragraph,
+    Section,
+    Styled,
+    Text,
+    TextStyle,
+    build_section,
+)
+from zktui.util.text import format_duration, summarize_names
+
+DETAILS_KEY, OPTIONS_KEY, CORDON_AHEAD_KEY = "v", "o", "c"
+MAX_COMMANDS = 4
+_DESCRIBED_OPTIONS = ("hold", "timeout", "grace_period", "acknowledged", "exec", "until", "hold_timeout")
+"""The options that are described in words or beside their findings, rather than as flags."""
+
+
+def build_plan_document(plan: Plan, *, explain: bool = False) -> Document:
+    """Build the whole document. `explain` lists all nodes and repeated findings, and adds the simulation."""
+    verdict = build_section(
+        "", Paragraph(Styled(build_verdict(plan).summary, TextStyle.STRONG)), Paragraph(describe_cost(plan))
+    )
+    return (verdict, *build_overview(plan, explain=explain), *(build_details(plan) if explain else ()))
+
+
+def build_overview(plan: Plan, *, explain: bool, offer: Hint | None = None) -> Document:
+    """Build the sections between the verdict and the details. `offer` is a further hint below the table."""
+    names = [node.name for node in plan.nodes]
+    # The notes on nodes and other pods repeat the table, and the details have them.
+    notes = [item for item in list_findings(plan, FindingLevel.INFO) if item.noun in ("", "member")]
+    unfold = (
+        None if explain or not plan.steps else Hint("show the simulation and all details", DETAILS_KEY, "--explain")
+    )
+    return (
+        _build_problems("Blockers", plan, FindingLevel.STOP, explain=explain),
+        _build_problems("Warnings", plan, FindingLevel.WARN, explain=explain),
+        build_section("Drain order", build_order_table(plan, complete=explain), _describe_order(plan), unfold, offer),
+        build_section("After each drain", build_work_blocks(plan.options, names, None if explain else MAX_COMMANDS)),
+        build_section("Client impact", _describe_clients(plan)),
+        build_section("Notes", build_finding_blocks(plan, notes, complete=explain)),
+        build_section("Options", Paragraph(_describe_options(plan.options))),
+    )
+
+
+def _build_problems(title: str, plan: Plan, level: FindingLevel, *, explain: bool) -> Section:
+    items = list_findings(plan, level)
+    needs_option = level is FindingLevel.STOP and any(
+        item.finding.remedy_kind is RemedyKind.OPTION and "--" in get_remedy(item.finding) for item in items
+    )
+    hint = Hint("change the options", OPTIONS_KEY) if needs_option else None
+    return build_section(title, build_finding_blocks(plan, items, complete=explain), hint)
+
+
+def _describe_order(plan: Plan) -> Iterator[Block]:
+    yield from (Paragraph(to_sentence(text), BULLET) for text in (*plan.order_reasons, plan.savings) if text)
+    if plan.cordon_ahead:
+        yield Paragraph(f"Cordoned ahead, so that no member moves there: {summarize_names(plan.cordon_ahead)}.", BULLET)
+        yield Hint("cordon each node only at its turn", CORDON_AHEAD_KEY, "--no-cordon-ahead", indent=1)
+    elif not plan.options.cordon_ahead and plan.nodes[1:]:
+        yield Hint("cordon later nodes early, so that members move only once", CORDON_AHEAD_KEY)
+
+
+def _describe_clients(plan: Plan) -> Iterator[Block]:
+    if (impact := plan.client_impact) is None or plan.session_timeout is None:
+        return
+    yield Paragraph(impact.describe())
+    if all(finding.code != SESSION_TIMEOUT_CODE for finding in plan.findings):
+        # A measured gap is not an upper bound, so no session timeout is marked as safe.
+        yield Paragraph(f"Shortest known session timeout: {format_duration(plan.session_timeout)}.")
+
+
+def format_hold(hold: Hold) -> str:
+    match hold.kind:
+        case HoldKind.ASK:
+            return "manual"
+        case HoldKind.SECONDS:
+            return format_duration(hold.seconds) if hold.seconds else "none"
+        case HoldKind.LEAVE:
+            return "leave cordoned"
+
+
+def _describe_options(options: Options) -> Text:
+    values = {name: value for name, value in options_to_json(options).items() if name not in _DESCRIBED_OPTIONS}
+    timeout = format_duration(options.timeout) if options.timeout else "none"
+    grace = "pod default" if options.grace_period is None else format_duration(options.grace_period)
+    flags = "".join(f" · {flag}" for flag in format_option_flags(values))
+    return f"Hold: {format_hold(options.hold)} · Timeout: {timeout} · Grace period: {grace}", Styled(
+        flags, TextStyle.WARNING
+    )

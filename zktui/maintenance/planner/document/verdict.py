@@ -1,0 +1,56 @@
+"""The first line of a plan: whether the run can start, and what it costs."""
+
+from __future__ import annotations
+
+import enum
+
+from msgspec import Struct
+
+from zktui.maintenance.model.run import FindingLevel, Plan
+from zktui.maintenance.planner.document.findings import group_findings, list_findings
+from zktui.util.text import format_count
+
+
+class VerdictKind(enum.Enum):
+    READY = enum.auto()
+    READY_WITH_WARNINGS = enum.auto()
+    WOULD_WAIT = enum.auto()
+    """The run can start, but it would evict no member until something changes."""
+    UNACKNOWLEDGED = enum.auto()
+    BLOCKED = enum.auto()
+
+
+class PlanVerdict(Struct, frozen=True):
+    kind: VerdictKind
+    summary: str
+    """The answer, such as "OK to drain" or "Blocked: 1 problem"."""
+
+
+def build_verdict(plan: Plan, *, can_confirm: bool = False) -> PlanVerdict:
+    """Judge the plan. With `can_confirm`, a gate that only waits for the user's decision is no obstacle."""
+    if not plan.can_start:
+        return PlanVerdict(
+            VerdictKind.BLOCKED, f"Blocked: {format_count(count_problems(plan, FindingLevel.STOP), 'problem')}"
+        )
+    if pending := plan.unacknowledged:
+        return PlanVerdict(
+            VerdictKind.UNACKNOWLEDGED, f"Blocked: {format_count(len(pending), 'warning')} to acknowledge"
+        )
+    if (closed := plan.closed_gate) is not None and not (can_confirm and closed.remedy_kind.is_user_choice):
+        return PlanVerdict(VerdictKind.WOULD_WAIT, "Blocked for now: the run would wait before it evicts a member")
+    if warnings := count_problems(plan, FindingLevel.WARN):
+        return PlanVerdict(VerdictKind.READY_WITH_WARNINGS, f"OK to drain, with {format_count(warnings, 'warning')}")
+    return PlanVerdict(VerdictKind.READY, "OK to drain")
+
+
+def count_problems(plan: Plan, level: FindingLevel) -> int:
+    """Count the findings of one level. One that repeats for many nodes or pods counts once."""
+    return len(group_findings(list_findings(plan, level)))
+
+
+def describe_cost(plan: Plan) -> str:
+    """Return a phrase such as "4 nodes (3 member evictions, 1 election)". Unknown counts are left out."""
+    nodes = f"{len(plan.nodes)} node{'' if len(plan.nodes) == 1 else 's'}"
+    if not all(node.has_known_pods for node in plan.nodes):
+        return nodes
+    return f"{nodes} ({format_count(plan.evictions, 'member eviction')}, {format_count(plan.elections, 'election')})"
