@@ -76,9 +76,10 @@ def wrap_row(row: PageRow, width: int, names: ShortNames = NO_NAMES) -> list[Con
     """Wrap a row to `width` cells, and return at least one line."""
     head, body = row.head, row.body
     indent = head.cell_length
-    if row.source is not None and indent + body.cell_length > width:
-        if isinstance(row.source, TableLine):
+    if isinstance(row.source, TableLine):
+        if row.source.full_width > width:  # Even a row that would fit must line up with the others.
             return [to_content(*row.source.lay_out(width, names))]
+    elif row.source is not None and indent + body.cell_length > width:
         body = to_content(*shorten_names(row.source, width - indent, names, can_wrap=True))
     if not body or indent >= width:
         joined = head + body if body else head
