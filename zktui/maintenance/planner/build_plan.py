@@ -64,7 +64,7 @@ def build_plan(
     try:
         selections = {name: classify_pods(snapshot, name, ensembles, options) for name in requested}
     except ValueError as error:
-        stop = Finding(FindingLevel.STOP, f"Invalid --pod-selector: {error}", code="selector")
+        stop = Finding(FindingLevel.STOP, f"--pod-selector: {error}", code="selector")
         return Plan((), (), options, (stop,), timestamp, 0, 0)
     affected_keys = {e.key for selection in selections.values() for e, _, _ in selection.members}
     plan_ensembles = tuple(e for e in ensembles if e.key in affected_keys) or tuple(ensembles)

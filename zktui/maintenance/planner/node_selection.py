@@ -75,7 +75,7 @@ async def _list_matching_nodes(cluster: KubeClient, selector: str) -> set[str]:
         parsed = parse_selector(selector)
     except ValueError as error:
         command = command_hints.format_kubectl("get", "nodes", "--show-labels")
-        raise NoNodesError(f"Invalid --selector: {error}.", f"To list the labels: {command}") from error
+        raise NoNodesError(f"--selector: {error}.", f"To list the labels: {command}") from error
     reply = await cluster.list_nodes()
     if not isinstance(reply, Success):
         raise NoNodesError(f"Cannot list nodes: {failure_reason(reply)}.")

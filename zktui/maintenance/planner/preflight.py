@@ -182,7 +182,7 @@ def check_member(snapshot: ClusterSnapshot, ensemble: Ensemble, member: Member, 
             yield Finding(FindingLevel.WARN, missing, "wait for the lower ordinals to become Ready", "ordered")
         revision = get_next_revision(owner, pod)
         if pod.revision and revision and pod.revision != revision:
-            text = f"Evicting {pod.name} also updates it, from revision {pod.revision} to {revision}"
+            text = f"Evicting {pod.name} also upgrades it: revision {pod.revision} → {revision}"
             yield Finding(FindingLevel.WARN, text, _CONFIRM_REMEDY, "upgrade")
     yield from _check_data_size(ensemble, member, pod)
 

@@ -96,7 +96,7 @@ def _check(simulation: Simulation, ensemble: Ensemble, voters: _Voters, zones: M
             f"{len(voters.view.voters)} voters of {name} in zone {worst.zone}{duration}. "
             "An outage of that zone would then lose quorum"
         )
-        remedy = "provide a spare node in each zone, and spread the pods over topology.kubernetes.io/zone"
+        remedy = "keep a spare node in each zone, and require zone spread for the pods"
         return Finding(FindingLevel.WARN, text, remedy, ZONE_QUORUM_CODE)
     for move in (move for move in moves if voters.zones.get(move.member.pod.uid) and move.member.pod.uid in voters.ids):
         if unlabeled := [node for node in move.placement.nodes if not zones[node]]:

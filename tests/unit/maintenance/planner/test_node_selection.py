@@ -55,9 +55,7 @@ async def test_selector_and_ensemble_nodes_are_combined(tmp_path: Path) -> None:
     assert names == ("node-1", "node-2", "node-3", "node-5")
 
 
-@pytest.mark.parametrize(
-    ("selector", "reason"), [("a=b=c", "not a label selector"), ("zone=moon", "matches zone=moon")]
-)
+@pytest.mark.parametrize(("selector", "reason"), [("a=b=c", "label selector"), ("zone=moon", "matches zone=moon")])
 async def test_empty_selection_raises_with_reason(tmp_path: Path, selector: str, reason: str) -> None:
     with pytest.raises(NoNodesError, match=reason):
         await select_nodes(make_harness(tmp_path), selector)
