@@ -8,12 +8,14 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from zktui.core.log_buffer import LogLine
+from zktui.logs.markers import split_marker
 from zktui.util.text import sanitize
 
 
 def format_log_line(line: LogLine) -> str:
     """Return the time, the member and the logged text. Tabs are kept, and other control characters are made visible."""
-    text = "\t".join(map(sanitize, line.text.split("\t")))
+    raw = split_marker(line)[1] if line.marker else line.text
+    text = "\t".join(map(sanitize, raw.split("\t")))
     return " ".join(filter(None, (sanitize(line.stamp), sanitize(line.pod), f"── {text} ──" if line.marker else text)))
 
 

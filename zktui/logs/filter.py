@@ -14,6 +14,7 @@ from msgspec import Struct, field
 
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.own_sessions import is_own_session, starts_with_own_session
+from zktui.logs.markers import get_marker_run_id, split_marker
 from zktui.logs.parser import LEVEL_RANKS, EventGrouper, LogLevel, infer_level
 from zktui.logs.query import SearchQuery
 
@@ -73,13 +74,29 @@ class LogFilter(Struct, frozen=True):
 
     def matches_line(self, line: LogLine) -> bool:
         """Return whether an event that consists of this line passes the filter."""
-        if line.marker or line.pod in self.hidden_pods:
-            return line.pod not in self.hidden_pods
+        if line.pod in self.hidden_pods:
+            return False
+        if line.marker:
+            return self._matches_marker(line)
         if self.query and not self.query.matches(line.text, line.pod):
             return False
         if self.level and LEVEL_RANKS[infer_level(line.text)] < LEVEL_RANKS[self.level]:
             return False
         return self.show_polls or not is_poll(line.text)
+
+    def hides_source(self, line: LogLine) -> bool:
+        """Return whether the member filter excludes a line. It keeps only the run steps that concern a shown member."""
+        return line.pod in self.hidden_pods or bool(self.hidden_pods and not line.pod and get_marker_run_id(line))
+
+    def _matches_marker(self, marker: LogLine) -> bool:
+        if self.hides_source(marker):
+            return False
+        level, message = split_marker(marker)
+        if not level:
+            return True
+        if self.level and LEVEL_RANKS[level] < LEVEL_RANKS[self.level]:
+            return False
+        return not self.query or self.query.matches(message, marker.pod)
 
     def __call__(self, event: Sequence[LogLine]) -> bool:
         """Return whether an event passes the filter, based on all its lines so far."""
@@ -126,7 +143,7 @@ class StreamFilter:
             return [line for line in lines if log_filter.matches_line(line)]
         output: list[_Entry] = []
         for line in lines:
-            if line.pod in self._filter.hidden_pods:
+            if log_filter.hidden_pods and log_filter.hides_source(line):
                 continue
             number, self._number = self._number, self._number + 1
             starts_event = self._grouper.find_head(number, line) == number

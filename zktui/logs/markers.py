@@ -1,15 +1,55 @@
-"""Log markers for the steps of a maintenance. Each marker carries the id of its run."""
+"""Marker lines that zktui adds to the logs, such as elections and the steps of a maintenance run.
+
+A marker's text starts with its level, so that filters treat it like a logged line. A marker without a level warns that
+lines may be missing, and passes every text and level filter.
+"""
 
 from __future__ import annotations
 
+from collections.abc import Collection
+from typing import Protocol
+
 from zktui.core.log_buffer import LogLine
+from zktui.logs.parser import LogLevel
 from zktui.logs.timestamps import format_log_stamp
 
 _RUN_PREFIX = "run "
+_LEVELS = {level.value: level for level in (LogLevel.INFO, LogLevel.WARN, LogLevel.ERROR)}
+_STEP_LEVELS = {"pause": LogLevel.WARN, "abort": LogLevel.WARN, "override": LogLevel.WARN, "failed": LogLevel.ERROR}
+"""The level of a step, by the kind of its journal event. All other steps are INFO."""
 
 
-def make_step_marker(run_id: str, text: str, timestamp: float) -> LogLine:
-    return LogLine("", _RUN_PREFIX + run_id, format_log_stamp(timestamp), f"maintenance: {text}", marker=True)
+class RunStep(Protocol):
+    """The fields of a journal event that a marker needs."""
+
+    @property
+    def timestamp(self) -> float: ...
+    @property
+    def kind(self) -> str: ...
+    @property
+    def text(self) -> str: ...
+    @property
+    def pod(self) -> str: ...
+
+
+def make_marker(level: LogLevel, text: str, timestamp: float, pod: str = "", uid: str = "") -> LogLine:
+    return LogLine(pod, uid, format_log_stamp(timestamp), f"{level} {text}" if level else text, marker=True)
+
+
+def split_marker(marker: LogLine) -> tuple[LogLevel, str]:
+    """Return a marker's level and its message."""
+    word, _, message = marker.text.partition(" ")
+    return (_LEVELS[word], message) if word in _LEVELS else (LogLevel.NONE, marker.text)
+
+
+def make_step_marker(run_id: str, text: str, timestamp: float, kind: str = "", member: str = "") -> LogLine:
+    level = _STEP_LEVELS.get(kind, LogLevel.INFO)
+    return make_marker(level, f"maintenance: {text}", timestamp, member, _RUN_PREFIX + run_id)
+
+
+def to_step_marker(run_id: str, step: RunStep, members: Collection[str]) -> LogLine:
+    """Return the marker for a step of a run. It belongs to the step's pod if that is one of `members`."""
+    return make_step_marker(run_id, step.text, step.timestamp, step.kind, step.pod if step.pod in members else "")
 
 
 def get_marker_run_id(line: LogLine) -> str:

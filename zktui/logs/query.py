@@ -30,8 +30,8 @@ class RegexMatcher:
         self._debt = 0.0
         self._calls = 0
         if len(text) > MAX_PATTERN_CHARS:
-            raise UsageError(f"A regular expression may have {MAX_PATTERN_CHARS} characters.", "Use a shorter one.")
-        hint = "Escape signs that are meant as such by \\."
+            raise UsageError("Regular expression is too long.", f"Use at most {MAX_PATTERN_CHARS} characters.")
+        hint = "To match a special character literally, put a backslash before it."
         self._compiled = compile_regex(text, hint, ignore_case=text == text.lower())
 
     def find(self, text: str, start: int = 0) -> tuple[int, int] | None:

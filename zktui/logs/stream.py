@@ -10,9 +10,11 @@ from zktui.core.interfaces import Clock, LogSource
 from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.core.zookeeper.types import Ensemble
+from zktui.logs.markers import make_marker
+from zktui.logs.parser import LogLevel
 from zktui.logs.sort_keys import LineKeyer, stamp_sort_key
-from zktui.logs.timestamps import format_log_stamp
 from zktui.util.concurrency import spawn_task
+from zktui.util.text import format_count
 
 LinesCallback = Callable[[list[LogLine]], None]
 
@@ -47,9 +49,9 @@ class _Stream:
     def add(self, line: LogLine) -> None:
         self.pending.append((self.keyer.assign_key(line), line))
 
-    def add_marker(self, text: str, timestamp: float) -> None:
+    def add_marker(self, level: LogLevel, text: str, timestamp: float) -> None:
         """Append a marker after the lines received so far. `timestamp` is when the event was noticed."""
-        self.add(LogLine(self.pod.name, self.pod.uid, format_log_stamp(timestamp), text, marker=True))
+        self.add(make_marker(level, text, timestamp, self.pod.name, self.pod.uid))
 
 
 class LogFeed:
@@ -101,9 +103,9 @@ class LogFeed:
                 self._retire_stream(stream)
                 continue
             if pod.restarts > stream.pod.restarts:
-                message = f"the container of {pod.name} was restarted, {pod.restarts} times so far"
+                message = f"Container of {pod.name} restarted ({format_count(pod.restarts, 'restart')} in total)"
                 started_at = pod.get_start_time(ensemble.get_owner_group(pod).container)
-                stream.add_marker(message, started_at or self._clock.timestamp())
+                stream.add_marker(LogLevel.WARN, message, started_at or self._clock.timestamp())
                 self._schedule_flush()
             stream.pod = pod
         started = [pod for pod in pods if pod.uid not in self._streams and has_log(pod)]
@@ -140,8 +142,8 @@ class LogFeed:
         previous_uid = self._uids_by_name.get(pod.name)
         if previous_uid is not None and previous_uid != pod.uid:
             stream.keyer.key = max(other.keyer.key for other in self._streams.values())
-            message = f"{pod.name} has a new pod on {pod.node or 'no node yet'} (uid {pod.uid[:8]})"
-            stream.add_marker(message, self._clock.timestamp())
+            message = f"Pod {pod.name} recreated{f' on {pod.node}' if pod.node else ''} (UID {pod.uid[:8]})"
+            stream.add_marker(LogLevel.INFO, message, self._clock.timestamp())
             self._schedule_flush()
         self._uids_by_name[pod.name] = pod.uid
         task = spawn_task(self._follow(ensemble.get_owner_group(pod).container, stream), f"log {pod.name}")
@@ -172,12 +174,12 @@ class LogFeed:
                         stream.add(line)
                     self._mark_responded(stream)
             except Exception as error:  # noqa: BLE001  # the other members' logs must continue
-                reason = f"zktui failed to read it ({type(error).__name__}). {self._report_error(error)}"
+                reason = f"internal error ({type(error).__name__}). {self._report_error(error)}"
             await self._clock.sleep(END_MARKER_DELAY)
             failures = 0 if line_count else failures + 1
-            message = _describe_end(stream, reason)
+            level, message = _describe_end(stream, reason)
             if line_count or message != last_message:
-                stream.add_marker(message, self._clock.timestamp())
+                stream.add_marker(level, message, self._clock.timestamp())
                 last_message = message
             self._mark_responded(stream)
             await self._clock.sleep(RECONNECT_BACKOFF[min(failures, len(RECONNECT_BACKOFF) - 1)])
@@ -222,8 +224,8 @@ def has_log(pod: Pod) -> bool:
     return pod.phase not in ("", "Pending", "Unknown") or pod.restarts > 0
 
 
-def _describe_end(stream: _Stream, reason: str) -> str:
-    name = stream.pod.name
+def _describe_end(stream: _Stream, reason: str) -> tuple[LogLevel, str]:
+    """Return the marker for a stream's end. If lines may be missing, it has no level, so that filters keep it."""
     if stream.removed_at is not None or stream.pod.is_terminating:
-        return f"{name} has stopped"
-    return f"the stream was cut: {reason}" if reason else "the stream ended"
+        return LogLevel.INFO, f"Pod {stream.pod.name} stopped"
+    return LogLevel.NONE, f"Log stream interrupted: {reason}" if reason else "Log stream ended"

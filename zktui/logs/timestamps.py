@@ -33,7 +33,7 @@ def parse_time(text: str, now: float, zone: tzinfo | None = None) -> float:
         parsed = datetime.fromisoformat(stripped if len(stripped) <= MAX_DATETIME_CHARS else "")
         return (parsed if parsed.tzinfo is not None else parsed.replace(tzinfo=local_now.tzinfo)).timestamp()
     except (ValueError, OverflowError, OSError):
-        raise ValueError(f"{text!r} is no time such as {TIME_EXAMPLES}") from None
+        raise ValueError(f"Invalid time {text!r}. Use a value such as {TIME_EXAMPLES}") from None
 
 
 def format_log_stamp(timestamp: float) -> str:

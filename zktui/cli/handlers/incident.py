@@ -1,4 +1,4 @@
-"""`zktui incident`: print a timeline of what happened to an ensemble, with the log lines behind each entry."""
+"""`zktui incident`: print a summary of what happened to an ensemble, and a timeline with its log lines."""
 
 from __future__ import annotations
 
@@ -7,11 +7,13 @@ from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
+from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import echo, echo_json, warn
 from zktui.cli.handlers.select_ensemble import select_ensemble
 from zktui.core.cache.view import EnsembleView
 from zktui.logs.incident.collect import IncidentEvidence, IncidentSources, collect_evidence
 from zktui.logs.incident.model import IncidentEvent
+from zktui.logs.incident.summary import build_summary_document
 from zktui.logs.parser import parse_log_line
 from zktui.logs.timestamps import StampFormatter, format_log_stamp, parse_time
 from zktui.session import Session
@@ -49,16 +51,16 @@ async def run_incident(session: Session, request: IncidentRequest) -> int:
     evidence = await collect_evidence(sources, view, since, until)
     events = evidence.timeline
     if request.output == "json":
-        echo_json(_build_document(view, since, until, events, evidence), indent=2)
+        echo_json(_encode_incident(view, since, until, events, evidence), indent=2)
     else:
-        echo(_format_timeline(view, since, until, events, request))
+        echo(_format_incident(view, since, until, evidence, request))
     for problem in evidence.missing:
-        warn(f"Not everything is in it: {sanitize(problem)}.")
+        warn(f"The timeline is incomplete. Cannot read {sanitize(problem).rstrip('.')}.")
     return EXIT_FORBIDDEN if evidence.denied else EXIT_FAILED if evidence.missing else EXIT_OK
 
 
-def _format_timeline(
-    view: EnsembleView, since: float, until: float, events: Sequence[IncidentEvent], request: IncidentRequest
+def _format_incident(
+    view: EnsembleView, since: float, until: float, evidence: IncidentEvidence, request: IncidentRequest
 ) -> str:
     stamp_formatter = StampFormatter(utc=request.utc)
 
@@ -66,11 +68,16 @@ def _format_timeline(
         text = stamp_formatter.format(format_log_stamp(timestamp))
         return f"{text[:10]} {text[11:19]}{text[23:]}"
 
-    name = f"{sanitize(view.ensemble.namespace)}/{sanitize(view.ensemble.name)}"
-    rows = [f"{name} from {format_time(since)} to {format_time(until)}: {format_count(len(events), 'event')}"]
+    events = evidence.timeline
+    name = sanitize(f"{view.ensemble.namespace}/{view.ensemble.name}")
+    rows = [
+        format_document(build_summary_document(view, evidence, format_time)),
+        "",
+        f"Timeline of {name} from {format_time(since)} to {format_time(until)}: {format_count(len(events), 'event')}",
+    ]
     member_width = max((len(sanitize(event.member)) for event in events), default=0)
     for event in events:
-        repeats = f" ({event.count} times until {format_time(event.until)[11:19]})" if event.count > 1 else ""
+        repeats = f" ({event.count} times, last at {format_time(event.until)[11:19]})" if event.count > 1 else ""
         mark = "!" if event.severe else " "
         member = sanitize(event.member).ljust(member_width)
         rows.append(f"{format_time(event.timestamp)} {mark} {member}  {sanitize(event.text)}{repeats}")
@@ -78,11 +85,13 @@ def _format_timeline(
             line_time = stamp_formatter.format(line.stamp)[11:23]
             rows.append(f"{' ' * 11}{line_time}  {sanitize(parse_log_line(line.text).message, 8)}")
         if request.lines and event.count > request.lines and event.lines:
-            rows.append(f"{' ' * 11}… and {event.count - min(request.lines, len(event.lines))} more lines")
+            rows.append(
+                f"{' ' * 11}… and {format_count(event.count - min(request.lines, len(event.lines)), 'more line')}"
+            )
     return "\n".join(rows)
 
 
-def _build_document(
+def _encode_incident(
     view: EnsembleView, since: float, until: float, events: Sequence[IncidentEvent], evidence: IncidentEvidence
 ) -> dict[str, JsonValue]:
     return {

@@ -8,6 +8,7 @@ from collections.abc import Callable, Sequence
 
 from zktui.core.kube.unstructured import dump_json
 from zktui.core.log_buffer import LogLine
+from zktui.logs.markers import split_marker
 from zktui.logs.parser import LogLevel, parse_log_line
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import StampFormatter
@@ -62,7 +63,7 @@ def build_text_formatter(names: Sequence[str], pattern: SearchQuery, *, utc: boo
         time_text = stamp_formatter.format(stamp)
         prefix = (colorize(time_text, 2) if use_color else time_text) + (prefixes.get(pod) or build_prefix(pod))
         if marker:
-            return f"{prefix}{colorize(f'── {sanitize(text)} ──', 33)}"
+            return f"{prefix}{colorize(f'── {sanitize(split_marker(line)[1])} ──', 33)}"
         level, message, source = parse_log_line(text)
         color = _LEVEL_COLORS.get(level, 0)
         body = highlight(sanitize(message, _TAB_WIDTH), color) if use_color else sanitize(message, _TAB_WIDTH)
@@ -85,7 +86,7 @@ def build_json_formatter(namespace: str) -> LineFormatter:
             return ""
         fields = {"time": line.stamp or None, "namespace": namespace, "pod": line.pod or None, "uid": line.uid or None}
         if line.marker:
-            return dump_json({"kind": "Marker", **fields, "message": line.text}, ascii_only=ascii_only)
+            return dump_json({"kind": "Marker", **fields, "message": split_marker(line)[1]}, ascii_only=ascii_only)
         parsed = parse_log_line(line.text)
         parsed_fields = {"level": parsed.level or None, "message": parsed.message, "source": parsed.source or None}
         return dump_json({"kind": "Line", **fields, **parsed_fields, "text": line.text}, ascii_only=ascii_only)

@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import aclosing, suppress
-from typing import Literal
+from pathlib import Path
+from typing import TYPE_CHECKING, Literal
 
 from msgspec import Struct
 
@@ -19,6 +20,7 @@ from zktui.core.kube.objects import Pod
 from zktui.core.log_buffer import LogCursor, LogLine
 from zktui.logs.filter import LogFilter, StreamFilter, is_poll
 from zktui.logs.history import LogHistoryReader
+from zktui.logs.markers import to_step_marker
 from zktui.logs.parser import LogLevel
 from zktui.logs.query import SearchQuery
 from zktui.logs.sort_keys import stamp_sort_key
@@ -29,6 +31,9 @@ from zktui.util import terminal
 from zktui.util.concurrency import report_handled_error
 from zktui.util.errors import EXIT_FAILED, EXIT_FORBIDDEN, EXIT_INTERRUPTED, EXIT_OK, UsageError, ZktuiError
 from zktui.util.text import join_names, sanitize
+
+if TYPE_CHECKING:
+    from zktui.maintenance.model.run import JournalEvent
 
 POD_POLL_INTERVAL = 0.5
 """Seconds between checks for new or replaced pods."""
@@ -61,12 +66,13 @@ class LogsRequest(Struct, frozen=True):
 
 
 class _TimeRange(Struct, frozen=True):
-    """The time range to print, and the marker lines to merge into it."""
+    """The time range to print, and the steps of the run that it belongs to."""
 
     since: str = ""
     until: str = ""
     """An RFC 3339 time, or "" for no bound."""
-    markers: tuple[LogLine, ...] = ()
+    run_id: str = ""
+    steps: tuple[JournalEvent, ...] = ()
 
 
 async def run_logs(session: Session, request: LogsRequest) -> int:
@@ -77,14 +83,14 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
     pattern = SearchQuery(f"~{request.grep}" if request.grep else "")
     time_range = await _resolve_time_range(session, request)
     if request.follow and (request.previous or time_range.until):
-        raise UsageError("What is over can't be followed.", "Leave out --follow.")
+        raise UsageError("Cannot follow a previous container or a finished run.", "Remove --follow.")
     view = await select_ensemble(session)
     members = _select_pods(view, request.members)
     hidden = frozenset(member.pod.name for member in view.members) - {pod.name for pod in members}
     printer = _LogPrinter(view, request, pattern, hidden, time_range.until)
     pods = [pod for pod in members if has_log(pod) and (not request.previous or pod.restarts)]
     if request.previous and not pods:
-        raise ZktuiError("No container of these members was restarted: there is no log before the present one.")
+        raise ZktuiError("No previous logs: the selected members have not restarted.")
     _warn_of_missing_logs(members, pods, time_range, request)
     if time_range.since and not request.previous:
         _warn_of_restarts(view, pods, time_range.since)
@@ -95,19 +101,21 @@ async def run_logs(session: Session, request: LogsRequest) -> int:
     log_range = LogRange(read_tail, time_range.since, request.previous)
     containers = [(pod, view.ensemble.get_owner_group(pod).container) for pod in pods]
     start_cursor = LogCursor(format_log_stamp(session.clock.timestamp()), 0)
-    async with aclosing(history.read(containers, log_range, time_range.markers)) as batches:
+    names = {member.pod.name for member in view.members}
+    markers = [to_step_marker(time_range.run_id, step, names) for step in time_range.steps]
+    async with aclosing(history.read(containers, log_range, markers)) as batches:
         async for lines in _take_tail(batches, tail) if filter_tail and tail is not None else batches:
             if not printer.print_lines(lines):
                 break
     for name, reason in history.errors.items():
-        warn(f"The log of {sanitize(name)} is not whole: {sanitize(reason)}.")
+        warn(f"The log of {sanitize(name)} is incomplete: {sanitize(reason)}.")
     if request.follow and not printer.done:
         # For a member that had no lines to print, follow only new lines.
         cursors = {pod.uid: start_cursor for pod in pods} | history.cursors
         await _follow(session, view, printer, cursors)
         return EXIT_INTERRUPTED
     if pattern.has_timed_out:
-        warn("That regular expression takes too long on these lines, so that not all were searched. Use a simpler one.")
+        warn("The regular expression timed out, and some lines were not searched. Use a simpler expression.")
     if history.denied:
         return EXIT_FORBIDDEN
     return EXIT_FAILED if history.errors or pattern.has_timed_out else EXIT_OK
@@ -188,7 +196,7 @@ def _select_pods(view: EnsembleView, names: Sequence[str]) -> list[Pod]:
         matches = [pod for pod in pods if name == pod.name or (name.isdecimal() and pod.name.endswith(f"-{name}"))]
         if not matches:
             available = sanitize(join_names([pod.name for pod in pods]))
-            raise UsageError(f"There is no member {sanitize(name)}.", f"There are {available}.")
+            raise UsageError(f"Member {sanitize(name)} not found.", f"Members: {available}.")
         selected += [pod for pod in matches if pod not in selected]
     return selected
 
@@ -200,7 +208,7 @@ def _warn_of_missing_logs(
     if not request.previous:
         for pod in members:
             if pod not in pods:
-                warn(f"{sanitize(pod.name)} has no log yet: it is {sanitize(pod.status)}.")
+                warn(f"{sanitize(pod.name)} has no logs yet (status: {sanitize(pod.status)}).")
     for pod in pods:
         if (
             time_range.since
@@ -208,7 +216,7 @@ def _warn_of_missing_logs(
             and stamp_sort_key(format_log_stamp(pod.created_at)) > stamp_sort_key(time_range.since)
         ):
             created = format_log_stamp(pod.created_at)[:19]
-            warn(f"The pod of {sanitize(pod.name)} is from {created}Z: what an earlier one logged is gone with it.")
+            warn(f"Pod {sanitize(pod.name)} was created at {created}Z; earlier logs are unavailable.")
 
 
 def _warn_of_restarts(view: EnsembleView, pods: Sequence[Pod], since: str) -> None:
@@ -217,7 +225,7 @@ def _warn_of_restarts(view: EnsembleView, pods: Sequence[Pod], since: str) -> No
         started = pod.get_start_time(view.ensemble.get_owner_group(pod).container)
         if pod.restarts and started is not None and stamp_sort_key(format_log_stamp(started)) > stamp_sort_key(since):
             restarted = format_log_stamp(started)[:19]
-            warn(f"{sanitize(pod.name)} was restarted at {restarted}Z. Add --previous for the lines before.")
+            warn(f"{sanitize(pod.name)} restarted at {restarted}Z. Add --previous for earlier logs.")
 
 
 async def _resolve_time_range(session: Session, request: LogsRequest) -> _TimeRange:
@@ -229,10 +237,20 @@ async def _resolve_time_range(session: Session, request: LogsRequest) -> _TimeRa
         except ValueError as error:
             raise UsageError(f"--since: {error}.") from None
     if request.since or request.tail is not None:
-        raise UsageError("--run says itself which time is meant.", "Leave out --since and --tail.")
-    from zktui.cli.handlers.run_timeline import read_run_timeline  # noqa: PLC0415  # only --run reads journals
+        raise UsageError("--run cannot be combined with --since or --tail.", "Remove --since and --tail.")
+    return await asyncio.to_thread(_read_run_range, session.settings.state_dir, request.run)
 
-    started, ended, markers = await asyncio.to_thread(read_run_timeline, session.settings.state_dir, request.run)
-    since = format_log_stamp(started - RUN_MARGIN)
-    until = format_log_stamp(ended + RUN_MARGIN) if ended is not None else ""
-    return _TimeRange(since, until, markers)
+
+def _read_run_range(state_dir: Path, name: str) -> _TimeRange:
+    """Return the time range and the steps of a run. Raises ZktuiError if it is unknown or unreadable."""
+    # Only --run reads journals.
+    from zktui.maintenance.report.archive import select_past_run  # noqa: PLC0415
+    from zktui.maintenance.report.log_markers import load_markers  # noqa: PLC0415
+
+    run = select_past_run(state_dir, name)
+    if run.report is None:
+        raise ZktuiError(sanitize(f"Cannot read run {run.id}. {run.problem}"))
+    until = "" if run.report.in_progress else format_log_stamp(run.report.ended_at + RUN_MARGIN)
+    return _TimeRange(
+        format_log_stamp(run.report.started_at - RUN_MARGIN), until, run.id, tuple(load_markers(run.paths))
+    )

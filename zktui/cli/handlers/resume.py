@@ -6,22 +6,29 @@ import asyncio
 from typing import Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from zktui.cli.handlers.console import is_interactive, read_line
+from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.maintain import follow_run
 from zktui.cli.handlers.output import echo, warn
 from zktui.cli.handlers.unfinished import UnfinishedOverview, read_overview
-from zktui.cli.handlers.where import describe_lease, describe_run, format_headline
 from zktui.core import command_hints
 from zktui.maintenance.model.errors import CommandMissingError, RunStartError
 from zktui.maintenance.model.options import OptionChanges
 from zktui.maintenance.model.run import HoldKind, RunStatus, UnfinishedRun
-from zktui.maintenance.resume.takeover import require_command
+from zktui.maintenance.resume.document import (
+    build_discard_confirmation,
+    build_resume_confirmation,
+    build_unfinished_document,
+    get_owner,
+    list_members_up,
+)
+from zktui.maintenance.resume.takeover import PERMISSION_HINT, describe_active_run, require_command
 from zktui.maintenance.service import MaintenanceService
 from zktui.session import Session
 from zktui.util.errors import EXIT_FAILED, EXIT_OK, BlockedError, NotPermittedError, UsageError
-from zktui.util.redact import redact_secrets
-from zktui.util.text import sanitize
+from zktui.util.text import format_duration, sanitize, summarize_names
 
 LEASE_POLL_INTERVAL = 1.0
 """Seconds between reads of a Lease while waiting for it to expire."""
@@ -51,19 +58,14 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
         _check_absent_run(overview, request)
     run = select_run(overview.runs, request)
     if run is None:
-        echo(f"Nothing is unfinished in context {sanitize(session.context.context)}.")
+        echo(f"No unfinished runs in context {sanitize(session.context.context)}.")
         return EXIT_OK
     _check_resumable(run, request)
     if request.output == "text":
-        echo(describe_run(run, session.clock.timestamp()))
-        command = request.changes.apply(run.options).exec
-        if command is not None and command.template and not request.abort:
-            echo(f"  Command: {sanitize(redact_secrets(command.template))}")
-        if command is not None and request.abort:
-            echo("  If the --exec command is still running on this machine, it will be stopped.")
-    confirmation = request.confirmation or await _prompt_takeover(run)
-    if not request.yes and not confirmation and not await _confirm(run, request):
-        warn("Nothing was changed.")
+        _print_run(session, run, request)
+    confirmation = request.confirmation or await _prompt_takeover(run, session.context.context)
+    if not request.yes and not confirmation and not await _confirm(run, request, session.context.context):
+        warn("Canceled. Nothing was changed.")
         return EXIT_FAILED
     run = await _wait_until_free(session.maintenance, run)
     try:
@@ -80,6 +82,15 @@ async def run_resume(session: Session, request: ResumeRequest) -> int:
     return EXIT_OK if aborted else code
 
 
+def _print_run(session: Session, run: UnfinishedRun, request: ResumeRequest) -> None:
+    """Print the run with the options that it would continue with, and what the command is about to do."""
+    run = replace(run, options=request.changes.apply(run.options))
+    members_up = list_members_up(run, session.store.get_view())
+    details = build_unfinished_document(run, session.clock.timestamp(), members_up, with_actions=False)
+    confirmation = build_discard_confirmation(run) if request.abort else build_resume_confirmation(run)
+    echo(format_document((*details, *confirmation)))
+
+
 def _check_absent_run(overview: UnfinishedOverview, request: ResumeRequest) -> None:
     """Raise an error if a run that was not found here may still exist.
 
@@ -94,19 +105,17 @@ def _check_absent_run(overview: UnfinishedOverview, request: ResumeRequest) -> N
         verb = "abort" if request.abort else "resume"
         command = remote_run.connection_flags.format_zktui(verb, remote_run.run_id, namespace=remote_run.namespace)
         raise BlockedError(
-            f"No such run is unfinished in context {context}; {remote_run.run_id} is of {location}.",
-            f"There: {command}",
+            sanitize(f"Run {remote_run.run_id} belongs to {location}, not to context {context}. Nothing was changed."),
+            sanitize(f"To {verb} it: {command}"),
         )
     if overview.read_failures:
-        problem = (
-            f"Run {journal_runs[0].run_id} can't be resumed"
-            if journal_runs
-            else "Whether anything is unfinished is not known"
-        )
+        problem = f"Cannot read run {journal_runs[0].run_id}" if journal_runs else "Cannot check for unfinished runs"
         reasons = "; ".join(str(failure) for failure in overview.read_failures)
         denied = not journal_runs and any(failure.denied for failure in overview.read_failures)
         error_type = NotPermittedError if denied else BlockedError
-        raise error_type(sanitize(f"{problem}: {reasons}."), "Ask for a role that allows it.")
+        is_forbidden = any(failure.denied for failure in overview.read_failures)
+        hint = PERMISSION_HINT if is_forbidden else "Check the connection to the API server and try again."
+        raise error_type(sanitize(f"{problem}: {reasons}. Nothing was changed."), hint)
 
 
 def select_run(runs: tuple[UnfinishedRun, ...], request: ResumeRequest) -> UnfinishedRun | None:
@@ -114,20 +123,22 @@ def select_run(runs: tuple[UnfinishedRun, ...], request: ResumeRequest) -> Unfin
     if request.run:
         named = next((run for run in runs if run.run_id == request.run), None)
         if named is None:
-            raise UsageError(f"There is no unfinished run {request.run}.", f"See {command_hints.format_zktui('where')}")
+            hint = f"To list unfinished runs: {command_hints.format_zktui('where')}"
+            raise UsageError(f"Unfinished run {sanitize(request.run)} not found.", hint)
         return named
     if len(runs) > 1:
-        names = ", ".join(run.run_id for run in runs)
-        raise UsageError(f"Several runs are unfinished: {names}.", "Name one of them.")
+        names = sanitize(summarize_names((run.run_id for run in runs), 10))
+        raise UsageError(f"{len(runs)} runs are unfinished: {names}.", "Specify a run ID.")
     return runs[0] if runs else None
 
 
 def _check_resumable(run: UnfinishedRun, request: ResumeRequest) -> None:
     verb = "abort" if request.abort else "resume"
     if run.blocking_reason and not request.abort:
-        raise BlockedError(run.blocking_reason, f"How to finish it by hand: {command_hints.format_zktui('where')}")
+        hint = f"For the commands to finish it manually: {command_hints.format_zktui('where')}"
+        raise BlockedError(f"Cannot resume the run. {run.blocking_reason}", hint)
     if run.wait is None:
-        raise BlockedError(f"Run {run.run_id} is under way: {run.holder} is alive on this machine.", "Go there.")
+        raise BlockedError(*describe_active_run(run.run_id, run.holder))
     options = request.changes.apply(run.options)
     if run.needs_command and not request.abort:
         try:
@@ -136,28 +147,28 @@ def _check_resumable(run: UnfinishedRun, request: ResumeRequest) -> None:
             raise UsageError(error.message, error.hint) from error
     if run.confirmation and not request.confirmation and not is_interactive():
         command = command_hints.format_zktui(verb, "--take-over", run.confirmation, namespace=run.namespace)
-        hint = f"If it is no longer active: {command}"
-        raise BlockedError(f"Run {run.run_id} is {run.holder}'s: {format_headline(run)}.", hint)
+        hint = f"If the run is no longer active, take it over: {command}"
+        raise BlockedError(f"Run {run.run_id} is owned by {get_owner(run)}. Nothing was changed.", hint)
     if not request.yes and not request.confirmation and not is_interactive():
-        raise UsageError("There is no terminal to ask whether to resume it.", "Give --yes.")
+        raise UsageError("Cannot ask for confirmation without a terminal. Nothing was changed.", "Add --yes.")
     if not request.abort and options.hold.kind is HoldKind.ASK and not is_interactive():
-        hint = "Give --hold SECONDS or --hold leave, or resume it in a terminal."
-        raise UsageError("This run asks before it uncordons a node, and there is no terminal.", hint)
+        hint = "Add --hold SECONDS or --hold leave, or resume the run in a terminal."
+        raise UsageError("The run uses a manual hold, which needs a terminal. Nothing was changed.", hint)
 
 
-async def _prompt_takeover(run: UnfinishedRun) -> str:
+async def _prompt_takeover(run: UnfinishedRun, context: str) -> str:
     """Prompt for the confirmation that another user's run requires. The service rejects a wrong one later."""
     if not run.confirmation:
         return ""
-    echo(f"\nIt is {sanitize(run.holder)}'s. If they no longer work on it, type {sanitize(run.confirmation)}: ")
+    echo("\n" + sanitize(f"Take over the run from {get_owner(run)} in context {context}? Type {run.confirmation}: "))
     return (await read_line() or "").strip()
 
 
-async def _confirm(run: UnfinishedRun, request: ResumeRequest) -> bool:
+async def _confirm(run: UnfinishedRun, request: ResumeRequest, context: str) -> bool:
     if run.confirmation:
         return False  # the takeover prompt was left empty
-    verb = "End" if request.abort else "Go on with"
-    echo(f"\n{verb} run {sanitize(run.run_id)}? Type yes: ")
+    verb = "Discard" if request.abort else "Resume"
+    echo(f"\n{verb} run {sanitize(run.run_id)} in context {sanitize(context)}? Type yes: ")
     return (await read_line() or "").strip().lower() == "yes"
 
 
@@ -166,24 +177,24 @@ async def _wait_until_free(service: MaintenanceService, run: UnfinishedRun) -> U
     announced = warned_unreadable = False
     while not run.free:
         if not announced:
-            wait = f"{run.wait:.0f} s" if run.wait is not None else "a while"
-            warn(f"Watching its lease for {wait}, to make sure that it is not renewed.")
+            wait = f" {format_duration(run.wait)}" if run.wait is not None else ""
+            warn(f"Waiting{wait} for the run's Lease to expire…")
             announced = True
         await asyncio.sleep(LEASE_POLL_INTERVAL)
         runs = await service.list_unfinished()
         latest = next((candidate for candidate in runs if candidate.run_id == run.run_id), None)
         if latest is None and service.read_failures:
             if any(failure.denied for failure in service.read_failures):
-                text = f"Whether run {run.run_id} is under way is not known: {service.read_failures[0]}."
-                raise NotPermittedError(sanitize(text), "Nothing was changed. Ask for a role that allows it.")
+                text = f"Cannot check whether run {run.run_id} is active: {service.read_failures[0]}."
+                raise NotPermittedError(sanitize(text), f"Nothing was changed. {PERMISSION_HINT}")
             if not warned_unreadable:
-                warn(sanitize(f"Can't be read now, and is tried again: {service.read_failures[0]}"))
+                warn(sanitize(f"Read failed; retrying: {service.read_failures[0]}"))
                 warned_unreadable = True
             continue
         if latest is None:
-            raise BlockedError(f"Run {run.run_id} has ended.", "Nothing was changed.")
+            raise BlockedError(f"Run {run.run_id} has already ended.", "Nothing was changed.")
         if latest.renewed != run.renewed or latest.holder != run.holder:
-            text = f"Run {run.run_id} is under way: {describe_lease(latest, latest.renewed)}"
-            raise BlockedError(f"{text}.", f"{latest.holder or 'Somebody'} is at it.")
+            text = f"Run {run.run_id} is still active: its Lease was renewed. Nothing was changed."
+            raise BlockedError(sanitize(text), sanitize(f"Contact its owner: {get_owner(latest)}"))
         run = latest
     return run

@@ -2,24 +2,30 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Literal
 
 from msgspec import Struct
 
+from zktui.cli.handlers.document import format_document
 from zktui.cli.handlers.output import TextColumn, echo, echo_json, format_table, warn
 from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.model.run import JsonValue
-from zktui.maintenance.report.archive import PastRun, find_runs, list_runs
+from zktui.maintenance.report.archive import PastRun, list_runs, select_past_run
 from zktui.maintenance.report.as_json import to_document, to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import RunReport
+from zktui.maintenance.resume.document import build_journaled_document
+from zktui.maintenance.resume.from_journals import list_journaled_runs
 from zktui.maintenance.state.journal_metadata import parse_context
-from zktui.util.errors import EXIT_FAILED, EXIT_OK, UsageError
-from zktui.util.text import format_age, format_datetime, sanitize
+from zktui.util.errors import EXIT_FAILED, EXIT_OK
+from zktui.util.text import format_datetime, format_duration, sanitize
 
 OutputFormat = Literal["text", "json", "jsonl"]
+MAX_NODES_WIDTH = 60
+MAX_INTERRUPTED_RUNS = 3
 
 
 class RunsRequest(Struct, frozen=True):
@@ -33,46 +39,50 @@ def show_runs(state_dir: Path, request: RunsRequest) -> int:
     """Print the list of runs, or one report. Return 1 if that run is unreadable. Raises UsageError if it is unknown."""
     if not request.run:
         return _print_runs(list_runs(state_dir), state_dir, request.output)
-    candidates = find_runs(state_dir, request.run)
-    matches = [run for run in candidates if run.id == request.run] or list(candidates)
-    if not matches:
-        raise UsageError(f"There is no run {sanitize(request.run)} in {state_dir / 'runs'}.", "See: zktui runs")
-    if len(matches) > 1:
-        names = ", ".join(run.id for run in matches[:5])
-        raise UsageError(f"{sanitize(request.run)} may be any of {sanitize(names)}.", "Give more of its id.")
-    return _print_report(matches[0], request.output)
+    return _print_report(select_past_run(state_dir, request.run), request.output)
 
 
 def _print_runs(runs: Sequence[PastRun], state_dir: Path, output: OutputFormat) -> int:
     if output == "json":
-        documents: list[JsonValue] = [_build_run_document(run) for run in runs]
+        documents: list[JsonValue] = [_encode_run(run) for run in runs]
         echo_json({"apiVersion": "zktui/v1", "kind": "RunList", "runs": documents}, indent=2)
     elif output == "jsonl":
         for run in runs:
-            echo_json({"kind": "Run", **_build_run_document(run)})
+            echo_json({"kind": "Run", **_encode_run(run)})
     elif not runs:
-        echo(f"No run has been made from here: {state_dir / 'runs'} has none.")
+        echo(f"No runs found in {state_dir / 'runs'}.")
     else:
         echo(_format_runs(runs))
+        _warn_of_interrupted_runs(state_dir)
     for run in runs:
         if run.problem:
             warn(f"{sanitize(run.id)}: {sanitize(run.problem)}")
     return EXIT_OK
 
 
+def _warn_of_interrupted_runs(state_dir: Path) -> None:
+    """Describe the newest interrupted runs on standard error, so that standard output remains one table."""
+    runs = [run for run in list_journaled_runs(state_dir) if not (run.in_progress or run.status.has_ended)]
+    for run in runs[:MAX_INTERRUPTED_RUNS]:
+        if run.context is None or not run.context.demo:  # a demo cluster ends with its process
+            warn(f"\n{format_document(build_journaled_document(run, time.time()))}")
+
+
 def _format_runs(past_runs: Sequence[PastRun]) -> str:
     return format_table(
         past_runs,
         TextColumn("RUN", lambda run: run.id),
-        TextColumn("BEGAN", _from_report(lambda report: format_datetime(report.started_at))),
+        TextColumn("STARTED", _from_report(lambda report: format_datetime(report.started_at))),
         TextColumn(
-            "TOOK", _from_report(lambda report: format_age(report.ended_at - report.started_at)), align_right=True
+            "DURATION",
+            _from_report(lambda report: format_duration(report.ended_at - report.started_at)),
+            align_right=True,
         ),
         TextColumn("STATUS", lambda run: run.status),
         TextColumn("MOVED", _from_report(lambda report: str(len(report.member_moves))), align_right=True),
         TextColumn("ELECTIONS", _from_report(lambda report: str(len(report.elections))), align_right=True),
-        TextColumn("CORDONED", _from_report(lambda report: ",".join(report.cordoned) or "none")),
-        TextColumn("NODES", _from_report(lambda report: ",".join(get_strings(report.plan, "nodes")))),
+        TextColumn("CORDONED", _from_report(lambda report: _format_nodes(report.cordoned))),
+        TextColumn("NODES", _from_report(lambda report: _format_nodes(get_strings(report.plan, "nodes")))),
         TextColumn("CONTEXT", _from_report(_format_context)),
     )
 
@@ -82,12 +92,18 @@ def _from_report(format_cell: Callable[[RunReport], str]) -> Callable[[PastRun],
     return lambda run: "" if run.report is None else format_cell(run.report)
 
 
+def _format_nodes(names: Sequence[str]) -> str:
+    """Join the names if they are short or few, and otherwise count them. The report and the JSON list them all."""
+    text = ",".join(names) or "none"
+    return text if len(names) <= 1 or len(text) <= MAX_NODES_WIDTH else f"{names[0]},+{len(names) - 1}"
+
+
 def _format_context(report: RunReport) -> str:
     context = parse_context(report.plan)
-    return "?" if context is None else context.context
+    return "unknown" if context is None else context.context
 
 
-def _build_run_document(run: PastRun) -> dict[str, JsonValue]:
+def _encode_run(run: PastRun) -> dict[str, JsonValue]:
     report = run.report
     context = parse_context(report.plan) if report else None
     return {

@@ -93,7 +93,8 @@ async def _read_logs(sources: IncidentSources, view: EnsembleView, since: float,
     evidence.events += scanner.list_events()
     for pod in pods:
         if pod.created_at is not None and pod.created_at > since:
-            message = f"got this pod, on {pod.node}: what an earlier one logged is gone with it"
+            location = f" on {pod.node}" if pod.node else ""
+            message = f"Pod created{location}; earlier logs unavailable"
             event = IncidentEvent(pod.created_at, pod.created_at, "reborn", pod.name, message, source="pod")
             evidence.events.append(event)
 
@@ -116,7 +117,7 @@ async def _read_events(
             documents += reply.value
             continue
         reason = reply.message if isinstance(reply, Rejection) else reply.error
-        evidence.missing.append(f"Kubernetes' Events in {namespace}: {reason}")
+        evidence.missing.append(f"Kubernetes Events in {namespace}: {reason}")
         evidence.denied = evidence.denied or (isinstance(reply, Rejection) and reply.is_forbidden)
     pods = {member.pod.name for member in view.members}
     nodes = {member.pod.node for member in view.members}

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable
 
 from zktui.core.interfaces import ApiResource
@@ -15,20 +16,16 @@ _ROUTINE_REASONS = frozenset(
 )
 """The Event reasons that are irrelevant to an incident."""
 _REASON_DESCRIPTIONS = {
-    "Killing": "its container was told to stop",
-    "Started": "its container was started",
-    "Scheduled": "a node was found for it",
-    "FailedScheduling": "no node can take it",
-    "Evicted": "the kubelet evicted it",
-    "Preempted": "it had to make room for a pod of higher priority",
-    "TaintManagerEviction": "a taint of its node drove it out",
-    "Unhealthy": "a probe failed",
-    "BackOff": "its container keeps ending",
-    "OOMKilling": "the kernel ended a process for want of memory",
-    "SystemOOM": "the node ran out of memory",
-    "NodeNotReady": "the node is not ready",
-    "Rebooted": "the node was rebooted",
+    "FailedScheduling": "Cannot be scheduled",
+    "Evicted": "Evicted by the kubelet",
+    "Preempted": "Preempted by a higher-priority pod",
+    "TaintManagerEviction": "Evicted because of a node taint",
+    "OOMKilling": "Process killed: out of memory",
+    "SystemOOM": "Node out of memory",
 }
+_SELF_EXPLANATORY_REASONS = frozenset({"Killing", "Started", "Unhealthy", "BackOff", "NodeNotReady", "Rebooted"})
+"""The reasons whose messages say everything, such as "Readiness probe failed"."""
+_SCHEDULED_PATTERN = re.compile(r"Successfully assigned \S+ to (\S+)")
 
 
 def convert_kube_events(
@@ -45,12 +42,19 @@ def convert_kube_events(
         first = find_timestamp(document, ("firstTimestamp",), ("eventTime",)) or last
         if reason in _ROUTINE_REASONS or last is None or first is None or last < since or first > until:
             continue
-        description = _REASON_DESCRIPTIONS.get(reason, reason)
-        message = " ".join(get_text(document, "message").split())
-        text = f"{description}: {message}" if message else description
+        text = _describe_event(reason, " ".join(get_text(document, "message").split()))
         count = get_int(document, "series", "count") or get_int(document, "count") or 1
         warning = get_text(document, "type") == "Warning" or reason == "Killing"
         member = name if kind == "Pod" else ""
         sentence = text if kind == "Pod" else f"{name}: {text}"
         events.append(IncidentEvent(max(first, since), last, reason, member, sentence, warning, count, (), "event"))
     return events
+
+
+def _describe_event(reason: str, message: str) -> str:
+    if reason == "Scheduled" and (match := _SCHEDULED_PATTERN.fullmatch(message)):
+        return f"Scheduled on {match[1]}"
+    if message and reason in _SELF_EXPLANATORY_REASONS:
+        return message
+    description = _REASON_DESCRIPTIONS.get(reason, reason)
+    return f"{description}: {message}" if message else description

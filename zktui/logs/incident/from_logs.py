@@ -14,7 +14,7 @@ from msgspec import Struct
 
 from zktui.core.log_buffer import LogLine
 from zktui.logs.incident.model import MAX_EVIDENCE_LINES, IncidentEvent
-from zktui.util.text import format_count, join_names, parse_timestamp
+from zktui.util.text import format_count, format_duration, join_names, parse_timestamp
 
 
 class LogSignature(Struct, frozen=True):
@@ -24,7 +24,7 @@ class LogSignature(Struct, frozen=True):
     substring: str
     """Text that every such line contains. This check alone rejects most lines."""
     describe: Callable[[Sequence[str]], str]
-    """Builds the sentence that follows the member's name, from what `value_pattern` captured in each line."""
+    """Builds the event's text, from what `value_pattern` captured in each line."""
     value_pattern: re.Pattern[str] | None = None
     severe: bool = False
 
@@ -38,7 +38,7 @@ def _with_max_duration(template: str) -> Callable[[Sequence[str]], str]:
 
     def describe(values: Sequence[str]) -> str:
         longest = max((int(value) for value in values if value.isdecimal()), default=0)
-        return template.format(f"{longest} ms" if longest < 10_000 else f"{longest / 1000:.0f} s")
+        return template.format(f"{longest}ms" if longest < 1000 else format_duration(longest / 1000))
 
     return describe
 
@@ -49,46 +49,50 @@ def _with_distinct_values(template: str, limit: int = 4) -> Callable[[Sequence[s
     def describe(values: Sequence[str]) -> str:
         names = list(dict.fromkeys(filter(None, values)))
         more = [f"{len(names) - limit} more"] if len(names) > limit else []
-        return template.format(join_names([*names[:limit], *more], empty="another"))
+        return template.format(join_names([*names[:limit], *more], empty="(unknown)"))
 
     return describe
 
 
 def _describe_expired(values: Sequence[str]) -> str:
-    return f"expired {format_count(len(set(values)), 'session')}: their ephemeral znodes went too"
+    return f"Expired {format_count(len(set(values)) or 1, 'session')}; ephemeral znodes deleted"
 
 
 _DURATION_PATTERN = re.compile(r"took (\d{1,12}) ?ms")
 SIGNATURES = (
-    LogSignature("leads", "LEADING - LEADER ELECTION TOOK", _fixed_text("was elected leader"), severe=True),
-    LogSignature("follows", "FOLLOWING - LEADER ELECTION TOOK", _fixed_text("follows a leader")),
+    LogSignature("leads", "LEADING - LEADER ELECTION TOOK", _fixed_text("Elected leader"), severe=True),
+    LogSignature("follows", "FOLLOWING - LEADER ELECTION TOOK", _fixed_text("Joined as a follower")),
     LogSignature(
         "stepped-down",
         "Shutdown called. For the reason ",
-        _with_distinct_values("stopped leading: {}", 1),
+        _with_distinct_values("Stepped down as leader: {}", 1),
         re.compile(r"For the reason (.{1,120})"),
         severe=True,
     ),
     LogSignature(
         "stepped-down",
         "shutdown Leader! reason: ",
-        _with_distinct_values("stopped leading: {}", 1),
+        _with_distinct_values("Stepped down as leader: {}", 1),
         re.compile(r"reason: (.{1,120})"),
         severe=True,
     ),
-    LogSignature("leader-lost", "Exception when following the leader", _fixed_text("lost its leader"), severe=True),
-    LogSignature("leader-lost", "Disconnected from leader (with", _fixed_text("lost its leader"), severe=True),
+    LogSignature(
+        "leader-lost", "Exception when following the leader", _fixed_text("Lost connection to the leader"), severe=True
+    ),
+    LogSignature(
+        "leader-lost", "Disconnected from leader (with", _fixed_text("Lost connection to the leader"), severe=True
+    ),
     LogSignature(
         "fsync",
         "fsync-ing the write ahead log in",
-        _with_max_duration("waited for its disk: an fsync took {}"),
+        _with_max_duration("Slow disk: fsync took {}"),
         _DURATION_PATTERN,
         severe=True,
     ),
     LogSignature(
         "pause",
         "Detected pause in JVM or host machine",
-        _with_max_duration("stood still for {}: garbage collection, or a node without CPU"),
+        _with_max_duration("JVM paused for {} (garbage collection or CPU starvation)"),
         re.compile(r"approximately (\d{1,12}) ?ms"),
         severe=True,
     ),
@@ -98,32 +102,34 @@ SIGNATURES = (
     LogSignature(
         "connections",
         "Too many connections from ",
-        _with_distinct_values("refused clients that have too many connections: {}"),
+        _with_distinct_values("Refused clients with too many connections: {}"),
         re.compile(r"connections from /?([^ ]{1,80})"),
         severe=True,
     ),
-    LogSignature("snap", "Getting a snapshot from leader", _fixed_text("took a whole snapshot from its leader (SNAP)")),
     LogSignature(
-        "diff", "Getting a diff from the leader", _fixed_text("took from its leader what it had missed (DIFF)")
+        "snap", "Getting a snapshot from leader", _fixed_text("Synced a full snapshot from the leader (SNAP)")
+    ),
+    LogSignature(
+        "diff", "Getting a diff from the leader", _fixed_text("Synced missed transactions from the leader (DIFF)")
     ),
     LogSignature(
         "trunc",
         "Truncating log to get in sync with the leader",
-        _fixed_text("dropped transactions that its leader does not have (TRUNC)"),
+        _fixed_text("Truncated transactions that the leader does not have (TRUNC)"),
         severe=True,
     ),
-    LogSignature("memory", "java.lang.OutOfMemoryError", _fixed_text("ran out of memory"), severe=True),
-    LogSignature("disk", "No space left on device", _fixed_text("has a full disk"), severe=True),
+    LogSignature("memory", "java.lang.OutOfMemoryError", _fixed_text("Out of memory (OutOfMemoryError)"), severe=True),
+    LogSignature("disk", "No space left on device", _fixed_text("Disk full"), severe=True),
     LogSignature(
         "unreachable",
         "Cannot open channel to ",
-        _with_distinct_values("could not reach server {}"),
+        _with_distinct_values("Cannot connect to server {}"),
         re.compile(r"channel to (\d{1,10})"),
     ),
     LogSignature(
-        "severe", "Severe unrecoverable error", _fixed_text("ended by an error that it can't recover from"), severe=True
+        "severe", "Severe unrecoverable error", _fixed_text("Exited after an unrecoverable error"), severe=True
     ),
-    LogSignature("started", "Starting quorum peer", _fixed_text("started")),
+    LogSignature("started", "Starting quorum peer", _fixed_text("Server started")),
 )
 SIGNATURE_SUBSTRINGS = tuple(signature.substring for signature in SIGNATURES)
 

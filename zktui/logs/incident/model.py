@@ -8,6 +8,33 @@ from zktui.core.log_buffer import LogLine
 
 MAX_EVIDENCE_LINES = 50
 """The number of log lines that are kept for one event. `IncidentEvent.count` has the total."""
+_PROBLEM_LABELS = {
+    "fsync": "slow disk",
+    "pause": "JVM pause",
+    "expired": "expired sessions",
+    "connections": "connection limit reached",
+    "trunc": "transaction log truncated",
+    "memory": "out of memory",
+    "disk": "disk full",
+    "severe": "fatal error",
+    "evict": "maintenance eviction",
+    "Killing": "container stop",
+    "FailedScheduling": "scheduling failure",
+    "Evicted": "kubelet eviction",
+    "Preempted": "preemption",
+    "TaintManagerEviction": "taint eviction",
+    "Unhealthy": "failed probe",
+    "BackOff": "container back-off",
+    "OOMKilling": "OOM kill",
+    "SystemOOM": "node out of memory",
+    "NodeNotReady": "node NotReady",
+    "Rebooted": "node reboot",
+}
+
+
+def get_problem_label(kind: str) -> str:
+    """Return a noun phrase for a kind of event. The reason of an unknown Kubernetes Event stands for itself."""
+    return _PROBLEM_LABELS.get(kind, kind)
 
 
 class IncidentEvent(Struct, frozen=True):

@@ -7,9 +7,9 @@ from operator import attrgetter
 
 from msgspec.structs import replace
 
-from zktui.logs.incident.model import IncidentEvent
+from zktui.logs.incident.model import IncidentEvent, get_problem_label
 from zktui.maintenance.model.run import JournalEvent
-from zktui.util.text import format_age
+from zktui.util.text import format_duration
 
 CAUSE_WINDOW = 30.0
 """The number of seconds before a loss that are searched for its cause."""
@@ -40,9 +40,9 @@ def build_timeline(events: Iterable[IncidentEvent]) -> tuple[IncidentEvent, ...]
         if event.kind in _LOSS_KINDS:
             cause = _find_cause(timeline, leader if event.kind == "leader-lost" else event.member, event.timestamp)
             if cause is not None:
-                subject = f"{cause.member} " if cause.source == "log" else f"{cause.member}: "
-                delay = format_age(event.timestamp - cause.timestamp)
-                annotated = replace(event, text=f"{event.text}, {delay} after {subject}{cause.text}")
+                delay = format_duration(event.timestamp - cause.timestamp)
+                hint = f"{delay} after {get_problem_label(cause.kind)} on {cause.member}"
+                annotated = replace(event, text=f"{event.text} ({hint})")
         elif event.kind == "leads":
             leader = event.member
         timeline.append(annotated)

@@ -17,6 +17,8 @@ from zktui.maintenance.report.as_json import to_jsonl
 from zktui.maintenance.report.markdown import to_markdown
 from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport, build_report
 from zktui.maintenance.state.journal import from_json, has_live_writer, iter_journals, parse_journal_name
+from zktui.util.errors import UsageError
+from zktui.util.text import sanitize, summarize_names
 
 STATUS_RUNNING = "running"
 """The status of a run that a process on this machine is executing."""
@@ -67,6 +69,18 @@ def find_runs(state_dir: Path, name: str) -> tuple[PastRun, ...]:
     return tuple(_load_run(run_id, paths) for run_id, paths in _group_journals(state_dir) if run_id.startswith(name))
 
 
+def select_past_run(state_dir: Path, name: str) -> PastRun:
+    """Return the run with this id, or the only one that `find_runs` finds. Raises UsageError otherwise."""
+    candidates = find_runs(state_dir, name)
+    matches = [run for run in candidates if run.id == name] or candidates
+    if not matches:
+        raise UsageError(sanitize(f"Run {name} not found in {state_dir / 'runs'}."), "To list runs: zktui runs")
+    if len(matches) > 1:
+        message = f"Run ID {name} is ambiguous. It matches {summarize_names(run.id for run in matches)}."
+        raise UsageError(sanitize(message), "Specify more of the ID.")
+    return matches[0]
+
+
 def save_report(journal: Path) -> str:
     """Write the report of this journal's run beside it, as Markdown and as JSON lines, covering all of its parts.
 
@@ -81,7 +95,7 @@ def save_report(journal: Path) -> str:
         _write_atomically(get_report_path(journal.parent, run_id, ".md"), to_markdown(report))
         _write_atomically(get_report_path(journal.parent, run_id, ".report.jsonl"), to_jsonl(report))
     except OSError as error:
-        return f"The report of the run could not be written: {error.strerror}."
+        return f"Cannot write the run's report: {error.strerror}."
     return ""
 
 
@@ -123,12 +137,12 @@ def salvage_events(path: Path) -> tuple[tuple[JournalEvent, ...], str]:
     try:
         file_stat = path.stat()
         if not stat.S_ISREG(file_stat.st_mode):
-            return (), f"{path.name} is no file."
+            return (), f"{path.name} is not a regular file."
         if file_stat.st_size > MAX_JOURNAL_BYTES:
-            return (), f"{path.name} has {file_stat.st_size // 1_000_000} MB: not read."
+            return (), f"{path.name} is too large to read ({file_stat.st_size // 1_000_000} MB)."
         raw = path.read_bytes()
     except OSError as error:
-        return (), f"{path.name} can't be read: {error.strerror}."
+        return (), f"Cannot read {path.name}: {error.strerror}."
     events: list[JournalEvent] = []
     complete_lines = raw.split(b"\n")[:-1]
     for number, line in enumerate(complete_lines, 1):
@@ -136,9 +150,9 @@ def salvage_events(path: Path) -> tuple[tuple[JournalEvent, ...], str]:
             parsed = cast(JsonValue, json.loads(line))
             event = from_json(parsed if isinstance(parsed, dict) else {})
         except (ValueError, RecursionError):
-            return tuple(events), f"{path.name} is corrupted in line {number}."
+            return tuple(events), f"{path.name} is corrupted at line {number}."
         if event.seq != number:
-            return tuple(events), f"{path.name} is corrupted: line {number} says that it is number {event.seq}."
+            return tuple(events), f"{path.name} is corrupted: line {number} has sequence number {event.seq}."
         events.append(event)
     return tuple(events), "" if events else f"{path.name} is empty."
 
@@ -148,5 +162,6 @@ def _load_run(run_id: str, paths: Sequence[Path]) -> PastRun:
     if report is None:
         return PastRun(run_id, tuple(paths), STATUS_BROKEN, None, problem)
     report = report if report.run_id else replace(report, run_id=run_id)
-    running = report.status == STATUS_UNATTENDED and any(path.is_file() and has_live_writer(path) for path in paths)
-    return PastRun(run_id, tuple(paths), STATUS_RUNNING if running else report.status, report, problem)
+    if report.status == STATUS_UNATTENDED and any(path.is_file() and has_live_writer(path) for path in paths):
+        report = replace(report, in_progress=True, message="Run in progress. This report covers it so far.")
+    return PastRun(run_id, tuple(paths), STATUS_RUNNING if report.in_progress else report.status, report, problem)

@@ -15,10 +15,10 @@ from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, QUORUM_
 from zktui.maintenance.state.journal_metadata import parse_context
 from zktui.maintenance.state.work_record import node_info_to_json
 
-Document = dict[str, JsonValue]
+JsonObject = dict[str, JsonValue]
 
 
-def to_document(report: RunReport) -> Document:
+def to_document(report: RunReport) -> JsonObject:
     """Return the report as one document. Times are seconds since the epoch, and unknown values are null."""
     return {
         "apiVersion": "zktui/v1",
@@ -42,7 +42,7 @@ def to_jsonl(report: RunReport) -> str:
     return "".join(dump_json(line) + "\n" for line in _iter_lines(report))
 
 
-def _iter_lines(report: RunReport) -> Iterator[Document]:
+def _iter_lines(report: RunReport) -> Iterator[JsonObject]:
     yield _encode_summary(report)
     for kind, items in (
         ("node", [_encode_node(node) for node in report.nodes]),
@@ -62,7 +62,7 @@ def _iter_lines(report: RunReport) -> Iterator[Document]:
             yield {"kind": kind, **item}
 
 
-def _encode_summary(report: RunReport) -> Document:
+def _encode_summary(report: RunReport) -> JsonObject:
     fully_probed = not report.unprobed and not report.remote_parts
     fully_polled = report.poll_count and report.all_polls_counted and not report.unwatched
     return {
@@ -93,16 +93,16 @@ def _encode_summary(report: RunReport) -> Document:
     }
 
 
-def _encode_outage_bounds(report: RunReport, kind: str) -> Document:
+def _encode_outage_bounds(report: RunReport, kind: str) -> JsonObject:
     min_seconds, max_seconds = report.sum_outage_seconds(kind)
     return {"atLeast": round(min_seconds, 3), "atMost": round(max_seconds, 3) if max_seconds is not None else None}
 
 
-def _encode_blind_spot(spot: BlindSpot) -> Document:
+def _encode_blind_spot(spot: BlindSpot) -> JsonObject:
     return {"from": spot.started_at, "to": spot.ended_at, "seconds": round(spot.seconds, 3)}
 
 
-def _encode_node(node: NodeTimeline) -> Document:
+def _encode_node(node: NodeTimeline) -> JsonObject:
     return {
         "node": node.name,
         "cordoned": node.cordoned_at,
@@ -114,8 +114,12 @@ def _encode_node(node: NodeTimeline) -> Document:
     }
 
 
-def _encode_evidence(evidence: NodeEvidence) -> Document:
-    command: Document = {"attempts": evidence.attempts, "status": evidence.exec_status, "exitCode": evidence.exit_code}
+def _encode_evidence(evidence: NodeEvidence) -> JsonObject:
+    command: JsonObject = {
+        "attempts": evidence.attempts,
+        "status": evidence.exec_status,
+        "exitCode": evidence.exit_code,
+    }
     return {
         "outcome": evidence.outcome or None,
         "exec": command if evidence.exec_status else None,
@@ -128,7 +132,7 @@ def _encode_evidence(evidence: NodeEvidence) -> Document:
     }
 
 
-def _encode_eviction(move: EvictionRecord) -> Document:
+def _encode_eviction(move: EvictionRecord) -> JsonObject:
     return {
         "namespace": move.namespace,
         "pod": move.pod,
@@ -143,7 +147,7 @@ def _encode_eviction(move: EvictionRecord) -> Document:
     }
 
 
-def _encode_election(election: Election) -> Document:
+def _encode_election(election: Election) -> JsonObject:
     return {
         "time": election.timestamp,
         "ensemble": election.ensemble,
@@ -153,7 +157,7 @@ def _encode_election(election: Election) -> Document:
     }
 
 
-def _encode_outage(outage: Outage) -> Document:
+def _encode_outage(outage: Outage) -> JsonObject:
     return {
         "time": outage.timestamp,
         "ensemble": outage.ensemble,
@@ -164,7 +168,7 @@ def _encode_outage(outage: Outage) -> Document:
     }
 
 
-def _encode_quorum(period: QuorumPeriod) -> Document:
+def _encode_quorum(period: QuorumPeriod) -> JsonObject:
     return {
         "time": period.timestamp,
         "ensemble": period.ensemble,
@@ -176,7 +180,7 @@ def _encode_quorum(period: QuorumPeriod) -> Document:
     }
 
 
-def _encode_budget(point: BudgetPoint) -> Document:
+def _encode_budget(point: BudgetPoint) -> JsonObject:
     return {
         "time": point.timestamp,
         "budget": point.budget,
@@ -199,7 +203,7 @@ def _encode_probe(probe: ProbeSummary | None) -> JsonValue:
     }
 
 
-def _encode_session(session: ProbeSession) -> Document:
+def _encode_session(session: ProbeSession) -> JsonObject:
     return {
         "namespace": session.namespace,
         "session": session.home,
@@ -214,7 +218,7 @@ def _encode_session(session: ProbeSession) -> Document:
     }
 
 
-def _encode_gap(gap: ProbeGap) -> Document:
+def _encode_gap(gap: ProbeGap) -> JsonObject:
     return {
         "time": gap.timestamp,
         "seconds": round(gap.seconds, 3),
@@ -225,6 +229,6 @@ def _encode_gap(gap: ProbeGap) -> Document:
     }
 
 
-def _encode_message(message: JournalMessage) -> Document:
-    document: Document = {"time": message.timestamp, "kind": message.kind, "text": message.text}
+def _encode_message(message: JournalMessage) -> JsonObject:
+    document: JsonObject = {"time": message.timestamp, "kind": message.kind, "text": message.text}
     return {**document, **{key: value for key, value in (("node", message.node), ("pod", message.pod)) if value}}

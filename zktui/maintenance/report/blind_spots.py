@@ -1,7 +1,7 @@
 """Find the periods of a run that were not monitored, and that the report's figures therefore do not cover.
 
-A resumed run has journals from several processes. Nothing is polled between two of them, and the probe results of a
-killed process are lost.
+A resumed run has one journal for each part. Nothing is polled between two parts, and the probe results of a killed
+process are lost. A new part does not imply a new process: one screen can abort a run and resume it later.
 """
 
 from __future__ import annotations
@@ -11,7 +11,9 @@ from collections.abc import Iterator, Sequence
 from msgspec import Struct
 
 from zktui.maintenance.model.run import JournalEvent
-from zktui.util.text import format_age, format_count
+from zktui.util.text import format_duration, format_time
+
+_ENDINGS = {"abort": "after an abort", "failed": "after a failure"}
 
 
 class BlindSpot(Struct, frozen=True):
@@ -19,6 +21,8 @@ class BlindSpot(Struct, frozen=True):
 
     started_at: float
     ended_at: float
+    after: str = ""
+    """The kind of event that ended the part before it: abort or failed. Empty if the part has no recorded end."""
 
     @property
     def seconds(self) -> float:
@@ -26,15 +30,19 @@ class BlindSpot(Struct, frozen=True):
 
 
 def find_unwatched_periods(parts: Sequence[Sequence[JournalEvent]]) -> Iterator[BlindSpot]:
-    """Yield the periods from one process's last event to the next quorum observation by a later process."""
-    last: float | None = None
+    """Yield the periods from one part's last event to the next quorum observation by a later part."""
+    previous: Sequence[JournalEvent] = ()
     for part in parts:
         first = next((event.timestamp for event in part if event.kind == "quorum"), None)
         if first is None:
             continue
-        if last is not None:
-            yield BlindSpot(last, first)
-        last = part[-1].timestamp
+        if previous:
+            yield BlindSpot(previous[-1].timestamp, first, _find_ending(previous))
+        previous = part
+
+
+def _find_ending(part: Sequence[JournalEvent]) -> str:
+    return next((event.kind for event in reversed(part) if event.kind in _ENDINGS), "")
 
 
 def find_unprobed_periods(parts: Sequence[Sequence[JournalEvent]], *, running: bool = False) -> Iterator[BlindSpot]:
@@ -65,13 +73,21 @@ def sum_seconds(spots: Sequence[BlindSpot]) -> float:
     return sum(spot.seconds for spot in spots)
 
 
-def format_coverage_caveat(spots: Sequence[BlindSpot], remote_parts: int = 0, verb: str = "watched") -> str:
+def format_coverage_caveat(spots: Sequence[BlindSpot], remote_parts: int = 0, verb: str = "monitored") -> str:
     """Return the caveat for a figure that omits these periods and the parts on other machines, or ""."""
-    caveats = [f"{format_age(sum_seconds(spots))} not {verb}"] if spots else []
-    return ", ".join([*caveats, *(["earlier programs not counted"] if remote_parts else [])])
+    caveats = [f"{format_duration(sum_seconds(spots))} not {verb}"] if spots else []
+    return ", ".join([*caveats, *(["excludes other machines"] if remote_parts else [])])
+
+
+def format_period(spot: BlindSpot) -> str:
+    return f"{format_time(spot.started_at)} to {format_time(spot.ended_at)} ({format_duration(spot.seconds)})"
+
+
+def describe_unwatched(spot: BlindSpot) -> str:
+    """Describe a period without polls. The journals show why the run stopped, but not whether zktui was running."""
+    return f"{format_period(spot)} {_ENDINGS.get(spot.after, 'after an interruption')}"
 
 
 def describe_remote_parts(remote_parts: int) -> str:
-    subject = f"{format_count(remote_parts, 'program')} before {'these' if remote_parts > 1 else 'this one'}"
-    caveat = "what happened then is in the journal there, and is not counted here"
-    return f"{subject} worked at it on another machine: {caveat}"
+    parts = "The first part" if remote_parts == 1 else f"The first {remote_parts} parts"
+    return f"{parts} of the run ran on another machine. This report covers only the journals on this machine."

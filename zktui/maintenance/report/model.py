@@ -26,9 +26,11 @@ from zktui.maintenance.report.outages import (
     QuorumPeriod,
     find_elections,
     find_outages,
+    format_bound,
     parse_quorum_periods,
     split_parts,
 )
+from zktui.util.text import format_duration
 
 STATUS_UNATTENDED = "unattended"
 """The status of a run whose process exited or died before the journal recorded the run's end."""
@@ -94,7 +96,9 @@ class RunReport(Struct, frozen=True):
     ended_at: float
     """The time of the journal's last event."""
     parts: int = 1
-    """The number of processes that executed the run, which is more than one if it was resumed."""
+    """The number of journals, which is more than one if the run was resumed or discarded."""
+    resume_count: int = 0
+    """How often the run was resumed. A part that only discarded it does not count."""
     remote_parts: int = 0
     """The number of earlier processes whose journals are on other machines. The report does not count their work."""
     unwatched: tuple[BlindSpot, ...] = ()
@@ -121,6 +125,8 @@ class RunReport(Struct, frozen=True):
     """Whether every process reported its poll count. A killed process does not."""
     cordoned: tuple[str, ...] = ()
     """The nodes that this run left cordoned, according to its journal."""
+    in_progress: bool = False
+    """Whether a process on this machine is still executing the run, whose journal therefore has no end yet."""
 
     @property
     def member_moves(self) -> tuple[EvictionRecord, ...]:
@@ -135,13 +141,14 @@ class RunReport(Struct, frozen=True):
         """
         if move.deleted_at is None or move.rejoined_at is None:
             return ""
-        bound = ""
+        seconds = move.rejoined_at - move.deleted_at
+        text = format_duration(seconds)
         for spot in self.unwatched:
             if move.evicted_at <= spot.ended_at and spot.started_at < move.deleted_at:
-                bound = " at least"
+                text = f"at least {format_bound(seconds, upper=False)}"
             elif move.deleted_at <= spot.started_at and spot.ended_at <= move.rejoined_at:
-                bound = " at most"
-        return f"{move.rejoined_at - move.deleted_at:.1f} s{bound}"
+                text = f"up to {format_bound(seconds, upper=True)}"
+        return text
 
     def sum_outage_seconds(self, kind: str) -> tuple[float, float | None]:
         """Return the lower and upper bound of the total outage time of this kind, over all ensembles.
@@ -164,7 +171,7 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
     is empty.
     """
     if not events:
-        raise ValueError("a run without a line in its journal")
+        raise ValueError("the run's journal is empty")
     plans = [event for event in events if event.kind == "plan"]
     plan: Mapping[str, JsonValue] = plans[0].data if plans else {}
     parts = tuple(split_parts(events))
@@ -181,6 +188,7 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
         started_at=events[0].timestamp,
         ended_at=events[-1].timestamp,
         parts=len(parts),
+        resume_count=count_remote_parts(parts) + sum(not _only_discards(part) for part in parts[1:]),
         remote_parts=count_remote_parts(parts),
         unwatched=tuple(find_unwatched_periods(parts)),
         unprobed=tuple(find_unprobed_periods(parts, running=probe is not None)) if probe_summary is not None else (),
@@ -202,6 +210,12 @@ def build_report(events: Sequence[JournalEvent], probe: ProbeSummary | None = No
     )
 
 
+def _only_discards(part: Sequence[JournalEvent]) -> bool:
+    """Return whether a part aborted the run without working on a node."""
+    kinds = {event.kind for event in part}
+    return "abort" in kinds and kinds.isdisjoint((*_NODE_STEP_KINDS, "gate", "evict", "exec", "work", "rejoined"))
+
+
 def _to_message(event: JournalEvent) -> JournalMessage:
     return JournalMessage(event.timestamp, event.kind, event.text, event.node, event.pod)
 
@@ -216,7 +230,7 @@ def _find_outcome(events: Sequence[JournalEvent]) -> tuple[str, str, tuple[str, 
             return _STATUS_BY_EVENT_KIND[event.kind], event.text, _infer_cordoned_nodes(events)
         if event.kind == "plan":
             break
-    return STATUS_UNATTENDED, "The program ended before the run did.", _infer_cordoned_nodes(events)
+    return STATUS_UNATTENDED, "Run interrupted: the journal does not record its end.", _infer_cordoned_nodes(events)
 
 
 _STATUS_BY_EVENT_KIND = {

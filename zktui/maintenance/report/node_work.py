@@ -11,6 +11,7 @@ from zktui.core.kube.objects import NodeInfo
 from zktui.core.kube.unstructured import get_string
 from zktui.maintenance.model.node_work import ExecStatus, WorkOutcome, describe_node
 from zktui.maintenance.model.run import JournalEvent, JsonValue
+from zktui.util.text import format_duration
 
 
 class NodeEvidence(Struct, frozen=True):
@@ -87,16 +88,16 @@ def describe_evidence(evidence: NodeEvidence) -> str:
     elif evidence.before is not None and evidence.after is not None:
         parts.append(describe_node(evidence.before, evidence.after, ready=evidence.ready is True))
     if evidence.heartbeat_age is not None:
-        parts.append(f"last heartbeat {evidence.heartbeat_age:.0f} s earlier")
+        parts.append(f"last heartbeat {format_duration(evidence.heartbeat_age)} earlier")
     if evidence.outcome in _OUTCOME_TEXTS:
         parts.append(_OUTCOME_TEXTS[evidence.outcome])
     return "; ".join(parts)
 
 
 _OUTCOME_TEXTS = {
-    WorkOutcome.OVERRIDDEN.value: "the user continued without proof of completion",
-    WorkOutcome.LEFT_CORDONED.value: "left cordoned with its work incomplete",
-    WorkOutcome.NODE_GONE.value: "the command was not run",
+    WorkOutcome.OVERRIDDEN.value: "continued by the user; completion not verified",
+    WorkOutcome.LEFT_CORDONED.value: "left cordoned; maintenance incomplete",
+    WorkOutcome.NODE_GONE.value: "command not run",
 }
 
 
@@ -104,5 +105,5 @@ def _describe_command(evidence: NodeEvidence) -> str:
     if evidence.exit_code is not None:
         result = f"command exited with code {evidence.exit_code}"
     else:
-        result = "command failed to start" if evidence.exec_status == ExecStatus.FAILED else "command's outcome unknown"
+        result = "command failed to start" if evidence.exec_status == ExecStatus.FAILED else "command result unknown"
     return f"{result} (attempt {evidence.attempts})" if evidence.attempts > 1 else result

@@ -7,6 +7,7 @@ ends counts up to the last poll.
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterator, Sequence
 from itertools import groupby, pairwise
 
@@ -18,10 +19,13 @@ from zktui.core.zookeeper.quorum import QuorumHealth
 from zktui.core.zookeeper.quorum_verifier import majority_size
 from zktui.core.zookeeper.types import EVIDENCE_MAX_AGE
 from zktui.maintenance.model.run import JournalEvent
+from zktui.util.text import format_duration
 
 BELOW_MAJORITY = "below majority"
 LEADERLESS = "without a leader"
 QUORUM_UNKNOWN = "not known"
+OUTAGE_LABELS = {BELOW_MAJORITY: "Quorum lost", LEADERLESS: "No leader", QUORUM_UNKNOWN: "Quorum unknown"}
+"""The displayed name of each kind of outage. The kinds themselves are values in the JSON report."""
 TIMEOUT_OUTAGE_SECONDS = 10.0
 """Seconds after which timeouts alone prove an outage. This is syncLimit x tickTime in ZooKeeper's sample zoo.cfg."""
 
@@ -78,31 +82,30 @@ SINGLE_POLL_SECONDS = 0.05
 """An outage shorter than this was seen by only one poll."""
 
 
-def format_lower_bound(seconds: float) -> str:
-    """Format the minimum duration of an outage."""
-    return "seen once, too short to time" if seconds < SINGLE_POLL_SECONDS else f"{seconds:.1f} s at least"
+def format_bound(seconds: float, *, upper: bool) -> str:
+    """Format a bound of a duration. From 10s on only whole seconds are shown, so it is rounded outward."""
+    seconds = round(seconds, 1)
+    return format_duration(seconds if seconds < 10 else math.ceil(seconds) if upper else math.floor(seconds))
 
 
-def format_upper_bound(outages: Sequence[Outage], open_text: str) -> str:
-    """Format the maximum total duration, or return `open_text` if an outage outlasted the last journal.
-
-    An empty `outages` is passed only for a run that was not monitored throughout.
-    """
+def describe_outages(outages: Sequence[Outage], caveat: str = "") -> str:
+    """Describe the number and total duration of the outages. `caveat` names any time that was not monitored."""
     if not outages:
-        return "not watched all the while"
+        return f"not observed; {caveat}" if caveat else "never observed"
+    count = f"{len(outages)} times, in total " if len(outages) > 1 else ""
+    return count + _describe_duration(outages) + (f"; {caveat}" if caveat else "")
+
+
+def _describe_duration(outages: Sequence[Outage]) -> str:
+    min_seconds = sum(outage.min_seconds for outage in outages)
+    lower = format_bound(min_seconds, upper=False) if min_seconds >= SINGLE_POLL_SECONDS else ""
     upper_bounds = [outage.max_seconds for outage in outages if outage.max_seconds is not None]
     if len(upper_bounds) == len(outages):
-        return f"{sum(upper_bounds):.1f} s at most"
-    return "over when the run was resumed" if all(outage.has_ended for outage in outages) else open_text
-
-
-def describe_outages(outages: Sequence[Outage], caveat: str, open_text: str) -> str:
-    """Describe the total duration of the outages. `caveat` names any time that was not monitored."""
-    suffix = f"; {caveat}" if caveat else ""
-    if not outages:
-        return f"none seen{suffix}" if caveat else "never seen"
-    min_seconds = sum(outage.min_seconds for outage in outages)
-    return f"{format_lower_bound(min_seconds)}, {format_upper_bound(outages, open_text)}{suffix}"
+        upper = format_bound(sum(upper_bounds), upper=True)
+        return f"{lower} to {upper}" if lower else f"up to {upper} (between two polls)"
+    has_ended = all(outage.has_ended for outage in outages)
+    ending = "ended while not monitored" if has_ended else "ongoing at the last poll"
+    return f"at least {lower} ({ending})" if lower else f"unknown duration ({ending})"
 
 
 def split_parts(events: Sequence[JournalEvent]) -> Iterator[list[JournalEvent]]:

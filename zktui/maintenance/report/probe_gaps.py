@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from zktui.core.interfaces import ProbeGap, ProbeSummary
+from zktui.util.text import format_duration
 
 
 def list_open_gaps(probe: ProbeSummary) -> list[ProbeGap]:
@@ -11,6 +12,6 @@ def list_open_gaps(probe: ProbeSummary) -> list[ProbeGap]:
 
 
 def describe_longest_gap(probe: ProbeSummary) -> str:
-    """Return the longest gap in seconds, marked as a lower bound if any gap was still open."""
-    seconds = f"{probe.longest_gap:.1f} s"
-    return f"{seconds} at least (a gap was still open)" if list_open_gaps(probe) else seconds
+    """Return the longest gap, marked as a lower bound if any gap was still open."""
+    duration = format_duration(probe.longest_gap)
+    return f"at least {duration} (ongoing when the probe stopped)" if list_open_gaps(probe) else duration

@@ -200,7 +200,7 @@ class LeaseObserver:
                     self._observations[name] = (reply.value.resource_version, self._clock.now())
             elif isinstance(reply, Rejection) and reply.is_not_found:
                 leases[name] = None
-            elif (failure := to_read_failure(reply, f"the lease {name}/{LEASE_NAME}")) is not None:
+            elif (failure := to_read_failure(reply, f"Lease {name}/{LEASE_NAME}")) is not None:
                 failures.append(failure)
         return leases, failures
 
@@ -227,7 +227,7 @@ class LeaseObserver:
     def _build_run(
         self, lease: Lease | None, local: dict[str, tuple[JournalEvent, ...]], nodes: tuple[Node, ...] | None
     ) -> LeasedRun:
-        assert lease is not None, "a home is a lease that is there"
+        assert lease is not None, "a primary Lease exists"
         run_id = lease.annotations[RUN_ANNOTATION]
         record, error, newer = _try_decode(lease.annotations[STATE_ANNOTATION])
         events = local.get(run_id, ())
@@ -354,9 +354,9 @@ def to_unfinished_run(
 def _blocking_reason(run: LeasedRun) -> str:
     if run.record is None:
         abort_command = command_hints.format_zktui("abort", run.run_id, namespace=run.lease.namespace)
-        return f"{run.error} End it with {abort_command}, or by hand."
+        return f"{run.error} To discard the run: {abort_command}"
     if run.record.status is RunStatus.DONE:
-        return "It is done."
+        return "The run is already complete."
     return ""
 
 
@@ -382,7 +382,7 @@ def build_manual_commands(
         lines.append(command_hints.format_kubectl("get", *target, namespace=key.namespace))
     keep_node = record is not None and record.options.keep_node
     lines += [
-        f"# the --exec command for {shlex.quote(node.name)} may still be running: check before you uncordon it"
+        f"# The --exec command for {shlex.quote(node.name)} may still be running. Check before uncordoning."
         for node in nodes
         if record is not None and may_be_running(record, node)
     ]
@@ -391,4 +391,4 @@ def build_manual_commands(
         lines.append(command_hints.format_kubectl("delete", "lease", LEASE_NAME, namespace=run.lease.namespace))
     remaining = list_remaining_nodes(record) if record is not None else ()
     untouched = [n.name for n in nodes if n.name in remaining and n.step.is_untouched]
-    return (*lines, *(f"# not begun: {shlex.quote(name)}" for name in untouched))
+    return (*lines, *(f"# Not started: {shlex.quote(name)}" for name in untouched))

@@ -33,6 +33,7 @@ from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.node_annotations import get_cordon_run_id
 from zktui.maintenance.state.past_evictions import PastEviction
 from zktui.maintenance.state.run_state import MachineState
+from zktui.util.text import format_duration, join_names
 
 IN_DOUBT_TIMEOUT = 60.0
 """Seconds to wait for an eviction that may have been sent, before the pod counts as not evicted.
@@ -93,7 +94,7 @@ def restore_state(record: LeaseRecord, inputs: ResumeInput) -> MachineState:
         overrides=record.overrides,
         start_timestamp=record.started,
         part=record.part + 1,
-        resume_message=inputs.message or f"resumed: run {record.run_id}",
+        resume_message=inputs.message or f"Run {record.run_id} resumed",
         takeover_versions=inputs.takeover_versions,
         abandoning=inputs.abandoning,
         skipping=record.skipping,
@@ -155,7 +156,7 @@ def _restore_pod(pod: PodRun, record: LeaseRecord, inputs: ResumeInput) -> PodRu
         case EvictionStatus.GRANTED:
             return replace(pod, step=PodStep.TERMINATING, note="terminating")
         case EvictionStatus.UNKNOWN:
-            note = "its eviction may have been sent: reading before anything else"
+            note = "eviction may have been sent; checking the pod first"
             return replace(pod, step=PodStep.EVICT, retry_at=inputs.now + IN_DOUBT_TIMEOUT, note=note)
 
 
@@ -237,44 +238,42 @@ def _list_members_down_on(record: LeaseRecord, nodes: Sequence[NodeRun]) -> tupl
 def describe_next_step(record: LeaseRecord) -> str:
     """Describe in one sentence what the run would do next if it were resumed."""
     if record.current >= len(record.nodes):
-        return "Every node is done: it would only be ended."
+        return "Finish the run. All nodes are complete."
     node = record.nodes[record.current]
     if record.get_step(node) is NodeStep.HOLD and (next_work := describe_next_work(record, node)):
         return next_work
-    template = _NEXT_STEP_TEMPLATES.get(record.get_step(node), "Read what became of {node}, and go on.")
-    pods = _describe_pods(record, node)
-    plural = not pods or ", " in pods
-    return template.format(
-        node=node.name,
-        pods=pods or "its members",
-        serve="serve" if plural else "serves",
-        hold=_describe_hold(record.options),
-    )
+    template = _NEXT_STEP_TEMPLATES.get(record.get_step(node), "Check the state of {node}, then continue.")
+    pods = _describe_pods(record, node) or "the evicted members"
+    return template.format(node=node.name, pods=pods, hold=_describe_hold(record.options))
 
 
 _NEXT_STEP_TEMPLATES = {
-    NodeStep.PENDING: "Begin with {node}: pass the first gate, then cordon it.",
-    NodeStep.ACQUIRE: "Begin with {node}: pass the first gate, then cordon it.",
-    NodeStep.CORDON: "Read whether {node} was cordoned, then drain it.",
+    NodeStep.PENDING: "Run the pre-eviction checks, then cordon {node}.",
+    NodeStep.ACQUIRE: "Run the pre-eviction checks, then cordon {node}.",
+    NodeStep.CORDON: "Check whether {node} is cordoned, then drain it.",
     NodeStep.DRAIN: "Continue draining {node}: {pods}.",
-    NodeStep.DRAINED: "Wait until {pods} of {node} {serve} again, then hold {node}.",
+    NodeStep.DRAINED: "Wait for {pods} to be in sync, then hold {node}.",
     NodeStep.HOLD: "Hold {node} {hold}, then uncordon it.",
     NodeStep.UNCORDON: "Uncordon {node}.",
-    NodeStep.REJOIN: "Wait until {pods} of {node} {serve} again.",
+    NodeStep.REJOIN: "Wait for {pods} to be in sync, then complete {node}.",
 }
 
 
 def _describe_pods(record: LeaseRecord, node: NodeRun) -> str:
     if record.get_step(node) is not NodeStep.DRAIN:
-        return ", ".join(_list_members_down_on(record, (node,)))
+        return join_names(_list_members_down_on(record, (node,)), "")
     for pod in node.pods:
         if pod.step is PodStep.EVICT or record.intent == ("evict", pod.pod.uid):
-            return f"read whether {pod.pod.name} was evicted"
+            return f"check whether {pod.pod.name} was evicted"
         if pod.step is PodStep.TERMINATING:
-            return f"wait until {pod.pod.name} has left"
+            return f"wait for {pod.pod.name} to terminate"
     remaining = [pod.pod.name for pod in node.pods if pod.step in (PodStep.PENDING, PodStep.GATE)]
-    return f"evict {remaining[0]} once its gates are open" if remaining else "read which pods are left"
+    return f"evict {remaining[0]} once its checks pass" if remaining else "check for remaining pods"
 
 
 def _describe_hold(options: Options) -> str:
-    return f"for {options.hold.seconds:.0f} s" if options.hold.kind is HoldKind.SECONDS else "until you confirm"
+    return (
+        f"for {format_duration(hold.seconds)}"
+        if (hold := options.hold).kind is HoldKind.SECONDS
+        else "until you confirm"
+    )

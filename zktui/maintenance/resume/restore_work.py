@@ -59,15 +59,15 @@ def describe_next_work(record: LeaseRecord, node: NodeRun) -> str:
     if not options.has_work or (work is not None and work.outcome is not None):
         return ""
     work = work or NodeWork()
-    then = f", then wait until it has been {options.until}" if options.until is not None else ""
+    then = f", then wait until the node is {options.until}" if options.until is not None else ""
     if work.is_running or record.intent == (EXEC_INTENT, name):
-        return f"Wait for the command for {name}, without starting it again{then}."
+        return f"Wait for the running command for {name} to exit{then}."
     if work.result.status is ExecStatus.NOT_STARTED and options.exec is not None:
         return f"Run the command for {name}{then}."
     if work.has_failed(options):
-        unless = f", unless the node has been {options.until}" if options.until is not None else ""
-        return f"Run the failed command for {name} again{unless}."
+        unless = f", unless the node is already {options.until}" if options.until is not None else ""
+        return f"Retry the failed command for {name}{unless}."
     if options.until is not None:
-        return f"Wait until {name} has been {options.until}."
+        return f"Wait until {name} is {options.until}."
     is_unknown = work.result.status is ExecStatus.UNKNOWN and not work.failure_accepted
-    return f"Ask whether to repeat the command for {name}, whose outcome is unknown." if is_unknown else ""
+    return f"Ask whether to retry the command for {name}. Its result is unknown." if is_unknown else ""

@@ -43,10 +43,14 @@ from zktui.maintenance.snapshot.cluster_snapshot import ClusterSnapshot, Observa
 from zktui.maintenance.snapshot.collect import read_snapshot
 from zktui.maintenance.snapshot.scope import SnapshotScope
 from zktui.maintenance.state.journal import EvictionStatus, get_eviction_status, get_journal_path, list_run_journals
+from zktui.maintenance.state.lease import parse_holder
 from zktui.maintenance.state.lease_record import LeaseRecord
 from zktui.maintenance.state.past_evictions import collect_evictions
 from zktui.maintenance.state.run_state import MachineState
 from zktui.maintenance.state.stored_ensemble import ensemble_from_json, get_statefulset_names, list_namespaces
+from zktui.util.text import format_duration
+
+PERMISSION_HINT = "Ask a cluster administrator for the missing permission."
 
 
 def require_takeover_allowed(
@@ -57,22 +61,26 @@ def require_takeover_allowed(
     `run` was just read, and `unfinished` is the version that the user saw.
     """
     free, wait, required = takeover
+    owner = parse_holder(run.lease.holder).identity
     if run.lease.holder not in (unfinished.holder, ""):
-        raise RunStillHeldError(
-            f"Run {run.run_id} is {run.lease.holder}'s now.", f"Look again: {command_hints.format_zktui('where')}"
-        )
+        text = f"Run {run.run_id} was taken over by {owner}. Nothing was changed."
+        raise RunStillHeldError(text, f"To see its status: {command_hints.format_zktui('where')}")
     if not free and wait is None:
-        raise RunStillHeldError(
-            f"Run {run.run_id} is under way: {run.lease.holder} is alive on this machine.", "Go there."
-        )
+        raise RunStillHeldError(*describe_active_run(run.run_id, run.lease.holder))
     if not free:
-        text = f"Run {run.run_id} is {run.lease.holder}'s, and whether it is still active is not known yet."
-        raise RunStillHeldError(text, f"Watch its lease for {wait:.0f} s more.", wait)
+        text = f"Run {run.run_id} is owned by {owner} and may still be active. Nothing was changed."
+        raise RunStillHeldError(text, f"Try again in {format_duration(wait or 0)}, when its Lease expires.", wait)
     if required and confirmation != required:
-        text = f"Run {run.run_id} was begun by {run.lease.holder}: to take it over, type its id."
+        text = f"Run {run.run_id} is owned by {owner}. Taking it over requires its ID. Nothing was changed."
         raise ConfirmationMissingError(
             text, command_hints.format_zktui("resume", "--take-over", required, namespace=run.lease.namespace)
         )
+
+
+def describe_active_run(run_id: str, holder: str) -> tuple[str, str]:
+    """Return the error message and the hint for a run whose process is alive."""
+    owner = parse_holder(holder).identity
+    return f"Run {run_id} is active on this machine ({owner}). Nothing was changed.", "Use the terminal that runs it."
 
 
 def require_command(run_id: str, options: Options) -> None:
@@ -80,7 +88,7 @@ def require_command(run_id: str, options: Options) -> None:
     if options.exec is None or not options.exec.template:
         raise CommandMissingError(
             f"Run {run_id} uses --exec, and its command is not stored on this machine. Nothing was changed.",
-            f"Give the command again: {command_hints.format_zktui('resume', '--exec', 'COMMAND')}",
+            f"Specify the command again: {command_hints.format_zktui('resume', '--exec', 'COMMAND')}",
         )
 
 
@@ -96,8 +104,12 @@ def _require_boot_ids(record: LeaseRecord, snapshot: ClusterSnapshot) -> None:
 def _require_no_local_volume(plan: Plan) -> None:
     """Raise `RunStartError` if a replacement needs the acknowledgment that only a new run's review can take."""
     if finding := next((f for f in plan.unacknowledged if f.code == LOCAL_VOLUME_CODE), None):
-        advice = f"End the run ({command_hints.format_zktui('abort')}), and start a new one with {finding.remedy}."
-        raise RunStartError(f"{finding.text}. Nothing was changed.", advice)
+        advice = f"Discard the run ({command_hints.format_zktui('abort')}), then start a new run with {finding.remedy}."
+        raise RunStartError(f"{finding.text.rstrip('.')}. Nothing was changed.", advice)
+
+
+def _describe_blocker(finding: Finding) -> str:
+    return f"Cannot resume the run. {finding.text.rstrip('.')}. Nothing was changed."
 
 
 ReviewCheck = Callable[[ClusterSnapshot, Plan, Sequence[Ensemble]], Awaitable[Sequence[Finding]]]
@@ -120,10 +132,9 @@ class RunLoader:
         """Return the state from which the run continues, or raise `RunStartError`."""
         record = run.record
         if record is None:
-            abort_command, where_command = command_hints.format_zktui("abort"), command_hints.format_zktui("where")
-            raise RunStartError(run.error, f"End it with {abort_command}, or by hand: {where_command}")
+            raise RunStartError(run.error, f"To discard the run: {command_hints.format_zktui('abort')}")
         if record.status is RunStatus.DONE:
-            raise RunStartError(f"Run {run.run_id} is done.")
+            raise RunStartError(f"Run {run.run_id} is already complete.")
         adds_replacement = changes.until is Until.REPLACED and record.options.until is not Until.REPLACED
         record = replace(record, options=changes.apply(record.options))
         if is_command_needed(record, run.events):
@@ -139,14 +150,14 @@ class RunLoader:
         new_plan = build_plan(snapshot, existing, record.options, snapshot.timestamp, ensembles)
         denied = [stop for stop in new_plan.stops if stop.code == "permission"]
         if denied:
-            raise RunStartError(f"The run can't continue: {denied[0].text}.", "Ask for a role that allows it.")
+            raise RunStartError(_describe_blocker(denied[0]), PERMISSION_HINT)
         _require_boot_ids(record, snapshot)
         if adds_replacement:
             _require_no_local_volume(add_work_findings(new_plan, snapshot, ensembles, can_exec=True))
         findings = await check(snapshot, new_plan, ensembles) if check is not None else ()
         if stop := next((finding for finding in findings if finding.level is FindingLevel.STOP), None):
-            advice = f"Fix that and resume, or end the run ({command_hints.format_zktui('abort')}) and start a new one."
-            raise RunStartError(f"The run can't continue: {stop.text.rstrip('.')}. Nothing was changed.", advice)
+            advice = f"Fix the problem and resume, or discard the run: {command_hints.format_zktui('abort')}"
+            raise RunStartError(_describe_blocker(stop), advice)
         leases = {n: r.value for n, r in snapshot.leases.items() if r.value is not None}
         return self._build_state(run, record, ResumeInput(ensembles, snapshot, new_plan, "", snapshot.at), leases)
 
@@ -156,11 +167,12 @@ class RunLoader:
         Raise `RunStartError` if a newer zktui wrote the run's record.
         """
         if not can_be_ended(run):
-            raise RunStartError(run.error, f"End it with that zktui, or by hand: {command_hints.format_zktui('where')}")
+            advice = f"Use the newer zktui, or the kubectl commands shown by: {command_hints.format_zktui('where')}"
+            raise RunStartError(run.error, advice)
         record = run.record or _reconstruct_record(run, await self._list_ensemble_keys(run.lease.namespace))
         ensembles = await self._read_ensembles(record, allow_missing=True)
         now = self._clock.now()
-        nodes = Observation(now, run.nodes, "" if run.nodes is not None else "nodes can't be read")
+        nodes = Observation(now, run.nodes, "" if run.nodes is not None else "cannot list nodes")
         leases = await self._read_leases({part.namespace for e in ensembles for part in e.parts})
         snapshot = ClusterSnapshot(now, self._clock.timestamp(), nodes=nodes)
         new_plan = build_empty_plan(record.options, snapshot.timestamp)
@@ -184,17 +196,17 @@ class RunLoader:
             takeover_versions={n: lease.resource_version for n, lease in own_leases.items() if lease.resource_version},
             same_clock=bool(run.events),
             events=run.events,
-            message=self._describe_takeover(run, record, abandoning=inputs.abandoning),
+            message=self._describe_takeover(record, abandoning=inputs.abandoning),
         )
         return replace(restore_state(record, completed), part=part)
 
-    def _describe_takeover(self, run: LeasedRun, record: LeaseRecord, *, abandoning: bool) -> str:
+    def _describe_takeover(self, record: LeaseRecord, *, abandoning: bool) -> str:
         """Return the first message of the new journal."""
         local_journals = list_run_journals(self._folder, record.run_id)
-        journal_note = f"its journal was {local_journals[-1].name}" if local_journals else "its journal is elsewhere"
-        holder_note = f"{record.holder} had it, " if run.lease.holder else f"{record.holder} had released it, "
-        verb = "taken up to be ended" if abandoning else "resumed"
-        return f"{verb}: run {record.run_id}; {holder_note}{journal_note}"
+        journal = local_journals[-1].name if local_journals else "not on this machine"
+        action = "Discarding" if abandoning else "Resumed"
+        owner = parse_holder(record.holder).identity or "unknown"
+        return f"{action} run {record.run_id} (previous owner: {owner}; previous journal: {journal})"
 
     async def _read_ensembles(self, record: LeaseRecord, *, allow_missing: bool) -> tuple[Ensemble, ...]:
         """Read the run's ensembles, matched by UID. With `allow_missing`, a deleted one becomes a placeholder."""
@@ -207,7 +219,7 @@ class RunLoader:
                 known.update((e.key, e) for e in detect_ensembles(reply.value))
             elif not allow_missing:
                 reason = failure_reason(reply)
-                raise RunStartError(f"The StatefulSets of {namespace} can't be read: {reason}.", "Nothing was changed.")
+                raise RunStartError(f"Cannot list StatefulSets in {namespace}: {reason}.", "Nothing was changed.")
         known.update(_restore_grouped_ensembles(record, known))
         missing = [key for key in keys if key not in known]
         if missing and not allow_missing:
@@ -243,11 +255,11 @@ def _build_missing_ensemble_error(
         if uid in existing_uids and uid not in ensemble_uids
     ]
     if not unrecognized:
-        text = f"StatefulSet {key.namespace}/{key.name} was deleted or recreated in the meantime."
-        return RunStartError(text, f"There is nothing to resume: {command_hints.format_zktui('abort')} ends the run.")
+        text = f"StatefulSet {key.namespace}/{key.name} was deleted or recreated. The run cannot be resumed."
+        return RunStartError(text, f"To discard the run: {command_hints.format_zktui('abort')}")
     command = command_hints.format_zktui("status", "--explain", namespace=key.namespace)
-    text = f"StatefulSet {key.namespace}/{unrecognized[0]} exists, and nothing here says that it runs ZooKeeper."
-    return RunStartError(text, f"The run was begun with a config.toml that did: use that one. To see why: {command}")
+    text = f"StatefulSet {key.namespace}/{unrecognized[0]} is not recognized as ZooKeeper. Nothing was changed."
+    return RunStartError(text, f"Use the config.toml that the run was started with. For details: {command}")
 
 
 def _restore_grouped_ensembles(

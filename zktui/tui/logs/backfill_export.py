@@ -15,13 +15,13 @@ from zktui.core.log_buffer import LogLine
 from zktui.logs.backfill import backfill_history
 from zktui.logs.export import expand_path, format_log_line, save_lines, suggest_file_name
 from zktui.logs.history import LogHistoryReader
-from zktui.logs.markers import get_marker_run_id, make_step_marker
+from zktui.logs.markers import get_marker_run_id, to_step_marker
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.logs.timestamps import format_log_stamp
 from zktui.maintenance.report.log_markers import load_markers
 from zktui.tui.support.app_access import get_app
 from zktui.tui.widgets.pane import Pane
-from zktui.util.text import format_count, format_path, join_names
+from zktui.util.text import format_count, format_path
 
 if TYPE_CHECKING:
     from zktui.core.cache.view import EnsembleView
@@ -77,7 +77,7 @@ class BackfillExportMixin(Pane):
         first_stamps = [line.stamp for line in self._log_view.ring.list_first_lines()]
         # The buffer reaches back less far for a member that logs a lot than for the others.
         if stamp_sort_key(target) < min(self._backfilled_since, stamp_sort_key(max(first_stamps, default="~"))):
-            self._start_backfill(LogRange(since=target), f"reading the logs since {target[:19]}Z", target)
+            self._start_backfill(LogRange(since=target), f"loading logs since {target[:19]}Z", target)
         else:
             self._log_view.show_time(target)
 
@@ -85,21 +85,19 @@ class BackfillExportMixin(Pane):
         """Fetch the logs of the members' previous containers."""
         pods = [pod for pod in self._list_visible_pods() if pod.restarts]
         if not pods:
-            names = join_names([pod.name for pod in self._list_visible_pods()])
-            self.notify(f"No container of {names} was restarted: there is no log before this one.", markup=False)
+            self.notify("No previous logs: the shown members have not restarted.", markup=False)
             return
-        self._start_backfill(
-            LogRange(previous=True), f"reading the previous log of {join_names([pod.name for pod in pods])}", "", pods
-        )
+        self._start_backfill(LogRange(previous=True), "loading previous logs", "", pods)
 
     def show_run(self, run_id: str, started_at: float, journals: Sequence[Path]) -> None:
         """Show the logs since a maintenance run began, with markers for its steps."""
 
         async def fetch() -> None:
             steps = await asyncio.to_thread(load_markers, journals)
-            markers = [make_step_marker(run_id, event.text, event.timestamp) for event in steps]
+            members = {member.pod.name for member in self._ensemble.members} if self._ensemble is not None else ()
+            markers = [to_step_marker(run_id, step, members) for step in steps]
             since = format_log_stamp(started_at - RUN_LEAD_SECONDS)
-            self._start_backfill(LogRange(since=since), f"reading the logs of {run_id}", since, markers=markers)
+            self._start_backfill(LogRange(since=since), f"loading logs of run {run_id}", since, markers=markers)
 
         self.run_worker(fetch, name="load run markers", group="run", exclusive=True)
 
@@ -147,14 +145,14 @@ class BackfillExportMixin(Pane):
             if older_count:
                 self._log_view.replace_buffer(buffer)
             for name, error in history.errors.items():
-                self.notify(f"The log of {name} is not whole: {error}.", severity="warning", markup=False)
+                self.notify(f"The log of {name} is incomplete: {error}.", severity="warning", markup=False)
             if target:
                 self._backfilled_since = stamp_sort_key(target)
                 self._log_view.show_time(target)
             elif older_count:
                 self._log_view.show_line(older_count, self._log_view.size.height // 2)
             if not (older_count or target or history.errors):
-                self.notify("There are no older lines.", markup=False)
+                self.notify("No older lines.", markup=False)
 
         self.run_worker(fetch, name="backfill", group="backfill", exclusive=True)
 
@@ -164,7 +162,9 @@ class BackfillExportMixin(Pane):
         lines = self._log_view.get_selected_lines()
         text = "\n".join(map(format_log_line, lines))
         if len(text) > MAX_CLIPBOARD_CHARS:
-            self.notify("That is too much for the clipboard: w saves it.", severity="warning", markup=False)
+            self.notify(
+                "The selection is too large to copy. Press w to save it to a file.", severity="warning", markup=False
+            )
         elif lines:
             get_app(self).copy_to_clipboard(text)
             self.notify(f"Copied {format_count(len(lines), 'line')}", markup=False, timeout=2)
@@ -172,13 +172,13 @@ class BackfillExportMixin(Pane):
     def action_save(self) -> None:
         name = self._ensemble.ensemble.name if self._ensemble is not None else ""
         self._prompt.ask(
-            "save", self._save_label, "a new file", suggest_file_name(name, self._session.clock.timestamp())
+            "save", self._save_label, "new file name", suggest_file_name(name, self._session.clock.timestamp())
         )
 
     @property
     def _save_label(self) -> str:
         shown, buffered = len(self._log_view), len(self._log_view.ring)
-        return f"save all {buffered:,} lines to" if self._save_all else f"save the {shown:,} lines shown to"
+        return f"save all {buffered:,} lines to" if self._save_all else f"save {shown:,} shown lines to"
 
     def action_toggle_save_all(self) -> None:
         """Toggle between saving all buffered lines and only those that are shown."""
@@ -195,7 +195,7 @@ class BackfillExportMixin(Pane):
         try:
             path = expand_path(name)
         except RuntimeError as error:
-            self.notify(f"Nothing was saved: {error}.", severity="warning", markup=False)
+            self.notify(f"Cannot save the logs: {error}.", severity="warning", markup=False)
             return
 
         async def write() -> None:
@@ -203,11 +203,11 @@ class BackfillExportMixin(Pane):
                 line_count = await asyncio.to_thread(save_lines, path, lines)
             except FileExistsError:
                 self.notify(
-                    f"{format_path(path)} is there already and was left as it is. Choose another name.", markup=False
+                    f"{format_path(path)} already exists and was not changed. Choose another name.", markup=False
                 )
             except (OSError, ValueError) as error:
                 reason = error.strerror if isinstance(error, OSError) and error.strerror else str(error)
-                self.notify(f"Nothing was saved: {reason}.", severity="warning", markup=False)
+                self.notify(f"Cannot save the logs: {reason}.", severity="warning", markup=False)
             else:
                 self.notify(f"Saved {format_count(line_count, 'line')} to {format_path(path)}", markup=False)
 

@@ -19,6 +19,7 @@ from zktui.logs.filter import LogFilter
 from zktui.logs.query import SearchQuery
 from zktui.logs.sort_keys import stamp_sort_key
 from zktui.tui.logs.line_renderer import LineRenderer, TimestampFormat
+from zktui.tui.support.app_access import get_short_names
 from zktui.tui.support.text import measure_width, sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
@@ -32,6 +33,8 @@ SCAN_BATCH_SIZE = 10_000
 REGEX_COST_FACTOR = 5
 """How many times slower a regular expression is than a search for words."""
 HUE_COUNT = 8
+MIN_NAME_LIMIT = 12
+"""Member names are shortened to a sixth of the view's width, but not below this many cells."""
 
 
 class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
@@ -77,6 +80,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         """Whether the reading position has yet to be found among the lines that pass a new filter."""
         self._filter_task: asyncio.Task[None] | None = None
         self._hues: dict[str, int] = {}
+        self._labels: dict[str, str] = {}
         self._name_width = 4
 
     # -- content
@@ -107,9 +111,16 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         """Assign colors to these pod names in order. Names that were seen before keep their color."""
         for pod in pods:
             self._hues.setdefault(pod, len(self._hues) % HUE_COUNT)
-        longest = max((measure_width(sanitize(pod)) for pod in pods), default=4)
-        if longest != self._name_width:
-            self._name_width = longest
+        self._update_labels()
+
+    def _update_labels(self) -> None:
+        """Shorten the names of the current members, and of former ones whose lines may still be buffered."""
+        names = get_short_names(self).extend((), self._hues)
+        limit = max(MIN_NAME_LIMIT, self.size.width // 6)
+        labels = {pod: names.shorten(pod, limit) for pod in self._hues}
+        width = max((measure_width(sanitize(label)) for label in labels.values()), default=4)
+        if (labels, width) != (self._labels, self._name_width):
+            self._labels, self._name_width = labels, width
             self.repaint()
 
     def get_pod_style(self, pod: str) -> Style:
@@ -291,6 +302,7 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         self.set_follow(at_end)
 
     def on_resize(self) -> None:
+        self._update_labels()
         if self.follow:
             self.jump_to_row(self.max_scroll_y)
 
@@ -298,7 +310,9 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
 
     @property
     def renderer(self) -> LineRenderer:
-        return LineRenderer(self.timestamp_format, self.raw, self._name_width, self.line_filter.query, None)
+        return LineRenderer(
+            self.timestamp_format, self.raw, self._name_width, self._labels, self.line_filter.query, None
+        )
 
     def get_row_key(self, row: int) -> Hashable | None:
         if row < len(self):
@@ -319,5 +333,9 @@ class BaseLogView(CancelOnRemoveMixin, VirtualLineView):
         if not self.ring.total:
             return self.empty_message
         if not self.line_filter.is_restrictive:
-            return "No line so far but those of polls; p shows them."
-        return "Looking…" if self.is_filtering else "No line passes; / changes the filter, esc takes it away."
+            return "Only health checks so far. Press p to show them."
+        return (
+            "Filtering…"
+            if self.is_filtering
+            else "No matching lines. Press / to change the filter, or esc to clear it."
+        )

@@ -1,4 +1,4 @@
-"""The incident screen, with a timeline of the ensemble's events and the log lines behind the selected one."""
+"""The incident screen, with a summary, a timeline of the ensemble's events, and the details of the selected one."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.log_buffer import LogLine
 from zktui.logs.incident.collect import IncidentSources, collect_evidence
 from zktui.logs.incident.model import IncidentEvent
+from zktui.logs.incident.summary import build_summary_document
 from zktui.logs.parser import parse_log_line
 from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
@@ -21,30 +22,35 @@ from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.columns import Column
+from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.footer import KeyBar
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.prompt import Prompt
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, build_cell
+from zktui.util.short_names import COMPACT_WIDTH
 from zktui.util.text import format_count, format_datetime
 
 DEFAULT_SINCE = "1h"
+SOURCE_LABELS = {"event": "Kubernetes Event", "pod": "pod status", "maintenance": "maintenance journal"}
 
 
 class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
     """Shows the incident timeline, and returns the time whose logs the user wants to see, or None."""
 
     ERROR_SUBJECT = "The timeline"
-    ERROR_HINT = "r reads it again."
+    ERROR_HINT = "Press r to reload."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("enter", "logs", "Logs of that time"),
+        Binding("enter", "logs", "Show logs"),
         Binding("g", "set_since", "Since"),
-        Binding("r", "reload", "Read again"),
+        Binding("r", "reload", "Reload"),
         Binding("escape", "back", "Back"),
     ]
     DEFAULT_CSS = """
-    IncidentScreen #timeline { height: 2fr; min-height: 7; }
-    IncidentScreen #evidence { height: 1fr; }
+    IncidentScreen #summary { height: auto; }
+    IncidentScreen #summary Page { height: auto; min-height: 1; max-height: 45vh; }
+    IncidentScreen #timeline { height: 2fr; min-height: 5; }
+    IncidentScreen #evidence { height: 1fr; min-height: 4; }
     """
 
     def __init__(self, session: Session, ensemble: EnsembleView) -> None:
@@ -56,21 +62,25 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         )
         self._since = DEFAULT_SINCE
         self._events: dict[str, IncidentEvent] = {}
-        self._grid = Grid(TIMELINE_TABLE.columns, empty_message="Reading …")
+        self._grid = Grid(TIMELINE_TABLE.columns, empty_message="Loading…")
         self._page = Page()
+        self._summary = Page()
+        self._summary_pane = Pane(self._summary, id="summary")
         self._timeline_pane = GridPane(self._grid, id="timeline")
         self._evidence_pane = Pane(self._page, id="evidence")
         self._prompt = Prompt()
 
     def compose(self) -> ComposeResult:
+        yield self._summary_pane
         yield self._timeline_pane
         yield self._evidence_pane
         yield self._prompt
         yield KeyBar()
 
     def on_mount(self) -> None:
-        self._timeline_pane.set_title_spans("What happened")
-        self._evidence_pane.set_title_spans("Behind it")
+        self._summary_pane.set_title_spans("Incident summary")
+        self._timeline_pane.set_title_spans("Timeline")
+        self._evidence_pane.set_title_spans("Details")
         self._grid.focus()
         self.action_reload()
 
@@ -84,14 +94,16 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
         now = self._session.clock.timestamp()
         since = parse_time(self._since, now)
         since_text = f"{format_datetime(since)} {timezone.get_zone_abbreviation(since)}"
-        self._timeline_pane.set_title_spans("What happened ", Span(f"since {since_text}, reading …", Tone.WAITING))
+        self._summary_pane.set_title_spans("Incident summary ", Span(f"since {since_text}, loading…", Tone.WAITING))
+        self._ensemble = self._session.store.get_view().get_ensemble(self._ensemble.key) or self._ensemble
         evidence = await collect_evidence(self._sources, self._ensemble, since, now)
+        self._summary_pane.set_title_spans("Incident summary ", Span(f"since {since_text}", Tone.DIM))
+        self._summary.show(build_document_rows(build_summary_document(self._ensemble, evidence, format_datetime)))
         self._events = {str(index): event for index, event in enumerate(evidence.timeline)}
-        self._grid.set_empty_message("Nothing is told of that time by logs, Events or maintenances.")
-        self._grid.set_rows([TIMELINE_TABLE.build_row(uid, event) for uid, event in self._events.items()])
-        missing = [Span(f" · ⚠ not read: {'; '.join(evidence.missing)}", Tone.BLOCKED)] if evidence.missing else []
-        summary = f"since {since_text}, {format_count(len(self._events), 'event')}"
-        self._timeline_pane.set_title_spans("What happened ", Span(summary, Tone.DIM), *missing)
+        self._grid.set_empty_message("No events in this period. Press g to choose an earlier start.")
+        today = format_datetime(now)[:11] if format_datetime(since)[:11] == format_datetime(now)[:11] else ""
+        self._grid.set_rows([TIMELINE_TABLE.build_row(uid, event, today) for uid, event in self._events.items()])
+        self._timeline_pane.set_title_spans("Timeline ", Span(format_count(len(self._events), "event"), Tone.DIM))
         self._show_evidence()
 
     def on_grid_cursor_moved(self) -> None:
@@ -99,14 +111,15 @@ class IncidentScreen(CancelOnRemoveMixin, Screen[str | None]):
 
     def _show_evidence(self) -> None:
         event = self._events.get(self._grid.cursor_uid)
-        lines = event.lines if event is not None else ()
-        self._page.show([_build_log_row(line) for line in lines])
-        self._page.scroll_home(animate=False)
         if event is None:
-            self._evidence_pane.set_title_spans("Behind it")
-        else:
-            summary = format_count(event.count, "line") if event.lines else f"told by {event.source}"
-            self._evidence_pane.set_title_spans("Behind it ", Span(summary, Tone.DIM))
+            self._page.show([])
+            self._evidence_pane.set_title_spans("Details")
+            return
+        heading = build_row(" ", Span(f"{event.member}: {event.text}" if event.member else event.text, Tone.STRONG))
+        self._page.show([heading, *map(_build_log_row, event.lines)])
+        self._page.scroll_home(animate=False)
+        source = format_count(event.count, "log line") if event.lines else SOURCE_LABELS.get(event.source, "")
+        self._evidence_pane.set_title_spans("Details ", Span(source, Tone.DIM))
 
     def action_logs(self) -> None:
         """Close the screen and show the members' logs from the selected event on."""
@@ -144,13 +157,22 @@ def _build_log_row(line: LogLine) -> PageRow:
     return build_row([time], parse_log_line(line.text).message)
 
 
-def _build_count_cell(event: IncidentEvent) -> TableCell:
+def _build_time_cell(event: IncidentEvent, common_date: str) -> TableCell:
+    """Build the time, without the date if the whole timeline has the same."""
+    return build_cell(format_datetime(event.timestamp).removeprefix(common_date), Tone.DIM, event.timestamp)
+
+
+def _build_text_cell(event: IncidentEvent, _common_date: str) -> TableCell:
+    return build_cell(f"! {event.text}", Tone.WAITING) if event.severe else build_cell(f"  {event.text}")
+
+
+def _build_count_cell(event: IncidentEvent, _common_date: str) -> TableCell:
     return build_cell(str(event.count) if event.count > 1 else "", Tone.DIM, event.count)
 
 
-TIMELINE_TABLE = TableLayout[IncidentEvent](
-    (Column("TIME", 19), lambda event: build_cell(format_datetime(event.timestamp), Tone.DIM, event.timestamp)),
-    (Column("MEMBER", 6, 24), lambda event: build_cell(event.member or "–")),
-    (Column("WHAT", 20, 200), lambda event: build_cell(event.text, Tone.WAITING if event.severe else Tone.PLAIN)),
-    (Column("TIMES", 5, align="right", drop_priority=1), _build_count_cell),
+TIMELINE_TABLE = TableLayout[IncidentEvent, str](
+    (Column("TIME", 8, 19), _build_time_cell),
+    (Column("MEMBER", 6, COMPACT_WIDTH), lambda event, _: build_cell(event.member or "–")),
+    (Column("  EVENT", 20, 30), _build_text_cell),
+    (Column("COUNT", 5, align="right", drop_priority=1), _build_count_cell),
 )

@@ -10,6 +10,7 @@ from rich.segment import Segment
 from rich.style import Style as RichStyle
 
 from zktui.core.log_buffer import LogLine
+from zktui.logs.markers import split_marker
 from zktui.logs.parser import LogLevel, parse_log_line
 from zktui.logs.query import SearchQuery
 from zktui.logs.timestamps import StampFormatter
@@ -57,6 +58,8 @@ class LineRenderer(Struct, frozen=True):
     """Whether lines are shown as they were written, rather than in columns of level, message and source."""
     name_width: int
     """The width of the column of member names, in cells."""
+    labels: Mapping[str, str]
+    """The text for that column, by pod name. Other pods are shown by their name."""
     filter_query: SearchQuery
     search_query: SearchQuery | None
 
@@ -69,10 +72,10 @@ class LineRenderer(Struct, frozen=True):
         """Render a line. `name_style` is the member's color."""
         head = [
             Segment(self.timestamp_format.format(line.stamp), tones[Tone.DIM]),
-            Segment(fit_to_width(sanitize(line.pod), self.name_width) + " ", name_style),
+            Segment(fit_to_width(sanitize(self.labels.get(line.pod, line.pod)), self.name_width) + " ", name_style),
         ]
         if line.marker:
-            return [*head, *self._highlight(f"── {sanitize(line.text)} ──", tones[Tone.WAITING], tones)]
+            return [*head, *self._highlight(f"── {sanitize(split_marker(line)[1])} ──", tones[Tone.WAITING], tones)]
         if self.raw:
             return [*head, *self._highlight(sanitize(line.text, 8), tones[Tone.PLAIN], tones)]
         event = parse_log_line(line.text)

@@ -8,8 +8,8 @@ from zktui.core.cache.view import EnsembleView
 from zktui.core.diagnosis.late_replies import describe_late_members, list_late_members
 from zktui.core.log_buffer import LogLine
 from zktui.core.zookeeper.quorum import QuorumHealth
-from zktui.logs.markers import make_step_marker
-from zktui.logs.timestamps import format_log_stamp
+from zktui.logs.markers import make_marker, to_step_marker
+from zktui.logs.parser import LogLevel
 from zktui.maintenance.report.log_markers import select_markers
 from zktui.session import Session
 
@@ -26,7 +26,7 @@ class MarkerTracker:
         self._epoch: int | None = None
         self._quorum_lost = False
         self._has_late_members = False
-        self._run_id = ""
+        self._journal: object = None
         self._last_seq = 0
 
     def reset(self) -> None:
@@ -34,38 +34,51 @@ class MarkerTracker:
         self._leader = ""
         self._epoch = None
         self._quorum_lost = self._has_late_members = False
-        self._run_id, self._last_seq = "", 0
+        self._journal, self._last_seq = None, 0
 
     def update(self, ensemble: EnsembleView) -> None:
         quorum = ensemble.quorum
         if quorum.leader:
             epoch = quorum.epoch if quorum.epoch is not None else self._epoch
             if self._leader and (quorum.leader != self._leader or (self._epoch or 0) < (epoch or 0)):
-                suffix = "again" if quorum.leader == self._leader else f"after {self._leader}"
-                self._emit_marker(f"{quorum.leader} was elected leader {suffix}{f', epoch {epoch}' if epoch else ''}")
+                is_same = quorum.leader == self._leader
+                text = (
+                    f"Leader re-elected: {quorum.leader}"
+                    if is_same
+                    else f"Leader changed: {self._leader} → {quorum.leader}"
+                )
+                self._emit_marker(LogLevel.WARN, f"{text} (epoch {epoch})" if epoch else text)
             self._leader, self._epoch = quorum.leader, epoch
         if quorum.health is QuorumHealth.NO_QUORUM and not self._quorum_lost and self._leader:
             late = list_late_members(ensemble.members, ensemble.config, self._session.clock.now())
-            if not (late and self._has_late_members):
-                self._emit_marker(describe_late_members(late) if late else "quorum was lost")
+            if not late:
+                self._emit_marker(LogLevel.ERROR, "Quorum lost")
+            elif not self._has_late_members:
+                self._emit_marker(LogLevel.WARN, describe_late_members(late))
             self._quorum_lost, self._has_late_members = not late, bool(late)
         elif quorum.health is QuorumHealth.QUORUM and (self._quorum_lost or self._has_late_members):
+            # A filter that shows the loss must also show its end.
+            level, state = (LogLevel.ERROR, "restored") if self._quorum_lost else (LogLevel.WARN, "confirmed")
             self._quorum_lost = self._has_late_members = False
-            self._emit_marker(f"quorum again: {quorum.serving} of {quorum.voters} voters serve")
-        self._emit_run_steps()
+            self._emit_marker(level, f"Quorum {state}: {quorum.serving}/{quorum.voters} up")
+        self._emit_run_steps(ensemble)
 
-    def _emit_run_steps(self) -> None:
+    def _emit_run_steps(self, ensemble: EnsembleView) -> None:
         engine = self._session.engine
         if engine is None:
             return
-        if engine.run.id != self._run_id:
-            self._run_id, self._last_seq = engine.run.id, 0
+        if engine.journal is not self._journal:  # a resumed run keeps its id, but numbers its events from 1 again
+            self._journal, self._last_seq = engine.journal, 0
         events = engine.journal.tail(self._last_seq)
         if events:
             self._last_seq = events[-1].seq
+            members = {member.pod.name for member in ensemble.members}
+            members.update(
+                pod.pod.name for node in engine.run.nodes for pod in node.pods if pod.ensemble == ensemble.key
+            )
             for event in select_markers(events):
-                self._add_marker(make_step_marker(self._run_id, event.text, event.timestamp))
+                self._add_marker(to_step_marker(engine.run.id, event, members))
 
-    def _emit_marker(self, text: str) -> None:
+    def _emit_marker(self, level: LogLevel, text: str) -> None:
         """Add a marker with the current time."""
-        self._add_marker(LogLine("", "", format_log_stamp(self._session.clock.timestamp()), text, marker=True))
+        self._add_marker(make_marker(level, text, self._session.clock.timestamp()))

@@ -10,9 +10,12 @@ from textual.content import Content
 from textual.message import Message
 from textual.widget import Widget
 
-from zktui.tui.support.app_access import get_app
+from zktui.tui.support.app_access import get_app, get_short_names
 from zktui.tui.support.text import sanitize
 from zktui.tui.support.theme import Tone
+
+MIN_LABEL_WIDTH = 4
+"""The fewest cells that a member's name is shortened to, which fit an ordinal."""
 
 
 class MemberBar(Widget, can_focus=True):
@@ -23,7 +26,7 @@ class MemberBar(Widget, can_focus=True):
 
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("left,h", "move(-1)", "Left", show=False),
-        Binding("right,l", "move(1)", "Choose", key_display="← →"),
+        Binding("right,l", "move(1)", "Select", key_display="← →"),
         Binding("space", "toggle_member", "Show or hide"),
         Binding("a", "show_all", "All"),
         Binding("escape,enter,s", "close", "Done", key_display="esc"),
@@ -68,10 +71,12 @@ class MemberBar(Widget, can_focus=True):
 
     def render(self) -> Content:
         parts: list[str | tuple[str, str]] = [("Show  ", Tone.KEY.value)]
+        names = get_short_names(self).extend((), self._names)
+        limit = max(MIN_LABEL_WIDTH, (self.size.width - len("Show  ")) // max(1, len(self._names)) - len("[✓]   "))
         for index, name in enumerate(self._names):
             tick = " " if name in self._hidden else "✓"
             style = "reverse" if index == self._cursor else Tone.DIM.value if name in self._hidden else ""
-            parts += [(f"[{tick}] {sanitize(name)}", style), "  "]
+            parts += [(f"[{tick}] {sanitize(names.shorten(name, limit))}", style), "  "]
         return Content.assemble(*parts)
 
     def _set_hidden(self, hidden: frozenset[str]) -> None:

@@ -19,10 +19,10 @@ from zktui.logs.timestamps import TIME_EXAMPLES, format_log_stamp, parse_time
 from zktui.session import Session
 from zktui.tui.logs.backfill_export import BackfillExportMixin, RunOpener
 from zktui.tui.logs.markers import MarkerTracker
-from zktui.tui.logs.member_filter import MemberBar
+from zktui.tui.logs.member_filter import MIN_LABEL_WIDTH, MemberBar
 from zktui.tui.logs.view import LogView
 from zktui.tui.support import timezone
-from zktui.tui.support.app_access import get_app
+from zktui.tui.support.app_access import get_app, get_short_names
 from zktui.tui.support.text import sanitize
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
@@ -32,10 +32,12 @@ from zktui.util.errors import UsageError
 from zktui.util.text import format_count
 
 NO_UNRESPONSIVE_MEMBERS: Mapping[str, str] = {}
-_NO_ENSEMBLE_MESSAGE = "There is no ensemble to follow."
+_NO_ENSEMBLE_MESSAGE = "No ensemble selected."
 _NEXT_LEVEL = {LogLevel.NONE: LogLevel.WARN, LogLevel.WARN: LogLevel.ERROR, LogLevel.ERROR: LogLevel.NONE}
 """The cycle of minimum levels that the level key steps through."""
-QUERY_PLACEHOLDER = "words to find, !word to leave out, ~regular expression"
+TITLE_MARGIN = 6
+"""The cells of the top border that a title cannot use."""
+QUERY_PLACEHOLDER = "words to match, !word to exclude, ~regex"
 
 
 class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
@@ -50,25 +52,25 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         Binding("slash", "filter", "Filter", key_display="/"),
         Binding("ctrl+f", "find", "Search"),
         Binding("n", "go_to_match(1)", "Next match"),
-        Binding("N", "go_to_match(-1)", "Match before"),
+        Binding("N", "go_to_match(-1)", "Previous match"),
         Binding("escape", "end_search", "End search"),
-        Binding("escape", "clear_selection", "No selection"),
-        Binding("escape", "clear_filter", "No filter"),
+        Binding("escape", "clear_selection", "Clear selection"),
+        Binding("escape", "clear_filter", "Clear filter"),
         Binding("l", "cycle_level", "Level"),
         Binding("s", "members", "Members"),
         Binding("left_square_bracket", "cycle_member(-1)", "One member", key_display="[ ]"),
         Binding("right_square_bracket", "cycle_member(1)", "Next member", show=False),
-        Binding("p", "toggle_polls", "Polls"),
+        Binding("p", "toggle_polls", "Health checks"),
         Binding("t", "cycle_timestamps", "Time"),
         Binding("x", "toggle_raw", "Raw"),
         Binding("W", "toggle_wrap", "Wrap", show=False),
         Binding("g", "go_to_time", "Go to time", show=False),
-        Binding("P", "load_previous", "Previous containers", show=False),
-        Binding("i", "incident", "What happened", show=False),
+        Binding("P", "load_previous", "Previous logs", show=False),
+        Binding("i", "incident", "Incident", show=False),
         Binding("y", "copy", "Copy", show=False),
         Binding("w", "save", "Save", show=False),
-        Binding("enter", "open_run", "Its maintenance"),
-        Binding("tab", "toggle_save_all", "Shown or all"),
+        Binding("enter", "open_run", "Run report"),
+        Binding("tab", "toggle_save_all", "Filtered/all"),
     ]
     ERROR_SUBJECT = "The log"
     DEFAULT_CSS = """
@@ -143,9 +145,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             self._member_names = names
             self._log_view.set_members(names)
             self._member_bar.set_names(names, self._log_view.line_filter.hidden_pods)
-            self._log_view.empty_message = (
-                f"Waiting for the first line of {', '.join(names)}." if names else _NO_ENSEMBLE_MESSAGE
-            )
+            self._log_view.empty_message = "Waiting for logs…" if names else _NO_ENSEMBLE_MESSAGE
             self._update_title()
         if (stale_since, unresponsive_since) != (self._stale_since, self._unresponsive_since):
             self._stale_since, self._unresponsive_since = stale_since, unresponsive_since
@@ -161,30 +161,39 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
     def on_log_view_changed(self) -> None:
         self._update_title()
 
+    def on_resize(self) -> None:
+        self._update_title()
+
     def _update_title(self) -> None:
         if not self.is_mounted:
             return
         view = self._log_view
-        parts: list[str | tuple[str, str | Style]] = [("Logs ", Tone.STRONG.value)]
-        for name in self._member_names:
-            hidden = name in view.line_filter.hidden_pods
-            parts.append((f" {sanitize(name)}", f"{Tone.DIM.value} strike" if hidden else view.get_pod_style(name)))
-            if name in self._unresponsive_since:
-                parts.append((f" ✗ silent since {self._unresponsive_since[name]}", Tone.BLOCKED.value))
-        if self._ensemble_key is not None:
-            parts += self._build_status_parts()
-        self.set_title(Content.assemble(*parts))
+        status = Content.assemble(*self._build_status_parts()) if self._ensemble_key is not None else Content("")
+        self.set_title(self._build_member_title(self.size.width - TITLE_MARGIN - status.cell_length) + status)
         cursor_state = (view.selected_range is not None, bool(self._run_id_at_cursor))
         state = (view.follow, view.line_filter.is_restrictive, view.search_query is not None, *cursor_state)
         if state != self._binding_state:
             self._binding_state = state
             self.refresh_bindings()
 
+    def _build_member_title(self, width: int) -> Content:
+        """List the members in their colors. Their names are shortened to leave room for the status that follows."""
+        view, members = self._log_view, self._member_names
+        notes = {name: f" ✗ unreachable since {since}" for name, since in self._unresponsive_since.items()}
+        available = width - len("Logs ") - sum(len(notes.get(name, "")) + 1 for name in members)
+        limit = max(MIN_LABEL_WIDTH, available // max(1, len(members)))
+        names = get_short_names(self).extend((), members)
+        parts: list[str | tuple[str, str | Style]] = [("Logs ", Tone.STRONG.value)]
+        for name in members:
+            style = f"{Tone.DIM.value} strike" if name in view.line_filter.hidden_pods else view.get_pod_style(name)
+            parts += [(f" {sanitize(names.shorten(name, limit))}", style), (notes.get(name, ""), Tone.BLOCKED.value)]
+        return Content.assemble(*parts)
+
     def _build_status_parts(self) -> list[str | tuple[str, str]]:
         view = self._log_view
         parts: list[str | tuple[str, str]] = [" · "]
         if self._stale_since:
-            parts.append((f"⚠ old: nothing new since {self._stale_since}", Tone.BLOCKED.value))
+            parts.append((f"⚠ stale since {self._stale_since}", Tone.BLOCKED.value))
         elif view.follow:
             parts.append(("follow", Tone.SAFE.value))
         else:
@@ -193,7 +202,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
         if view.line_filter.query:
             parts += [" · ", (sanitize(f"/{view.line_filter.query.text}"), Tone.KEY.value)]
         if view.line_filter.level:
-            parts += [" · ", (f"{view.line_filter.level} and worse", Tone.KEY.value)]
+            parts += [" · ", (f"{view.line_filter.level} and above", Tone.KEY.value)]
         parts += self._build_search_parts()
         parts.append(f" · {len(view):,}")
         if len(view) != view.buffer.unfiltered_count:
@@ -214,7 +223,7 @@ class LogPane(BackfillExportMixin, CancelOnRemoveMixin, Pane):
             summary = f"{sanitize(view.search_query.text)}: {tally}{'…' if view.is_searching else ''}"
             parts += [" · search ", (summary, Tone.KEY.value)]
         if any(query is not None and query.has_timed_out for query in (view.line_filter.query, view.search_query)):
-            parts += [" · ", ("⚠ that expression takes too long: nothing more is looked at", Tone.BLOCKED.value)]
+            parts += [" · ", ("⚠ regex timed out; results incomplete", Tone.BLOCKED.value)]
         if self._query_error:
             parts += [" · ", (f"✗ {sanitize(self._query_error)}", Tone.WAITING.value)]
         if self.backfill_status:

@@ -16,44 +16,56 @@ from zktui.maintenance.engine.runner import Engine
 from zktui.maintenance.model.errors import RunStartError
 from zktui.maintenance.model.node_work import NodeWork
 from zktui.maintenance.model.options import ExecCommand, OptionChanges, Options
-from zktui.maintenance.model.run import NodeRun, NodeStep, RunStatus, UnfinishedRun
+from zktui.maintenance.model.run import NodeRun, UnfinishedRun
 from zktui.maintenance.planner.work_checks import EXEC_UNAVAILABLE_REASON
-from zktui.maintenance.state.lease import parse_holder
+from zktui.maintenance.resume.document import (
+    UnfinishedState,
+    build_discard_confirmation,
+    build_resume_confirmation,
+    build_unfinished_document,
+    get_owner,
+    get_unfinished_state,
+    list_members_up,
+    summarize_run,
+)
 from zktui.session import Session
 from zktui.tui.maintenance import work_dialogs, work_review
 from zktui.tui.maintenance.base_screen import WizardScreen
 from zktui.tui.maintenance.panels.safety import Headline, Severity
 from zktui.tui.maintenance.panels.status_banner import StatusBanner
 from zktui.tui.maintenance.run_screen import RunScreen
-from zktui.tui.support.app_access import get_app
-from zktui.tui.support.format import CURRENT_MARK, OK_MARK, PENDING_MARK, STOP_MARK, WAIT_MARK, format_key_hint
+from zktui.tui.support.app_access import get_app, get_short_names
+from zktui.tui.support.format import OK_MARK, STOP_MARK
 from zktui.tui.support.text import Span
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets import table
 from zktui.tui.widgets.columns import Column
 from zktui.tui.widgets.confirm import ConfirmScreen
+from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.page import Page, PageRow, build_row
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout
-from zktui.util.redact import redact_secrets
-from zktui.util.text import format_count, format_duration, format_time, join_names
+from zktui.util.document import Hint
+from zktui.util.short_names import COMPACT_WIDTH
+from zktui.util.text import format_age, format_count
 
 SCAN_INTERVAL = 2.0
 """The seconds between two scans of the Leases. A Lease has expired once it was seen unchanged for its duration."""
-BLANK_ROW = build_row()
+BANNER_LABEL_WIDTH = 22
+BLOCKED_STATES = (UnfinishedState.NOT_RESUMABLE, UnfinishedState.FAILED)
 Takeover = Callable[[], Awaitable[Engine]]
 
 
 class UnfinishedScreen(WizardScreen[None]):
-    """Lets the user resume, abort or leave an unfinished run. It polls the Leases while it is open."""
+    """Lets the user resume, discard or leave an unfinished run. It polls the Leases while it is open."""
 
     STAGE = None
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("r", "resume", "Resume"),
-        Binding("a", "abort", "Abort"),
-        Binding("escape", "back", "Leave it"),
+        Binding("a", "abort", "Discard"),
+        Binding("escape", "back", "Back"),
     ]
     DEFAULT_CSS = """
-    UnfinishedScreen #runs { height: auto; max-height: 6; }
+    UnfinishedScreen #runs { height: auto; max-height: 5; }
     """
 
     def __init__(self, session: Session, runs: Sequence[UnfinishedRun]) -> None:
@@ -67,13 +79,11 @@ class UnfinishedScreen(WizardScreen[None]):
     def compose_body(self) -> ComposeResult:
         with Vertical(id="body"):
             yield StatusBanner()
-            grid = Grid(
-                UNFINISHED_TABLE.columns, empty_message="Every run is over, and nothing is left cordoned.", id="runs"
-            )
-            grid.border_title = "Unfinished"
+            grid = Grid(UNFINISHED_TABLE.columns, id="runs")
+            grid.border_title = "Runs"
             yield grid
             page = Page(id="progress")
-            page.set_title("Progress")
+            page.set_title("Details")
             yield page
 
     def on_mount(self) -> None:
@@ -96,7 +106,7 @@ class UnfinishedScreen(WizardScreen[None]):
         run = next((run for run in self.runs if _get_row_uid(run) == uid), next(iter(self.runs), None))
         if run is None or run.options.exec is None or self.session.maintenance.can_exec:
             return run
-        reason = run.blocking_reason or f"{EXEC_UNAVAILABLE_REASON}. Resume the run in a terminal."
+        reason = run.blocking_reason or f"{EXEC_UNAVAILABLE_REASON.rstrip('.')}. Resume the run in a terminal."
         return replace(run, options=replace(run.options, exec=None), blocking_reason=reason)
 
     def on_grid_cursor_moved(self) -> None:
@@ -111,19 +121,35 @@ class UnfinishedScreen(WizardScreen[None]):
         self.query_one("#runs").display = len(self.runs) > 1
         run_count = len(self.runs)
         read_errors = "" if run_count else "; ".join(map(str, self.session.maintenance.read_failures))
-        empty_title = " Not known" if read_errors else " Every run is over"
-        self.set_title(Span(f" {format_count(run_count, 'unfinished run')}" if run_count else empty_title, Tone.STRONG))
+        title = "Unfinished runs" if read_errors else format_count(run_count, "unfinished run").capitalize()
+        self.set_title(Span(f" {title}", Tone.STRONG))
         run = self.selected_run
-        banner = self.query_one(StatusBanner)
+        error = self._takeover_error or read_errors
         if self._takeover_error:
-            banner.show(Headline(Severity.BLOCKED, STOP_MARK, "NOT DONE", self._takeover_error))
+            headline = Headline(Severity.BLOCKED, STOP_MARK, "ERROR", "Cannot take over the run.")
         elif read_errors:
-            message = f"Whether a run is unfinished can't be seen: {read_errors}"
-            banner.show(Headline(Severity.WAITING, "?", "NOT KNOWN", message))
+            headline = Headline(Severity.WAITING, "?", "UNKNOWN", "Cannot check for unfinished runs.")
         else:
-            banner.show(build_unfinished_headline(run, now))
-        self.query_one("#progress", Page).show(build_rows(run, now) if run is not None else [])
+            headline = build_unfinished_headline(run)
+        width = self.size.width - BANNER_LABEL_WIDTH
+        (message,) = get_short_names(self).fit([headline.message], width, can_wrap=True)
+        self.query_one(StatusBanner).show(replace(headline, message=message))
+        rows = [build_row(Span(f" {STOP_MARK} ", Tone.BLOCKED), error), build_row()] if error else []
+        self.query_one("#progress", Page).show([*rows, *self._build_run_rows(run, now)])
         self.refresh_bindings()
+
+    def _build_run_rows(self, run: UnfinishedRun | None, now: float) -> list[PageRow]:
+        if run is None:
+            return []
+        self.query_one("#progress", Page).add_names([node.name for node in run.nodes], run.members_down)
+        members_up = list_members_up(run, self.session.store.get_view())
+        _, *sections = build_unfinished_document(run, now, members_up)  # the banner shows the summary
+        if self.session.maintenance.read_only:
+            sections = [replace(s, blocks=tuple(b for b in s.blocks if not isinstance(b, Hint))) for s in sections]
+        return build_document_rows(tuple(sections))
+
+    def on_resize(self) -> None:
+        self._paint()
 
     # -- keys
 
@@ -151,31 +177,21 @@ class UnfinishedScreen(WizardScreen[None]):
     def _confirm_resume(self, run: UnfinishedRun, changes: OptionChanges) -> None:
         nodes = [node.name for node in run.nodes if _is_command_due(node, run.options)]
         lines = [
-            build_row("", [Span(run.next_step, Tone.STRONG)]),
+            *build_document_rows(build_resume_confirmation(run), full_names=True),
             *work_review.build_dialog_rows(changes.apply(run.options), nodes),
-            build_row("", [Span("What was evicted already is not evicted again.", Tone.DIM)]),
         ]
         resume = partial(self.session.maintenance.resume, run, run.confirmation, changes=changes)
-        self._confirm_takeover(run, "Resume this run?", "resume it", lines, resume)
+        self._confirm_takeover(run, "Resume this run?", "resume", lines, resume)
 
     def action_abort(self) -> None:
         if (run := self.selected_run) is not None:
-            lines = [
-                build_row("", [Span("No other change is made: this marks the run aborted and releases its lease.")])
-            ]
-            if run.cordoned:
-                warning = f"{_describe_cordoned(run)}: nothing is uncordoned automatically."
-                lines.append(build_row("", [Span(f"! {warning}", Tone.WAITING)]))
+            lines = build_document_rows(build_discard_confirmation(run), full_names=True)
             abandon = partial(self.session.maintenance.abandon, run, run.confirmation)
-            self._confirm_takeover(run, "End this run?", "end it", lines, abandon)
+            self._confirm_takeover(run, "Discard this run?", "discard", lines, abandon)
 
     def _confirm_takeover(
         self, run: UnfinishedRun, title: str, yes_label: str, lines: list[PageRow], take_over: Takeover
     ) -> None:
-        if run.confirmation:
-            warning = f"! {parse_holder(run.holder).identity or 'Somebody'} may still be working on it. If so, "
-            lines.append(build_row("", [Span(f"{warning}their run stops before its next change.", Tone.WAITING)]))
-
         def on_answered(confirmed: bool | None) -> None:
             if confirmed:
                 self.run_worker(partial(self._take_over, take_over), name="wizard: take over", group="takeover")
@@ -195,6 +211,7 @@ class UnfinishedScreen(WizardScreen[None]):
             self._takeover_error = f"{error.message} {error.hint}".strip()
             self._busy = False
             self._paint()
+            self.query_one("#progress", Page).scroll_home(animate=False)
             return
         except Exception:
             self._busy = False
@@ -218,135 +235,36 @@ def _is_command_due(node: NodeRun, options: Options) -> bool:
     return work.is_start_due or work.has_failed(options)
 
 
-def _describe_cordoned(run: UnfinishedRun) -> str:
-    return f"{join_names(run.cordoned)} {'stay' if run.cordoned[1:] else 'stays'} cordoned"
-
-
-def _describe_holder(run: UnfinishedRun) -> str:
-    return parse_holder(run.holder).identity or ("none; started on this machine" if run.has_local_journal else "none")
-
-
 def _build_state_cell(run: UnfinishedRun, _now: float) -> TableCell:
-    return table.build_cell(run.status.value, Tone.BLOCKED if run.status is RunStatus.FAILED else Tone.WAITING)
+    state = get_unfinished_state(run)
+    return table.build_cell(state.value.lower(), Tone.BLOCKED if state in BLOCKED_STATES else Tone.WAITING)
+
+
+def _build_cordoned_cell(run: UnfinishedRun, _now: float) -> TableCell:
+    if len(run.cordoned) == 1:
+        return table.build_cell(run.cordoned[0], Tone.WAITING)
+    return table.build_cell(format_count(len(run.cordoned), "node"), Tone.WAITING if run.cordoned else Tone.DIM)
+
+
+def _build_age_cell(run: UnfinishedRun, now: float) -> TableCell:
+    age = now - run.started
+    return table.build_cell(format_age(age), sort_value=age) if run.started else table.build_cell("unknown")
 
 
 UNFINISHED_TABLE = TableLayout[UnfinishedRun, float](
-    (Column("BEGUN", 8, 16), lambda run, now: table.build_cell(_format_start(run.started, now))),
-    (Column("WHOSE", 8, 32), lambda run, _: table.build_cell(_describe_holder(run), Tone.STRONG)),
+    (Column("RUN", 10, 24), lambda run, _: table.build_cell(run.run_id)),
     (Column("STATE", 8, 16), _build_state_cell),
-    (Column("CORDONED", 8, 30), lambda run, _: table.build_cell(join_names(run.cordoned), Tone.WAITING)),
-    (Column("NAMESPACE", 9, 20, drop_priority=1), lambda run, _: table.build_cell(run.namespace)),
-    (Column("RUN", 10, 24, drop_priority=2), lambda run, _: table.build_cell(run.run_id, Tone.DIM)),
+    (Column("CORDONED", 8, COMPACT_WIDTH), _build_cordoned_cell),
+    (Column("OWNER", 8, 20, drop_priority=1), lambda run, _: table.build_cell(get_owner(run), Tone.STRONG)),
+    (Column("NAMESPACE", 9, 20, drop_priority=2), lambda run, _: table.build_cell(run.namespace)),
+    (Column("AGE", 3, 7, align="right", drop_priority=3), _build_age_cell),
 )
 
 
-def _format_start(timestamp: float, now: float) -> str:
-    if not timestamp:
-        return "not known"
-    return f"{format_duration(now - timestamp)} ago" if now - timestamp < 36_000 else format_time(timestamp)
-
-
-def build_unfinished_headline(run: UnfinishedRun | None, now: float) -> Headline:
-    """Summarize the state of an unfinished run, and what the user can do about it."""
+def build_unfinished_headline(run: UnfinishedRun | None) -> Headline:
     if run is None:
-        return Headline(Severity.SAFE, OK_MARK, "ALL OVER", "Every run is over, and nothing is left cordoned.")
-    if run.blocking_reason:
-        return Headline(Severity.BLOCKED, STOP_MARK, "BY HAND", f"It can't be resumed. {run.blocking_reason}")
-    if not run.free:
-        expiry = (
-            f"Its lease expires in {format_duration(run.wait)} unless it is renewed."
-            if run.wait is not None
-            else "It is active."
-        )
-        message = f"{run.holder or 'Somebody'} holds it, renewed {format_duration(now - run.renewed)} ago. {expiry}"
-        return Headline(Severity.WAITING, "…", "HELD", message)
-    if run.status.has_ended:
-        message = f"It {run.status.value}, and {_describe_cordoned(run)}."
-        return Headline(Severity.WAITING, "!", "LEFT BEHIND", message)
-    return Headline(Severity.WAITING, "!", "UNATTENDED", f"This run is not active. {run.next_step}")
-
-
-def build_rows(run: UnfinishedRun, now: float) -> list[PageRow]:
-    """Build the run's details: its holder, its progress, the next step, and the commands to finish it manually."""
-    started = f"{format_time(run.started)}, {format_duration(now - run.started)} ago" if run.started else "not known"
-    rows = [
-        _build_field("run", [Span(run.run_id, Tone.STRONG), Span(f" in {run.namespace}", Tone.DIM)]),
-        _build_field("whose", [Span(_describe_holder(run), Tone.STRONG), Span(_describe_renewal(run, now), Tone.DIM)]),
-        _build_field("begun", [Span(started)]),
-        _build_field("state", [Span(run.status.value, Tone.WAITING), Span(f": {run.message}" if run.message else "")]),
-    ]
-    if run.note:
-        rows.append(_build_field("note", [Span(run.note, Tone.STRONG)]))
-    rows += _build_work_fields(run.options)
-    cordoned = Span(join_names(run.cordoned, "nothing"), Tone.WAITING if run.cordoned else Tone.SAFE)
-    rows.append(_build_field("cordoned", [cordoned]))
-    if run.members_down:
-        rows.append(_build_field("not back", [Span(join_names(run.members_down), Tone.BLOCKED)]))
-    rows += [BLANK_ROW, *_build_choice_rows(run)]
-    if run.manual_commands:
-        rows += [BLANK_ROW, build_row([Span(" To finish by hand", Tone.STRONG)])]
-        rows += [
-            build_row("   ", [Span(line, Tone.DIM if line.startswith("#") else Tone.KEY)])
-            for line in run.manual_commands
-        ]
-    return [*rows, BLANK_ROW, build_row([Span(" Nodes", Tone.STRONG)]), *_build_node_rows(run)]
-
-
-def _build_work_fields(options: Options) -> list[PageRow]:
-    rows: list[PageRow] = []
-    if options.exec is not None:
-        command = redact_secrets(options.exec.template)
-        text = Span(command, Tone.KEY) if command else Span("not stored on this machine", Tone.WAITING)
-        rows.append(_build_field("command", [text]))
-    if options.until is not None:
-        rows.append(_build_field("until", [Span(options.until.value)]))
-    return rows
-
-
-def _build_choice_rows(run: UnfinishedRun) -> list[PageRow]:
-    """List the available actions with their keys."""
-    leave = build_row(format_key_hint("esc", ""), [Span("leave it: ", Tone.STRONG), Span("nothing is changed.")])
-    if not run.free:
-        return [
-            build_row([Span(f" {WAIT_MARK} ", Tone.WAITING)], "It can be taken over once its lease has expired."),
-            leave,
-        ]
-    abort = build_row(
-        format_key_hint("a", "  "), [Span("abort: ", Tone.STRONG), Span("it is over; what is cordoned stays so.")]
-    )
-    if not _is_resumable(run):
-        explanation = [Span(f"It can't be resumed. {run.blocking_reason}")]
-        return [build_row([Span(f" {STOP_MARK} ", Tone.BLOCKED)], explanation), abort, leave]
-    return [build_row(format_key_hint("r", "  "), [Span("resume: ", Tone.STRONG), Span(run.next_step)]), abort, leave]
-
-
-def _build_field(name: str, body: list[Span]) -> PageRow:
-    return build_row([Span(f" {name:<10}", Tone.DIM)], body)
-
-
-def _describe_renewal(run: UnfinishedRun, now: float) -> str:
-    if not run.holder:
-        return ""
-    renewed = f", renewed {format_duration(now - run.renewed)} ago" if run.renewed else ""
-    return renewed + (", from this machine" if run.has_local_journal else "")
-
-
-def _build_node_rows(run: UnfinishedRun) -> list[PageRow]:
-    rows: list[PageRow] = []
-    for node in run.nodes:
-        match node.step:
-            case NodeStep.VERIFIED:
-                sign, tone = OK_MARK, Tone.SAFE
-            case NodeStep.PENDING | NodeStep.SKIPPED:
-                sign, tone = PENDING_MARK, Tone.DIM
-            case NodeStep.STOPPED:
-                sign, tone = STOP_MARK, Tone.BLOCKED
-            case NodeStep.LEFT_CORDONED:
-                sign, tone = WAIT_MARK, Tone.WAITING
-            case _:
-                sign, tone = CURRENT_MARK, Tone.STRONG
-        step = "not begun" if node.step is NodeStep.PENDING else node.step.value
-        moved = [f"{pod.pod.name} {pod.step.value}" for pod in node.pods if pod.member]
-        detail = f"  {step}" + (f": {', '.join(moved)}" if moved and node.step is not NodeStep.VERIFIED else "")
-        rows.append(build_row([Span(f"   {sign} ", tone)], [Span(node.name, tone), Span(detail, Tone.DIM)]))
-    return rows
+        return Headline(Severity.SAFE, OK_MARK, "DONE", "No unfinished runs. No nodes were left cordoned.")
+    state = get_unfinished_state(run)
+    if state in BLOCKED_STATES:
+        return Headline(Severity.BLOCKED, STOP_MARK, state.value, summarize_run(run))
+    return Headline(Severity.WAITING, "!" if run.free else "…", state.value, summarize_run(run))

@@ -14,56 +14,70 @@ from textual.screen import Screen
 
 from zktui.core.kube.unstructured import get_strings
 from zktui.maintenance.report.archive import STATUS_BROKEN, STATUS_RUNNING, PastRun, list_runs
-from zktui.maintenance.report.model import STATUS_UNATTENDED, RunReport
-from zktui.maintenance.report.outages import BELOW_MAJORITY, QUORUM_UNKNOWN, SINGLE_POLL_SECONDS
-from zktui.maintenance.report.outline import ReportCell, ReportSection, TextStyle, build_outline
+from zktui.maintenance.report.document import build_report_document, list_report_names
+from zktui.maintenance.report.model import RunReport
+from zktui.maintenance.report.outages import BELOW_MAJORITY, QUORUM_UNKNOWN, SINGLE_POLL_SECONDS, format_bound
 from zktui.maintenance.report.probe_gaps import list_open_gaps
-from zktui.maintenance.state.journal_metadata import parse_context, to_connection_flags
+from zktui.maintenance.state.journal_metadata import parse_context
 from zktui.maintenance.state.lease import parse_holder
 from zktui.session import Session
-from zktui.tui.support.format import LEADER_MARK, CellContent, format_table
-from zktui.tui.support.text import Span
+from zktui.tui.support.app_access import NO_NAMES, get_short_names
+from zktui.tui.support.text import Span, measure_width
 from zktui.tui.support.theme import Tone
 from zktui.tui.widgets.cancel_on_remove import CancelOnRemoveMixin
 from zktui.tui.widgets.columns import Column
+from zktui.tui.widgets.document import build_document_rows
 from zktui.tui.widgets.footer import KeyBar
-from zktui.tui.widgets.page import Page, PageRow, build_row
+from zktui.tui.widgets.page import Page, PageRow
 from zktui.tui.widgets.pane import GridPane, Pane
 from zktui.tui.widgets.table import Grid, TableCell, TableLayout, TableRow, build_cell
-from zktui.util.text import format_duration, format_path, format_time
+from zktui.util.document import WARNING, Paragraph, build_section
+from zktui.util.short_names import COMPACT_WIDTH, ShortNames
+from zktui.util.text import format_duration, format_path
 
-BLANK_ROW = build_row()
-STYLE_TONES = {
-    TextStyle.PLAIN: Tone.PLAIN,
-    TextStyle.STRONG: Tone.STRONG,
-    TextStyle.MUTED: Tone.DIM,
-    TextStyle.GOOD: Tone.SAFE,
-    TextStyle.WARNING: Tone.WAITING,
-    TextStyle.BAD: Tone.BLOCKED,
-    TextStyle.LEADER: Tone.LEADER,
-}
+MIN_NODES_WIDTH = COMPACT_WIDTH + 4
+"""The width of the NODES column on a narrow screen, which fits one name and a count."""
+OTHER_COLUMNS_WIDTH = 100
 STATUS_TONES = {"done": Tone.SAFE, "failed": Tone.BLOCKED, STATUS_BROKEN: Tone.BLOCKED, STATUS_RUNNING: Tone.STRONG}
 STATUS_MARKS = {"done": "✓ ", "failed": "✖ ", STATUS_BROKEN: "✖ ", STATUS_RUNNING: "▸ "}
 
 
-def build_run_row(run: PastRun) -> TableRow:
-    return RUNS_TABLE.build_row(run.id, run)
+class RunRow(TableRow, frozen=True):
+    """A run's row. The filter also finds its id and the nodes that its cell shortens or only counts."""
+
+    keywords: str = ""
+
+    def matches(self, query: str) -> bool:
+        return TableRow(self.uid, (*self.cells, build_cell(self.keywords))).matches(query)
 
 
-def _build_begun_cell(run: PastRun) -> TableCell:
-    return (
-        build_cell(run.id)
-        if run.report is None
-        else build_cell(_format_date(run.report.started_at), sort_value=run.report.started_at)
-    )
+def build_run_row(run: PastRun, names: ShortNames = NO_NAMES, nodes_width: int = MIN_NODES_WIDTH) -> TableRow:
+    """Build a run's row. `names` has the nodes of past runs, which the table itself does not know."""
+    nodes = get_strings(run.report.plan, "nodes") if run.report is not None else ()
+    row = RUNS_TABLE.build_row(run.id, run, _format_nodes(nodes, names, nodes_width))
+    return RunRow(row.uid, row.cells, " ".join((run.id, *nodes)))
 
 
-def _build_status_cell(run: PastRun) -> TableCell:
+def _format_nodes(nodes: Sequence[str], names: ShortNames, width: int) -> str:
+    """List the nodes if they fit, and otherwise name the first and count the others."""
+    if not nodes:
+        return "–"
+    (text,) = names.fit([", ".join(nodes[:width])], width, can_wrap=True)
+    if measure_width(text) <= width:
+        return text
+    others = f" +{len(nodes) - 1}" if nodes[1:] else ""
+    return names.shorten(nodes[0], width - len(others)) + others
+
+
+def _build_started_cell(run: PastRun, _nodes: str) -> TableCell:
+    if run.report is None:
+        return build_cell(run.id)
+    started_at = run.report.started_at
+    return build_cell(time.strftime("%Y-%m-%d %H:%M", time.localtime(started_at)), sort_value=started_at)
+
+
+def _build_status_cell(run: PastRun, _nodes: str) -> TableCell:
     return build_cell(f"{STATUS_MARKS.get(run.status, '! ')}{run.status}", STATUS_TONES.get(run.status, Tone.WAITING))
-
-
-def _build_nodes_cell(report: RunReport) -> TableCell:
-    return build_cell(", ".join(get_strings(report.plan, "nodes")) or "–")
 
 
 def _build_moved_cell(report: RunReport) -> TableCell:
@@ -83,15 +97,15 @@ def _build_below_majority_cell(report: RunReport) -> TableCell:
     min_seconds, max_seconds = report.sum_outage_seconds(BELOW_MAJORITY)
     outages = report.list_outages(BELOW_MAJORITY)
     if not outages:
-        fully_observed = max_seconds == 0 and not report.list_outages(QUORUM_UNKNOWN)
-        return (
-            build_cell("never seen", Tone.SAFE, 0) if fully_observed else build_cell("partly unknown", Tone.WAITING, 0)
-        )
+        fully_observed = bool(report.quorums) and max_seconds == 0 and not report.list_outages(QUORUM_UNKNOWN)
+        return build_cell("no", Tone.SAFE, 0) if fully_observed else build_cell("unknown", Tone.WAITING, 0)
+    duration = format_bound(min_seconds, upper=False)
     if not all(outage.has_ended for outage in outages):
-        return build_cell(f"{min_seconds:.1f} s, open", Tone.BLOCKED, min_seconds)
-    return build_cell(
-        "seen once" if min_seconds < SINGLE_POLL_SECONDS else f"{min_seconds:.1f} s at least", Tone.WAITING, min_seconds
-    )
+        return build_cell(f"{duration}, ongoing", Tone.BLOCKED, min_seconds)
+    if min_seconds >= SINGLE_POLL_SECONDS:
+        return build_cell(f"at least {duration}", Tone.WAITING, min_seconds)
+    upper_bound = "yes" if max_seconds is None else f"up to {format_bound(max_seconds, upper=True)}"
+    return build_cell(upper_bound, Tone.WAITING, min_seconds)
 
 
 def _build_gap_cell(report: RunReport) -> TableCell:
@@ -99,89 +113,35 @@ def _build_gap_cell(report: RunReport) -> TableCell:
     if probe is None or not probe.sessions:
         return build_cell("–", Tone.DIM)
     return build_cell(
-        format_duration(probe.longest_gap) + (", open" if list_open_gaps(probe) else ""), sort_value=probe.longest_gap
+        format_duration(probe.longest_gap) + (", ongoing" if list_open_gaps(probe) else ""),
+        sort_value=probe.longest_gap,
     )
 
 
-def _require_report(cell_builder: Callable[[RunReport], TableCell]) -> Callable[[PastRun], TableCell]:
+def _require_report(cell_builder: Callable[[RunReport], TableCell]) -> Callable[[PastRun, str], TableCell]:
     """Wrap `cell_builder` so that a run whose report cannot be read shows a dash."""
-    return lambda run: build_cell("–", Tone.DIM) if run.report is None else cell_builder(run.report)
+    return lambda run, _: build_cell("–", Tone.DIM) if run.report is None else cell_builder(run.report)
 
 
-RUNS_TABLE = TableLayout[PastRun](
-    (Column("BEGUN", 16), _build_begun_cell),
+RUNS_TABLE = TableLayout[PastRun, str](
+    (Column("STARTED", 16), _build_started_cell),
     (Column("STATUS", 8, 12), _build_status_cell),
-    (Column("NODES", 8, 30), _require_report(_build_nodes_cell)),
-    (Column("MOVED", 5, align="right"), _require_report(_build_moved_cell)),
-    (Column("TOOK", 8, 13, align="right"), _require_report(_build_duration_cell)),
-    (Column("BELOW MAJORITY", 14, 16, drop_priority=1), _require_report(_build_below_majority_cell)),
-    (Column("LONGEST GAP", 11, drop_priority=2, align="right"), _require_report(_build_gap_cell)),
-    (Column("BY", 8, 24, drop_priority=3), _require_report(_build_holder_cell)),
+    (Column("NODES", 8, MIN_NODES_WIDTH), lambda _, nodes: build_cell(nodes)),
+    (Column("MOVED", 5, align="right", drop_priority=1), _require_report(_build_moved_cell)),
+    (Column("DURATION", 8, align="right"), _require_report(_build_duration_cell)),
+    (Column("QUORUM LOST", 11, 16), _require_report(_build_below_majority_cell)),
+    (Column("CLIENT GAP", 10, 16, drop_priority=2, align="right"), _require_report(_build_gap_cell)),
+    (Column("USER", 8, 24, drop_priority=3), _require_report(_build_holder_cell)),
 )
 
 
 def build_report_rows(run: PastRun) -> list[PageRow]:
     """Build the rows of a run's whole report."""
-    report = run.report
-    problem = [build_row([Span(" ! ", Tone.WAITING)], [Span(run.problem, Tone.WAITING)])] if run.problem else []
-    if report is None:
-        return [*problem, build_row(" ", [Span("Nothing of this run could be read.", Tone.DIM)])]
-    rows = [*problem, *_build_header_rows(run, report)]
-    for section in (_build_cordoned_rows(report), *map(_build_section_rows, build_outline(report))):
-        rows += [BLANK_ROW, *section] if section else []
-    return rows
-
-
-def _build_section_rows(section: ReportSection) -> list[PageRow]:
-    lines = [build_row([Span(f" {section.title}", Tone.STRONG)])]
-    rows = [[_to_span(cell) for cell in cells] for cells in section.rows]
-    if section.headers:
-        rows.insert(0, [Span(name.upper(), Tone.DIM) for name in section.headers])
-    if section.rows:
-        lines += [build_row(line) for line in format_table([_indent_cells(cells) for cells in rows])]
-    for line in section.lines:
-        time_spans = [Span(f"{format_time(line.timestamp)}  ", Tone.DIM)] if line.timestamp is not None else []
-        lines.append(build_row([Span("   "), *time_spans], [Span(line.text, STYLE_TONES[line.style])]))
-    return lines
-
-
-def _indent_cells(cells: Sequence[Span]) -> list[CellContent]:
-    return [[Span("   "), cells[0]], *cells[1:]]
-
-
-def _to_span(cell: ReportCell) -> Span:
-    sign = f"{LEADER_MARK} " if cell.style is TextStyle.LEADER else ""
-    return Span(f"{sign}{cell.text}", STYLE_TONES[cell.style])
-
-
-def _build_header_rows(run: PastRun, report: RunReport) -> list[PageRow]:
-    tone = STATUS_TONES.get(run.status, Tone.WAITING)
-    started, duration = _format_date(report.started_at), format_duration(report.ended_at - report.started_at)
-    lines = [
-        build_row(" ", [Span(report.message, tone)]),
-        build_row(" ", f"{started}, {duration}, by {report.user or 'an unknown user'}"),
-    ]
-    if report.parts > 1:
-        lines.append(build_row(" ", [Span(f"resumed: {report.parts} programs worked at it", Tone.DIM)]))
-    lines += [build_row([Span(" note  ", Tone.DIM)], [Span(note, Tone.STRONG)]) for note in report.notes]
-    if (context := parse_context(report.plan)) is not None:
-        lines.append(build_row([Span(" context  ", Tone.DIM)], [Span(context.context)]))
-    lines.append(build_row([Span(" file  ", Tone.DIM)], [Span(format_path(run.markdown_path), Tone.DIM)]))
-    return lines
-
-
-def _build_cordoned_rows(report: RunReport) -> list[PageRow]:
-    if not report.cordoned:
-        return []
-    caveat = ", as far as its journal goes" if report.status == STATUS_UNATTENDED else ""
-    lines = [build_row([Span(" ! ", Tone.WAITING)], [Span(f"Left cordoned by this run{caveat}:", Tone.WAITING)])]
-    # The run may belong to a different cluster from the one that is displayed.
-    command = to_connection_flags(parse_context(report.plan)).format_kubectl("uncordon", *report.cordoned)
-    return [*lines, build_row("   ", [Span(command, Tone.KEY)])]
-
-
-def _format_date(timestamp: float) -> str:
-    return time.strftime("%Y-%m-%d %H:%M", time.localtime(timestamp))
+    problem = build_section("", Paragraph(run.problem, WARNING) if run.problem else None)
+    if run.report is None:
+        return build_document_rows((problem, build_section("", Paragraph("No report: the journal is unreadable."))))
+    file = build_section("Report file", None if run.report.in_progress else Paragraph(format_path(run.markdown_path)))
+    return build_document_rows((problem, *build_report_document(run.report), file))
 
 
 RunLister = Callable[[Path], tuple[PastRun, ...]]
@@ -194,17 +154,17 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
     """
 
     ERROR_SUBJECT = "The list of runs"
-    ERROR_HINT = "r reads them again."
+    ERROR_HINT = "Press r to reload."
     BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("enter", "toggle_zoom", "Whole report"),
+        Binding("enter", "toggle_zoom", "Full report"),
         Binding("tab", "app.focus_next", "Next pane", show=False),
         Binding("shift+tab", "app.focus_previous", "Previous pane", show=False),
         Binding("l", "logs", "Logs"),
-        Binding("r", "reload", "Read again"),
+        Binding("r", "reload", "Reload"),
         Binding("escape", "back", "Back"),
     ]
     DEFAULT_CSS = """
-    RunsScreen #runs { height: 2fr; min-height: 7; }
+    RunsScreen #runs { height: 1fr; min-height: 6; }
     RunsScreen #report { height: 3fr; }
     RunsScreen.-zoomed #runs { display: none; }
     """
@@ -218,7 +178,9 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
         self._runs_dir_label = format_path(self._state_dir / "runs")
         self._read_runs = read_runs
         self._runs: dict[str, PastRun] = {}
-        self._grid = RunGrid(RUNS_TABLE.columns, empty_message="Reading …")
+        self._nodes: list[str] = []
+        """The nodes of all listed runs."""
+        self._grid = RunGrid(RUNS_TABLE.columns, empty_message="Loading…")
         self._page = Page()
         self._list_pane = GridPane(self._grid, id="runs")
         self._report_pane = Pane(self._page, id="report")
@@ -240,13 +202,23 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
     async def _load(self) -> None:
         runs = await asyncio.to_thread(self._read_runs, self._state_dir)
         self._runs = {run.id: run for run in runs}
-        self._grid.set_empty_message(f"No run yet. Each leaves its journal and its report in {self._runs_dir_label}.")
-        self._grid.set_rows([build_run_row(run) for run in runs])
+        names = [list_report_names(run.report) for run in runs if run.report is not None]
+        self._nodes = sorted({node for nodes, _ in names for node in nodes})
+        self._grid.set_empty_message(f"No runs yet. Reports are saved in {self._runs_dir_label}.")
+        self._show_runs()
         if self._initial_run_id in self._runs:
             self._grid.move_to(self._initial_run_id)
         self._initial_run_id = ""
         self._list_pane.set_title_spans("Runs ", Span(f"{len(runs)} in {self._runs_dir_label}", Tone.DIM))
         self._show_report()
+
+    def _show_runs(self) -> None:
+        names = get_short_names(self).extend(self._nodes)
+        nodes_width = max(MIN_NODES_WIDTH, self.size.width - OTHER_COLUMNS_WIDTH)
+        self._grid.set_rows([build_run_row(run, names, nodes_width) for run in self._runs.values()])
+
+    def on_resize(self) -> None:
+        self._show_runs()
 
     def on_grid_cursor_moved(self) -> None:
         self._show_report()
@@ -257,6 +229,7 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
             self._page.show([])
             self._report_pane.set_title_spans("Report")
             return
+        self._page.add_names(self._nodes, list_report_names(run.report)[1] if run.report is not None else ())
         self._page.show(build_report_rows(run))
         self._page.scroll_home(animate=False)
         tone = STATUS_TONES.get(run.status, Tone.WAITING)
@@ -276,7 +249,7 @@ class RunsScreen(CancelOnRemoveMixin, Screen[PastRun | None]):
             return
         context = parse_context(run.report.plan)
         if context is not None and context.server != self._session.context.server:
-            self.notify(f"That run was made in another cluster, by context {context.context}.", markup=False)
+            self.notify(f"This run belongs to context {context.context}. Switch to it to see the logs.", markup=False)
             return
         self.dismiss(run)
 

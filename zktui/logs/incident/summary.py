@@ -1,0 +1,127 @@
+"""The summary with which `zktui incident` and the incident screen open."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from itertools import groupby
+
+from zktui.core.cache.view import EnsembleView
+from zktui.core.zookeeper.quorum import QuorumHealth
+from zktui.logs.incident.collect import IncidentEvidence
+from zktui.logs.incident.model import IncidentEvent, get_problem_label
+from zktui.logs.incident.quorum_loss import ROLE_KINDS, QuorumLoss, find_quorum_losses, list_role_changes
+from zktui.util.document import Document, Fields, Paragraph, Styled, Text, TextStyle, build_section
+from zktui.util.text import format_count, format_duration, summarize_names
+
+TimeFormatter = Callable[[float], str]
+MAX_LEADERS = 3
+MAX_PROBLEMS = 4
+
+
+def build_summary_document(view: EnsembleView, evidence: IncidentEvidence, format_time: TimeFormatter) -> Document:
+    """Summarize what happened, to which members, when and for how long. Its length is bounded."""
+    members = {member.pod.name for member in view.members}
+    # A maintenance also evicts pods that have nothing to do with the ensemble.
+    severe = [e for e in evidence.timeline if e.severe and (e.source != "maintenance" or e.member in members)]
+    losses = list(find_quorum_losses(evidence.timeline, view.quorum.voters or len(members)))
+    elections = sum(event.count for event in severe if event.kind == "leads")
+    problems = _group_problems(severe)
+    rows: list[tuple[str, Text]] = []
+    if severe:
+        start, end = severe[0].timestamp, max(event.until for event in severe)
+        end = max([end, *(loss.ended_at for loss in losses if loss.ended_at is not None)])
+        rows.append(("When", _format_period(start, end, format_time)))
+    if affected := sorted({event.member for event in severe} - {""}):
+        rows.append(("Members", summarize_names(affected, 4)))
+    if problems:
+        descriptions = [
+            f"{label} ({summarize_names(names, 2)})" if names else label for label, names in problems.items()
+        ]
+        more = [f"{len(problems) - MAX_PROBLEMS} more"] if len(problems) > MAX_PROBLEMS else []
+        rows.append(("Problems", Styled("; ".join([*descriptions[:MAX_PROBLEMS], *more]), TextStyle.WARNING)))
+    if severe:
+        rows.append(("Elections", _describe_elections(severe, elections)))
+        rows.append(("Quorum", _describe_quorum(losses, format_time)))
+    if evidence.missing:
+        rows.append(("Incomplete", Styled(f"Cannot read {summarize_names(evidence.missing, 1)}", TextStyle.BAD)))
+    headline = _build_headline(
+        view, losses, elections, list(problems), has_events=bool(severe), missing=evidence.missing
+    )
+    return (build_section("", Paragraph(headline), Fields(tuple(rows)) if rows else None),)
+
+
+def _group_problems(events: Sequence[IncidentEvent]) -> dict[str, list[str]]:
+    """Return the affected members of each problem, in the order of the problems' first occurrence."""
+    problems: dict[str, list[str]] = {}
+    for event in events:
+        if event.kind not in ROLE_KINDS:
+            names = problems.setdefault(get_problem_label(event.kind), [])
+            names += [event.member] if event.member and event.member not in names else []
+    return problems
+
+
+def _build_headline(
+    view: EnsembleView,
+    losses: Sequence[QuorumLoss],
+    elections: int,
+    problems: Sequence[str],
+    *,
+    has_events: bool,
+    missing: Sequence[str],
+) -> Styled:
+    sentences = list(_iter_loss_sentences(view, losses))
+    style = TextStyle.BAD if sentences else TextStyle.WARNING
+    if elections:
+        sentences.append(f"{format_count(elections, 'leader election')}.")
+    if problems:
+        sentences.append(f"{'First problem' if problems[1:] else 'Problem'}: {problems[0]}.")
+    if sentences:
+        return Styled(" ".join(sentences), style)
+    if has_events:
+        return Styled("A member lost its connection to the leader.", style)
+    if missing:
+        return Styled("No incident found, but some sources could not be read.", style)
+    return Styled("No incident found.", TextStyle.GOOD)
+
+
+def _iter_loss_sentences(view: EnsembleView, losses: Sequence[QuorumLoss]) -> Iterator[str]:
+    """Describe the losses. The current state counts too, because the logs need not show a loss."""
+    if view.quorum.health is QuorumHealth.NO_QUORUM:
+        yield "The ensemble has no quorum now."
+    elif losses and losses[-1].ended_at is None:
+        is_restored = view.quorum.health is QuorumHealth.QUORUM
+        yield "Quorum was lost and is now restored." if is_restored else "Quorum was lost; no recovery found."
+    elif losses:
+        yield f"Quorum was lost for about {format_duration(_sum_seconds(losses))}."
+
+
+def _sum_seconds(losses: Sequence[QuorumLoss]) -> float:
+    return sum(loss.ended_at - loss.started_at for loss in losses if loss.ended_at is not None)
+
+
+def _describe_elections(events: Sequence[IncidentEvent], count: int) -> str:
+    if not count:
+        return "none found"
+    leaders = [name for name, _ in groupby(member for _, kind, member in list_role_changes(events) if kind == "leads")]
+    sequence = " → ".join([*(["…"] if len(leaders) > MAX_LEADERS else []), *leaders[-MAX_LEADERS:]])
+    return f"{count}, won by {sequence}"
+
+
+def _describe_quorum(losses: Sequence[QuorumLoss], format_time: TimeFormatter) -> Text:
+    if not losses:
+        return "no loss found in the logs"
+    loss = losses[-1] if losses[-1].ended_at is None else max(losses, key=lambda loss: _sum_seconds([loss]))
+    if loss.ended_at is None:
+        period, qualifier = f"{format_time(loss.started_at)}, no later election in the logs", "last"
+    else:
+        period, qualifier = _format_period(loss.started_at, loss.ended_at, format_time), "longest"
+    return Styled(f"lost {len(losses)} times; {qualifier} {period}" if losses[1:] else f"lost {period}", TextStyle.BAD)
+
+
+def _format_period(start: float, end: float, format_time: TimeFormatter) -> str:
+    """Format a period. `format_time` returns a date and a time, and the end omits the date if it is the same."""
+    first, last = format_time(start), format_time(end)
+    if end == start:
+        return first
+    date = f"{first.partition(' ')[0]} "
+    return f"{first} to {last.removeprefix(date)} ({format_duration(end - start)})"

@@ -1,0 +1,80 @@
+"""The section of a report about client impact, as the probe's sessions measured it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from zktui.core.interfaces import ProbeGap, ProbeSession
+from zktui.core.kube.unstructured import get_text
+from zktui.maintenance.model.client_impact import PROBE_LIMITS
+from zktui.maintenance.report.blind_spots import format_period
+from zktui.maintenance.report.cells import EMPTY_CELL, format_repeats, to_time_cell
+from zktui.maintenance.report.model import RunReport
+from zktui.maintenance.report.repeats import group_repeats, mask_durations
+from zktui.util.document import Paragraph, Section, Styled, Table, TableColumn, Text, TextStyle, build_section
+from zktui.util.text import format_duration
+
+_METHOD = (
+    "Method: one session per member, with ten reads per second. A disconnected session tries the next member after "
+    "0.1s to 1s. The API server may report a closed connection up to 1s late."
+)
+_COLUMNS = (
+    TableColumn("Session"),
+    TableColumn("Last member", drop_priority=2),
+    TableColumn("Requests", align_right=True, drop_priority=1),
+    *(TableColumn(title, align_right=True) for title in ("Failed", "Longest gap", "Expired")),
+    TableColumn("Writes"),
+)
+
+
+def build_client_section(report: RunReport) -> Section:
+    title, probe = "Client impact", report.probe
+    # Journals of zktui 0.1 do not record whether the pods lingered.
+    expected = get_text(report.plan, "clients", "message")
+    expectation = Paragraph(f"Expected: {expected}") if expected else None
+    if probe is None or not probe.sessions:
+        reason = "Results are recorded when the run ends." if report.in_progress else "Not measured, or not recorded."
+        return build_section(title, Paragraph(reason), expectation)
+    groups = group_repeats(probe.gaps, lambda gap: (gap.lost_member, gap.next_member, mask_durations(gap.error)))
+    return build_section(
+        title,
+        Table(_COLUMNS, tuple(map(_build_session_row, probe.sessions))),
+        map(_describe_gaps, groups),
+        (Paragraph(f"Not measured: {format_period(spot)}.") for spot in report.unprobed),
+        expectation,
+        (Paragraph(Styled(note, TextStyle.MUTED)) for note in (_METHOD, PROBE_LIMITS)),
+    )
+
+
+def _describe_gaps(gaps: Sequence[ProbeGap]) -> Paragraph:
+    """Describe gaps with the same members and the same error."""
+    gap, count = gaps[0], len(gaps)
+    longest = format_duration(max(gap.seconds for gap in gaps))
+    mark = to_time_cell(min(gap.timestamp for gap in gaps), TextStyle.MUTED)
+    # A gap in which no request failed has no error of its own. Every version of the probe calls it slow.
+    if gap.next_member and gap.next_member == gap.lost_member and "slow" in gap.error.lower():
+        member = gap.next_member
+        text = (
+            f"{count} slow reads on {member}: longest {longest}" if count > 1 else f"Slow read on {member}: {longest}"
+        )
+        return Paragraph(text, mark)
+    if not gap.next_member:
+        duration, outcome = f"at least {longest}", "Still no response when the probe stopped."
+    else:
+        duration = f"up to {longest}" if count > 1 else longest
+        outcome = "Reconnected." if gap.next_member == gap.lost_member else f"Moved to {gap.next_member}."
+    text = f"No response from {gap.lost_member or 'any member'} for {duration} ({gap.error}). {outcome}"
+    return Paragraph((text, format_repeats(count, max(gap.timestamp for gap in gaps))), mark)
+
+
+def _build_session_row(session: ProbeSession) -> tuple[Text, ...]:
+    writes = session.refused or (f"{session.writes}, {session.lost_writes} lost" if session.writes else "")
+    return (
+        session.home,
+        session.through or "none",
+        str(session.operations),
+        Styled(str(session.failures), TextStyle.WARNING if session.failures else TextStyle.PLAIN),
+        format_duration(session.longest_gap),
+        Styled(str(session.expired), TextStyle.BAD if session.expired else TextStyle.PLAIN),
+        Styled(writes, TextStyle.BAD if session.lost_writes else TextStyle.PLAIN) if writes else EMPTY_CELL,
+    )

@@ -1,0 +1,237 @@
+"""A run's report as a document, which the runs screen and the Markdown renderer share."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime
+
+from zktui.core.kube.unstructured import get_objects, get_string, get_strings
+from zktui.maintenance.report.blind_spots import describe_remote_parts, describe_unwatched, format_coverage_caveat
+from zktui.maintenance.report.cells import EMPTY_CELL, format_repeats, to_time_cell
+from zktui.maintenance.report.client_section import build_client_section
+from zktui.maintenance.report.model import STATUS_UNATTENDED, JournalMessage, RunReport
+from zktui.maintenance.report.node_work import describe_evidence
+from zktui.maintenance.report.outages import BELOW_MAJORITY, LEADERLESS, OUTAGE_LABELS, QUORUM_UNKNOWN, describe_outages
+from zktui.maintenance.report.probe_gaps import describe_longest_gap
+from zktui.maintenance.report.quorum_section import build_quorum_section
+from zktui.maintenance.report.repeats import group_repeats, mask_durations
+from zktui.maintenance.state.journal_metadata import format_option_flags, parse_context, to_connection_flags
+from zktui.maintenance.state.lease import parse_holder
+from zktui.util.document import (
+    BULLET,
+    WARNING,
+    Command,
+    Document,
+    Fields,
+    Paragraph,
+    Section,
+    Styled,
+    Table,
+    TableColumn,
+    Text,
+    TextStyle,
+    build_section,
+)
+from zktui.util.text import format_count, format_duration, summarize_names
+
+_STATUS_STYLES = {"done": TextStyle.GOOD, "failed": TextStyle.BAD}
+_MAX_UNWATCHED_ROWS = 3
+
+
+def format_report_title(report: RunReport) -> str:
+    nodes = get_strings(report.plan, "nodes")
+    subject = nodes[0] if len(nodes) == 1 else format_count(len(nodes), "node")
+    return f"Maintenance of {subject}: {'running' if report.in_progress else report.status}"
+
+
+def build_report_document(report: RunReport) -> Document:
+    """Build the report. Repeated events are counted here, and listed one by one only in the JSON report."""
+    style = TextStyle.STRONG if report.in_progress else _STATUS_STYLES.get(report.status, TextStyle.WARNING)
+    return (
+        build_section("", Paragraph(Styled(report.message, style))),
+        build_section("Summary", Fields(tuple(_iter_summary_rows(report)))),
+        _build_cordon_section(report),
+        build_section("Run", Fields(tuple(_iter_run_rows(report)))),
+        build_section("Plan", _iter_plan_paragraphs(report)),
+        _build_nodes_section(report),
+        _build_evidence_section(report),
+        _build_evictions_section(report),
+        build_quorum_section(report),
+        build_client_section(report),
+        _build_pdb_section(report),
+        _build_messages_section("API responses", report.replies),
+        _build_messages_section("Notes and errors", report.messages),
+    )
+
+
+def list_report_names(report: RunReport) -> tuple[list[str], list[str]]:
+    """Return the nodes and the members that the report names. The cluster may no longer have them."""
+    nodes = {
+        *get_strings(report.plan, "nodes"),
+        *report.cordoned,
+        *(name for move in report.moves for name in (move.node, move.new_node)),
+    }
+    members = {
+        *(move.pod for move in report.member_moves),
+        *(period.leader for period in report.quorums),
+        *(session.home for session in (report.probe.sessions if report.probe is not None else ())),
+    }
+    return sorted(nodes - {""}), sorted(members - {""})
+
+
+def _iter_summary_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
+    yield "Members moved", _compare_with_plan(len(report.member_moves), report, "evictions")
+    yield "Elections", _compare_with_plan(len(report.elections), report, "elections")
+    for kind in (BELOW_MAJORITY, LEADERLESS):
+        yield OUTAGE_LABELS[kind], _describe_outage_total(report, kind)
+    if report.list_outages(QUORUM_UNKNOWN):
+        yield OUTAGE_LABELS[QUORUM_UNKNOWN], _describe_outage_total(report, QUORUM_UNKNOWN)
+    if report.unwatched:
+        periods = summarize_names(map(describe_unwatched, report.unwatched), _MAX_UNWATCHED_ROWS)
+        yield "Not monitored", Styled(periods, TextStyle.WARNING)
+    if (probe := report.probe) is not None and probe.sessions:
+        unprobed = format_coverage_caveat(report.unprobed, report.remote_parts, "measured")
+        yield "Longest client gap", "; ".join(filter(None, (describe_longest_gap(probe), unprobed)))
+        style = TextStyle.WARNING if probe.failures else TextStyle.GOOD
+        yield "Failed client requests", Styled(f"{probe.failures} of {probe.operations}", style)
+        if writes := sum(session.writes for session in probe.sessions):
+            lost = sum(session.lost_writes for session in probe.sessions)
+            yield "Acknowledged writes lost", Styled(f"{lost} of {writes}", TextStyle.BAD if lost else TextStyle.GOOD)
+    label = "Cordoned" if report.in_progress else "Left cordoned"
+    if report.cordoned:
+        yield label, Styled(summarize_names(report.cordoned), TextStyle.WARNING)
+    else:
+        yield label, Styled("none", TextStyle.GOOD)
+
+
+def _compare_with_plan(number: int, report: RunReport, key: str) -> Text:
+    planned = report.plan.get(key)
+    if not isinstance(planned, int):
+        return str(number)
+    return Styled(f"{number} (planned: {planned})", TextStyle.GOOD if number <= planned else TextStyle.WARNING)
+
+
+def _describe_outage_total(report: RunReport, kind: str) -> Text:
+    caveat = format_coverage_caveat(report.unwatched, report.remote_parts)
+    outages = report.list_outages(kind)
+    if not outages and report.list_outages(QUORUM_UNKNOWN):
+        caveat = ", ".join(filter(None, (caveat, "quorum was unknown at times")))
+    return Styled(describe_outages(outages, caveat), TextStyle.WARNING if outages or caveat else TextStyle.GOOD)
+
+
+def _build_cordon_section(report: RunReport) -> Section:
+    title = "Cordoned nodes"
+    if not report.cordoned or report.in_progress:
+        return build_section(title)
+    nodes = format_count(len(report.cordoned), "node")
+    subject = "According to its journal, the run" if report.status == STATUS_UNATTENDED else "The run"
+    # The report can be read anywhere, so the command must select the cluster explicitly.
+    command = to_connection_flags(parse_context(report.plan)).format_kubectl("uncordon", *report.cordoned)
+    return build_section(title, Paragraph(f"{subject} left {nodes} cordoned. To uncordon:", WARNING), Command(command))
+
+
+def _iter_run_rows(report: RunReport) -> Iterator[tuple[str, Text]]:
+    yield "ID", report.run_id or "unknown"
+    yield "User", parse_holder(report.user).identity or "unknown"
+    yield "Started", _format_date(report.started_at)
+    is_open = report.status == STATUS_UNATTENDED
+    duration = format_duration(report.ended_at - report.started_at)
+    yield "Last entry" if is_open else "Ended", f"{_format_date(report.ended_at)} (after {duration})"
+    if (context := parse_context(report.plan)) is not None:
+        yield "Context", context.context
+        yield "Server", context.server
+    if report.resume_count:
+        yield "Resumed", "once" if report.resume_count == 1 else f"{report.resume_count} times"
+    if report.remote_parts:
+        yield "Incomplete", Styled(describe_remote_parts(report.remote_parts), TextStyle.WARNING)
+    yield from (("Note", Styled(note, TextStyle.STRONG)) for note in report.notes if note)
+
+
+def _format_date(timestamp: float) -> str:
+    return datetime.fromtimestamp(timestamp).astimezone().strftime("%Y-%m-%d %H:%M:%S %z")
+
+
+def _iter_plan_paragraphs(report: RunReport) -> Iterator[Paragraph]:
+    plan = report.plan
+    for text in filter(None, (*get_strings(plan, "reasons"), get_string(plan, "saves"))):
+        yield Paragraph(text, BULLET)
+    options = plan.get("options")
+    if isinstance(options, Mapping) and options:
+        yield Paragraph(f"Options: {' '.join(format_option_flags(options))}", BULLET)
+    for finding in get_objects(plan, "findings"):
+        yield Paragraph(get_string(finding, "text"), BULLET if get_string(finding, "level") == "info" else WARNING)
+
+
+def _build_nodes_section(report: RunReport) -> Section:
+    columns = (
+        *map(TableColumn, ("Node", "Cordoned", "Drained")),
+        TableColumn("Held", drop_priority=2),
+        TableColumn("Uncordoned"),
+        TableColumn("Verified", drop_priority=1),
+    )
+    rows = tuple(
+        (n.name, *map(to_time_cell, (n.cordoned_at, n.drained_at, n.held_at, n.uncordoned_at, n.verified_at)))
+        for n in report.nodes
+    )
+    return build_section("Nodes", Table(columns, rows) if rows else None)
+
+
+def _build_evidence_section(report: RunReport) -> Section:
+    """Build a paragraph for each node, because kernel versions and real node names do not fit into one table row."""
+    paragraphs = (
+        Paragraph(f"{node.name}: {describe_evidence(evidence)}", WARNING if evidence.needs_attention else BULLET)
+        for node in report.nodes
+        if (evidence := node.evidence) is not None
+    )
+    return build_section("Node maintenance", paragraphs)
+
+
+def _build_evictions_section(report: RunReport) -> Section:
+    title = "Evicted pods"
+    if not report.moves:
+        return build_section(title)
+    columns = (
+        *map(TableColumn, ("Pod", "From", "To")),
+        TableColumn("Evicted", drop_priority=1),
+        TableColumn("Deleted", drop_priority=3),
+        TableColumn("Rejoined", drop_priority=2),
+        TableColumn("Down"),
+    )
+    rows: list[tuple[Text, ...]] = []
+    for move in report.moves:
+        unknown = Styled("unconfirmed", TextStyle.BAD) if move.is_member else Styled("not a member", TextStyle.MUTED)
+        name = Styled(move.pod, TextStyle.STRONG if move.is_member else TextStyle.MUTED)
+        times = map(to_time_cell, (move.evicted_at, move.deleted_at, move.rejoined_at))
+        rows.append((name, move.node, move.new_node or EMPTY_CELL, *times, report.format_downtime(move) or unknown))
+    legend = "Down: from the pod's deletion until its replacement was Ready and in sync for the stabilization period."
+    return build_section(title, Table(columns, tuple(rows)), Paragraph(Styled(legend, TextStyle.MUTED)))
+
+
+def _build_pdb_section(report: RunReport) -> Section:
+    columns = (
+        *map(TableColumn, ("Time", "PDB")),
+        *(TableColumn(title, align_right=True) for title in ("Allowed", "Healthy", "Minimum")),
+        TableColumn("Expected", align_right=True, drop_priority=1),
+    )
+    rows = tuple(
+        (
+            to_time_cell(point.timestamp, TextStyle.MUTED),
+            point.budget,
+            Styled(str(point.allowed), TextStyle.GOOD if point.allowed else TextStyle.WARNING),
+            *map(str, (point.current, point.desired, point.expected)),
+        )
+        for point in report.budget_points
+    )
+    return build_section("PDB status", Table(columns, rows) if rows else None)
+
+
+def _build_messages_section(title: str, messages: Sequence[JournalMessage]) -> Section:
+    groups = group_repeats(messages, lambda m: (m.kind, m.node, m.pod, mask_durations(m.text)))
+    paragraphs = (
+        Paragraph(
+            (group[0].text, format_repeats(len(group), group[-1].timestamp)),
+            to_time_cell(group[0].timestamp, TextStyle.MUTED),
+        )
+        for group in groups
+    )
+    return build_section(title, paragraphs)

@@ -1,0 +1,258 @@
+"""An unfinished run as a document, which the commands and the unfinished-run screen share."""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Collection, Iterator, Sequence
+
+from zktui.core import command_hints
+from zktui.core.cache.view import ClusterView
+from zktui.maintenance.model.run import NodeRun, NodeStep, Options, PodRun, PodStep, RunStatus, UnfinishedRun
+from zktui.maintenance.resume.from_journals import JournaledRun
+from zktui.maintenance.state.lease import parse_holder
+from zktui.util.document import (
+    WARNING,
+    Block,
+    Command,
+    Document,
+    Fields,
+    Hint,
+    Paragraph,
+    Section,
+    Styled,
+    Table,
+    TableColumn,
+    Text,
+    TextStyle,
+    build_section,
+)
+from zktui.util.redact import redact_secrets
+from zktui.util.text import format_age, format_datetime, format_duration, join_names, summarize_names
+
+_MAX_NAMES_IN_SUMMARY = 2
+_NODE_STEPS = {
+    NodeStep.PENDING: Styled("not started", TextStyle.MUTED),
+    NodeStep.ACQUIRE: Styled("starting", TextStyle.STRONG),
+    NodeStep.CORDON: Styled("cordoning", TextStyle.STRONG),
+    NodeStep.DRAIN: Styled("draining", TextStyle.STRONG),
+    NodeStep.DRAINED: Styled("drained", TextStyle.STRONG),
+    NodeStep.HOLD: Styled("on hold", TextStyle.STRONG),
+    NodeStep.UNCORDON: Styled("uncordoning", TextStyle.STRONG),
+    NodeStep.REJOIN: Styled("verifying", TextStyle.STRONG),
+    NodeStep.VERIFIED: Styled("complete", TextStyle.GOOD),
+    NodeStep.LEFT_CORDONED: Styled("left cordoned", TextStyle.WARNING),
+    NodeStep.SKIPPED: Styled("skipped", TextStyle.MUTED),
+    NodeStep.STOPPED: Styled("stopped", TextStyle.BAD),
+}
+_POD_STEPS = {
+    PodStep.EVICT: "evicting",
+    PodStep.TERMINATING: "terminating",
+    PodStep.DELETED: "deleted",
+    PodStep.SCHEDULED: "scheduled",
+    PodStep.REJOINED: "rejoined",
+    PodStep.UNSCHEDULABLE: "unschedulable",
+}
+
+
+class UnfinishedState(enum.Enum):
+    """What can be done with an unfinished run. Each value is the label that the screen shows."""
+
+    ACTIVE = "ACTIVE"
+    """Its process is alive on this machine."""
+    LOCKED = "LOCKED"
+    """Its Lease has not expired yet."""
+    NOT_RESUMABLE = "CANNOT RESUME"
+    INTERRUPTED = "INTERRUPTED"
+    ABORTED = "ABORTED"
+    FAILED = "FAILED"
+
+
+def get_unfinished_state(run: UnfinishedRun) -> UnfinishedState:
+    if not run.free:
+        return UnfinishedState.ACTIVE if run.wait is None else UnfinishedState.LOCKED
+    if run.blocking_reason:
+        return UnfinishedState.NOT_RESUMABLE
+    ended = {RunStatus.ABORTED: UnfinishedState.ABORTED, RunStatus.FAILED: UnfinishedState.FAILED}
+    return ended.get(run.status, UnfinishedState.INTERRUPTED)
+
+
+def summarize_run(run: UnfinishedRun) -> str:
+    """Describe the run's state in one or two sentences, whose length does not depend on the number of nodes."""
+    state = get_unfinished_state(run)
+    if state is UnfinishedState.ACTIVE:
+        return f"Run is active on this machine ({get_owner(run)}). Use the terminal that runs it."
+    if state is UnfinishedState.LOCKED:
+        expiry = f"Its Lease expires in {format_duration(run.wait or 0)} unless renewed."
+        return f"Run may still be active ({get_owner(run)}). {expiry}"
+    outcome = "cannot be resumed" if state is UnfinishedState.NOT_RESUMABLE else _describe_outcome(run.status)
+    return f"Run {outcome}; {_describe_cordons(run.cordoned)}."
+
+
+def get_owner(run: UnfinishedRun) -> str:
+    return parse_holder(run.holder).identity or "none"
+
+
+def list_members_up(run: UnfinishedRun, view: ClusterView) -> frozenset[str]:
+    """Return the run's members that are up now. The run's record knows only their state when it was last written."""
+    namespaces = {pod.pod.name: pod.pod.namespace for node in run.nodes for pod in node.pods if pod.member}
+    return frozenset(
+        member.pod.name
+        for ensemble in view.ensembles
+        for member in ensemble.members
+        if member.pod.namespace == namespaces.get(member.pod.name, run.namespace)
+        and member.report.is_serving(view.at)
+        and not member.pod.is_terminating
+    )
+
+
+def build_unfinished_document(
+    run: UnfinishedRun, now: float, members_up: Collection[str] = (), *, with_actions: bool = True
+) -> Document:
+    """Build the run's description. Its first section holds only the summary, which a screen shows in its banner.
+
+    The state and the actions precede everything that grows with the number of nodes. `members_up` comes from
+    `list_members_up`. Without `with_actions`, nothing suggests a key or a command.
+    """
+    manual = (
+        Paragraph(Styled(line, TextStyle.MUTED)) if line.startswith("#") else Command(line)
+        for line in run.manual_commands
+    )
+    return (
+        build_section("", Paragraph(Styled(summarize_run(run), TextStyle.STRONG))),
+        build_section("", Fields(tuple(_iter_state_rows(run, members_up))), _iter_hints(run) if with_actions else None),
+        build_section("Run", Fields(tuple(_iter_detail_rows(run, now)))),
+        _build_nodes_section(run.nodes, run.cordoned, members_up),
+        build_section("To finish manually", manual if with_actions else None),
+    )
+
+
+def build_journaled_document(run: JournaledRun, now: float) -> Document:
+    """Describe a run that is known only from its journal on this machine."""
+    summary = f"Run {run.run_id} {_describe_outcome(run.status)}; {_describe_cordons(run.cordoned)}."
+    rows = (
+        ("Source", f"local journal, last written {_format_time_and_age(run.last_event_time, now)}"),
+        ("Context", run.context.context if run.context is not None else "unknown"),
+        ("Owner", parse_holder(run.holder).identity or "none"),
+    )
+    hint = Hint("see its current state", command=run.connection_flags.format_zktui("where", namespace=run.namespace))
+    return (build_section("", Paragraph(Styled(summary, TextStyle.STRONG)), Fields(rows), hint),)
+
+
+def build_resume_confirmation(run: UnfinishedRun) -> Document:
+    summary = Paragraph(Styled(f"Next step: {run.next_step}", TextStyle.STRONG))
+    remaining = sum(not node.step.is_finished for node in run.nodes)
+    progress = Paragraph(f"Nodes remaining: {remaining} of {len(run.nodes)}. Evicted pods are not evicted again.")
+    return (build_section("", summary, _build_takeover_warning(run), progress),)
+
+
+def build_discard_confirmation(run: UnfinishedRun) -> Document:
+    blocks: list[Block | None] = [
+        Paragraph(Styled("Marks the run as aborted and releases its Lease.", TextStyle.STRONG)),
+        _build_takeover_warning(run),
+    ]
+    if run.options.exec is not None:
+        blocks.append(Paragraph("If the --exec command is still running on this machine, it is stopped.", WARNING))
+    if run.cordoned:
+        blocks.append(
+            Paragraph(f"{summarize_names(run.cordoned)} {'stay' if run.cordoned[1:] else 'stays'} cordoned.", WARNING)
+        )
+    return (build_section("", *blocks),)
+
+
+def _build_takeover_warning(run: UnfinishedRun) -> Paragraph | None:
+    if not run.confirmation:
+        return None
+    owner = parse_holder(run.holder).identity or "Another user"
+    return Paragraph(f"{owner} may still be running it. If so, their run stops before its next change.", WARNING)
+
+
+def _describe_outcome(status: RunStatus) -> str:
+    return status.value if status.has_ended else "interrupted"
+
+
+def _describe_cordons(nodes: Sequence[str]) -> str:
+    if not nodes:
+        return "no nodes are cordoned"
+    subject = join_names(nodes) if len(nodes) <= _MAX_NAMES_IN_SUMMARY else f"{len(nodes)} nodes"
+    return f"{subject} {'are' if nodes[1:] else 'is'} still cordoned"
+
+
+def _iter_state_rows(run: UnfinishedRun, members_up: Collection[str]) -> Iterator[tuple[str, Text]]:
+    if run.cordoned:
+        yield "Cordoned", Styled(summarize_names(run.cordoned), TextStyle.WARNING)
+    else:
+        yield "Cordoned", Styled("none", TextStyle.GOOD)
+    if down := [name for name in run.members_down if name not in members_up]:
+        yield "Evicted", Styled(f"{summarize_names(down)} (rejoin not confirmed)", TextStyle.BAD)
+    if up := [name for name in run.members_down if name in members_up]:
+        yield "Evicted", Styled(f"{summarize_names(up)} (up now)", TextStyle.GOOD)
+    if run.blocking_reason:
+        yield "Cannot resume", Styled(run.blocking_reason, TextStyle.BAD)
+    elif run.next_step:
+        yield "Next step", run.next_step
+
+
+def _iter_hints(run: UnfinishedRun) -> Iterator[Hint]:
+    """Yield the possible actions. A command can wait for the Lease to expire, but a key works only afterwards."""
+    if get_unfinished_state(run) is UnfinishedState.ACTIVE:
+        return
+    args = ("--take-over", run.run_id) if run.confirmation else (run.run_id,)
+    resume, abort = (command_hints.format_zktui(verb, *args, namespace=run.namespace) for verb in ("resume", "abort"))
+    if not run.blocking_reason:
+        yield Hint("resume the run", "r" if run.free else "", resume)
+    if run.holder or not run.status.has_ended:
+        yield Hint("discard the run (nodes stay cordoned)", "a" if run.free else "", abort)
+
+
+def _iter_detail_rows(run: UnfinishedRun, now: float) -> Iterator[tuple[str, Text]]:
+    yield "ID", (run.run_id, Styled(f" in namespace {run.namespace}", TextStyle.MUTED))
+    yield "Owner", (get_owner(run), Styled(_describe_lease(run, now), TextStyle.MUTED))
+    yield "Started", _format_time_and_age(run.started, now) if run.started else "unknown"
+    if run.note:
+        yield "Note", Styled(run.note, TextStyle.STRONG)
+    if run.message and run.message not in run.blocking_reason:
+        yield "Last status", run.message
+    yield from _iter_work_rows(run.options)
+
+
+def _iter_work_rows(options: Options) -> Iterator[tuple[str, Text]]:
+    if options.exec is not None:
+        yield (
+            "Command",
+            redact_secrets(options.exec.template) or Styled("not stored on this machine", TextStyle.WARNING),
+        )
+    if options.until is not None:
+        yield "Wait until", options.until.value
+
+
+def _describe_lease(run: UnfinishedRun, now: float) -> str:
+    if not run.holder:
+        return ""
+    if run.free and not run.confirmation:
+        return " (process exited)"
+    return f" (Lease renewed {format_age(now - run.renewed)} ago)" if run.renewed else ""
+
+
+def _format_time_and_age(timestamp: float, now: float) -> str:
+    return f"{format_datetime(timestamp)} ({format_age(now - timestamp)} ago)"
+
+
+def _build_nodes_section(nodes: Sequence[NodeRun], cordoned: Collection[str], members_up: Collection[str]) -> Section:
+    if not nodes:
+        return build_section("Nodes")
+    rows = tuple(
+        (
+            node.name,
+            _NODE_STEPS[node.step],
+            Styled("yes", TextStyle.WARNING) if node.name in cordoned else "",
+            ", ".join(_describe_member(pod, members_up) for pod in node.pods if pod.member),
+        )
+        for node in nodes
+    )
+    title = f"Nodes ({sum(node.step.is_finished for node in nodes)}/{len(nodes)} finished)"
+    return build_section(title, Table(tuple(map(TableColumn, ("Node", "Step", "Cordoned", "Member"))), rows))
+
+
+def _describe_member(pod: PodRun, members_up: Collection[str]) -> str:
+    state = "up" if pod.step.is_possibly_down and pod.pod.name in members_up else _POD_STEPS.get(pod.step, "")
+    return f"{pod.pod.name} {state}".rstrip()
